@@ -190,6 +190,7 @@ impl<V: Value> Process for Acceptor<V> {
                 | Message::Fetch { .. }
                 | Message::Learn { .. }
                 | Message::Snapshot(_)
+                | Message::SnapshotAndMembers(..)
                 | Message::Recall { .. }
                 | Message::Remind { .. } => {}
             }
@@ -220,7 +221,12 @@ impl<V: Value> Process for Acceptor<V> {
                 self.forget_below(from);
                 self.mute = false;
             }
-            Record::Round(_) | Record::Chosen(..) | Record::Learned(..) | Record::Snapshot(_) => {} // other roles
+            Record::Round(_)
+            | Record::Chosen(..)
+            | Record::Learned(..)
+            | Record::Snapshot(_)
+            | Record::SnapshotAndMembers(..)
+            | Record::Settled(_) => {} // other roles
         }
         self.votes.forget_below(self.from);
         self.check_invariants();

@@ -1,6 +1,9 @@
 //! What the header of a script says about the processes.
 
-use paxos::{process::NodeSet, quorums::Quorums};
+use paxos::{
+    process::NodeSet,
+    quorums::{Quorums, Rule},
+};
 use paxos_run::Header;
 
 use crate::{Entry, Options, Protocol, entry};
@@ -53,15 +56,19 @@ pub fn find(name: &str) -> Option<(&'static Entry, bool)> {
     store.map(|store| (store.entry(), true)).or_else(|| Some((entry(name)?, false)))
 }
 
-/// The quorums of the acceptors. The registers of `cas` can have fewer acceptors than nodes.
+/// The quorums of the acceptors. The registers of `cas` can have fewer acceptors than nodes. So can a log with the option
+/// `members`, which is the number of its first members: the other nodes can join later.
 ///
 /// # Errors
 ///
 /// If there are no acceptors, or more than nodes.
 pub fn acceptors<I>(header: &Header<I>) -> Result<Quorums, String> {
-    let Some(first) = header.options.get("acceptors") else { return Ok(header.quorums) };
+    let Some(first) = header.options.get("acceptors").or(header.options.get("members")) else {
+        return Ok(header.quorums);
+    };
     let count = u8::try_from(*first).ok().filter(|count| usize::from(*count) <= header.quorums.members().len());
-    let few = count.and_then(|count| Quorums::majority(NodeSet::first(count)).ok());
+    let rule = if header.options.contains_key("members") { header.quorums.rule() } else { Rule::Majority };
+    let few = count.map(NodeSet::first).and_then(|few| rule.of(few).or_else(|_| Quorums::majority(few)).ok());
     few.ok_or_else(|| format!("invalid number of acceptors {first}: expected at least 1, and at most all nodes"))
 }
 

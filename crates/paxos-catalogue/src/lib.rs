@@ -48,7 +48,7 @@ use paxos::{
     quorums::Rule,
     raft,
 };
-use paxos_kv::{Service, State, Store};
+use paxos_kv::{Batch, Service, State, Store};
 use paxos_registers::Registers;
 use serde::Deserialize;
 
@@ -99,8 +99,14 @@ pub const ENTRIES: &[Entry] = {
     &[
         entry_of("basic", "Basic Paxos: one decision", Decision, "paxos_basic::Replica", &[]),
         entry_of("fast", "Fast Paxos: one decision", Decision, "paxos_fast::Replica", &[]),
-        entry_of("multi", "Multi-Paxos: a replicated log", Log, "paxos_multi::Replica", &["thrifty", "leases"]),
-        entry_of("raft", "Raft: a replicated log", Log, "paxos_raft::Replica", &["leases"]),
+        entry_of(
+            "multi",
+            "Multi-Paxos: a replicated log",
+            Log,
+            "paxos_multi::Replica",
+            &["thrifty", "leases", "members"],
+        ),
+        entry_of("raft", "Raft: a replicated log", Log, "paxos_raft::Replica", &["leases", "members"]),
         entry_of(
             "cas",
             "CASPaxos: registers and their clients",
@@ -264,7 +270,7 @@ pub fn enter_with<S: State, V: Word, W: Visitor<V>>(name: &str, options: &Option
     Some(match name {
         "kv" => visitor.store(move |id, quorums| {
             let replica = multi::Replica::new(id, quorums, log).thrifty(thrifty).leased(leases);
-            Service::<_, S>::of(replica, store)
+            Service::<_, S>::of(replica.changeable(Batch::CHANGES), store).changeable()
         }),
         "kv-raft" => visitor
             .store(move |id, quorums| Service::<_, S>::of(raft::Replica::new(id, quorums, log).leased(leases), store)),

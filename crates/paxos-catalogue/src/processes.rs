@@ -5,6 +5,7 @@ use paxos::{
     cas::{self, Edit},
     fast,
     instances::{self, OfBasic, OfFast},
+    members::{Changeable, Commands, Configuration},
     messages::{
         Ballot, Slot,
         multi::{Message, Record, SnapshotPart},
@@ -25,6 +26,10 @@ impl<V: Word> Decision<V> for fast::Replica<V> {}
 impl<V: Word> Subject for multi::Replica<V> {
     fn leads(&self) -> Option<Ballot> {
         Self::leads(self)
+    }
+
+    fn with_changes(self) -> Self {
+        self.changeable(Commands::text())
     }
 }
 impl<V: Word> Log<V> for multi::Replica<V> {}
@@ -60,7 +65,7 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
             Message::Alive { ballot, learned, .. } => (Some(ballot), Some(*learned)),
             Message::Fetch { from, .. } => (None, Some(*from)),
             Message::Learn { slot, .. } => (None, Some(*slot)),
-            Message::Snapshot(part) => (None, Some(part.upto)),
+            Message::Snapshot(part) | Message::SnapshotAndMembers(part, _) => (None, Some(part.upto)),
             Message::Probe { .. }
             | Message::Willing { .. }
             | Message::Campaign
@@ -79,7 +84,11 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
     }
 
     fn part(record: &Record<Batch>) -> Option<&SnapshotPart> {
-        if let Record::Snapshot(part) = record { Some(part) } else { None }
+        if let Record::Snapshot(part) | Record::SnapshotAndMembers(part, _) = record { Some(part) } else { None }
+    }
+
+    fn configuration(&self) -> Option<&Configuration> {
+        self.replica().configuration()
     }
 }
 

@@ -4,6 +4,7 @@ use std::{fmt::Display, str::FromStr};
 
 use paxos::{
     cas::{self, Edit, RegisterOf},
+    members::Configuration,
     messages::{
         Ballot, Observed, Slot, Timed,
         multi::{self, SnapshotPart},
@@ -96,6 +97,13 @@ pub trait Subject:
     fn leads(&self) -> Option<Ballot> {
         None
     }
+
+    /// In a log with a leader, lets commands such as `members 1: n1 n2 n4` change the members. Other processes stay as they
+    /// are. A store on such a log can always change its members.
+    #[must_use]
+    fn with_changes(self) -> Self {
+        self
+    }
 }
 
 /// A process that makes one decision.
@@ -144,6 +152,11 @@ pub trait StoreNode:
     /// Whether this record shows that the node has lost its data and does not vote (`true`), or that it votes again
     /// (`false`). All other records return `None`.
     fn recovers(_record: &Self::Record) -> Option<bool> {
+        None
+    }
+
+    /// The newest members that this node uses. `None` if they cannot change.
+    fn configuration(&self) -> Option<&Configuration> {
         None
     }
 

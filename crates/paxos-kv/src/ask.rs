@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 use core::fmt;
 
+use paxos_members::{Members, Objection, Report};
 use paxos_messages::{Ballot, Slot, multi::Entry};
 use paxos_process::NodeId;
 
@@ -34,6 +35,12 @@ pub enum Ask {
     /// Return how much of a snapshot this node has received. A node that runs an older version of this program does not
     /// know this request, and closes the connection.
     Progress,
+    /// Return what this node knows about the members of the log. A node that runs an older version of this program does not
+    /// know this request, and closes the connection.
+    Members,
+    /// Propose these members. When the change is chosen, the answer is the same as to [`Members`](Self::Members). It shows
+    /// whether the change has had an effect. Repeating the request is harmless.
+    Change(Box<Members>),
 }
 
 /// The answer of a node to a client.
@@ -75,6 +82,10 @@ pub enum Reply {
         /// The size of the snapshot in bytes.
         total: u64,
     },
+    /// The answer to [`Ask::Members`] and to [`Ask::Change`].
+    Members(Box<Report>),
+    /// The members cannot change in this way, or not yet. The node has proposed nothing.
+    Objection(Objection),
 }
 // ANCHOR_END: ask
 

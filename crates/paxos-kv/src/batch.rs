@@ -17,10 +17,13 @@
 //! ```
 //!
 //! A key is stored as its length in a `u16` and its bytes. For other bytes, the length is a `u32`.
+//!
+//! A change of members is a batch of its own, without commands: its kind, and the text of `Change` in `paxos-members`.
 
-use alloc::vec::Vec;
+use alloc::{format, vec::Vec};
 use core::fmt;
 
+use paxos_members::Change;
 use paxos_messages::Bytes;
 
 use crate::{
@@ -34,6 +37,21 @@ use crate::{
 pub struct Batch(Bytes);
 
 impl Batch {
+    /// How batches represent changes of members. Pass this to `changeable` of a replica.
+    pub const CHANGES: paxos_members::Commands<Self> = paxos_members::Commands::new(Self::change, Self::of_change);
+
+    /// Creates the batch that is this change of members.
+    #[must_use]
+    pub fn of_change(change: &Change) -> Self {
+        Self(format!("{}{change}", char::from(CHANGE)).into_bytes().into())
+    }
+
+    /// The change of members that this batch is, if it is one.
+    #[must_use]
+    pub fn change(&self) -> Option<Change> {
+        core::str::from_utf8(self.0.as_slice().strip_prefix(&[CHANGE])?).ok()?.parse().ok()
+    }
+
     /// Creates a batch of these commands.
     #[must_use]
     pub fn of(commands: &[Command]) -> Self {
@@ -57,7 +75,7 @@ impl Batch {
     /// The commands in order. If the bytes are not valid commands, the last item is an error.
     #[must_use]
     pub fn commands(&self) -> Commands<'_> {
-        Commands(Reader::new(self.0.as_slice()))
+        Commands(Reader::new(if self.change().is_some() { &[] } else { self.0.as_slice() }))
     }
 }
 
@@ -73,6 +91,7 @@ impl From<Bytes> for Batch {
 /// different and short enough to be shown.
 impl fmt::Display for Batch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.change().iter().try_for_each(|change| change.fmt(f))?;
         for (position, command) in self.commands().enumerate() {
             f.write_str(if position == 0 { "" } else { "; " })?;
             match command {
@@ -236,3 +255,4 @@ const COMPARE: u8 = 5;
 const APPEND: u8 = 6;
 const CUSTOM: u8 = 7;
 const ASK: u8 = 8;
+const CHANGE: u8 = 9;

@@ -130,6 +130,7 @@ pub use map::Map;
 pub use one_key::Next;
 pub use options::Options;
 pub use part::{Actions, Timer};
+pub use paxos_members as members;
 pub use paxos_messages as messages;
 pub use paxos_process as process;
 pub use service::{Log, Service};

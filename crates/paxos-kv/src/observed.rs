@@ -5,8 +5,9 @@
 //! counts as a batch with only this command. A batch of several commands would violate `Validity`. To check this
 //! invariant, set [`Options::batch_commands`](crate::Options) to 1.
 
-use alloc::vec::Vec;
+use alloc::{string::String, vec::Vec};
 
+use paxos_members::Change;
 use paxos_messages::{
     Fact, Memory, Observed, Phase, Slot,
     multi::{self, Entry},
@@ -39,6 +40,9 @@ impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R,
             Request::Client { ask: Ask::Execute(command), .. } => {
                 Some(Entry::Command(Batch::of(core::slice::from_ref(command))))
             }
+            Request::Client { ask: Ask::Change(members), .. } => {
+                Some(Entry::Command(Batch::of_change(&Change::To((**members).clone()))))
+            }
             Request::Client { .. } | Request::Campaign | Request::Transfer(_) | Request::Snapshot => None,
         }
     }
@@ -48,7 +52,17 @@ impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R,
     }
 
     fn without_memory(&self, life: u64) -> Option<Self> {
-        Some(Self::of(self.replica().without_memory(life)?, self.options()))
+        let mut new = Self::of(self.replica().without_memory(life)?, self.options());
+        new.report = self.report;
+        Some(new)
+    }
+
+    fn first_members(&self) -> Option<String> {
+        self.replica().first_members()
+    }
+
+    fn change_of_members(&self, value: &Self::Decree) -> Option<String> {
+        self.replica().change_of_members(value)
     }
 
     fn memory(&self) -> Memory<Self::Decree> {

@@ -4,7 +4,7 @@
 //! which is proposed when an earlier batch is chosen. So batches are small under low load, and grow when the log is
 //! slow. No command waits for a batch to be full.
 
-use alloc::{collections::VecDeque, vec::Vec};
+use alloc::{collections::VecDeque, vec, vec::Vec};
 
 use crate::{
     Batch, Command, MAX_COMMAND, Options,
@@ -17,6 +17,8 @@ use crate::{
 pub(crate) struct Queue {
     waiting: VecDeque<Waiting>,
     waiting_bytes: usize,
+    /// A change of members that waits, and its token. It is proposed before the commands.
+    alone: Option<(Batch, u64)>,
     inflight: VecDeque<Inflight>,
     /// The number of batches in `inflight` that this node has proposed since it last became the leader. Only these
     /// batches occupy places in the pipeline.
@@ -42,7 +44,7 @@ struct Inflight {
 
 impl Queue {
     pub(crate) const fn new() -> Self {
-        Self { waiting: VecDeque::new(), waiting_bytes: 0, inflight: VecDeque::new(), led: 0 }
+        Self { waiting: VecDeque::new(), waiting_bytes: 0, alone: None, inflight: VecDeque::new(), led: 0 }
     }
 
     /// Adds the command of the client request `token`. Returns false if there is no room.
@@ -65,15 +67,26 @@ impl Queue {
         true
     }
 
+    /// Adds a batch that no command can join. Returns false if another such batch waits.
+    pub(crate) fn push_alone(&mut self, token: u64, batch: Batch) -> bool {
+        let is_free = self.alone.is_none();
+        self.alone.get_or_insert((batch, token));
+        is_free
+    }
+
     /// Returns the next batch to propose, if there is one and the pipeline has room for it. The batch is then in
     /// progress.
     pub(crate) fn propose(&mut self, pipeline: usize) -> Option<Batch> {
         if pipeline <= self.led {
             return None;
         }
-        let Waiting { draft, tokens } = self.waiting.pop_front()?;
-        self.waiting_bytes -= draft.len();
-        let batch = draft.finish();
+        let (batch, tokens) = if let Some((batch, token)) = self.alone.take() {
+            (batch, vec![token])
+        } else {
+            let Waiting { draft, tokens } = self.waiting.pop_front()?;
+            self.waiting_bytes -= draft.len();
+            (draft.finish(), tokens)
+        };
         self.led += 1;
         self.inflight.push_back(Inflight { batch: batch.clone(), tokens, patience: None });
         Some(batch)
@@ -112,7 +125,8 @@ impl Queue {
             inflight.patience = Some(patience);
         }
         (self.led, self.waiting_bytes) = (0, 0);
-        core::mem::take(&mut self.waiting).into_iter().flat_map(|waiting| waiting.tokens)
+        let alone = self.alone.take().map(|(_, token)| token);
+        core::mem::take(&mut self.waiting).into_iter().flat_map(|waiting| waiting.tokens).chain(alone)
     }
 
     /// A leader has sent a heartbeat, or a timer of this node's replica has fired, so time has passed. Removes the

@@ -12,11 +12,13 @@
 //! - A read is answered from the applied state, but only if this node certainly still leads. Either a quorum has
 //!   confirmed this after the read arrived, or the leader has a lease.
 
+mod members;
 mod node_part;
 mod snapshots;
 
 use alloc::vec::Vec;
 
+use paxos_members::{Function, Report};
 use paxos_messages::{
     Ballot, Slot,
     multi::{self, Entry, Heartbeat, Refusal, Timer},
@@ -42,10 +44,15 @@ impl<R> Log for R where
 {
 }
 
+/// Asks a replica about its members.
+type Reporter<R> = Function<fn(&R) -> Option<Report>>;
+
 /// A node of the replicated key-value store, or of another [`State`]. `R` is the replica of its log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Service<R, S: State = Store> {
     replica: R,
+    /// `None` if the members cannot change.
+    pub(crate) report: Option<Reporter<R>>,
     machine: Machine<S>,
     part: S::Part,
     queue: Queue,
@@ -99,6 +106,7 @@ impl<R: Log, S: State> Service<R, S> {
         assert!(can_propose, "the pipeline and the batch need room for at least one command");
         Self {
             replica,
+            report: None,
             machine: Machine::with(state),
             part,
             queue: Queue::new(),
@@ -176,6 +184,8 @@ impl<R: Log, S: State> Service<R, S> {
             Ask::ReadStale(query) => return self.read(token, &query, false, out),
             // The program around the service completes the answers to `Inspect` and `Recovery`.
             Ask::Status | Ask::Inspect | Ask::Recovery | Ask::Progress => Some(Reply::Status(self.status())),
+            Ask::Members => Some(self.members()),
+            Ask::Change(members) => self.change(token, *members),
             Ask::Transfer(_) => None, // `step` has passed it to the replica
         };
         if let Some(reply) = reply {
@@ -241,6 +251,8 @@ impl<R: Log, S: State> Service<R, S> {
                 out.emit(Output::Answer { token, reply: Reply::Done(outcome) });
             }
         });
+        // A change of members has a token, but no command.
+        tokens.for_each(|token| out.emit(Output::Answer { token, reply: self.members() }));
         self.act(actions, out);
         out.emit(Output::Applied { slot, entry });
     }

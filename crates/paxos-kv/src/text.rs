@@ -4,6 +4,7 @@
 //! campaign                          also `snapshot` and `transfer n2`
 //! 7 open 99                         `7` is the token of a client request
 //! 7 status                          also `inspect`, `recovery` and `transfer n2`
+//! 7 members 1: n1 n2 n4, window 64  a change of members; `7 members` asks for them
 //! 7 do 1.0.0 put colour blue        session 1, operation 0, no acknowledged operations
 //! 7 do 1.1.0 cas colour blue green  also `append KEY BYTES`, `delete KEY`, `get KEY` and `range START END LIMIT`
 //! 7 do 1.2.0 custom BYTES           a command for a state machine of your own
@@ -14,7 +15,7 @@
 //! URL. This also applies to `%` itself. An empty key or value is written as a single `%`. A `-` means that there is no
 //! expected value, or no end of the range. So a value that consists of one dash is written as `%2d`.
 
-use alloc::{format, string::String, vec::Vec};
+use alloc::{boxed::Box, format, string::String, vec::Vec};
 use core::{fmt, str::FromStr};
 
 use paxos_messages::Bytes;
@@ -35,6 +36,8 @@ impl fmt::Display for Request {
             Ask::Inspect => write!(f, "{token} inspect"),
             Ask::Recovery => write!(f, "{token} recovery"),
             Ask::Progress => write!(f, "{token} progress"),
+            Ask::Members => write!(f, "{token} members"),
+            Ask::Change(members) => write!(f, "{token} {members}"),
             Ask::Transfer(node) => write!(f, "{token} transfer {node}"),
             Ask::Read(query) => write!(f, "{token} read {}", query_words(query)),
             Ask::ReadStale(query) => write!(f, "{token} stale {}", query_words(query)),
@@ -87,6 +90,8 @@ fn ask(words: &[&str]) -> Option<Ask> {
         ["inspect"] => Ask::Inspect,
         ["recovery"] => Ask::Recovery,
         ["progress"] => Ask::Progress,
+        ["members"] => Ask::Members,
+        ["members", ..] => Ask::Change(Box::new(words.join(" ").parse().ok()?)),
         ["transfer", id] => Ask::Transfer(node(id)?),
         ["read", what @ ..] => Ask::Read(query(what)?),
         ["stale", what @ ..] => Ask::ReadStale(query(what)?),

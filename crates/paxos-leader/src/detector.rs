@@ -22,14 +22,14 @@
 
 use paxos_messages::multi::Timer;
 use paxos_process::{Effects, NodeId, NodeSet};
-use paxos_quorums::Quorums;
+use paxos_quorums::{Joint, Quorums};
 
 /// What a node knows about the current leader.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Detector {
     id: NodeId,
-    quorums: Quorums,
+    quorums: Joint,
     /// The leader, as far as this node knows. `None` until a leader is known, after the election timer has fired, and
     /// after this node has lost the leadership.
     leader: Option<NodeId>,
@@ -53,8 +53,19 @@ impl Detector {
     /// Creates the detector of node `id`. It does not know a leader yet.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums) -> Self {
-        let (willing, alive) = (NodeSet::EMPTY, NodeSet::EMPTY);
+        let (quorums, willing, alive) = (Joint::only(quorums), NodeSet::EMPTY, NodeSet::EMPTY);
         Self { id, quorums, leader: None, round: 0, willing, alive, leased: false, started: false, eager: false }
+    }
+
+    /// Call this when the voters of the log change.
+    pub const fn set_voters(&mut self, quorums: Joint) {
+        self.quorums = quorums;
+    }
+
+    /// The nodes that have answered since the last call of [`has_quorum`](Self::has_quorum), and this node.
+    #[must_use]
+    pub const fn all_alive(&self) -> NodeSet {
+        self.alive.with(self.id)
     }
 
     /// Sets whether the leaders of this cluster have leases.
@@ -117,6 +128,12 @@ impl Detector {
     #[must_use]
     pub fn may_vote(&self) -> bool {
         !self.leased || self.leader == Some(self.id) || self.is_willing()
+    }
+
+    /// Whether this node has started so recently that it may have answered a leader before the start.
+    #[must_use]
+    pub const fn has_just_started(&self) -> bool {
+        self.started
     }
 
     /// This node was asked to start an election. Returns true if it may do so now. If not, it must wait until

@@ -7,7 +7,7 @@
 //! - [`Reads`] handles reads that are not in the log. A leader may answer them after a quorum has confirmed that it
 //!   still leads. With leases, one confirmation is valid for a limited time.
 //! - [`step_together`] finds the commands that a leader can propose with one message.
-//! - [`Options`] contains the settings that may differ between the nodes of one log.
+//! - [`Options`] contains the settings of a log.
 //!
 //! These types set timers and produce outputs, but they send no messages and write no records. The protocol asks the
 //! other nodes with its own messages, and passes the answers to these types. The protocol also decides which node can
@@ -54,11 +54,12 @@ pub use paxos_quorums as quorums;
 pub use reads::Reads;
 pub use together::step_together;
 
-/// Settings that may differ between the nodes of one cluster.
+/// The settings of a log. They may differ between the nodes of one cluster, except `window` if the members can change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Options {
-    /// The maximum number of slots that a leader works on at the same time. Further commands are refused as busy.
+    /// The maximum number of slots that a leader works on at the same time. Further commands are refused as busy. In
+    /// Multi-Paxos, this is also the number of slots after which a change of members takes effect.
     pub window: u64,
     /// The maximum number of slots that are kept for slow members although a snapshot covers them.
     pub retain: u64,

@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 
 use paxos_messages::multi::{Output, Refusal, Timer};
 use paxos_process::{Effects, NodeId, NodeSet};
-use paxos_quorums::Quorums;
+use paxos_quorums::{Joint, Quorums};
 
 use crate::lease::Lease;
 
@@ -70,11 +70,11 @@ impl Reads {
 
     /// Adds an answer to a heartbeat of `round`. If a quorum has answered, the reads of this round can be answered.
     /// Returns true if a new round starts, so that the leader must send another heartbeat.
-    pub fn answer<M, R, T, V>(
+    pub fn confirm<M, R, T, V>(
         &mut self,
         from: NodeId,
         round: u64,
-        quorums: &Quorums,
+        quorums: &Joint,
         out: &mut Effects<M, R, T, Output<V>>,
     ) -> bool {
         if let Some(lease) = &mut self.lease {
@@ -100,6 +100,22 @@ impl Reads {
     }
     // ANCHOR_END: reads
 
+    /// The same as [`confirm`](Self::confirm), for a log whose voters never change.
+    pub fn answer<M, R, T, V>(
+        &mut self,
+        from: NodeId,
+        round: u64,
+        quorums: &Quorums,
+        out: &mut Effects<M, R, T, Output<V>>,
+    ) -> bool {
+        self.confirm(from, round, &Joint::only(*quorums), out)
+    }
+
+    /// Ends the leases of this leader, because its voters have changed. The new voters may not have granted them.
+    pub fn end_leases(&mut self) {
+        self.lease.iter_mut().for_each(Lease::give_up);
+    }
+
     /// Call this before each regular heartbeat. With leases, the heartbeat can belong to a new lease, which needs a new
     /// round.
     pub fn tick<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) {
@@ -117,9 +133,7 @@ impl Reads {
 
     /// This node is no longer the leader, so none of the reads can be answered.
     pub fn give_up<M, R, T, V>(&mut self, leader: Option<NodeId>, out: &mut Effects<M, R, T, Output<V>>) {
-        if let Some(lease) = &mut self.lease {
-            lease.give_up();
-        }
+        self.end_leases();
         let why = Refusal::NotLeader(leader);
         let reads = self.asking.drain(..).chain(self.waiting.drain(..));
         out.outputs.extend(reads.map(|read| Output::Unreadable { read, why }));

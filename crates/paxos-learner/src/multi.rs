@@ -16,7 +16,7 @@ use paxos_messages::{
     Ballot, Bytes, SharedSlots, Slot, Vote,
     multi::{Effects, Entry, Event, Message, Output, Record, Request, Timer},
 };
-use paxos_process::{NodeSet, Process, Value};
+use paxos_process::{NodeId, NodeSet, Process, Value};
 use paxos_quorums::Quorums;
 
 pub use self::log::PAGE;
@@ -118,6 +118,49 @@ impl<V: Value> Learner<V> {
         }
     }
 
+    /// Handles a message like `step`, but also if its sender is not a voter. The leader of a log whose members change may
+    /// be a node that this learner does not know yet.
+    pub fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
+        match message {
+            Message::Accept { ballot, slot, value, chosen } => {
+                self.proposal(slot, ballot, value, false);
+                self.commit_up_to(ballot, chosen, out);
+            }
+            Message::AcceptAll { proposals, chosen } => {
+                self.proposals(&proposals, false);
+                self.commit_up_to(proposals.ballot(), chosen, out);
+            }
+            Message::Accepted { ballot, slot } => self.vote(from, slot, ballot, out),
+            Message::AcceptedAll { ballot, from: first, until } => self.votes(from, first..until, ballot, out),
+            Message::Heartbeat { ballot, chosen, everywhere, .. } => {
+                self.commit_up_to(ballot, chosen, out);
+                self.learned_by_all(everywhere);
+            }
+            Message::Learn { slot, value } => {
+                self.learn_chosen(slot, value, out);
+                self.turn_page(from, out);
+            }
+            Message::Snapshot(part) | Message::SnapshotAndMembers(part, _) => {
+                self.snapshot(part, out);
+                self.turn_page(from, out);
+            }
+            Message::Fetch { from: slot, partial } => self.log.page(NodeSet::only(from), slot, partial, out),
+            _ => {} // messages for other roles
+        }
+    }
+
+    /// From now on, votes are counted with these quorums. Pass only votes for slots that have these voters.
+    pub const fn set_voters(&mut self, quorums: Quorums) {
+        self.quorums = quorums;
+    }
+
+    /// The ballot of the proposal from which this learner has the value of `slot`. `None` if another node has reported the
+    /// value, or if it is not stored.
+    #[must_use]
+    pub fn learned_in(&self, slot: Slot) -> Option<Ballot> {
+        self.log.values.get(slot).map(|vote| vote.ballot).filter(|ballot| *ballot != NO_BALLOT)
+    }
+
     /// Whether `slot` can still be learned.
     fn is_open(&self, slot: Slot) -> bool {
         self.learned() <= slot && slot < Slot::END
@@ -162,32 +205,9 @@ impl<V: Value> Process for Learner<V> {
 
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
-            Event::Receive { from, message } if self.quorums.members().contains(from) => match message {
-                Message::Accept { ballot, slot, value, chosen } => {
-                    self.proposal(slot, ballot, value, false);
-                    self.commit_up_to(ballot, chosen, out);
-                }
-                Message::AcceptAll { proposals, chosen } => {
-                    self.proposals(&proposals, false);
-                    self.commit_up_to(proposals.ballot(), chosen, out);
-                }
-                Message::Accepted { ballot, slot } => self.vote(from, slot, ballot, out),
-                Message::AcceptedAll { ballot, from: first, until } => self.votes(from, first..until, ballot, out),
-                Message::Heartbeat { ballot, chosen, everywhere, .. } => {
-                    self.commit_up_to(ballot, chosen, out);
-                    self.learned_by_all(everywhere);
-                }
-                Message::Learn { slot, value } => {
-                    self.learn_chosen(slot, value, out);
-                    self.turn_page(from, out);
-                }
-                Message::Snapshot(part) => {
-                    self.snapshot(part, out);
-                    self.turn_page(from, out);
-                }
-                Message::Fetch { from: slot, partial } => self.log.page(NodeSet::only(from), slot, partial, out),
-                _ => {} // messages for other roles
-            },
+            Event::Receive { from, message } if self.quorums.members().contains(from) => {
+                self.receive(from, message, out)
+            }
             Event::Request(Request::Compact { upto, state }) => self.compact(upto, state),
             Event::Receive { .. } | Event::Start | Event::Timeout(_) | Event::Request(_) => {}
         }
@@ -201,7 +221,13 @@ impl<V: Value> Process for Learner<V> {
             Record::AcceptedAll(proposals) => self.proposals(&proposals, true),
             Record::Chosen(ballot, upto) => self.commit_up_to(ballot, upto, out),
             Record::Learned(slot, value) => self.learn_chosen(slot, value, out),
-            Record::Snapshot(part) => self.snapshot(part, out),
+            Record::Snapshot(part) | Record::SnapshotAndMembers(part, _) => self.snapshot(part, out),
+            // A mark confirms the votes of one ballot. This record confirms the last vote in each slot.
+            Record::Settled(upto) => {
+                while let Some(vote) = self.proposed.get(self.learned()).filter(|_| self.learned() < upto) {
+                    self.learn_chosen(self.learned(), vote.value.clone(), out);
+                }
+            }
             Record::Round(_) | Record::Promised(_) | Record::Forgotten(_) | Record::Recalled(..) => {} // other roles
         }
     }

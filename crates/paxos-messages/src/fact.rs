@@ -3,7 +3,7 @@
 //! Each protocol has its own messages, and translates them into [`Fact`]s. So the same invariants, the same trace
 //! format and the same type of history work for all protocols.
 
-use alloc::vec::Vec;
+use alloc::{string::String, vec::Vec};
 
 use paxos_process::{NodeSet, Process, Value};
 
@@ -148,6 +148,17 @@ pub trait Observed: Process {
         Vec::new()
     }
 
+    /// If the members of the log can change, returns the first ones, as the text of `Members` in `paxos-members`.
+    fn first_members(&self) -> Option<String> {
+        None
+    }
+
+    /// If `value` is a change of members, returns it as the text of `Change` in `paxos-members`. A checker finds the voters
+    /// of each slot from the chosen changes, and not from what the processes believe.
+    fn change_of_members(&self, _value: &Self::Decree) -> Option<String> {
+        None
+    }
+
     /// Creates the process that replaces this one after its disk was lost. The new process knows that its data is lost.
     /// `life` is the number of this start. Returns `None` if the protocol has no recovery rule. The node must then stay
     /// down.
@@ -224,6 +235,14 @@ impl<W: Wrapper> Observed for W {
 
     fn unasked() -> Vec<Self::Decree> {
         W::Inner::unasked()
+    }
+
+    fn first_members(&self) -> Option<String> {
+        self.inner().first_members()
+    }
+
+    fn change_of_members(&self, value: &Self::Decree) -> Option<String> {
+        self.inner().change_of_members(value)
     }
 
     fn is_searched(timer: Self::Timer) -> bool {

@@ -35,8 +35,7 @@ use crate::{Ballot, Bytes, Phase, Slot, Vote};
 // ANCHOR: entry
 /// The content of a slot.
 ///
-/// This is an enum, so that a log can also decide other things than commands. A change of members would be a third
-/// variant.
+/// A change of members is a command too: see `paxos-members`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Entry<V> {
@@ -185,6 +184,8 @@ pub enum Message<V> {
         /// The slot after the last vote.
         until: Slot,
     },
+    /// A part of a snapshot that replaces changes of members, and the result of these changes: see `paxos-members`.
+    SnapshotAndMembers(SnapshotPart, Bytes),
 }
 // ANCHOR_END: message
 
@@ -223,7 +224,7 @@ impl<V> Message<V> {
     pub const fn bulk(&self) -> Option<BulkId> {
         match self {
             Self::Learn { slot, .. } => Some((slot.0, 0)),
-            Self::Snapshot(part) => Some(part.bulk()),
+            Self::Snapshot(part) | Self::SnapshotAndMembers(part, _) => Some(part.bulk()),
             _ => None,
         }
     }
@@ -246,7 +247,8 @@ impl<V> Message<V> {
             | Self::Alive { .. }
             | Self::Fetch { .. }
             | Self::Learn { .. }
-            | Self::Snapshot(_) => Phase::Learn,
+            | Self::Snapshot(_)
+            | Self::SnapshotAndMembers(..) => Phase::Learn,
         }
     }
 }
@@ -276,6 +278,11 @@ pub enum Record<V> {
     Recalled(Option<Ballot>, Slot),
     /// Several `Accepted` for neighbouring slots.
     AcceptedAll(Proposals<V>),
+    /// A part of a snapshot that replaces changes of members, and the result of these changes: see `paxos-members`.
+    SnapshotAndMembers(SnapshotPart, Bytes),
+    /// All slots below this one are chosen, and the earlier records contain their values. A node writes this before it
+    /// votes that the old voters may stop.
+    Settled(Slot),
 }
 // ANCHOR_END: record
 

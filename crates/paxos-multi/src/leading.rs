@@ -22,17 +22,25 @@ impl<V: Value> Replica<V> {
     }
 
     pub(crate) fn others(&self) -> NodeSet {
-        self.quorums.members().without(self.id)
+        self.proposer.nodes().without(self.id)
     }
 
     /// Opens a ballot, unless this node already leads, has lost its disk, or may not vote yet because another leader
     /// may have a lease. A node that has lost its disk opens its ballot in `recollect`, after all other nodes have
     /// answered.
     pub(crate) fn campaign(&mut self, out: &mut Effects<V>) {
-        if self.recall.is_none() && self.proposer.leads().is_none() && self.detector.may_campaign() {
+        if self.recall.is_none() && self.proposer.leads().is_none() && self.may_lead() && self.detector.may_campaign() {
             self.proposer.heard_of(self.acceptor.promised());
             self.open(NodeSet::EMPTY, out);
         }
+    }
+
+    /// With leases, a follower promises nothing while a leader that it has answered may have a lease. But a leader that
+    /// opens a higher ballot has ended its own lease, and those of lower ballots had ended before its election. So its
+    /// followers need not wait, and a change of members does not stop the log for the time of a lease.
+    pub(crate) fn may_promise(&self, candidate: NodeId, ballot: Ballot) -> bool {
+        let is_own_leader = self.followed.is_some_and(|led| led.node == candidate && led < ballot);
+        self.detector.may_vote() || is_own_leader && !self.detector.has_just_started()
     }
 
     fn open(&mut self, needed: NodeSet, out: &mut Effects<V>) {
@@ -88,8 +96,10 @@ impl<V: Value> Replica<V> {
     }
 
     /// This node has learned the slots from `before` on.
-    fn learned(&mut self, before: Slot, out: &mut Effects<V>) {
-        let learned = self.learner.learned();
+    pub(crate) fn learned(&mut self, before: Slot, out: &mut Effects<V>) {
+        let (learned, others, voters) = (self.learner.learned(), self.others(), self.proposer.voters());
+        let has_new_voters = self.apply_changes(before);
+        self.record_overwritten(before, out);
         self.acceptor.forget_below(learned);
         if self.proposer.leads().is_some_and(|ballot| self.learner.is_chosen_in(ballot, before)) {
             self.proposer.learned_own(learned, out);
@@ -97,6 +107,13 @@ impl<V: Value> Replica<V> {
             self.proposer.learned(learned, |slot| self.learner.chosen(slot), out);
         }
         self.follow(out);
+        // The next step of a change waits until other nodes know about this one. Removed nodes get a last heartbeat.
+        if (others, voters) != (self.others(), self.proposer.voters()) {
+            self.send_heartbeat(others.union(self.others()), out);
+        }
+        if has_new_voters {
+            self.voters_changed(out);
+        }
         if let Some(ballot) = self.recall.as_ref().and_then(|recall| recall.outcome(learned)) {
             self.acceptor.recall(Some(ballot), learned, out);
             self.recall = None;
@@ -106,16 +123,22 @@ impl<V: Value> Replica<V> {
         // a lower ballot. (Mutant M15 of `paxos-mutants` does not wait.)
         if let (false, Some(ballot), Some(from)) = (self.serves, self.proposer.leads(), self.proposer.serves_from())
             && from <= learned
+            && self.proposer.may_propose()
         {
             self.serves = true;
             out.emit(Output::Leads { ballot });
         }
+        self.complete_change(out);
     }
 
     /// Sends a heartbeat to all other nodes. It reports how far the log is chosen, and its answers confirm the waiting
     /// reads.
     pub(crate) fn say_heartbeat(&mut self, out: &mut Effects<V>) {
-        let (Some(ballot), others) = (self.proposer.leads(), self.others()) else { return };
+        self.send_heartbeat(self.others(), out);
+    }
+
+    fn send_heartbeat(&mut self, others: NodeSet, out: &mut Effects<V>) {
+        let Some(ballot) = self.proposer.leads() else { return };
         let (round, chosen) = (self.reads.round(), self.learner.learned());
         let everywhere = self.progress.learned_by_all(others, chosen);
         self.learner.learned_by_all(everywhere);
@@ -131,7 +154,7 @@ impl<V: Value> Replica<V> {
             self.say_heartbeat(out);
             let (round, leads) = (self.reads.round(), self.proposer.leads());
             let own = !self.acceptor.is_recovering() && self.acceptor.promised() <= leads;
-            if !own || !self.reads.answer(self.id, round, &self.quorums, out) {
+            if !own || !self.reads.confirm(self.id, round, &self.proposer.voters(), out) {
                 return;
             }
         }
@@ -151,9 +174,10 @@ impl<V: Value> Replica<V> {
             if self.learner.learned() < learned && !self.learner.is_fetching() {
                 self.learner.fetch(NodeSet::only(from), out);
             }
-            if self.reads.answer(from, round, &self.quorums, out) {
+            if self.reads.confirm(from, round, &self.proposer.voters(), out) {
                 self.question(out);
             }
+            self.complete_change(out);
         }
     }
 
@@ -164,7 +188,7 @@ impl<V: Value> Replica<V> {
         from: NodeId,
         ballot: Ballot,
         round: u64,
-        event: Event<V>,
+        message: Message<V>,
         out: &mut Effects<V>,
     ) {
         let highest = self.acceptor.promised().max(self.proposer.leads());
@@ -172,6 +196,9 @@ impl<V: Value> Replica<V> {
             return out.send(NodeSet::only(from), Message::Refused { ballot, promised, phase: Phase::Learn });
         }
         self.unanswered = None;
+        if self.members.is_some() && self.detector.is_leased() {
+            self.followed = self.followed.max(Some(ballot));
+        }
         self.proposer.heard_of(Some(ballot));
         if self.proposer.opened() < Some(ballot) {
             self.proposer.stop();
@@ -181,7 +208,7 @@ impl<V: Value> Replica<V> {
         if is_new {
             out.emit(Output::Follows { leader: Some(from) });
         }
-        self.learn(out, |learner, out| learner.step(event, out));
+        self.learn(out, |learner, out| learner.receive(from, message, out));
         if is_new {
             self.learner.fetch(NodeSet::only(from), out); // the node that was asked before may have stopped
         } else {
@@ -225,9 +252,10 @@ impl<V: Value> Replica<V> {
     /// Asks `node` to become the leader, if it is running and can get its missing slots from the log. This leader stops
     /// proposing at the same time, because the new leader could replace the later proposals of this one.
     pub(crate) fn transfer(&mut self, node: NodeId, out: &mut Effects<V>) {
+        let is_voter = self.proposer.voters().first.members().contains(node);
         let lacks = self.learner.learned().0.saturating_sub(self.progress.of(node).0);
         let near = lacks <= self.options.window.max(self.options.retain.min(NEAR));
-        if self.proposer.leads().is_some() && self.detector.is_alive(node) && near {
+        if self.proposer.leads().is_some() && is_voter && self.detector.is_alive(node) && near {
             out.send(NodeSet::only(node), Message::Campaign);
             self.step_down(out);
         }
@@ -249,15 +277,18 @@ impl<V: Value> Replica<V> {
 
     /// If this node has lost its disk and all other nodes have answered, it opens a ballot above all ballots that it
     /// may have promised. This replaces the leader, and the new leader accepts requests only when it knows all chosen
-    /// values. So the node first learns from the current leader.
+    /// values. So the node first learns from the current leader. It also waits while the open slots have two sets of
+    /// voters, because the rule of [`Recovery`](crate::Recovery) is about one set.
     pub(crate) fn recollect(&mut self, out: &mut Effects<V>) {
         let Some(recall) = &mut self.recall else { return };
+        let voters = self.proposer.voters();
         if !self.proposer.is_electing()
+            && voters.next.is_none()
             && !self.learner.is_behind()
-            && let Some(highest) = recall.highest(self.id, &self.quorums)
+            && let Some(highest) = recall.highest(self.id, &voters.first)
         {
             self.proposer.heard_of(highest);
-            self.open(self.others(), out);
+            self.open(voters.members().without(self.id), out);
         }
     }
 }

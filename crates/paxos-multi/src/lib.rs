@@ -30,6 +30,7 @@
 //! - `leading.rs` starts and ends the leadership of a node.
 //! - The failure detector and the reads that are not in the log come from `paxos-leader`.
 //! - [`Recovery`] is the recovery of a node that has lost its disk.
+//! - `change.rs` changes the members of the log: see [`Replica::changeable`].
 //! - [`ProgressTracker`] is what the leader knows about the logs of the other nodes.
 //! - [`Replica::thrifty`] makes the leader send proposals to a quorum instead of all nodes.
 //! - `Replica::step_all` proposes successive commands with one message, and the acceptors write one record.
@@ -78,7 +79,6 @@
 //!
 //! # What it does not do
 //!
-//! - The members of a cluster cannot change.
 //! - It does not execute commands, manage clients, or put several commands into one slot. A command can be any value,
 //!   also a batch of commands. `paxos-kv` does all three.
 //! - It does not report the result of a command to the client. The node that proposed the command sees it in the log
@@ -94,14 +94,17 @@ mod replica;
 
 mod leading;
 
+mod change;
 mod progress;
 mod proposals;
 mod recovery;
+mod snapshots;
 mod thrifty;
 
 mod observed;
 
 pub use paxos_leader::Options;
+pub use paxos_members as members;
 pub use paxos_messages as messages;
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;

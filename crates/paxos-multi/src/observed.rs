@@ -1,6 +1,10 @@
 //! Translates the messages and outputs of a replica into facts for the checkers.
 
-use alloc::{vec, vec::Vec};
+use alloc::{
+    string::{String, ToString},
+    vec,
+    vec::Vec,
+};
 
 use paxos_messages::{
     Fact, Memory, Observed, Phase, Slot, Vote,
@@ -56,7 +60,16 @@ impl<V: Value> Observed for Replica<V> {
 
     fn without_memory(&self, life: u64) -> Option<Self> {
         let leased = self.detector.is_leased();
-        Some(Self::without_memory(self.id, self.quorums, self.options, life).thrifty(self.thrifty).leased(leased))
+        let new = Self::without_memory(self.id, self.quorums, self.options, life).thrifty(self.thrifty).leased(leased);
+        Some(self.members.iter().fold(new, |new, members| new.changeable(members.commands().clone())))
+    }
+
+    fn first_members(&self) -> Option<String> {
+        Some(self.members.as_ref()?.first().members.to_string())
+    }
+
+    fn change_of_members(&self, value: &Entry<V>) -> Option<String> {
+        Some(self.members.as_ref()?.change(value)?.to_string())
     }
 
     fn is_searched(timer: Timer) -> bool {

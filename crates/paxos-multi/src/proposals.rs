@@ -13,7 +13,8 @@ use crate::Replica;
 impl<V: Value> Replica<V> {
     /// Proposes commands that have arrived together.
     pub(crate) fn propose_all(&mut self, commands: Vec<V>, out: &mut Effects<V>) {
-        if self.proposer.leads().is_some() {
+        let is_change = |command| self.members.as_ref().is_some_and(|members| members.recognise(command).is_some());
+        if self.proposer.leads().is_some() && !(self.members.is_some() && commands.iter().any(is_change)) {
             self.proposer.propose_all(commands, out);
         } else {
             commands.into_iter().for_each(|command| self.request(Request::Propose(command), out));

@@ -1,11 +1,12 @@
 //! A node with three roles, a failure detector and reads. This file only passes each event to these parts, in the right
 //! order.
 
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec::Vec};
 
 use paxos_acceptor::multi::Acceptor;
 use paxos_leader::{Detector, Reads, step_together};
 use paxos_learner::multi::Learner;
+use paxos_members::Membership;
 use paxos_messages::{
     Ballot, Slot,
     multi::{Effects, Event, Message, Output, Record, Refusal, Request, Timer, Until},
@@ -21,7 +22,14 @@ use crate::{Options, progress::ProgressTracker, recovery::Recovery};
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Replica<V> {
     pub(crate) id: NodeId,
+    /// The first members.
     pub(crate) quorums: Quorums,
+    /// The later ones. `None` if the members cannot change.
+    pub(crate) members: Option<Arc<Membership<V>>>,
+    /// The last ballot in which this node has proposed that the old voters may stop.
+    pub(crate) settles: Option<Ballot>,
+    /// With leases and members that can change: the highest ballot whose heartbeat this node has answered.
+    pub(crate) followed: Option<Ballot>,
     pub(crate) options: Options,
     /// Whether this node, as the leader, asks only as many acceptors for votes as it needs.
     pub(crate) thrifty: bool,
@@ -49,6 +57,9 @@ impl<V: Value> Replica<V> {
         Self {
             id,
             quorums,
+            members: None,
+            settles: None,
+            followed: None,
             options,
             thrifty: false,
             proposer: Proposer::new(id, quorums, options.window),
@@ -134,7 +145,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         let event = |message| Event::Receive { from, message };
         match message {
-            Message::Prepare { ballot, from: slot } if !self.detector.may_vote() => {
+            Message::Prepare { ballot, from: slot } if !self.may_promise(from, ballot) => {
                 self.unanswered = self.unanswered.max(Some((ballot, from, slot)));
             }
             Message::Prepare { ballot, .. } => {
@@ -153,6 +164,7 @@ impl<V: Value> Replica<V> {
                     out.set_timer(Timer::Election);
                 }
             }
+            Message::Accept { ref value, .. } if !self.may_vote_for(value, out) => {}
             Message::Accept { ballot, slot, value, chosen } => {
                 let voted = self.acceptor.accept(from, slot, ballot, &value, out);
                 // If the acceptor refuses a proposal, the learner ignores it too: the leader of the higher ballot will
@@ -170,23 +182,32 @@ impl<V: Value> Replica<V> {
                 }
                 self.proposed(from, proposals.ballot(), voted, chosen, out);
             }
+            Message::Accepted { slot, .. } if self.counts_below() <= slot => {}
             Message::Accepted { ballot, slot } => {
                 self.voted(from, ballot, slot);
                 self.learn(out, |learner, out| learner.vote(from, slot, ballot, out));
             }
             Message::AcceptedAll { ballot, from: first, until } => {
                 self.voted(from, ballot, first);
-                self.learn(out, |learner, out| learner.votes(from, first..until, ballot, out));
+                let slots = first..until.min(self.counts_below());
+                self.learn(out, |learner, out| learner.votes(from, slots, ballot, out));
             }
             Message::Learn { .. } | Message::Snapshot(_) => {
-                self.learn(out, |learner, out| learner.step(event(message), out));
+                self.learn(out, |learner, out| learner.receive(from, message, out));
             }
-            Message::Fetch { .. } => self.learner.step(event(message), out),
+            Message::SnapshotAndMembers(part, members) => {
+                let before = self.learner.learned();
+                self.install(Some(from), part, &members, out);
+                if before < self.learner.learned() {
+                    self.learned(before, out);
+                }
+            }
+            Message::Fetch { .. } => self.teach(from, message, out),
             Message::Refused { .. } => {
                 self.proposer.step(event(message), out);
                 self.follow(out);
             }
-            Message::Heartbeat { ballot, round, .. } => self.heartbeat(from, ballot, round, event(message), out),
+            Message::Heartbeat { ballot, round, .. } => self.heartbeat(from, ballot, round, message, out),
             Message::Alive { ballot, round, learned } => self.alive(from, ballot, round, learned, out),
             Message::Probe { round } => {
                 if self.recall.is_none() && self.detector.is_willing() {
@@ -232,6 +253,7 @@ impl<V: Value> Replica<V> {
             Request::Propose(value) if self.proposer.leads().is_none() => {
                 out.emit(Output::Refused { value, why: Refusal::NotLeader(self.detector.other_leader()) });
             }
+            Request::Propose(value) if self.is_void(&value) => out.emit(Output::Refused { value, why: Refusal::Busy }),
             Request::Propose(value) => self.proposer.step(Event::Request(Request::Propose(value)), out),
             Request::Read(read) if !self.serves => {
                 out.emit(Output::Unreadable { read, why: Refusal::NotLeader(self.detector.other_leader()) });
@@ -283,7 +305,7 @@ impl<V: Value> Replica<V> {
                 let had = self.detector.leader();
                 self.proposer.stop();
                 let (alone, others) = (self.detector.on_election_timeout(out), self.others());
-                if !others.is_empty() {
+                if !others.is_empty() && self.may_lead() {
                     out.send(others, Message::Probe { round: self.detector.round() });
                 }
                 if alone {
@@ -315,7 +337,7 @@ impl<V: Value> Process for Replica<V> {
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Start => self.start(out),
-            Event::Receive { from, message } if self.quorums.members().contains(from) => {
+            Event::Receive { from, message } if self.members.is_some() || self.quorums.members().contains(from) => {
                 self.receive(from, message, out);
             }
             Event::Receive { .. } => {} // the sender is not a member
@@ -331,6 +353,7 @@ impl<V: Value> Process for Replica<V> {
     }
 
     fn replay(&mut self, record: Record<V>) {
+        let before = self.learner.learned();
         match record {
             Record::Round(_) => self.proposer.replay(record),
             Record::Promised(_) => self.acceptor.replay(record),
@@ -338,7 +361,10 @@ impl<V: Value> Process for Replica<V> {
                 self.acceptor.replay(record.clone());
                 self.learner.replay(record);
             }
-            Record::Chosen(..) | Record::Learned(..) | Record::Snapshot(_) => self.learner.replay(record),
+            Record::Chosen(..) | Record::Learned(..) | Record::Snapshot(_) | Record::Settled(_) => {
+                self.learner.replay(record)
+            }
+            Record::SnapshotAndMembers(part, members) => self.install(None, part, &members, &mut Effects::new()),
             Record::Forgotten(life) => {
                 self.acceptor.replay(record);
                 // Each start needs a new number, because the node may have opened a ballot before the crash and lost
@@ -352,6 +378,7 @@ impl<V: Value> Process for Replica<V> {
                 self.recall = None;
             }
         }
+        self.apply_changes(before);
         self.acceptor.forget_below(self.learner.learned());
         let learned = self.learner.learned();
         self.proposer.learned(learned, |slot| self.learner.chosen(slot), &mut Effects::new());
@@ -361,7 +388,7 @@ impl<V: Value> Process for Replica<V> {
     fn checkpoint(&self) -> Vec<Record<V>> {
         let mut records: Vec<_> = self.recall.iter().map(|recall| Record::Forgotten(recall.life())).collect();
         records.extend(self.proposer.checkpoint());
-        records.extend(self.learner.checkpoint());
+        records.extend(self.learner_checkpoint());
         records.extend(self.acceptor.checkpoint());
         records
     }

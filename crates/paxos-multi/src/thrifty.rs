@@ -33,14 +33,15 @@ impl<V: Value> Replica<V> {
     /// sends no more proposals to the other acceptors. Votes in slots that are already learned do not matter.
     pub(crate) fn spare(&mut self, from: NodeId, slot: Slot, ballot: Ballot) {
         if self.thrifty && self.proposer.leads() == Some(ballot) && self.learner.learned() <= slot {
+            let quorums = self.proposer.voters().first;
             let voters = self.learner.voters(slot, Some(ballot)).with(from);
-            if self.quorums.is_phase2(voters.with(self.id)) {
+            if quorums.is_phase2(voters.with(self.id)) {
                 // With a grid or with weights, some of these votes may not be needed.
                 let asked = voters.without(self.id).iter().fold(voters.with(self.id), |asked, voter| {
                     let fewer = asked.without(voter);
-                    if self.quorums.is_phase2(fewer) { fewer } else { asked }
+                    if quorums.is_phase2(fewer) { fewer } else { asked }
                 });
-                self.proposer.spare(self.quorums.members().difference(asked));
+                self.proposer.spare(quorums.members().difference(asked));
             }
         }
     }

@@ -6,15 +6,18 @@
 
 use std::path::Path;
 
-use paxos_multi::{Options, Replica};
+use paxos_multi::{Options, Replica, members::Commands, process::NodeSet, quorums::Quorums};
 use paxos_sim::{Header, World, golden};
 
 #[test]
 fn scripts_give_their_stored_results() {
     let fresh = |header: &Header| {
         let [thrifty, leases] = ["thrifty", "leases"].map(|name| header.options.contains_key(name));
-        let replica = |id| Replica::<String>::new(id, header.quorums, Options::default());
-        let replica = |id| replica(id).thrifty(thrifty).leased(leases);
+        let option = |name| header.options.get(name).copied();
+        let options = Options { window: option("window").unwrap_or(64), ..Options::default() };
+        let first = option("members").and_then(|count| Quorums::majority(NodeSet::first(count as u8)).ok());
+        let replica = |id| Replica::<String>::new(id, first.unwrap_or(header.quorums), options);
+        let replica = |id| replica(id).thrifty(thrifty).leased(leases).changeable(Commands::text());
         World::new(header.setting(), replica)
     };
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");

@@ -73,6 +73,7 @@ pub use paxos_fast as fast;
 pub use paxos_instances as instances;
 pub use paxos_leader as leader;
 pub use paxos_learner as learner;
+pub use paxos_members as members;
 pub use paxos_messages as messages;
 pub use paxos_multi as multi;
 pub use paxos_process as process;

@@ -3,7 +3,7 @@
 use std::hash::Hash;
 
 use paxos_catalogue::{ENTRIES, Entry, Make, Options, Protocol, Purpose, Subject, Visitor, acceptors, find};
-use paxos_quorums::Quorums;
+use paxos_quorums::{Quorums, Rule};
 use paxos_sim::{Header, Invariant, Scriptable, Setting, World};
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -58,11 +58,18 @@ pub fn enter<W: InWorld>(header: &Header, what: W) -> Result<W::Output, String> 
         return Err(format!("invalid protocol {name:?}: expected {}", protocols()));
     };
     let quorums = acceptors(header)?;
-    let acceptors = header.options.get("acceptors").map_or_else(
-        || "quorums".to_owned(),
-        |first| format!("Quorums::majority(NodeSet::first({first})).expect(\"a majority\")"),
-    );
-    let replica = replica(entry, &options, &acceptors);
+    let (rule, first) = (quorums.rule(), quorums.members().len());
+    let acceptors = match rule {
+        _ if quorums == header.quorums => "quorums".to_owned(),
+        Rule::Majority => format!("Quorums::majority(NodeSet::first({first})).expect(\"a majority\")"),
+        _ => format!("quorums.rule().of(NodeSet::first({first})).expect(\"quorums\")"),
+    };
+    let changeable = match (header.options.contains_key("members"), is_store) {
+        (false, _) => "",
+        (true, false) => ".changeable(paxos_members::Commands::text())",
+        (true, true) => ".changeable(Batch::CHANGES)",
+    };
+    let replica = replica(entry, &options, &acceptors) + changeable;
     let kind = if is_store { of_store(entry, &replica, &options) } else { of_replica(entry, replica) };
     let inside = Inside { what, setting, quorums, kind };
     Ok(paxos_catalogue::enter(name, &options, inside).expect("the protocol is in the catalogue"))
@@ -85,7 +92,7 @@ impl<W: InWorld> Visitor<String> for Inside<W> {
 
     fn any<P: Subject>(self, make: impl Make<P>) -> W::Output {
         let Self { what, setting, quorums, kind } = self;
-        what.run(|| World::new(setting, |id| make(id, quorums)), &kind)
+        what.run(|| World::new(setting, |id| make(id, quorums).with_changes()), &kind)
     }
 }
 
@@ -123,10 +130,11 @@ fn of_store(entry: &Entry, replica: &str, options: &Options) -> Kind {
     }
     let mut uses = vec!["paxos_kv::{Batch, Options, Service}", entry.replica];
     uses.sort_unstable();
+    let changeable = if replica.contains(".changeable(") { ".changeable()" } else { "" };
     Kind {
         uses,
         process: "Service<Replica<Batch>>",
-        make: format!("Service::new({replica}, {:?})", options.store),
+        make: format!("Service::new({replica}, {:?}){changeable}", options.store),
         // A chosen value can be a batch of several commands, and no client has proposed this batch. So validity is not
         // checked.
         judged_by: "Invariant::ALL.map(|all| if all == Invariant::Validity { Invariant::Agreement } else { all })",

@@ -41,12 +41,14 @@
 #![no_std]
 
 mod error;
+mod joint;
 mod rule;
 mod weights;
 
 use core::fmt;
 
 pub use error::QuorumError;
+pub use joint::Joint;
 pub use paxos_process::{NodeId, NodeSet};
 pub use rule::{NoRule, Rule};
 pub use weights::Weights;

@@ -110,6 +110,10 @@ impl Registers {
             Ask::Status | Ask::Inspect | Ask::Recovery | Ask::Progress => {
                 return out.emit(Output::Answer { token, reply: Reply::Status(self.status()) });
             }
+            Ask::Members | Ask::Change(_) => {
+                return out
+                    .emit(Output::Answer { token, reply: Reply::Objection(paxos_kv::members::Objection::Fixed) });
+            }
             Ask::Transfer(_) => return, // there is no leader
             Ask::Read(query) | Ask::ReadStale(query) => {
                 key_of(&Operation::Read(query.borrowed())).map(|key| (key, Wish::Read))

@@ -41,8 +41,8 @@ impl<P: Process<Request = Request, Output = Output>> Answers<P> for Answering {
 
     fn concerns_node(&self, ask: &Ask) -> bool {
         match ask {
-            Ask::Status | Ask::Inspect | Ask::Transfer(_) | Ask::Recovery | Ask::Progress => true,
-            Ask::Execute(_) | Ask::Read(_) | Ask::ReadStale(_) => false,
+            Ask::Status | Ask::Inspect | Ask::Transfer(_) | Ask::Recovery | Ask::Progress | Ask::Members => true,
+            Ask::Execute(_) | Ask::Read(_) | Ask::ReadStale(_) | Ask::Change(_) => false,
         }
     }
 

@@ -6,6 +6,7 @@
 //!   protects. Its name says which rule was broken.
 
 mod history;
+mod voters;
 
 use std::{fmt, str::FromStr};
 
@@ -37,7 +38,7 @@ pub enum Invariant {
     /// After a value is chosen, every proposal in a higher ballot has this value (P2b of the paper).
     ChosenStaysChosen,
     /// When an acceptor sends a promise or a vote, the record is already on its disk. It is still there after every
-    /// restart.
+    /// restart. A vote that old voters may stop also needs the values of their slots on this disk.
     DurableBeforeVote,
     /// Every node delivers the slots to its application in order and without gaps. A snapshot replaces all slots below
     /// it. No extra rule is needed to make two nodes deliver the same value in a slot: only chosen values are
@@ -89,7 +90,7 @@ impl Invariant {
     }
 
     /// Whether the invariant holds for `history`. `quorums` decides which values are chosen, even if the processes use
-    /// other quorums.
+    /// other quorums. If the members of a log can change, the chosen changes decide.
     #[must_use]
     pub fn holds<V: Value>(self, history: &History<V>, quorums: &Quorums) -> bool {
         self.holds_for(&history.part_of(Some((Slot(0), Slot(u64::MAX)))), quorums)
@@ -103,13 +104,15 @@ impl Invariant {
             Self::Agreement => {
                 // The chosen values are in slot order. If each value equals the next value of the same slot, all values
                 // of a slot are equal.
-                let all = || chosen(votes, quorums);
+                let all = || chosen(history, votes, quorums);
                 all().zip(all().skip(1)).all(|(one, next)| one.0 != next.0 || one.2 == next.2)
             }
-            Self::Validity => chosen(votes, quorums).all(|(_, _, value)| history.wanted.binary_search(value).is_ok()),
+            Self::Validity => {
+                chosen(history, votes, quorums).all(|(_, _, value)| history.wanted.binary_search(value).is_ok())
+            }
             Self::OnlyChosenIsLearned => learned.iter().all(|(slot, value)| {
                 let there = slots(votes, (*slot, *slot), |(slot, ..)| *slot);
-                chosen(there, quorums).any(|(_, _, chosen)| chosen == value)
+                chosen(history, there, quorums).any(|(_, _, chosen)| chosen == value)
             }),
             Self::OneValuePerBallot => {
                 // Both lists are sorted by slot and ballot, so the values of one ballot are next to each other.
@@ -121,7 +124,7 @@ impl Invariant {
             Self::ChosenStaysChosen => {
                 // A value that is chosen again in a higher ballot was already checked with the lower one.
                 let mut last = None;
-                chosen(votes, quorums).all(|(slot, ballot, value)| {
+                chosen(history, votes, quorums).all(|(slot, ballot, value)| {
                     let there = slots(proposals, (slot, slot), |(slot, ..)| *slot);
                     let mut higher = there.iter().filter(|(_, other, _)| ballot < *other);
                     last.replace((slot, value)) == Some((slot, value))
@@ -144,11 +147,12 @@ fn is_one_each<V>(votes: &[(Slot, Vote<V>, NodeSet)]) -> bool {
 /// The values that these votes have chosen, each with its slot and its ballot. A value can be chosen in several
 /// ballots.
 fn chosen<'a, V: Value>(
+    history: &'a History<V>,
     votes: &'a [(Slot, Vote<V>, NodeSet)],
     quorums: &'a Quorums,
 ) -> impl Iterator<Item = (Slot, Ballot, &'a V)> {
-    let is_chosen = |(_, vote, voters): &&(Slot, Vote<V>, NodeSet)| {
-        if vote.ballot == Ballot::FAST { quorums.is_fast(*voters) } else { quorums.is_phase2(*voters) }
+    let is_chosen = |(slot, vote, nodes): &&(Slot, Vote<V>, NodeSet)| {
+        history.voters.choose(*slot, vote.ballot, *nodes, quorums, history.gives_up_votes)
     };
     votes.iter().filter(is_chosen).map(|(slot, vote, _)| (*slot, vote.ballot, &vote.value))
 }

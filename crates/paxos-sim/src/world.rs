@@ -9,6 +9,7 @@ use std::{
     sync::Arc,
 };
 
+use paxos_members::Members;
 use paxos_messages::{Observed, Slot};
 use paxos_process::{Event, NodeId};
 
@@ -37,10 +38,12 @@ pub struct World<P: Observed> {
 
 impl<P: Observed + Clone + Hash> World<P> {
     /// Creates a cluster with the members of `setting`. `make` creates the process of each node, and all nodes are
-    /// started.
+    /// started. If the members of a log can change, its processes may begin with fewer: the others can join later.
     pub fn new(setting: Setting, make: impl Fn(NodeId) -> P) -> Self {
-        let nodes = setting.quorums.members().iter().map(|id| Arc::new(Node::new(id, make(id)))).collect();
+        let nodes: Vec<_> = setting.quorums.members().iter().map(|id| Arc::new(Node::new(id, make(id)))).collect();
         let mut history = History::new(P::unasked());
+        let first = nodes[0].process.first_members().and_then(|text| text.parse::<Members>().ok());
+        history.voters.first = first.filter(|first| first.voters() != setting.quorums.members());
         (history.gives_up_votes, history.promises_each_slot) = (P::GIVES_UP_VOTES, P::PROMISES_EACH_SLOT);
         let (setting, network, history) = (Arc::new(setting), Vec::new(), Arc::new(history));
         let mut world = Self { setting, nodes, network, history, spent: Spent::default(), flying: 0, unchecked: None };

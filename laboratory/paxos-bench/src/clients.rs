@@ -206,7 +206,12 @@ impl Clients {
             return; // the client no longer waits for this answer
         }
         match reply {
-            Reply::Status(_) | Reply::Inspected(_) | Reply::Recovery { .. } | Reply::Progress { .. } => {}
+            Reply::Status(_)
+            | Reply::Inspected(_)
+            | Reply::Recovery { .. }
+            | Reply::Progress { .. }
+            | Reply::Members(_)
+            | Reply::Objection(_) => {}
             // The client has sent its request again since, and waits for the answer to that.
             Reply::NotLeader { .. } | Reply::Busy | Reply::Unknown if !asked.waits_for(token) => {}
             // Follow only one redirect: two nodes may each believe that the other one is the leader.

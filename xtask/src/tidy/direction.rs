@@ -20,10 +20,11 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Pure, "paxos-proposer", "process messages quorums"),
     (Pure, "paxos-learner", "process messages quorums"),
     (Pure, "paxos-leader", "process messages quorums"),
+    (Pure, "paxos-members", "process messages quorums"),
     (Pure, "paxos-basic", "process quorums messages acceptor proposer learner"),
     (Pure, "paxos-fast", "process quorums messages acceptor learner"),
-    (Pure, "paxos-multi", "process quorums messages acceptor proposer learner leader"),
-    (Pure, "paxos-raft", "process quorums messages leader"),
+    (Pure, "paxos-multi", "process quorums messages acceptor proposer learner leader members"),
+    (Pure, "paxos-raft", "process quorums messages leader members"),
     (Pure, "paxos-cas", "process quorums messages acceptor"),
     // paxos-instances runs a complete instance of a single-decision protocol in each slot, and it uses the learner of a
     // log.
@@ -31,7 +32,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Pure, "paxos-protocols", ALL_PURE),
     // The simulator and the checker need ballots and facts to state the invariants, but they need no protocol. The
     // disks of the simulator contain the bytes of the real log, and the real recovery code reads them back.
-    (Driver, "paxos-sim", "process messages quorums codec wal text run"),
+    (Driver, "paxos-sim", "process messages quorums members codec wal text run"),
     // The recorder of runs writes the quorums of the cluster and the events of any process.
     (Driver, "paxos-run", "process messages quorums"),
     // A trace uses the same text formats as a simulated world and a script.
@@ -46,7 +47,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Both, "paxos", "protocols"),
     // paxos-kv is pure by default. Its feature `client` connects to nodes, whose addresses it reads from a file, `custom`
     // encodes the state machines of other programs, and `history` translates client histories.
-    (Both, "paxos-kv", "process messages codec node text judge"),
+    (Both, "paxos-kv", "process messages members codec node text judge"),
     // paxos-registers keeps the same store in registers. It is pure, and so is the part of paxos-kv that it uses.
     (Both, "paxos-registers", "process messages quorums cas kv"),
     // The catalogue gives every protocol, and a store on it, to code that works with any process.
@@ -103,7 +104,7 @@ const ANYTHING: &str = "*";
 
 /// The pure crates that `paxos-protocols` exports: all others.
 pub(crate) const ALL_PURE: &str =
-    "process quorums messages acceptor proposer learner leader basic fast multi raft cas instances";
+    "process quorums messages acceptor proposer learner leader members basic fast multi raft cas instances";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Layer {

@@ -115,7 +115,9 @@ impl Leader {
             | Reply::Failed(_)
             | Reply::Inspected(_)
             | Reply::Recovery { .. }
-            | Reply::Progress { .. } => Ok(answer),
+            | Reply::Progress { .. }
+            | Reply::Members(_)
+            | Reply::Objection(_) => Ok(answer),
         }
     }
 

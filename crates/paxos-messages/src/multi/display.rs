@@ -7,7 +7,7 @@ use core::{fmt, str::FromStr};
 use paxos_process::NodeId;
 
 use super::{Entry, Message, Output, Record, Refusal, Request, SnapshotPart, Timer, Until};
-use crate::{Slot, Vote};
+use crate::{Bytes, Slot, Vote};
 
 impl<V: fmt::Display> fmt::Display for Entry<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -53,6 +53,7 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
             Self::Remind { highest: None, .. } => f.write_str("Remind no ballot"),
             Self::AcceptAll { proposals, chosen } => write!(f, "Accept {proposals}, chosen {chosen}"),
             Self::AcceptedAll { ballot, from, until } => write!(f, "Accepted {ballot} {from}..{until}"),
+            Self::SnapshotAndMembers(part, members) => write!(f, "Snapshot {part}, {}", text(members)),
         }
     }
 }
@@ -89,8 +90,15 @@ impl<V: fmt::Display> fmt::Display for Record<V> {
             Self::Recalled(Some(promised), from) => write!(f, "Recalled {promised} from {from}"),
             Self::Recalled(None, from) => write!(f, "Recalled nothing from {from}"),
             Self::AcceptedAll(proposals) => write!(f, "Accepted {proposals}"),
+            Self::SnapshotAndMembers(part, members) => write!(f, "Snapshot {part}, {}", text(members)),
+            Self::Settled(upto) => write!(f, "Settled below {upto}"),
         }
     }
+}
+
+/// The members in a snapshot are text.
+fn text(members: &Bytes) -> impl fmt::Display {
+    members.as_slice().escape_ascii()
 }
 
 impl fmt::Display for Timer {

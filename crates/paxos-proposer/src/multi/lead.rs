@@ -28,7 +28,7 @@ pub(super) struct Lead<V> {
     progress: Slot,
     patience: Patience,
     /// Acceptors that the leader does not ask for votes, because the other acceptors are a quorum and answer.
-    spared: NodeSet,
+    pub(super) spared: NodeSet,
 }
 
 /// What all proposals of a leader have in common: the ballot, the progress of the log, and the receivers.
@@ -37,16 +37,16 @@ pub(super) struct Terms {
     pub(super) ballot: Ballot,
     /// This node knows that all slots below this one are chosen.
     pub(super) chosen: Slot,
-    /// The maximum number of slots in progress, from `chosen` on.
-    pub(super) window: u64,
+    /// The first slot in which the leader may not propose yet.
+    pub(super) end: Slot,
     pub(super) to: NodeSet,
 }
 
 impl<V: Value> Lead<V> {
     /// Creates a leader without proposals. All slots below `chosen` are chosen, and `recovered` contains no slots below
-    /// it.
-    pub(super) fn new(elected_by: NodeSet, recovered: Slots<Entry<V>>, chosen: Slot) -> Self {
-        let serves_from = recovered.last().map_or(chosen, |(slot, _)| slot.next());
+    /// it. If the voters change at `switch`, the leader fills all slots before it, so that the old voters can stop soon.
+    pub(super) fn new(elected_by: NodeSet, recovered: Slots<Entry<V>>, chosen: Slot, switch: Option<Slot>) -> Self {
+        let serves_from = recovered.last().map_or(chosen, |(slot, _)| slot.next()).max(switch.unwrap_or(Slot(0)));
         Self {
             elected_by,
             chosen,
@@ -96,7 +96,7 @@ impl<V: Value> Lead<V> {
 
     /// The number of slots in which this leader can propose values now.
     fn room(&self, terms: &Terms) -> u64 {
-        terms.chosen.0.saturating_add(terms.window).min(u64::MAX - 1).saturating_sub(self.next.0)
+        terms.end.0.min(u64::MAX - 1).saturating_sub(self.next.0)
     }
 
     /// Whether a command can be proposed in the next slot: all recovered values are chosen, and the window has room.
@@ -194,6 +194,12 @@ impl<V: Value> Proposer<V> {
     }
     // ANCHOR_END: learned
 
+    /// Whether this proposer would propose a command now.
+    #[must_use]
+    pub fn has_room(&self) -> bool {
+        matches!((self.terms(), &self.stage), (Some(terms), Stage::Leading(lead)) if lead.serves(&terms))
+    }
+
     /// Proposes a command in the next slot, or refuses it if this is not possible now.
     pub(super) fn request(&mut self, value: V, out: &mut Effects<V>) {
         let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage) else {
@@ -240,8 +246,9 @@ impl<V: Value> Proposer<V> {
 
     /// What all proposals have in common. `None` if no ballot was ever opened.
     pub(super) fn terms(&self) -> Option<Terms> {
-        let (chosen, window, to) = (self.chosen, self.window, self.quorums.members());
-        self.opened.map(|ballot| Terms { ballot, chosen, window, to })
+        let is_elected = self.may_propose && self.quorums.first.is_phase1(self.promised_by());
+        let end = if is_elected { self.known_voters() } else { Slot(0) };
+        self.opened.map(|ballot| Terms { ballot, chosen: self.chosen, end, to: self.nodes })
     }
 }
 

@@ -4,12 +4,14 @@ mod sorted;
 
 use std::hash::{Hash, Hasher};
 
+use paxos_members::Change;
 use paxos_messages::{Ballot, Fact, Memory, Slot, Vote};
 use paxos_process::{NodeId, NodeSet, Value};
+use paxos_quorums::Quorums;
 
 pub(crate) use sorted::Sorted;
 
-use super::Invariant;
+use super::{Invariant, voters::Voters};
 
 /// All messages and outputs of a run that matter for safety. Only checkers can read this, not the processes.
 ///
@@ -20,6 +22,8 @@ pub struct History<V> {
     pub(crate) proposals: Sorted<(Slot, Ballot, V)>,
     pub(crate) votes: Sorted<(Slot, Vote<V>, NodeSet)>,
     pub(crate) learned: Sorted<(Slot, V)>,
+    /// The voters of each slot. They follow from the votes, so they are not part of the hash.
+    pub(crate) voters: Voters<V>,
     /// The highest promise of each node: one for all slots, or one for each slot.
     promised: Sorted<(Option<Slot>, NodeId, Ballot)>,
     /// The reads that are not answered yet. Each has the first slot that no application had received when the read was
@@ -55,6 +59,7 @@ impl<V: Value> History<V> {
             proposals: Sorted::new(),
             votes: Sorted::new(),
             learned: Sorted::new(),
+            voters: Voters::new(),
             promised: Sorted::new(),
             reads: Sorted::new(),
             violators: [NodeSet::EMPTY; Invariant::ALL.len()],
@@ -127,6 +132,31 @@ impl<V: Value> History<V> {
             }
             Fact::All(_) => unreachable!("a world records each fact separately"),
         }
+    }
+
+    /// Whether the votes of `nodes` in `ballot` choose a value in `slot`. `quorums` are those of the world. They count
+    /// unless the members of a log can change.
+    #[must_use]
+    pub fn is_quorum(&self, slot: Slot, ballot: Ballot, nodes: NodeSet, quorums: &Quorums) -> bool {
+        self.voters.choose(slot, ballot, nodes, quorums, self.gives_up_votes)
+    }
+
+    /// Records that a vote of `node`, which is already recorded, is for a change of members. On its disk, all slots below
+    /// `stored` are chosen.
+    pub(crate) fn changes(
+        &mut self,
+        node: NodeId,
+        (slot, value, change): (Slot, V, Change),
+        stored: Slot,
+        all: &Quorums,
+    ) {
+        if let Change::Settle(switch) = change {
+            self.want(value.clone()); // a leader proposes it by itself
+            // In Raft, a vote is for all earlier entries too.
+            self.must_be_durable(node, self.gives_up_votes || switch <= stored);
+        }
+        self.voters.add(slot, &value, change);
+        self.voters.update(&self.votes, all, self.gives_up_votes);
     }
 
     /// Records all proposals of one message, which must be in slot order.

@@ -3,6 +3,7 @@
 
 use std::{collections::VecDeque, hash::Hash, sync::Arc};
 
+use paxos_members::Change;
 use paxos_messages::{Fact, Observed, Slot};
 use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, Outgoing, TimerOp};
 
@@ -223,7 +224,14 @@ impl<'a, P: Observed + Clone + Hash, W: Watch<P> + ?Sized> Driver<'a, P, W> {
         } else {
             slots(&fact).unwrap_or((Slot(0), Slot(0)))
         };
+        let changes = changes(&node.process, &fact);
         self.world.record().note(self.id, fact, || node.disk.memory_of(first, last));
+        for change in changes {
+            let (stored, all) = (node.disk.memory_of(first, last).from, self.world.setting.quorums);
+            self.world.record().changes(self.id, change, stored, &all);
+            // Later slots may have other voters now.
+            self.world.unchecked = self.world.unchecked.map(|(first, _)| (first, Slot::END));
+        }
     }
 
     /// CASPaxos reports a register as a log, and each message proposes this whole log. Its proposals are recorded
@@ -243,6 +251,18 @@ impl<'a, P: Observed + Clone + Hash, W: Watch<P> + ?Sized> Driver<'a, P, W> {
             self.world.record().propose_all(proposals);
         }
     }
+}
+
+/// The changes of members for which `fact` is a vote, with their slots and their values.
+fn changes<P: Observed>(process: &P, fact: &Fact<P::Decree>) -> Vec<(Slot, P::Decree, Change)> {
+    let (first, values) = match fact {
+        Fact::Voted { slot, vote } => (*slot, std::slice::from_ref(&vote.value)),
+        Fact::VotedAll { from, values, .. } => (*from, values.as_slice()),
+        _ => return Vec::new(),
+    };
+    let change = |value| process.change_of_members(value)?.parse().ok();
+    let changes = first.and_later().zip(values).filter_map(|(slot, value)| Some((change(value)?, slot, value)));
+    changes.map(|(change, slot, value)| (slot, value.clone(), change)).collect()
 }
 
 /// The first and the last slot that a fact concerns. `None` if it concerns no particular slots.

@@ -84,7 +84,9 @@ impl History {
             | Reply::Status(_)
             | Reply::Inspected(_)
             | Reply::Recovery { .. }
-            | Reply::Progress { .. } => return,
+            | Reply::Progress { .. }
+            | Reply::Members(_)
+            | Reply::Objection(_) => return,
         };
         if let Some((invoke, ask)) = self.asked.remove(&operation) {
             self.calls.extend(call(operation, &ask, Some(reply), invoke, end));

@@ -1,0 +1,77 @@
+//! The reasons against a change of members.
+
+use alloc::string::String;
+use core::fmt;
+
+use paxos_process::{NodeId, NodeSet};
+
+/// Why the members cannot change in the requested way, or not yet.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Objection {
+    /// The protocol has no leader, or the replica was created with fixed members.
+    Fixed,
+    /// The change does not have the next number, because the members have changed since it was planned.
+    Outdated,
+    /// The last change is not settled yet.
+    InProgress,
+    /// This ID has belonged to a node that was removed.
+    Used(NodeId),
+    /// The change has another α than the log, which has this one.
+    Window(u64),
+    /// This node is not a member, and has never been one.
+    Unknown(NodeId),
+    /// This member has this address, which does not fit the request.
+    Address(NodeId, String),
+    /// The text cannot be the address of a member.
+    InvalidAddress(String),
+    /// The change would remove this node, which is the last voter.
+    LastVoter(NodeId),
+    /// The rule for quorums does not fit the new voters, for this reason.
+    Quorums(String),
+    /// This node would become a voter, but has not caught up.
+    Behind(NodeId),
+    /// The new voters have no quorum without these nodes, which do not answer the leader or are far behind.
+    NoQuorum(NodeSet),
+    /// The leader does not know that these nodes run a version that can read changes. The driver finds this out.
+    Version(NodeSet),
+}
+
+impl Objection {
+    /// Whether the objection can end without a step of the operator, so that it is worth asking again for some time.
+    #[must_use]
+    pub const fn may_pass(&self) -> bool {
+        matches!(self, Self::Outdated | Self::InProgress | Self::Behind(_) | Self::NoQuorum(_) | Self::Version(_))
+    }
+}
+
+impl fmt::Display for Objection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Fixed => f.write_str("only the members of a log with a leader can change: use Multi-Paxos or Raft"),
+            Self::Outdated => f.write_str("the members have changed in the meantime: repeat the request"),
+            Self::InProgress => f.write_str("the last change is not complete: wait until its old voters may stop"),
+            Self::Used(node) => write!(f, "{node} was removed, and an ID is never used again: choose a new one"),
+            Self::Window(window) => write!(f, "this log has a window of {window} slots: a change must name the same"),
+            Self::Unknown(node) => write!(f, "{node} is not a member: check its ID"),
+            Self::Address(node, address) => {
+                write!(f, "{node} is already a member at {address}: a new node needs its own ID and its own address")
+            }
+            Self::InvalidAddress(text) => write!(f, "invalid address {text:?}: expected HOST:PORT"),
+            Self::LastVoter(node) => write!(f, "{node} is the last voter: add another one first"),
+            Self::Quorums(why) => write!(f, "the quorums do not fit the new voters: {why}"),
+            Self::Behind(node) => write!(f, "{node} has not caught up: check that it runs, and wait"),
+            Self::NoQuorum(nodes) => write!(
+                f,
+                "the new voters would have no quorum, because {nodes} do not answer or are far behind: start or replace \
+                 these nodes first"
+            ),
+            Self::Version(nodes) => {
+                write!(f, "{nodes} may run a version that cannot change members: update and start these nodes first")
+            }
+        }
+    }
+}
+
+impl core::error::Error for Objection {}
