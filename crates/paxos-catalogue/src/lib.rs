@@ -272,8 +272,10 @@ pub fn enter_with<S: State, V: Word, W: Visitor<V>>(name: &str, options: &Option
             let replica = multi::Replica::new(id, quorums, log).thrifty(thrifty).leased(leases);
             Service::<_, S>::of(replica.changeable(Batch::CHANGES), store).changeable()
         }),
-        "kv-raft" => visitor
-            .store(move |id, quorums| Service::<_, S>::of(raft::Replica::new(id, quorums, log).leased(leases), store)),
+        "kv-raft" => visitor.store(move |id, quorums| {
+            let replica = raft::Replica::new(id, quorums, log).leased(leases);
+            Service::<_, S>::of(replica.changeable(Batch::CHANGES), store).changeable()
+        }),
         "kv-basic" => visitor.store(move |id, quorums| Service::<_, S>::of(OfBasic::new(id, quorums, log), store)),
         "kv-fast" => visitor.store(move |id, quorums| Service::<_, S>::of(OfFast::new(id, quorums, log), store)),
         _ => return None,

@@ -38,6 +38,10 @@ impl<V: Word> Subject for raft::Replica<V> {
     fn leads(&self) -> Option<Ballot> {
         Self::leads(self)
     }
+
+    fn with_changes(self) -> Self {
+        self.changeable(Commands::text())
+    }
 }
 impl<V: Word> Log<V> for raft::Replica<V> {}
 
@@ -104,7 +108,7 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
             Message::AppendEntries { chosen, entry: None, .. } => Some(*chosen),
             Message::Appended { matched, .. } => Some(*matched),
             Message::Behind { refused, .. } => Some(*refused),
-            Message::InstallSnapshot { part, .. } => Some(part.upto),
+            Message::InstallSnapshot { part, .. } | Message::InstallSnapshotAndMembers { part, .. } => Some(part.upto),
             Message::Received { upto, .. } => Some(*upto),
             Message::Willing { .. } | Message::Vote { .. } | Message::Refused { .. } | Message::TimeoutNow { .. } => {
                 None
@@ -114,7 +118,12 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
     }
 
     fn part(record: &raft::Record<Batch>) -> Option<&SnapshotPart> {
-        if let raft::Record::Snapshot(_, part) = record { Some(part) } else { None }
+        use raft::Record;
+        if let Record::Snapshot(_, part) | Record::SnapshotAndMembers(_, part, _) = record { Some(part) } else { None }
+    }
+
+    fn configuration(&self) -> Option<&Configuration> {
+        self.replica().configuration()
     }
 }
 

@@ -2,10 +2,7 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use paxos_messages::{
-    Slot,
-    multi::{Entry, SnapshotPart},
-};
+use paxos_messages::{Slot, multi::Entry};
 use paxos_process::{NodeId, NodeSet, Value};
 
 use crate::{Effects, Message, Position, Record, Replica, Term};
@@ -50,6 +47,7 @@ impl<V: Value> Replica<V> {
         if self.log.end() == slot && valid == entries.len() && 0 < valid {
             out.persist(Record::AppendedAll(slot, entries.clone()));
             self.log.extend(entries);
+            self.apply_changes(slot);
             return slot.after(valid);
         }
         let entries = slot.and_later().zip(&entries[..valid]);
@@ -76,26 +74,9 @@ impl<V: Value> Replica<V> {
         if !is_known {
             out.persist(Record::Appended(slot, of, entry.clone()));
             self.log.write(slot, of, entry);
+            self.apply_changes(slot);
         }
         slot.next()
     }
     // ANCHOR_END: append
-
-    /// Handles a part of the leader's snapshot.
-    pub(crate) fn install(&mut self, from: NodeId, last: Term, part: SnapshotPart, out: &mut Effects<V>) {
-        let (to, term, upto) = (NodeSet::only(from), self.term, part.upto);
-        if self.chosen < upto && self.log.take(&part) {
-            out.persist(Record::Snapshot(last, part));
-            if let Some(upto) = self.log.install(last) {
-                self.chosen = upto;
-                self.log.tell(out);
-            }
-        }
-        if upto <= self.chosen {
-            let round = 0;
-            return out.send_after_sync(to, Message::Appended { term, matched: self.chosen, round });
-        }
-        let bytes = self.log.partial().filter(|(of, _)| *of == upto).map_or(0, |(_, bytes)| bytes);
-        out.send_after_sync(to, Message::Received { term, upto, bytes });
-    }
 }

@@ -6,6 +6,7 @@
 //! stores, it gets the snapshot first.
 
 mod proposing;
+mod transfer;
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -16,6 +17,7 @@ use paxos_messages::{
 use paxos_process::{NodeId, NodeSet, Value};
 
 use crate::{Effects, Message, Position, Replica, replica::Role};
+use transfer::Transferee;
 
 /// The state of a leader.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -28,18 +30,6 @@ pub(crate) struct Leading {
     followers: BTreeMap<NodeId, Follower>,
     /// The node that is to become the leader, as soon as it has the whole log.
     transferee: Option<Transferee>,
-}
-
-/// The target of a leadership transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize))]
-struct Transferee {
-    node: NodeId,
-    /// Whether the target has been asked to start an election.
-    asked: bool,
-    /// Whether the leader's election timer has fired during the transfer. When it fires again, the leader gives up the
-    /// transfer.
-    late: bool,
 }
 
 /// What a leader knows about one follower: `matchIndex` and `nextIndex` of Raft, and how the leader sends entries to
@@ -70,19 +60,39 @@ enum ProgressState {
     Snapshot { upto: Slot, bytes: u64, sent: u64 },
 }
 
+impl Follower {
+    /// A follower whose log is unknown. The leader's log ends at `end`.
+    fn new(end: Slot) -> Self {
+        Self {
+            matched: Slot(0),
+            next: end,
+            state: ProgressState::Probe,
+            progressed: true,
+            patience: Patience::default(),
+        }
+    }
+}
+
 impl Leading {
     /// The state at the start of a term. The leader does not know the other logs yet.
     pub(crate) fn new(votes: NodeSet, others: NodeSet, end: Slot) -> Self {
-        let (state, patience) = (ProgressState::Probe, Patience::default());
-        let follower = Follower { matched: Slot(0), next: end, state, progressed: true, patience };
-        let followers = others.iter().map(|node| (node, follower)).collect();
+        let followers = others.iter().map(|node| (node, Follower::new(end))).collect();
         Self { votes, own: Slot(0), followers, transferee: None }
     }
 
+    /// Each follower, and the first slot that it may lack.
+    pub(crate) fn matched(&self) -> impl Iterator<Item = (NodeId, Slot)> {
+        self.followers.iter().map(|(node, it)| (*node, it.matched))
+    }
+
+    /// Keeps the followers that `keep` selects from [`matched`](Self::matched).
+    pub(crate) fn retain(&mut self, keep: impl Fn(NodeId, Slot) -> bool) {
+        self.followers.retain(|node, it| keep(*node, it.matched));
+    }
+
     /// The nodes that have all slots below `slot` on their disks.
-    fn having(&self, id: NodeId, slot: Slot) -> NodeSet {
-        let others: NodeSet =
-            self.followers.iter().filter(|(_, it)| slot <= it.matched).map(|(node, _)| *node).collect();
+    pub(crate) fn having(&self, id: NodeId, slot: Slot) -> NodeSet {
+        let others: NodeSet = self.matched().filter(|(_, matched)| slot <= *matched).map(|(node, _)| node).collect();
         if slot <= self.own { others.with(id) } else { others }
     }
 
@@ -103,6 +113,15 @@ impl<V: Value> Replica<V> {
         self.add(Entry::Noop, out);
         if !self.others().is_empty() {
             out.send(self.others(), self.entries(before, true));
+        }
+    }
+
+    /// If this node leads, it sends its log to `node` too.
+    pub(crate) fn add_follower(&mut self, node: NodeId, out: &mut Effects<V>) {
+        let (id, end) = (self.id, self.log.end());
+        if let Some(leading) = self.leading().filter(|leading| node != id && !leading.followers.contains_key(&node)) {
+            leading.followers.insert(node, Follower::new(end));
+            self.supply(node, out);
         }
     }
 
@@ -127,7 +146,7 @@ impl<V: Value> Replica<V> {
     // ANCHOR: supply
     /// Sends the next entries to a follower. If the leader no longer stores them, it sends parts of the snapshot.
     fn supply(&mut self, node: NodeId, out: &mut Effects<V>) {
-        let (term, first, end) = (self.term, self.log.first(), self.log.end());
+        let (first, end) = (self.log.first(), self.log.end());
         let Some(mut it) = self.leading().and_then(|leading| leading.followers.get(&node).copied()) else { return };
         let to = NodeSet::only(node);
         let partial = match it.state {
@@ -135,7 +154,7 @@ impl<V: Value> Replica<V> {
             ProgressState::Probe | ProgressState::Replicate => None,
         };
         if partial.is_some() || it.next < first {
-            if let Some((upto, from)) = self.log.send_parts(to, term, partial, out) {
+            if let Some((upto, from)) = self.send_parts(to, partial, out) {
                 let bytes = match it.state {
                     ProgressState::Snapshot { upto: of, bytes, .. } if of == upto => bytes,
                     _ => 0,
@@ -184,6 +203,7 @@ impl<V: Value> Replica<V> {
             }
         }
         self.count(out);
+        self.complete_change(out);
         self.ask_transferee(out);
     }
     // ANCHOR_END: appended
@@ -210,7 +230,8 @@ impl<V: Value> Replica<V> {
         let mut ends: Vec<Slot> = leading.followers.values().map(|it| it.matched).chain([leading.own]).collect();
         ends.sort_unstable_by(|one, other| other.cmp(one));
         let of_term = |end: &Slot| self.log.position(*end).is_some_and(|position| position.term == self.term);
-        let counts = |end: &Slot| self.quorums.is_phase2(leading.having(self.id, *end));
+        let voters = self.voters();
+        let counts = |end: &Slot| voters.is_phase2(leading.having(self.id, *end));
         let chosen = ends.into_iter().find(|end| counts(end)).filter(of_term);
         if let Some(chosen) = chosen.filter(|chosen| self.chosen < *chosen) {
             self.learn(chosen, out);
@@ -297,7 +318,7 @@ impl<V: Value> Replica<V> {
                 let before = self.log.position(end).unwrap_or(Position::ORIGIN);
                 out.send(nodes, self.entries(before, false));
             }
-            if !self.reads.answer(self.id, self.reads.round(), &self.quorums, out) {
+            if !self.reads.confirm(self.id, self.reads.round(), &self.voters(), out) {
                 return;
             }
         }
@@ -307,53 +328,12 @@ impl<V: Value> Replica<V> {
     pub(crate) fn answered(&mut self, from: NodeId, round: u64, out: &mut Effects<V>) {
         if self.leads().is_some() && from != self.id {
             self.detector.alive(from);
-            if self.reads.answer(from, round, &self.quorums, out) {
+            if self.reads.confirm(from, round, &self.voters(), out) {
                 self.question(out);
             }
         }
     }
     // ANCHOR_END: tick
-
-    // ANCHOR: transfer
-    /// Makes `node` the leader when it has the whole log (dissertation, §3.10). During the transfer, this leader
-    /// refuses commands. So it does not start a transfer to a node that does not answer, or that needs a snapshot
-    /// first.
-    pub(crate) fn transfer(&mut self, node: NodeId, out: &mut Effects<V>) {
-        let (alive, first) = (self.detector.is_alive(node), self.log.first());
-        let Some(leading) = self.leading().filter(|_| alive) else { return };
-        let Some(it) = leading.followers.get_mut(&node).filter(|it| first <= it.matched) else { return };
-        leading.transferee = Some(Transferee { node, asked: false, late: false });
-        // Send the missing entries again now, because messages may have been lost.
-        (it.state, it.next) = (ProgressState::Probe, it.matched);
-        self.supply(node, out);
-        self.ask_transferee(out);
-    }
-
-    /// Asks the transfer target to start an election, as soon as it has the whole log.
-    fn ask_transferee(&mut self, out: &mut Effects<V>) {
-        let (term, end) = (self.term, self.log.end());
-        let Some(leading) = self.leading() else { return };
-        let Some(transferee) = leading.transferee.as_mut().filter(|transferee| !transferee.asked) else { return };
-        if leading.followers.get(&transferee.node).is_some_and(|it| it.matched == end) {
-            transferee.asked = true;
-            out.send(NodeSet::only(transferee.node), Message::TimeoutNow { term });
-            if self.detector.is_leased() {
-                self.step_down(out); // a follower that still receives heartbeats does not vote for the target
-            }
-        }
-    }
-
-    /// The election timer has fired during a transfer. When it fires for the second time, the other node has not become
-    /// the leader in time. Then this node gives up the transfer and accepts commands again.
-    pub(crate) const fn give_up_transfer(&mut self) {
-        if let Role::Leader(leading) = &mut self.role {
-            leading.transferee = match leading.transferee {
-                Some(transferee) if !transferee.late => Some(Transferee { late: true, ..transferee }),
-                Some(_) | None => None,
-            };
-        }
-    }
-    // ANCHOR_END: transfer
 }
 
 /// The maximum number of entries in flight to one follower.

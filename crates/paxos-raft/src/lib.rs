@@ -42,7 +42,8 @@
 //! - `replica.rs` passes each message to the part that needs it.
 //! - `voting.rs` has the elections.
 //! - `leading.rs` is the leader, and `following.rs` is a follower.
-//! - `log.rs` is the log.
+//! - `log.rs` is the log, and `snapshots.rs` sends and installs its snapshots.
+//! - `change.rs` changes the members of the log: see [`Replica::changeable`].
 //!
 //! The failure detector and the reads come from `paxos-leader`, and the transfer of snapshots from `paxos-messages`, as
 //! in `paxos-multi`.
@@ -91,9 +92,8 @@
 //!
 //! # What it does not do
 //!
-//! - The members of a cluster cannot change.
 //! - A node that has lost its disk must not return, because its votes are lost. Raft has only one rule for this case:
-//!   replace the node by a new member. This crate cannot do that.
+//!   replace the node by a new member with a new ID.
 //! - If a node needs more time to receive a snapshot than the leader needs to make the next one, it never gets a
 //!   complete snapshot. So make the next snapshot only when the log is much longer.
 #![no_std]
@@ -104,8 +104,10 @@ mod message;
 
 mod replica;
 
+mod change;
 mod following;
 mod leading;
+mod snapshots;
 mod voting;
 
 mod log;
@@ -115,6 +117,7 @@ mod observed;
 pub use log::Log;
 pub use message::{Effects, Event, Message, Position, Record, Term};
 pub use paxos_leader::Options;
+pub use paxos_members as members;
 pub use paxos_messages as messages;
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;

@@ -28,7 +28,7 @@ mod parts;
 use alloc::{sync::Arc, vec::Vec};
 
 use paxos_messages::{
-    Ballot, Phase, Slot,
+    Ballot, Bytes, Phase, Slot,
     multi::{Entry, Heartbeat, Output, Request, SnapshotPart, Timer},
 };
 use paxos_process::{BulkId, NodeId};
@@ -183,6 +183,17 @@ pub enum Message<V> {
         /// The number of the leader's latest round of heartbeats.
         round: u64,
     },
+    /// `InstallSnapshot` for a snapshot that replaces changes of members.
+    InstallSnapshotAndMembers {
+        /// The term of the leader.
+        term: Term,
+        /// The term of the last entry that the snapshot covers.
+        last: Term,
+        /// The part of the snapshot.
+        part: SnapshotPart,
+        /// The result of the changes: see `paxos-members`.
+        members: Bytes,
+    },
 }
 // ANCHOR_END: message
 
@@ -197,9 +208,10 @@ impl<V> Message<V> {
             | Self::TimeoutNow { .. } => Phase::Elect,
             Self::AppendEntries { entry: Some(_), .. } | Self::AppendAll { .. } => Phase::Propose,
             Self::Appended { .. } | Self::Behind { .. } => Phase::Decide,
-            Self::AppendEntries { entry: None, .. } | Self::InstallSnapshot { .. } | Self::Received { .. } => {
-                Phase::Learn
-            }
+            Self::AppendEntries { entry: None, .. }
+            | Self::InstallSnapshot { .. }
+            | Self::InstallSnapshotAndMembers { .. }
+            | Self::Received { .. } => Phase::Learn,
             Self::Refused { phase, .. } => *phase,
         }
     }
@@ -211,7 +223,7 @@ impl<V> Message<V> {
             Self::AppendEntries { term, before, entry: Some(_), .. } | Self::AppendAll { term, before, .. } => {
                 Some((before.end.0, u64::MAX - term.0))
             }
-            Self::InstallSnapshot { part, .. } => Some(part.bulk()),
+            Self::InstallSnapshot { part, .. } | Self::InstallSnapshotAndMembers { part, .. } => Some(part.bulk()),
             _ => None,
         }
     }
@@ -229,6 +241,7 @@ impl<V> Message<V> {
             | Self::Appended { term, .. }
             | Self::Behind { term, .. }
             | Self::InstallSnapshot { term, .. }
+            | Self::InstallSnapshotAndMembers { term, .. }
             | Self::Received { term, .. }
             | Self::TimeoutNow { term } => Some(*term),
         }
@@ -263,6 +276,8 @@ pub enum Record<V> {
     Snapshot(Term, SnapshotPart),
     /// Several `Appended` for neighbouring slots, from this one on.
     AppendedAll(Slot, Arc<Vec<(Term, Entry<V>)>>),
+    /// `Snapshot` for a snapshot that replaces changes of members, with the result of these changes.
+    SnapshotAndMembers(Term, SnapshotPart, Bytes),
 }
 // ANCHOR_END: record
 

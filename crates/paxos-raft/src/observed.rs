@@ -16,7 +16,11 @@
 //! everything that was chosen in those terms. And because of the votes that elected it, nothing else can be chosen in
 //! them.
 
-use alloc::{vec, vec::Vec};
+use alloc::{
+    string::{String, ToString},
+    vec,
+    vec::Vec,
+};
 
 use paxos_messages::{
     Ballot, Fact, Memory, Observed, Phase, Slot, Vote,
@@ -79,6 +83,14 @@ impl<V: Value> Observed for Replica<V> {
 
     fn unasked() -> Vec<Entry<V>> {
         vec![Entry::Noop]
+    }
+
+    fn first_members(&self) -> Option<String> {
+        Some(self.members.as_ref()?.first().members.to_string())
+    }
+
+    fn change_of_members(&self, value: &Entry<V>) -> Option<String> {
+        Some(self.members.as_ref()?.change(value)?.to_string())
     }
 
     fn is_searched(timer: Timer) -> bool {

@@ -1,8 +1,9 @@
 //! A node of Raft. This file passes each message to the parts that need it, in the right order.
 
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec::Vec};
 
 use paxos_leader::{Detector, Reads, step_together};
+use paxos_members::Membership;
 use paxos_messages::{
     Ballot, Phase, Slot,
     multi::{Output, Refusal, Request, Timer},
@@ -17,7 +18,11 @@ use crate::{Effects, Event, Leading, Log, Message, Options, Position, Record, Te
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Replica<V> {
     pub(crate) id: NodeId,
+    /// The first voters. [`voters`](Self::voters) returns those that count now.
     pub(crate) quorums: Quorums,
+    /// The results of the changes in the log. `None` if the members are fixed.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Option::is_none"))]
+    pub(crate) members: Option<Arc<Membership<V>>>,
     pub(crate) options: Options,
     /// The current term, which is the highest one that this node knows.
     pub(crate) term: Term,
@@ -58,6 +63,7 @@ impl<V: Value> Replica<V> {
         Self {
             id,
             quorums,
+            members: None,
             options,
             term: Term(0),
             voted: None,
@@ -121,10 +127,6 @@ impl<V: Value> Replica<V> {
         self.leads().is_some() && self.log.position(self.chosen).is_some_and(|chosen| chosen.term == self.term)
     }
 
-    pub(crate) fn others(&self) -> NodeSet {
-        self.quorums.members().without(self.id)
-    }
-
     // ANCHOR: routing
     fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         if let Message::RequestVote { term, last } = message
@@ -139,7 +141,10 @@ impl<V: Value> Replica<V> {
             Some(_) | None => {}
         }
         match message {
-            Message::PreVote { round, last } => self.asked_before(from, round, last, out),
+            Message::PreVote { round, last } => {
+                self.asked_before(from, round, last, out);
+                self.add_follower(from, out); // the sender may have missed its removal
+            }
             Message::Willing { round, term } => {
                 if self.term < term {
                     self.rise(term, out);
@@ -178,9 +183,9 @@ impl<V: Value> Replica<V> {
                 self.behind(from, refused, hint, out);
                 self.answered(from, round, out);
             }
-            Message::InstallSnapshot { last, part, .. } => {
-                self.follow(from, out);
-                self.install(from, last, part, out);
+            Message::InstallSnapshot { last, part, .. } => self.install(from, (last, part, None), out),
+            Message::InstallSnapshotAndMembers { last, part, members, .. } => {
+                self.install(from, (last, part, Some(members)), out);
             }
             Message::Received { upto, bytes, .. } => self.received(from, upto, bytes, out),
         }
@@ -211,6 +216,7 @@ impl<V: Value> Replica<V> {
                 | Message::AppendEntries { .. }
                 | Message::AppendAll { .. }
                 | Message::InstallSnapshot { .. }
+                | Message::InstallSnapshotAndMembers { .. }
         );
         if asks {
             let phase = if message.phase() == Phase::Propose { Phase::Decide } else { message.phase() };
@@ -255,26 +261,14 @@ impl<V: Value> Replica<V> {
             }
             Timer::Lease(lease) => self.reads.end_lease(lease),
             Timer::Election if self.leads().is_some() => {
+                self.dismiss_followers();
                 if self.detector.has_quorum(out) {
                     self.give_up_transfer();
                 } else {
                     self.step_down(out);
                 }
             }
-            Timer::Election => {
-                let had = self.detector.leader();
-                self.role = Role::Follower;
-                let alone = self.detector.on_election_timeout(out);
-                let (others, round, last) = (self.others(), self.detector.round(), self.log.last());
-                if !others.is_empty() {
-                    out.send(others, Message::PreVote { round, last });
-                }
-                if alone {
-                    self.campaign(out);
-                } else if had.is_some() {
-                    out.emit(Output::Follows { leader: None });
-                }
-            }
+            Timer::Election => self.ask_before(out),
         }
     }
 
@@ -323,10 +317,10 @@ impl<V: Value> Process for Replica<V> {
                 self.log.tell(out);
                 self.detector.start(out);
             }
-            Event::Receive { from, message } if self.quorums.members().contains(from) => {
+            Event::Receive { from, message } if self.members.is_some() || self.quorums.members().contains(from) => {
                 self.receive(from, message, out);
             }
-            Event::Receive { .. } => {} // the sender is not a member
+            Event::Receive { .. } => {} // the sender is not one of the fixed members
             Event::Timeout(timer) => self.timeout(timer, out),
             Event::Request(request) => self.request(request, out),
         }
@@ -352,18 +346,14 @@ impl<V: Value> Process for Replica<V> {
             Record::Appended(slot, term, entry) => {
                 assert!(self.chosen <= slot && term <= self.term, "{slot} of {term} is recorded in {}", self.term);
                 self.log.write(slot, term, entry);
+                self.apply_changes(slot);
             }
             Record::AppendedAll(slot, entries) => {
                 let records = slot.and_later().zip(entries.iter().cloned());
                 records.for_each(|(slot, (term, entry))| self.replay(Record::Appended(slot, term, entry)));
             }
-            Record::Snapshot(last, part) => {
-                if self.log.take(&part)
-                    && let Some(upto) = self.log.install(last)
-                {
-                    self.chosen = upto;
-                }
-            }
+            Record::Snapshot(last, part) => self.replay_part(last, &part, None),
+            Record::SnapshotAndMembers(last, part, members) => self.replay_part(last, &part, Some(&members)),
         }
         self.check_invariants();
     }
@@ -373,7 +363,7 @@ impl<V: Value> Process for Replica<V> {
             Some(node) => Some(Record::Voted(self.term, node)),
             None => (Term(0) < self.term).then_some(Record::Term(self.term)),
         };
-        term.into_iter().chain(self.log.checkpoint()).collect()
+        term.into_iter().chain(self.log_checkpoint()).collect()
     }
 
     fn parts(message: &Message<V>) -> Option<impl Iterator<Item = Message<V>>> {

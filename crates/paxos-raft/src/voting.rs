@@ -2,10 +2,31 @@
 
 use paxos_messages::multi::Output;
 use paxos_process::{NodeId, NodeSet, Value};
+use paxos_quorums::{Joint, Quorums};
 
 use crate::{Effects, Leading, Message, Position, Record, Replica, Term, replica::Role};
 
 impl<V: Value> Replica<V> {
+    /// The election timer of a follower or a candidate has fired. It asks the voters whether they would vote for it.
+    pub(crate) fn ask_before(&mut self, out: &mut Effects<V>) {
+        let had = self.detector.leader();
+        self.role = Role::Follower;
+        let alone = self.detector.on_election_timeout(out);
+        let (others, round, last) = (self.other_voters(), self.detector.round(), self.log.last());
+        if !others.is_empty() && self.may_lead() {
+            out.send(others, Message::PreVote { round, last });
+        }
+        if alone {
+            self.campaign(out);
+        } else if had.is_some() {
+            out.emit(Output::Follows { leader: None });
+        }
+    }
+
+    fn other_voters(&self) -> NodeSet {
+        self.voters().members().without(self.id)
+    }
+
     // ANCHOR: before
     /// Another node receives no messages from a leader, and asks whether this node would vote for it (dissertation,
     /// §9.6). This node answers only if it would. So a node that cannot win does not start an election: it does not
@@ -22,13 +43,13 @@ impl<V: Value> Replica<V> {
     /// So this node never asks for votes twice in the same term, with two different logs.
     pub(crate) fn campaign(&mut self, out: &mut Effects<V>) {
         let Some(term) = self.term.0.checked_add(1).map(Term) else { return };
-        if self.leads().is_some() || !self.detector.may_campaign() {
+        if self.leads().is_some() || !self.may_lead() || !self.detector.may_campaign() {
             return;
         }
         (self.term, self.voted, self.role) = (term, Some(self.id), Role::Candidate(NodeSet::EMPTY));
         out.persist(Record::Voted(term, self.id));
-        if !self.others().is_empty() {
-            out.send_after_sync(self.others(), Message::RequestVote { term, last: self.log.last() });
+        if !self.other_voters().is_empty() {
+            out.send_after_sync(self.other_voters(), Message::RequestVote { term, last: self.log.last() });
         }
         out.send_after_sync(NodeSet::only(self.id), Message::Vote { term });
         self.detector.election_goes_on(out);
@@ -57,13 +78,14 @@ impl<V: Value> Replica<V> {
     /// A ballot of Paxos contains the ID of its proposer, but a term does not. So there must be no second leader in the
     /// same term. The votes of a quorum are enough only if the nodes that have not voted for this one are not a quorum.
     /// With majorities this is always true. With other quorums, two phase-1 quorums may have no common node. Then more
-    /// votes can be necessary.
+    /// votes can be necessary. During a change of members, this must hold in both sets of voters.
     pub(crate) fn vote(&mut self, from: NodeId, out: &mut Effects<V>) {
         let Role::Candidate(votes) = &mut self.role else { return };
         votes.insert(from);
-        let others = self.quorums.members().difference(*votes);
-        if self.quorums.is_phase1(*votes) && !self.quorums.is_phase1(others) {
-            self.role = Role::Leader(Leading::new(*votes, self.others(), self.log.end()));
+        let (votes, Joint { first, next }) = (*votes, self.voters());
+        let elects = |set: Quorums| set.is_phase1(votes) && !set.is_phase1(set.members().difference(votes));
+        if elects(first) && next.is_none_or(elects) {
+            self.role = Role::Leader(Leading::new(votes, self.others(), self.log.end()));
             self.detector.elected(out);
             self.begin(out);
         }

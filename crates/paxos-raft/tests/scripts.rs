@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use paxos_raft::{Options, Replica};
+use paxos_raft::{Options, Replica, members::Commands, process::NodeSet, quorums::Quorums};
 use paxos_sim::{Header, World, golden};
 
 #[test]
@@ -14,7 +14,8 @@ fn scripts_give_their_stored_results() {
         let option = |name: &str, otherwise| header.options.get(name).copied().unwrap_or(otherwise);
         let Options { window, retain } = Options::default();
         let options = Options { window: option("window", window), retain: option("retain", retain) };
-        World::new(header.setting(), |id| Replica::<String>::new(id, header.quorums, options))
+        let first = Quorums::majority(NodeSet::first(option("members", 0) as u8)).unwrap_or(header.quorums);
+        World::new(header.setting(), |id| Replica::<String>::new(id, first, options).changeable(Commands::text()))
     };
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
     let count = ["scripts", "rare"].map(|folder| golden(tests.join(folder), fresh));

@@ -15,18 +15,31 @@ impl<V: Value> Replica<V> {
     pub(crate) fn propose(&mut self, value: V, out: &mut Effects<V>) {
         let under_way = self.log.end().0 - self.chosen.0;
         let why = match &self.role {
-            Role::Leader(Leading { transferee: None, .. }) if under_way < self.options.window => None,
+            Role::Leader(Leading { transferee: None, .. })
+                if under_way < self.options.window && self.may_append(&value) =>
+            {
+                None
+            }
             Role::Leader(_) => Some(Refusal::Busy),
             Role::Follower | Role::Candidate(_) => Some(Refusal::NotLeader(self.detector.other_leader())),
         };
         if let Some(why) = why {
             return out.emit(Output::Refused { value, why });
         }
-        let before = self.log.last();
-        self.add(Entry::Command(value), out);
+        self.append_command(value, out);
+    }
+
+    /// Appends a command, and sends it to the followers that have got all entries before it.
+    pub(crate) fn append_command(&mut self, command: V, out: &mut Effects<V>) {
+        let (before, is_change) = (self.log.last(), self.is_change(&command));
+        self.add(Entry::Command(command), out);
         let ready = self.ready(before.end, PAGE);
         if !ready.is_empty() {
             out.send(ready, self.entries(before, true));
+        }
+        if is_change {
+            self.apply_changes(before.end);
+            self.members_changed(out);
         }
     }
 
@@ -35,7 +48,9 @@ impl<V: Value> Replica<V> {
         let (term, before, round) = (self.term, self.log.last(), self.reads.round());
         let under_way = before.end.0 - self.chosen.0;
         let room = usize::try_from(self.options.window.saturating_sub(under_way)).unwrap_or(usize::MAX);
-        if matches!(self.role, Role::Leader(Leading { transferee: None, .. })) && 0 < room {
+        // `propose` has the rules for changes of members, and for a leader that is removed.
+        let are_ordinary = self.is_voter(self.id) && !commands.iter().any(|command| self.is_change(command));
+        if matches!(self.role, Role::Leader(Leading { transferee: None, .. })) && 0 < room && are_ordinary {
             let accepted = commands.drain(..room.min(commands.len()));
             let entries = Arc::new(accepted.map(|command| (term, Entry::Command(command))).collect());
             out.persist(Record::AppendedAll(before.end, Arc::clone(&entries)));

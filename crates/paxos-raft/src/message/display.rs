@@ -42,6 +42,9 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
             Self::Appended { term, matched, round } => write!(f, "Appended {term} to {matched}, round {round}"),
             Self::Behind { term, refused, hint, .. } => write!(f, "Behind {term} at {refused}, perhaps {hint}"),
             Self::InstallSnapshot { term, last, part } => write!(f, "InstallSnapshot {term} of {last} {part}"),
+            Self::InstallSnapshotAndMembers { term, last, part, members } => {
+                write!(f, "InstallSnapshot {term} of {last} {part}, {}", members.as_slice().escape_ascii())
+            }
             Self::Received { term, upto, bytes } => {
                 write!(f, "Received {term} {bytes} bytes of the snapshot to {upto}")
             }
@@ -57,6 +60,9 @@ impl<V: fmt::Display> fmt::Display for Record<V> {
             Self::Voted(term, node) => write!(f, "Voted {term} for {node}"),
             Self::Appended(slot, term, entry) => write!(f, "Appended {slot} {entry} of {term}"),
             Self::Snapshot(last, part) => write!(f, "Snapshot of {last} {part}"),
+            Self::SnapshotAndMembers(last, part, members) => {
+                write!(f, "Snapshot of {last} {part}, {}", members.as_slice().escape_ascii())
+            }
             Self::AppendedAll(slot, entries) => {
                 write!(f, "Appended {slot}")?;
                 entries.iter().try_for_each(|(of, entry)| write!(f, " {entry} of {of}"))

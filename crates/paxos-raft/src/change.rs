@@ -1,0 +1,155 @@
+//! A change of members, with joint consensus (§6; dissertation, §4.3).
+//!
+//! The nodes cannot all switch to new voters at the same moment. A quorum of the old voters and a quorum of the new ones
+//! could then elect two leaders. So a change has a *joint* phase, in which every election and every entry needs a quorum
+//! of each set. It begins with the joint entry ([`Change::To`]), and ends with the final entry ([`Change::Settle`]).
+//!
+//! ```text
+//! last change in the log    none     joint entry     final entry
+//! a quorum of               old      old and new     new
+//! ```
+//!
+//! 1. **A node uses the last change in its log**, also if it is not chosen. If a leader overwrites the entry, the node
+//!    returns to the earlier members.
+//! 2. **A leader appends a change only when the last one is chosen.** This includes the final entry. So two nodes that can
+//!    win an election are at most one column apart, and neighbouring columns have a set of voters in common.
+//! 3. **Every node answers every node.** It may not know yet that it votes, or that the sender leads. The node that
+//!    asks decides whose answers count.
+//! 4. **The old voters may stop when the final entry is chosen.** Until then they campaign, and a removed leader leads
+//!    without its own vote. Then it hands over to a new voter.
+//!
+//! `paxos-members` has the commands, and the rule for which of them have an effect.
+
+use alloc::sync::Arc;
+
+use paxos_members::{Change, Changeable, Commands, Configuration, Membership, Report};
+use paxos_messages::Slot;
+use paxos_process::{NodeId, NodeSet, Value};
+use paxos_quorums::Joint;
+
+use crate::{Effects, Message, Replica, replica::Role};
+
+impl<V: Value> Replica<V> {
+    /// Lets commands change the members. Call this on every node of the log, before `replay`.
+    ///
+    /// The quorums of [`new`](Self::new) are then the *first* members, also on a node that joins later. To change the
+    /// members, propose the command for a [`Change::To`] with a window of 1. The leader refuses it as busy if it would have
+    /// no effect, or if the last change is not chosen. It does not check that the new voters run: see [`Report::check`].
+    #[must_use]
+    pub fn changeable(mut self, commands: Commands<V>) -> Self {
+        self.members = Some(Arc::new(Membership::new(Configuration::first(self.quorums, 1), commands)));
+        self
+    }
+
+    // ANCHOR: voters
+    /// The voters that decide elections, entries and reads.
+    pub(crate) fn voters(&self) -> Joint {
+        match self.configuration() {
+            Some(Configuration { old: Some(old), members, .. }) => Joint { first: *old, next: Some(members.quorums) },
+            Some(Configuration { old: None, members, .. }) => Joint::only(members.quorums),
+            None => Joint::only(self.quorums),
+        }
+    }
+
+    /// Rule 1. The entries from slot `first` on are new, and have replaced all that were there.
+    pub(crate) fn apply_changes(&mut self, first: Slot) {
+        let Some(members) = &mut self.members else { return };
+        if members.at(first) != members.newest() {
+            Arc::make_mut(members).forget_from(first);
+        }
+        for slot in (first.0..self.log.end().0).map(Slot) {
+            if let Some(change) = self.log.entry(slot).and_then(|(_, entry)| members.change(entry)) {
+                Arc::make_mut(members).apply(slot, &change);
+            }
+        }
+        self.detector.set_voters(self.voters());
+    }
+    // ANCHOR_END: voters
+
+    // ANCHOR: change
+    /// Rule 2. Whether this leader may append a change. After an election, it first needs a chosen entry of its own term.
+    /// Only then does it know which changes are chosen.
+    fn may_change(&self) -> bool {
+        self.serves() && self.members.as_ref().is_some_and(|members| members.at(self.chosen) == members.newest())
+    }
+
+    /// Whether this leader may append `command` for its application. A removed leader appends nothing after the final
+    /// entry. So all its commands are chosen before it hands over, and none of its clients waits for a timeout.
+    pub(crate) fn may_append(&self, command: &V) -> bool {
+        let Some(members) = &self.members else { return true };
+        let is_next = |change| self.may_change() && members.newest().may_propose(&change);
+        self.is_voter(self.id) && members.recognise(command).is_none_or(is_next)
+    }
+
+    /// Rules 2 and 4. The leader calls this when more entries may be chosen.
+    pub(crate) fn complete_change(&mut self, out: &mut Effects<V>) {
+        let (Some(members), Role::Leader(leading)) = (&self.members, &self.role) else { return };
+        if let Some(switch) = members.newest().switch() {
+            // The target of a transfer needs the whole log, so the final entry is left to the next leader.
+            if self.may_change() && !leading.transfers() {
+                self.append_command(members.command(&Change::Settle(switch)), out);
+            }
+        } else if !self.is_voter(self.id) && self.chosen == self.log.end() {
+            let successor = leading.having(self.id, self.chosen).intersection(self.voters().members()).iter().next();
+            self.question(out); // the heartbeat reports that the final entry is chosen
+            out.send(successor.into_iter().collect(), Message::TimeoutNow { term: self.term });
+            self.step_down(out);
+        }
+    }
+
+    /// Whether this node starts elections. A removed voter does so until it knows that the final entry is chosen. The
+    /// other nodes may lack this entry. They then need the vote of this node, but their logs are too short to get it
+    /// (dissertation, §4.2.2).
+    pub(crate) fn may_lead(&self) -> bool {
+        self.is_voter(self.id) || self.last_chosen().is_some_and(|chosen| chosen.all_voters().contains(self.id))
+    }
+    // ANCHOR_END: change
+
+    pub(crate) fn is_voter(&self, node: NodeId) -> bool {
+        self.voters().members().contains(node)
+    }
+
+    pub(crate) fn is_change(&self, command: &V) -> bool {
+        self.members.as_ref().is_some_and(|members| members.recognise(command).is_some())
+    }
+
+    /// The newest configuration that is certainly chosen. A restarted node has forgotten how far the log is chosen, but by
+    /// rule 2, all changes before the last one are.
+    fn last_chosen(&self) -> Option<&Configuration> {
+        self.members.as_ref().map(|members| members.at(self.chosen.max(members.newest().since)))
+    }
+
+    /// The other nodes that get the log. A node that leaves gets it at least until its removal is chosen.
+    pub(crate) fn others(&self) -> NodeSet {
+        let both = self.configuration().zip(self.last_chosen());
+        both.map_or(self.quorums.members(), |(newest, chosen)| newest.nodes().union(chosen.nodes())).without(self.id)
+    }
+
+    /// This leader has appended a change.
+    pub(crate) fn members_changed(&mut self, out: &mut Effects<V>) {
+        self.reads.end_leases();
+        self.others().iter().for_each(|node| self.add_follower(node, out));
+    }
+
+    /// Stops sending the log to nodes that are no members, if they have all changes or do not answer. A node that still
+    /// takes itself for a voter asks for pre-votes, and then becomes a follower again.
+    pub(crate) fn dismiss_followers(&mut self) {
+        let others = self.others();
+        let (Some(members), Role::Leader(leading)) = (&self.members, &mut self.role) else { return };
+        let catches_up = |node, matched| self.detector.is_alive(node) && members.at(matched) != members.newest();
+        leading.retain(|node, matched| others.contains(node) || catches_up(node, matched));
+    }
+}
+
+impl<V: Value> Changeable for Replica<V> {
+    fn report(&self) -> Option<Report> {
+        let configuration = self.members.as_ref()?.at(self.chosen).clone();
+        let leading = if let Role::Leader(leading) = &self.role { Some(leading) } else { None };
+        let progress = leading.into_iter().flat_map(|leading| leading.matched()).collect();
+        Some(Report { node: self.id, configuration, learned: self.chosen, progress, alive: self.detector.all_alive() })
+    }
+
+    fn configuration(&self) -> Option<&Configuration> {
+        self.members.as_deref().map(Membership::newest)
+    }
+}

@@ -1,0 +1,99 @@
+//! Snapshots (§7). A snapshot replaces the changes of members in its slots, so its parts carry their result. Without it,
+//! a node that installs the snapshot would count the votes of the first members.
+
+use alloc::sync::Arc;
+
+use paxos_members::Membership;
+use paxos_messages::{Bytes, Slot, multi::SnapshotPart};
+use paxos_process::{NodeId, NodeSet, Value};
+
+use crate::{Effects, Message, Position, Record, Replica, Term};
+
+impl<V: Value> Replica<V> {
+    /// Sends the next parts of a snapshot: see [`Log::send_parts`](crate::Log::send_parts).
+    pub(crate) fn send_parts(
+        &self,
+        to: NodeSet,
+        partial: Option<(Slot, u64)>,
+        out: &mut Effects<V>,
+    ) -> Option<(Slot, u64)> {
+        let earlier = out.sends.len();
+        let (upto, from) = self.log.send_parts(to, self.term, partial, out)?;
+        let members = self.members_below(upto);
+        for sent in &mut out.sends[earlier..] {
+            if let (Message::InstallSnapshot { term, last, part }, Some(members)) = (&sent.message, members.clone()) {
+                let (term, last, part) = (*term, *last, part.clone());
+                sent.message = Message::InstallSnapshotAndMembers { term, last, part, members };
+            }
+        }
+        Some((upto, from))
+    }
+
+    /// The records of the log for a checkpoint. A snapshot that is still arriving gets its members with its last part.
+    pub(crate) fn log_checkpoint(&self) -> impl Iterator<Item = Record<V>> {
+        let (covered, members) = (self.log.covered(), self.members_below(self.log.covered()));
+        self.log.checkpoint().into_iter().map(move |record| match record {
+            Record::Snapshot(last, part) if part.upto == covered => record_of(last, part, members.clone()),
+            other => other,
+        })
+    }
+
+    fn members_below(&self, upto: Slot) -> Option<Bytes> {
+        self.members.as_ref()?.for_snapshot(upto)
+    }
+
+    /// Handles a part of the leader's snapshot.
+    pub(crate) fn install(
+        &mut self,
+        from: NodeId,
+        (last, part, members): (Term, SnapshotPart, Option<Bytes>),
+        out: &mut Effects<V>,
+    ) {
+        self.follow(from, out);
+        let (to, term, upto) = (NodeSet::only(from), self.term, part.upto);
+        if self.chosen < upto && self.can_read(members.as_ref()) && self.take(last, &part, members.as_ref()) {
+            out.persist(record_of(last, part, members));
+            if self.chosen == upto {
+                self.log.tell(out);
+            }
+        }
+        if upto <= self.chosen {
+            let round = 0;
+            return out.send_after_sync(to, Message::Appended { term, matched: self.chosen, round });
+        }
+        let bytes = self.log.partial().filter(|(of, _)| *of == upto).map_or(0, |(_, bytes)| bytes);
+        out.send_after_sync(to, Message::Received { term, upto, bytes });
+    }
+
+    /// Handles a part of a snapshot on the disk.
+    pub(crate) fn replay_part(&mut self, last: Term, part: &SnapshotPart, members: Option<&Bytes>) {
+        assert!(self.can_read(members), "the members of this log have changed, but this replica cannot read them");
+        self.take(last, part, members);
+    }
+
+    fn can_read(&self, members: Option<&Bytes>) -> bool {
+        members.is_none_or(|text| self.members.is_some() && Membership::<V>::of_snapshot(text).is_some())
+    }
+
+    /// Adds a part, and installs the snapshot if it is the last one. Returns whether the part continues those before it.
+    fn take(&mut self, last: Term, part: &SnapshotPart, text: Option<&Bytes>) -> bool {
+        let keeps_entries = self.log.position(part.upto) == Some(Position { term: last, end: part.upto });
+        let is_next = self.log.take(part);
+        if is_next && let Some(upto) = self.log.install(last) {
+            self.chosen = upto;
+            if !keeps_entries && let Some(members) = self.members.as_mut().map(Arc::make_mut) {
+                members.forget_from(Slot(0));
+                text.and_then(Membership::<V>::of_snapshot).into_iter().for_each(|it| members.install(upto, it));
+                self.detector.set_voters(self.voters());
+            }
+        }
+        is_next
+    }
+}
+
+fn record_of<V>(last: Term, part: SnapshotPart, members: Option<Bytes>) -> Record<V> {
+    match members {
+        Some(members) => Record::SnapshotAndMembers(last, part, members),
+        None => Record::Snapshot(last, part),
+    }
+}
