@@ -4,7 +4,7 @@ use paxos_raft::{
     Options, Replica,
     members::{Changeable, Commands, Configuration},
     messages::multi::{Output, Request, Timer},
-    process::{NodeId, NodeSet},
+    process::{NodeId, NodeSet, Process},
     quorums::Quorums,
 };
 use paxos_sim::{Bounds, Choice, Disk, Invariant, Loopback, Random, Setting, World};
@@ -60,7 +60,7 @@ fn random_changes_keep_all_invariants_and_complete_after_healing() {
     for seed in 0..seeds {
         let mut world = cluster(1 + (seed % 4) as u8, false, Disk::Manual);
         let (mut random, mut path, mut outputs) = (Random::new(seed).ticking(), Vec::new(), Vec::new());
-        let mut bits = seed;
+        let (mut bits, blank) = (seed, world.process(NodeId(6)).clone());
         for round in 0..60 {
             for id in ALL {
                 bits = bits.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1); // Knuth's linear congruence
@@ -76,6 +76,9 @@ fn random_changes_keep_all_invariants_and_complete_after_healing() {
             }
             let tally = random.run(&mut world, &faults, &Invariant::ALL, 30, &mut path, &mut outputs);
             assert_eq!(tally.violated, None, "seed {seed}");
+            let (id, mut restarted) = (NodeId(1 + (round % 6) as u8), blank.clone());
+            world.process(id).checkpoint().into_iter().for_each(|record| restarted.replay(record));
+            assert_eq!(restarted.configuration(), Some(newest(&world, id)), "seed {seed}: a checkpoint of {id}");
         }
         random.heal(&mut world, |world| healed(world).is_some(), &Invariant::ALL, 20_000, &mut path, &mut outputs);
         assert_eq!(world.violated(&Invariant::ALL), None, "seed {seed}");
@@ -133,6 +136,20 @@ fn a_node_that_has_missed_its_removal_learns_that_it_may_stop() {
     run(&mut world, &Choice::Restart(N3));
     run(&mut world, &Choice::Fire(N3, Timer::Election));
     assert_eq!(world.process(N3).report().unwrap().configuration.may_stop(), NodeSet::only(N3));
+}
+
+#[test]
+fn a_read_in_the_joint_phase_needs_both_sets() {
+    for down in [N2, N3] {
+        let mut world = cluster(2, false, Disk::AtOnce);
+        for choice in [Choice::Request(N1, Request::Campaign), Choice::Crash(down), propose("members 1: n3")] {
+            run(&mut world, &choice);
+        }
+        let mut outputs = Vec::new();
+        world.apply(&Choice::Request(N1, Request::Read(1)), &mut outputs);
+        world.stabilize(&mut outputs);
+        assert_eq!(outputs, [], "without {down}");
+    }
 }
 
 /// n1 has a lease of the old voters, which is itself. After the change, it cannot read without n2.
