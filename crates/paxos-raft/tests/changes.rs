@@ -1,9 +1,12 @@
 //! Changes of members: random runs with all faults, and the rare cases that they do not judge.
 
 use paxos_raft::{
-    Options, Replica,
+    Options, Record, Replica, Term,
     members::{Changeable, Commands, Configuration},
-    messages::multi::{Output, Request, Timer},
+    messages::{
+        Slot,
+        multi::{Entry, Output, Request, SnapshotPart, Timer},
+    },
     process::{NodeId, NodeSet, Process},
     quorums::Quorums,
 };
@@ -150,6 +153,18 @@ fn a_read_in_the_joint_phase_needs_both_sets() {
         world.stabilize(&mut outputs);
         assert_eq!(outputs, [], "without {down}");
     }
+}
+
+#[test]
+fn a_snapshot_of_another_log_removes_a_later_change() {
+    let mut replica = cluster(3, false, Disk::AtOnce).process(N1).clone();
+    let entries = [Entry::Noop, Entry::Command("members 1: n1".into())].map(|entry| (Term(1), entry));
+    replica.replay(Record::Term(Term(2)));
+    replica.replay(Record::AppendedAll(Slot(0), entries.to_vec().into()));
+    assert_eq!(replica.configuration().unwrap().members.number, 1);
+    replica
+        .replay(Record::Snapshot(Term(2), SnapshotPart { upto: Slot(1), offset: 0, total: 1, part: vec![0].into() }));
+    assert_eq!(replica.configuration().unwrap().members.number, 0);
 }
 
 /// n1 has a lease of the old voters, which is itself. After the change, it cannot read without n2.

@@ -19,5 +19,5 @@ fn scripts_give_their_stored_results() {
     };
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
     let count = ["scripts", "rare"].map(|folder| golden(tests.join(folder), fresh));
-    assert!(13 <= count[0] && 8 <= count[1], "scripts are missing: {count:?}");
+    assert!(14 <= count[0] && 8 <= count[1], "scripts are missing: {count:?}");
 }
