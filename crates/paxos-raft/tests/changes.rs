@@ -23,7 +23,7 @@ const N3: NodeId = NodeId(3);
 fn cluster(first: u8, leased: bool, disk: Disk) -> Cluster {
     let [quorums, first] = [ALL, NodeSet::first(first)].map(|nodes| Quorums::majority(nodes).unwrap());
     let replica = |id| Replica::new(id, first, Options { retain: 0, ..Options::default() }).leased(leased);
-    let loopback = if disk == Disk::AtOnce { Loopback::AtOnce } else { Loopback::InFlight };
+    let loopback = Loopback::AtOnce; // a leader that loses its own answer counts itself only with its next entry
     World::new(Setting { quorums, disk, loopback }, |id| replica(id).changeable(Commands::text()))
 }
 
