@@ -112,7 +112,7 @@ impl<V: Value> Replica<V> {
         let (voters, learned) = (self.proposer.voters().first, self.learner.learned());
         let has = |slot| voters.members().iter().filter(|node| slot <= self.progress.of(*node)).collect::<NodeSet>();
         if !self.proposer.may_propose() {
-            if let Some(node) = has(learned).iter().next().filter(|_| self.recall.is_none()) {
+            if let Some(node) = has(learned).iter().next() {
                 out.send(NodeSet::only(node), Message::Campaign);
                 self.step_down(out);
             }

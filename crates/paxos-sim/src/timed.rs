@@ -149,6 +149,11 @@ pub trait Load<P: Observed> {
     /// Called once, when all faults have ended.
     fn mended(&mut self, now: Duration);
 
+    /// The nodes that an operator has stopped permanently, because they were removed from the log.
+    fn stopped(&self) -> NodeSet {
+        NodeSet::EMPTY
+    }
+
     /// Whether the cluster has made progress since the faults ended. This means that a new decision has reached all of
     /// `nodes`, the nodes that run until the end.
     fn has_recovered(&self, nodes: NodeSet, world: &World<P>) -> bool;

@@ -20,9 +20,11 @@ use std::{
 use paxos_catalogue::{Decision, Log, Make, Options, Registered, Visitor};
 use paxos_kv::Batch;
 use paxos_models::simulated;
+use paxos_multi::Replica;
 use paxos_mutants::WrongService;
 use paxos_quick::{
     flags::sweep::{Faults, Sweep},
+    output::invalid,
     progress,
 };
 use paxos_sim::timed::{Conditions, System, simulate_under};
@@ -38,8 +40,13 @@ pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
     let mutant = mutant(flags.mutant);
     match (flags.protocol.as_str(), mutant) {
         ("kv", None) => sweep(flags, |nodes| {
-            simulated::kv(nodes, simulated::STORE, simulated::service(paxos_multi::Replica::<Batch>::new))
+            let log = |id, quorums, options| Replica::new(id, quorums, options).changeable(Batch::CHANGES);
+            let store = move |id, quorums, options| simulated::service(log)(id, quorums, options).changeable();
+            simulated::kv(nodes, simulated::STORE, store).spare(flags.spare)
         }),
+        ("kv", Some(_)) if 0 < flags.spare => {
+            Err(invalid("the mutants of the store have fixed members: leave out --spare").into())
+        }
         ("kv", Some(_)) => sweep(flags, |nodes| {
             let wrong = |id, quorums, options| WrongService::new(mutant, id, quorums, options);
             simulated::kv(nodes, simulated::STORE, wrong)
@@ -63,7 +70,8 @@ impl Visitor<String> for Sweeping<'_> {
     }
 
     fn log<P: Log<String>>(self, make: impl Make<P>) -> Self::Output {
-        sweep(self.0, |nodes| simulated::multi(nodes, move |id, quorums, _| make(id, quorums)))
+        let make = move |id, quorums, _| make(id, quorums).with_changes();
+        sweep(self.0, |nodes| simulated::multi(nodes, make).spare(self.0.spare))
     }
 
     fn registers<P: Registered>(self, make: impl Make<P>) -> Self::Output {
@@ -85,6 +93,7 @@ fn sweep<S: Swept + Sync>(flags: &Sweep, system: impl Fn(u8) -> S) -> anyhow::Re
     let report = Report {
         protocol: flags.protocol.clone(),
         nodes: flags.nodes,
+        spare: flags.spare,
         mutant: flags.mutant.map(|mutant| mutant.to_string()),
         faults: flags.faults.as_ref().map(ToString::to_string),
         failing_ms: flags.failing.map(|failing| failing.as_millis() as u64),

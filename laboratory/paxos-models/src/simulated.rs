@@ -15,6 +15,7 @@
 //! ```
 
 mod cluster;
+mod operator;
 mod schedule;
 
 mod basic;

@@ -21,6 +21,8 @@ Examples:
   cargo paxos sweep --protocol kv --seeds 0..1000          run a store, and check its answers
   cargo paxos sweep --protocol kv --seeds 7..8 --history h.ndjson --trace t.ndjson
                                                            save the client history and the trace
+  cargo paxos sweep --protocol kv --seeds 0..1000 --spare 3
+                                                           change the members during the faults
   cargo paxos sweep --protocol basic --seeds 42..43        repeat one run
   cargo paxos sweep --protocol multi --seeds 0..1000 --mutant L6
                                                            see how many runs it takes to find a bug
@@ -53,6 +55,9 @@ pub struct Sweep {
     /// Number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=26))]
     pub nodes: u8,
+    /// Number of further nodes. An operator then adds, replaces and removes members during the faults. For multi, raft and kv
+    #[arg(long, value_name = "NODES", default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=26))]
+    pub spare: u8,
     /// Number of runs at the same time [default: one on each core]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..))]
     pub jobs: Option<u8>,
@@ -91,6 +96,17 @@ impl Sweep {
         names::check_protocol(self.mutant, &self.protocol)?;
         if self.history.is_some() && !["kv", "cas"].contains(&self.protocol.as_str()) {
             return Err("--history needs clients: use it with --protocol kv or --protocol cas".to_owned());
+        }
+        if 0 < self.spare && !["multi", "raft", "kv"].contains(&self.protocol.as_str()) {
+            return Err(
+                "only the members of a log with a leader can change: use --protocol multi, raft or kv".to_owned()
+            );
+        }
+        if 0 < self.spare && self.trace.is_some() {
+            return Err("a trace has one set of voters: leave out --trace or --spare".to_owned());
+        }
+        if 0 < self.spare && self.nodes < 3 {
+            return Err("--spare needs --nodes 3 or more, because a node may lose its disk".to_owned());
         }
         if self.trace.is_some() && !has_traces(&self.protocol) {
             return Err(NO_PAXOS.to_owned());

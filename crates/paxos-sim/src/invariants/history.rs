@@ -4,7 +4,7 @@ mod sorted;
 
 use std::hash::{Hash, Hasher};
 
-use paxos_members::Change;
+use paxos_members::{Change, Members};
 use paxos_messages::{Ballot, Fact, Memory, Slot, Vote};
 use paxos_process::{NodeId, NodeSet, Value};
 use paxos_quorums::Quorums;
@@ -132,6 +132,12 @@ impl<V: Value> History<V> {
             }
             Fact::All(_) => unreachable!("a world records each fact separately"),
         }
+    }
+
+    /// The first members of a log, if the world has further nodes that can join it.
+    #[must_use]
+    pub const fn first_members(&self) -> Option<&Members> {
+        self.voters.first.as_ref()
     }
 
     /// Whether the votes of `nodes` in `ballot` choose a value in `slot`. `quorums` are those of the world. They count

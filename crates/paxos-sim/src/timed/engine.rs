@@ -272,6 +272,9 @@ impl<'a, S: System> Engine<'a, S> {
     fn ask(&mut self) {
         let mut requests = Vec::new();
         let next = self.load.ask(Duration::from_nanos(self.now), &self.world, &mut requests);
+        for id in self.load.stopped() {
+            self.crash(self.position(id));
+        }
         for (id, request) in requests {
             self.request(id, request, 0);
         }

@@ -85,9 +85,10 @@ impl<S: System> Engine<'_, S> {
     }
 
     /// Whether the disk of a node may be damaged or lost. A protocol with a recovery rule survives this for one disk,
-    /// while all other disks stay intact. Without such a rule, the remaining nodes must be a quorum.
+    /// while all other disks stay intact. Without such a rule, the remaining nodes must be a quorum. Members that
+    /// change are only known to tolerate one failure.
     pub(super) fn may_be_refused(&self, position: usize) -> bool {
-        if self.has_rule {
+        if self.has_rule || self.world.history().first_members().is_some() {
             return self.lost_disks == 0;
         }
         let rest = self.survivors().without(self.nodes[position].id);
@@ -104,7 +105,7 @@ impl<S: System> Engine<'_, S> {
     /// Starts a node that is down. Without the data on its disk, it starts only if its protocol has a rule for this.
     pub fn restart(&mut self, position: usize) {
         let id = self.nodes[position].id;
-        if self.world.is_up(id) {
+        if self.world.is_up(id) || self.load.stopped().contains(id) {
             return;
         }
         if self.nodes[position].refused {

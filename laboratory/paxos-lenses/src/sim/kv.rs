@@ -38,8 +38,22 @@ impl Visitor<String> for Simulation<'_> {
         let (protocol, seeds) = (protocol.world().to_owned(), (seed, seed + runs));
         let (history, trace) = (history.clone(), trace.clone());
         let (jobs, shard, mutant, faults, failing, out, script) = Default::default();
-        let sweep =
-            Sweep { protocol, seeds, nodes, jobs, shard, mutant, faults, failing, history, trace, out, script, json };
+        let sweep = Sweep {
+            protocol,
+            seeds,
+            nodes,
+            spare: 0,
+            jobs,
+            shard,
+            mutant,
+            faults,
+            failing,
+            history,
+            trace,
+            out,
+            script,
+            json,
+        };
         let total = run_all(&sweep, &system, seeds, &*progress::stop_on_interrupt()?)?;
         Ok(ExitCode::from(report(self.0, &total)))
     }

@@ -121,6 +121,9 @@ impl<S: Swept, F: Fn(u8) -> S> Search<'_, F> {
         if nodes != 3 {
             again += &format!(" --nodes {nodes}");
         }
+        if 0 < flags.spare {
+            again += &format!(" --spare {}", flags.spare);
+        }
         if let Some(mutant) = flags.mutant {
             again += &format!(" --mutant {mutant}");
         }
@@ -175,6 +178,7 @@ impl<S: Swept, F: Fn(u8) -> S> Search<'_, F> {
         header.quorums = system.setting().quorums;
         header.mutant = flags.mutant.map(|mutant| mutant.to_string());
         header.options = options(flags);
+        header.options.extend((0 < flags.spare).then(|| ("members".to_owned(), u64::from(*nodes))));
         let under = format!(
             "Faults: {}, for {} ms.\nTo repeat the whole run: {again}",
             Faults(conditions.faults()),

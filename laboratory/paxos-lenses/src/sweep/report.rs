@@ -24,6 +24,8 @@ use crate::search::say_how_to_play;
 pub(super) struct Report {
     pub(super) protocol: String,
     pub(super) nodes: u8,
+    #[serde(default)]
+    pub(super) spare: u8,
     pub(super) mutant: Option<String>,
     /// The only allowed kinds of faults, if the user has set them.
     pub(super) faults: Option<String>,

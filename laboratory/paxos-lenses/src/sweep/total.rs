@@ -30,6 +30,11 @@ pub(crate) trait ClientResults {
         Vec::new()
     }
 
+    /// The number of changes of the voters that were chosen and settled.
+    fn changes(&self) -> u64 {
+        0
+    }
+
     /// The client history.
     fn calls(&self) -> Vec<Call> {
         Vec::new()
@@ -38,7 +43,11 @@ pub(crate) trait ClientResults {
 
 impl ClientResults for BasicLoad {}
 
-impl ClientResults for MultiLoad {}
+impl ClientResults for MultiLoad {
+    fn changes(&self) -> u64 {
+        self.changes()
+    }
+}
 
 impl ClientResults for CasLoad {
     fn tally(&self) -> Vec<(&'static str, u64)> {
@@ -51,6 +60,10 @@ impl ClientResults for CasLoad {
 }
 
 impl ClientResults for KvLoad {
+    fn changes(&self) -> u64 {
+        self.changes()
+    }
+
     fn tally(&self) -> Vec<(&'static str, u64)> {
         let Tally { answered, refused, unknown, asked_again, twice, expired, undecided, .. } = Self::tally(self);
         OPERATIONS.into_iter().zip([answered, refused, unknown, asked_again, twice, expired, undecided]).collect()
@@ -99,8 +112,9 @@ impl SeedResults {
             let calls: Vec<Call> = over.load.calls().into_iter().map(|call| of_run(run, call)).collect();
             write_history(&calls, &mut history).expect(MEMORY);
         }
+        let changes = (0 < flags.spare).then(|| ("changes of the voters", over.load.changes()));
         Self {
-            tally: over.load.tally(),
+            tally: over.load.tally().into_iter().chain(changes).collect(),
             counts: over.counts,
             milliseconds: over.time.as_millis() as u64,
             violation: over.violation,

@@ -17,6 +17,8 @@ use serde::{Serialize, de::DeserializeOwned};
 #[derive(Clone, Debug)]
 pub struct Cluster<F, L> {
     pub(super) quorums: Quorums,
+    /// The number of further nodes, which can become members.
+    pub(super) spare: u8,
     pub(super) make: F,
     /// Creates the load for the members, with random numbers from the seed of a run.
     pub(super) load: fn(ChaCha8Rng, NodeSet) -> L,
@@ -28,7 +30,7 @@ pub struct Cluster<F, L> {
 impl<F, L> Cluster<F, L> {
     pub(super) fn new(quorums: Quorums, make: F, load: fn(ChaCha8Rng, NodeSet) -> L) -> Self {
         let limits = Limits { faults: Duration::from_secs(4), healing: Duration::from_secs(20), choices: 4_000 };
-        Self { quorums, make, load, limits, storage: Storage::SOUND, invariants: Invariant::ALL.to_vec() }
+        Self { quorums, spare: 0, make, load, limits, storage: Storage::SOUND, invariants: Invariant::ALL.to_vec() }
     }
 
     /// Changes the rules for storage on disk.
@@ -41,6 +43,13 @@ impl<F, L> Cluster<F, L> {
     #[must_use]
     pub fn with(self, quorums: Quorums) -> Self {
         Self { quorums, ..self }
+    }
+
+    /// Adds spare nodes to a cluster that keeps a log or a store. An operator then changes the members during the faults.
+    /// The replicas must be changeable.
+    #[must_use]
+    pub fn spare(self, spare: u8) -> Self {
+        Self { spare, ..self }
     }
 
     /// Checks no invariants, and lets the faults end after this number of choices.
@@ -60,7 +69,8 @@ where
     type Load = L;
 
     fn setting(&self) -> Setting {
-        Setting::new(self.quorums)
+        let all = NodeSet::first(self.quorums.members().len() as u8 + self.spare);
+        Setting::new(Quorums::majority(all).ok().filter(|_| 0 < self.spare).unwrap_or(self.quorums))
     }
 
     fn make(&self, id: NodeId) -> P {
@@ -74,7 +84,7 @@ where
     fn load(&self, seed: u64) -> L {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(LOAD);
-        (self.load)(rng, self.quorums.members())
+        (self.load)(rng, self.setting().quorums.members())
     }
 
     fn invariants(&self) -> Vec<Invariant> {

@@ -26,7 +26,7 @@ use self::{
     client::{Client, Doing, Task, answered},
     record::{LIST, Record},
 };
-use super::{Cluster, OPTIONS, random_node};
+use super::{Cluster, OPTIONS, operator::Operator, random_node};
 pub use record::Tally;
 
 /// A cluster that keeps a store.
@@ -83,6 +83,7 @@ pub struct KvLoad {
     marked: Option<Slot>,
     /// The first slot that each node has not applied, as the node has reported since the faults ended.
     applied: BTreeMap<NodeId, Slot>,
+    operator: Operator,
 }
 
 impl KvLoad {
@@ -100,6 +101,7 @@ impl KvLoad {
             last: None,
             marked: None,
             applied: BTreeMap::new(),
+            operator: Operator::default(),
         }
     }
 
@@ -116,6 +118,12 @@ impl KvLoad {
         Tally { undecided: self.record.history.undecided, ..self.record.tally }
     }
 
+    /// The number of changes of the voters that were chosen and settled.
+    #[must_use]
+    pub const fn changes(&self) -> u64 {
+        self.operator.settled
+    }
+
     /// Appends the requests of this moment to `requests`. Returns the time of the next call.
     fn ask_all(&mut self, now: Duration, requests: &mut Vec<(NodeId, Request)>) -> Duration {
         self.come_to_an_end();
@@ -126,6 +134,10 @@ impl KvLoad {
         if self.mended {
             requests.extend(self.members.iter().map(status));
             return now + Duration::from_millis(25);
+        }
+        if let Some(next) = self.operator.next(self.members, &mut self.rng) {
+            let change = Request::client(CHANGE, Ask::Change(Box::new(next)));
+            requests.extend(self.members.iter().map(|node| (node, change.clone())));
         }
         let [node, other] = [(); 2].map(|()| random_node(self.members, &mut self.rng));
         match self.rng.random_range(0..80) {
@@ -258,7 +270,8 @@ impl KvLoad {
 }
 
 impl<P: Observed<Request: From<Request>, Output = Output> + Clone + Hash> Load<P> for KvLoad {
-    fn ask(&mut self, now: Duration, _: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration> {
+    fn ask(&mut self, now: Duration, world: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration> {
+        self.operator.follow(world);
         let mut asked = Vec::new();
         let next = self.ask_all(now, &mut asked);
         requests.extend(asked.into_iter().map(|(node, request)| (node, request.into())));
@@ -274,6 +287,7 @@ impl<P: Observed<Request: From<Request>, Output = Output> + Clone + Hash> Load<P
                     self.applied.insert(*id, status.applied);
                 }
             }
+            Output::Answer { token: CHANGE, .. } => {} // the operator reads the log instead
             Output::Answer { token, reply } => {
                 if let Reply::Done(_) = reply {
                     self.record.tally.by.insert(*id);
@@ -289,8 +303,12 @@ impl<P: Observed<Request: From<Request>, Output = Output> + Clone + Hash> Load<P
         self.mended = true;
     }
 
+    fn stopped(&self) -> NodeSet {
+        self.operator.may_stop()
+    }
+
     fn has_recovered(&self, nodes: NodeSet, _: &World<P>) -> bool {
-        let Some(marked) = self.marked else { return false };
+        let Some((marked, nodes)) = self.marked.zip(self.operator.members(nodes)) else { return false };
         nodes.iter().all(|id| self.applied.get(&id).is_some_and(|applied| marked <= *applied))
     }
 
@@ -302,6 +320,8 @@ impl<P: Observed<Request: From<Request>, Output = Output> + Clone + Hash> Load<P
 
 /// The token of all status requests. They can share it, because the load only needs to know which node has answered.
 const STATUS: u64 = 0;
+/// The token of all changes of members.
+const CHANGE: u64 = 1 << 63;
 
 /// The probability that a request or an answer is lost between a client and a node. It is also the probability that a
 /// client pauses after it has opened its session, until the session has expired.

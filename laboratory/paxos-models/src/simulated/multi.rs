@@ -14,7 +14,7 @@ use paxos_sim::{Happening, World, timed::Load};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use super::{Cluster, random_node};
+use super::{Cluster, operator::Operator, random_node};
 
 /// A cluster that keeps a log.
 pub type Multi<F> = Cluster<F, MultiLoad>;
@@ -56,13 +56,30 @@ pub struct MultiLoad {
     /// The first slot in which a node has learned a command that was proposed after the faults. `None` until there is
     /// one.
     marked: Option<Slot>,
+    operator: Operator,
 }
 
 impl MultiLoad {
     fn new(mut rng: ChaCha8Rng, members: NodeSet) -> Self {
         let pace = rng.random_range(5..=100);
         let (delivered, leads) = (BTreeMap::new(), NodeSet::EMPTY);
-        Self { rng, members, pace, asked: 0, mended: false, leads, delivered, marked: None }
+        Self {
+            rng,
+            members,
+            pace,
+            asked: 0,
+            mended: false,
+            leads,
+            delivered,
+            marked: None,
+            operator: Operator::default(),
+        }
+    }
+
+    /// The number of changes of the voters that were chosen and settled.
+    #[must_use]
+    pub const fn changes(&self) -> u64 {
+        self.operator.settled
     }
 }
 
@@ -70,8 +87,12 @@ impl<P> Load<P> for MultiLoad
 where
     P: Observed<Request = Request<String>, Output = Output<String>, Decree = Entry<String>> + Clone + Hash,
 {
-    fn ask(&mut self, now: Duration, _: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration> {
+    fn ask(&mut self, now: Duration, world: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration> {
         self.asked += 1;
+        self.operator.follow(world);
+        if let (false, Some(next)) = (self.mended, self.operator.next(self.members, &mut self.rng)) {
+            requests.extend(self.leads.iter().map(|leader| (leader, Request::Propose(next.to_string()))));
+        }
         for leader in self.leads {
             let what = if self.mended { "after" } else { "c" };
             requests.push((leader, Request::Propose(format!("{what}{}at{leader}", self.asked))));
@@ -121,8 +142,12 @@ where
         self.mended = true;
     }
 
+    fn stopped(&self) -> NodeSet {
+        self.operator.may_stop()
+    }
+
     fn has_recovered(&self, nodes: NodeSet, _: &World<P>) -> bool {
-        let Some(marked) = self.marked else { return false };
+        let Some((marked, nodes)) = self.marked.zip(self.operator.members(nodes)) else { return false };
         nodes.iter().all(|id| self.delivered.get(&id).is_some_and(|delivered| marked < *delivered))
     }
 }

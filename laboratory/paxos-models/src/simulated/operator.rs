@@ -1,0 +1,81 @@
+//! An operator who adds, replaces and removes members during the faults, and changes their quorums. It acts only in a
+//! cluster with [spare](super::Cluster::spare) nodes.
+
+use std::hash::Hash;
+
+use paxos::members::{Change, Configuration, Goal, Members};
+use paxos_messages::Observed;
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Rule;
+use paxos_sim::World;
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
+
+use super::random_node;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Operator {
+    /// The configuration after the first `read` slots. `None` if there are no spare nodes.
+    now: Option<Configuration>,
+    read: u64,
+    goal: Goal,
+    /// The number of settled changes of the voters.
+    pub(super) settled: u64,
+}
+
+impl Operator {
+    /// Applies the changes that any node has learned since the last call.
+    pub(super) fn follow<P: Observed + Clone + Hash>(&mut self, world: &World<P>) {
+        let process = world.process(NodeId(1));
+        if let (None, Some(first)) = (&self.now, world.history().first_members()) {
+            self.now = Some(Configuration::first(first.quorums, first.window));
+        }
+        let (Some(now), learned) = (&mut self.now, world.history().learned()) else { return };
+        for (slot, value) in &learned[learned.partition_point(|(slot, _)| slot.0 < self.read)..] {
+            self.read = slot.0 + 1;
+            if let Some(change) = process.change_of_members(value).and_then(|text| text.parse::<Change>().ok())
+                && let Some(next) = now.after(*slot, &change)
+            {
+                self.settled += u64::from(matches!(change, Change::Settle(_)));
+                *now = next;
+            }
+        }
+    }
+
+    /// Sometimes returns the next change. `all` are the members and the spare nodes.
+    pub(super) fn next(&mut self, all: NodeSet, rng: &mut ChaCha8Rng) -> Option<Members> {
+        let now = self.now.as_ref().filter(|_| rng.random_bool(0.5))?;
+        let (voters, unused) = (now.members.voters(), all.difference(now.removed));
+        let next = if rng.random_bool(0.2) {
+            // Any voters can follow any others, without learning first. A store refuses most of these changes.
+            let voters = unused.iter().filter(|_| rng.random_bool(0.6)).collect();
+            let (number, quorums) = (now.members.number + 1, Rule::Majority.of(voters).ok()?);
+            Members { number, quorums, learners: NodeSet::EMPTY, ..now.members.clone() }
+        } else if let (true, Ok(Some(next))) = (rng.random_bool(0.9), self.goal.next(now)) {
+            next
+        } else {
+            let joins = Some(random_node(unused, rng)).filter(|node| !voters.contains(*node));
+            let leaves = Some(random_node(voters, rng)).filter(|_| rng.random_bool(0.6));
+            let (joins, rule) = (joins.map(|node| (node, node.to_string())), RULES[rng.random_range(0..RULES.len())]);
+            self.goal = Goal { joins, only_learns: false, leaves, rule: Some(rule) };
+            self.goal.next(now).ok()??
+        };
+        // One disk can be lost in each run, so all voters must tolerate one failure.
+        let mut rests = next.voters().iter().map(|node| next.voters().without(node));
+        rests.all(|rest| next.quorums.is_phase1(rest) && next.quorums.is_phase2(rest)).then_some(next)
+    }
+
+    /// The removed nodes that the log no longer needs. The simulation stops them permanently.
+    pub(super) fn may_stop(&self) -> NodeSet {
+        self.now.as_ref().map_or(NodeSet::EMPTY, Configuration::may_stop)
+    }
+
+    /// The members among `nodes`. `None` while a change is not settled, because the cluster has not recovered then.
+    pub(super) fn members(&self, nodes: NodeSet) -> Option<NodeSet> {
+        self.now.as_ref().map_or(Some(nodes), |now| now.old.is_none().then(|| now.nodes().intersection(nodes)))
+    }
+}
+
+/// The rules for the quorums of new voters. If a rule does not fit their number, the operator selects another goal.
+const RULES: [Rule; 6] =
+    [Rule::Majority, Rule::Majority, Rule::Majority, Rule::Flexible(3, 2), Rule::Flexible(4, 2), Rule::Grid(2)];
