@@ -43,14 +43,14 @@ fn main() {
     println!("{}, {rounds} rounds of {syncs} syncs, load {}", dir.path().display(), load_average());
     println!("{:>6} {:>14} {:>14} {:>7}", "group", "wal records/s", "bare records/s", "ratio");
     for group in [1, 8, 64, 512] {
-        let (wal, bare, ratio) = compare(&dir.path().join(group.to_string()), group, rounds, syncs);
+        let [wal, bare, ratio] = compare(&dir.path().join(group.to_string()), group, rounds, syncs);
         println!("{group:>6} {wal:>14.0} {bare:>14.0} {:>6.1}%", ratio * 100.0);
     }
     println!("load {}", load_average());
 }
 
 /// The median rates of the log and of the plain file in records per second, and the median of the ratios of all rounds.
-fn compare(dir: &Path, group: usize, rounds: usize, syncs: usize) -> (f64, f64, f64) {
+fn compare(dir: &Path, group: usize, rounds: usize, syncs: usize) -> [f64; 3] {
     let (mut wal, _) = Wal::open(dir.join("wal")).expect("a new log");
     let empty = wal.len_bytes();
     wal.append(&RECORD).expect("a short record");
@@ -69,7 +69,7 @@ fn compare(dir: &Path, group: usize, rounds: usize, syncs: usize) -> (f64, f64, 
         bare.sync_data().expect("a disk that works");
     };
     let writes: [&mut dyn FnMut(); 2] = [&mut write_wal, &mut write_bare];
-    let (mut wals, mut bares, mut ratios) = (Vec::new(), Vec::new(), Vec::new());
+    let mut results = Vec::new();
     for round in 0..rounds {
         // The two take turns after each group. They also take turns to begin a round.
         let mut times = [Duration::ZERO; 2];
@@ -79,16 +79,11 @@ fn compare(dir: &Path, group: usize, rounds: usize, syncs: usize) -> (f64, f64, 
             times[which] += start.elapsed();
         }
         let [of_wal, of_bare] = times.map(|time| (group * syncs) as f64 / time.as_secs_f64());
-        wals.push(of_wal);
-        bares.push(of_bare);
-        ratios.push(of_wal / of_bare);
+        results.push([of_wal, of_bare, of_wal / of_bare]);
     }
-    assert_eq!(
-        wal.len_bytes() - first,
-        fs::metadata(dir.join("bare")).expect("the file").len(),
-        "both wrote the same number of bytes"
-    );
-    (quantile(wals, 0.5), quantile(bares, 0.5), quantile(ratios, 0.5))
+    let written = fs::metadata(dir.join("bare")).expect("the file").len();
+    assert_eq!(wal.len_bytes() - first, written, "both wrote the same number of bytes");
+    [0, 1, 2].map(|column| quantile(results.iter().map(|round| round[column]).collect(), 0.5))
 }
 
 /// A record that is about as large as a vote.

@@ -174,12 +174,7 @@ impl Results {
 
     /// The options that repeat all runs.
     fn repeating(&self) -> String {
-        let mut protocols: Vec<&str> = Vec::new();
-        for name in self.points.iter().map(|point| point.cell.contender.name) {
-            if !protocols.contains(&name) {
-                protocols.push(name);
-            }
-        }
+        let protocols: Vec<_> = self.distinct(|cell| cell.contender.name).map(|cell| cell.contender.name).collect();
         let seeds = || self.runs().map(|run| run.seed);
         let (first, last) = (seeds().min().unwrap_or(0), seeds().max().unwrap_or(0));
         let protocols = if self.whole { String::new() } else { format!(" --protocols {}", protocols.join(",")) };

@@ -4,16 +4,11 @@ use std::fmt;
 
 use paxos_catalogue::{Make, Options, StoreNode, Visitor, enter};
 use paxos_kv::Service;
-use paxos_process::NodeId;
 use paxos_quorums::Quorums;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Cell, Contender, MILLISECOND, Outcome, Processes, Run, SECOND, Setting, Storage,
-    real::{self, threads::on_threads},
-    sim::simulate,
-    store::Store,
-    wrong::Wrong,
+    Cell, Contender, MILLISECOND, Outcome, Processes, Run, SECOND, Setting, Storage, real, sim::simulate, wrong::Wrong,
 };
 
 /// Where the protocols run. The protocols, clients, faults and checks are the same everywhere.
@@ -120,8 +115,7 @@ impl Contender {
             let entered = enter(self.protocol.world(), &options, order);
             return entered.expect("the catalogue has a store on each protocol");
         };
-        let quorums = order.quorums;
-        order.carry_out(|id| {
+        order.store(|id, quorums| {
             let replica = paxos_multi::Replica::new(id, quorums, options.log).leased(options.leases);
             Wrong::new(Service::new(replica, store), mistake)
         })
@@ -141,15 +135,8 @@ impl Visitor<String> for Order<'_> {
     type Output = Result<Outcome, String>;
 
     fn store<P: StoreNode>(self, make: impl Make<P>) -> Self::Output {
-        let quorums = self.quorums;
-        self.carry_out(|id| make(id, quorums))
-    }
-}
-
-impl Order<'_> {
-    /// Runs nodes that `make` creates.
-    fn carry_out<P: Store>(self, make: impl Fn(NodeId) -> P) -> Result<Outcome, String> {
         let Self { setting, quorums, seed, is_real } = self;
-        if is_real { on_threads(setting, seed, make) } else { Ok(simulate(setting, quorums, seed, make)) }
+        let make = |id| make(id, quorums);
+        if is_real { real::on_threads(setting, seed, make) } else { Ok(simulate(setting, quorums, seed, make)) }
     }
 }

@@ -59,12 +59,10 @@ impl Change {
 pub fn changes(earlier: &Experiment, now: &Measured) -> Vec<Difference> {
     let of_protocol = |other: &&Measured| other.holds() && other.cell.contender.name == now.cell.contender.name;
     let all: Vec<&Measured> = earlier.results.points.iter().filter(of_protocol).collect();
-    let name = |measured: &Measured| {
-        let cell = &measured.cell;
-        (cell.panel.clone(), cell.series.clone(), cell.label.clone(), cell.x.to_bits())
-    };
     let same = all.iter().find(|other| other.cell.setting == now.cell.setting);
-    let same = same.or_else(|| all.iter().find(|other| name(other) == name(now)));
+    let same = same.or_else(|| {
+        all.iter().find(|other| other.cell.name() == now.cell.name() && other.cell.label == now.cell.label)
+    });
     let Some(before) = same.or_else(|| all.first().filter(|_| all.len() == 1)).filter(|_| now.holds()) else {
         return Vec::new();
     };
@@ -81,13 +79,11 @@ fn difference(name: &'static str, earlier: &Measured, now: &Measured) -> Differe
     let each = |measured: &Measured| measured.runs.iter().map(|run| statistic(&[run])).collect::<Vec<_>>();
     let half = half_width(&each(earlier), &each(now)).map(|half| 100.0 * half / before);
     let (low, high) = half.map_or((f64::NEG_INFINITY, f64::INFINITY), |half| (value - half, value + half));
-    let change = match half {
-        _ if !value.is_finite() => Change::Unknown,
-        _ if value == 0.0 && low == high => Change::None,
+    let has_zero = low <= 0.0 && 0.0 <= high;
+    let change = match half.filter(|_| value.is_finite()) {
         None => Change::Unknown,
-        Some(half) if low <= 0.0 && 0.0 <= high && UNSURE <= half => Change::Unknown,
-        Some(_) if low <= 0.0 && 0.0 <= high => Change::None,
-        Some(_) if value.abs() < LEAST => Change::None,
+        Some(half) if has_zero && UNSURE <= half => Change::Unknown,
+        Some(_) if has_zero || value.abs() < LEAST => Change::None,
         Some(_) if (0.0 < value) == more_is_better => Change::Better,
         Some(_) => Change::Worse,
     };

@@ -48,6 +48,11 @@ impl Cell {
         self.contender.name == other.contender.name && self.setting == other.setting
     }
 
+    /// The panel, the curve and the position. No other point of a scenario has the same ones.
+    pub(crate) fn name(&self) -> (&str, &str, u64) {
+        (&self.panel, &self.series, self.x.to_bits())
+    }
+
     /// The label, or the position if there is no label.
     pub(crate) fn place(&self) -> String {
         if self.label.is_empty() { self.x.to_string() } else { self.label.clone() }

@@ -1,13 +1,7 @@
 //! The conditions of a measurement: the program, the machine, and the load that other programs cause.
 
 use std::{
-    fs,
-    io::Write as _,
-    path::Path,
-    process::Command,
-    sync::mpsc::channel,
-    thread,
-    time::{Duration, Instant},
+    fs, hint::black_box, io::Write as _, path::Path, process::Command, sync::mpsc::channel, thread, time::Instant,
 };
 
 use serde::Serialize;
@@ -41,44 +35,33 @@ impl Pulse {
     }
 }
 
-fn median_of(rounds: usize, mut time: impl FnMut() -> Duration) -> f64 {
-    let mut times: Vec<_> = (0..rounds).map(|_| time().as_secs_f64() * 1e6).collect();
+/// The median time of `work`, in microseconds.
+fn median_of(rounds: usize, mut work: impl FnMut()) -> f64 {
+    let time = |_| {
+        let start = Instant::now();
+        work();
+        start.elapsed().as_secs_f64() * 1e6
+    };
+    let mut times: Vec<_> = (0..rounds).map(time).collect();
     times.sort_by(f64::total_cmp);
     times[times.len() / 2]
 }
 
-fn arithmetic() -> Duration {
-    let start = Instant::now();
+fn arithmetic() {
     // Each step needs the result of the one before, and the last result is used. So the compiler must keep all steps.
-    let sum = (0..1_000_000_u64).fold(start.elapsed().as_nanos() as u64, |sum, step| (sum ^ step).wrapping_mul(31));
-    std::hint::black_box(sum);
-    start.elapsed()
+    black_box((0..1_000_000_u64).fold(black_box(1), |sum, step| (sum ^ step).wrapping_mul(31)));
 }
 
 fn wake() -> f64 {
     let ((ask, asked), (answer, answered)) = (channel::<()>(), channel::<()>());
-    thread::scope(|scope| {
-        scope.spawn(move || asked.iter().take_while(|()| answer.send(()).is_ok()).for_each(drop));
-        let there_and_back = || {
-            let start = Instant::now();
-            let is_answered = ask.send(()).is_ok() && answered.recv().is_ok();
-            debug_assert!(is_answered, "the other thread answers until this one drops its sender");
-            start.elapsed()
-        };
-        let time = median_of(200 * ROUNDS, there_and_back);
-        drop(ask);
-        time
-    })
+    thread::spawn(move || asked.iter().try_for_each(|()| answer.send(())));
+    let answers = "the other thread answers until this one drops its sender";
+    median_of(200 * ROUNDS, || ask.send(()).ok().and_then(|()| answered.recv().ok()).expect(answers))
 }
 
 fn sync(place: &Path) -> Option<f64> {
-    let mut file = tempfile::tempfile_in(place).ok()?;
-    let mut failed = false;
-    let time = median_of(4 * ROUNDS, || {
-        let start = Instant::now();
-        failed |= file.write_all(&[0; 4_096]).and_then(|()| file.sync_data()).is_err();
-        start.elapsed()
-    });
+    let (mut file, mut failed) = (tempfile::tempfile_in(place).ok()?, false);
+    let time = median_of(4 * ROUNDS, || failed |= file.write_all(&[0; 4_096]).and_then(|()| file.sync_data()).is_err());
     (!failed).then_some(time)
 }
 

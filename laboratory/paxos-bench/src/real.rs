@@ -11,15 +11,17 @@
 mod lines;
 mod processor;
 
-pub(crate) mod threads;
+mod threads;
 
 mod processes;
 
 pub use processes::Processes;
+pub(crate) use threads::on_threads;
 
 use std::{
     collections::BTreeMap,
-    sync::mpsc::{Receiver, RecvTimeoutError, channel},
+    ops::{Add as _, Sub as _},
+    sync::mpsc::{Receiver, channel},
     thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
@@ -42,9 +44,6 @@ type Answer = (NodeId, u64, Option<Reply>);
 
 /// Nodes that run in real time.
 trait Cluster {
-    /// What clients need to connect to the nodes.
-    fn config(&self) -> &Config;
-
     /// Starts every node that is down.
     fn start(&mut self) -> Result<(), String>;
 
@@ -58,9 +57,6 @@ trait Cluster {
 
     /// Crashes these nodes at the same time.
     fn crash(&mut self, nodes: NodeSet);
-
-    /// Where the nodes store their data.
-    fn storage(&self) -> Storage;
 
     /// Returns a function that counts the work of a node since its last start. Counting may take a while, so the
     /// function does not run on the thread of the clients.
@@ -89,8 +85,14 @@ pub(crate) fn check(setting: &Setting) -> Result<(), String> {
     }
 }
 
-/// Runs all steps with these nodes.
-fn run(cluster: impl Cluster, setting: &Setting, seed: u64) -> Result<Outcome, String> {
+/// Runs all steps with these nodes. `config` is what clients need to connect to them.
+fn run(
+    cluster: impl Cluster,
+    config: &Config,
+    storage: Storage,
+    setting: &Setting,
+    seed: u64,
+) -> Result<Outcome, String> {
     let (sender, answers) = channel();
     let mut live = Live {
         nodes: NodeSet::first(setting.nodes.len() as u8),
@@ -103,11 +105,11 @@ fn run(cluster: impl Cluster, setting: &Setting, seed: u64) -> Result<Outcome, S
         earlier: vec![Ok(NOTHING); setting.nodes.len()],
         before: None,
         statuses: BTreeMap::new(),
-        lines: Lines::new(cluster.config(), sender)?,
+        lines: Lines::new(config, sender)?,
         cluster,
         answers,
     };
-    run_steps(&mut live, setting)
+    run_steps(&mut live, setting, storage)
 }
 
 /// A run in progress.
@@ -150,10 +152,9 @@ impl<C: Cluster> Live<C> {
             return;
         }
         let next = self.agenda.next_at().map_or(end, |next| next.min(end));
-        match self.answers.recv_timeout(Duration::from_nanos(next.saturating_sub(now))) {
-            Ok(answer) => self.hear(answer),
-            Err(RecvTimeoutError::Timeout) => {}
-            Err(RecvTimeoutError::Disconnected) => unreachable!("the cluster keeps a sender of answers"),
+        // `lines` keeps a sender, so the only error is the end of the time.
+        if let Ok(answer) = self.answers.recv_timeout(Duration::from_nanos(next.saturating_sub(now))) {
+            self.hear(answer);
         }
     }
 
@@ -165,12 +166,8 @@ impl<C: Cluster> Live<C> {
     /// Counts the work of all nodes since the beginning of the run.
     fn count(&mut self) -> JoinHandle<Result<Vec<Traffic>, String>> {
         let counts: Vec<Count> = self.nodes.iter().map(|node| self.cluster.count(node)).collect();
-        let all: Vec<_> = counts.into_iter().zip(self.earlier.clone()).collect();
-        thread::spawn(move || {
-            all.into_iter()
-                .map(|(count, earlier)| Ok(combined(&earlier?, &count()?, |one, other| one + other)))
-                .collect()
-        })
+        let all = counts.into_iter().zip(self.earlier.clone());
+        thread::spawn(move || all.map(|(count, earlier)| Ok(combined(&earlier?, &count()?, u64::add))).collect())
     }
 
     /// Injects a fault, or ends one. Other faults were refused before the run.
@@ -198,8 +195,8 @@ impl<C: Cluster> Live<C> {
     fn crash(&mut self, node: NodeId) {
         let work = self.cluster.count(node)();
         let earlier = &mut self.earlier[position(node)];
-        *earlier = earlier.clone().and_then(|earlier| Ok(combined(&earlier, &work?, |one, other| one + other)));
-        self.cluster.crash([node].into_iter().collect());
+        *earlier = earlier.clone().and_then(|earlier| Ok(combined(&earlier, &work?, u64::add)));
+        self.cluster.crash(NodeSet::only(node));
     }
 
     /// Asks all nodes for their status, and waits until `count` has counted all nodes, but not for long.
@@ -283,7 +280,7 @@ impl<C: Cluster> Runner for Live<C> {
         let before = self.before.take().map_or_else(|| Ok(vec![NOTHING; self.nodes.len()]), result)?;
         let did = |((after, before), node): ((Traffic, Traffic), NodeId)| Traffic {
             answers: answered.get(&node).copied().unwrap_or(0),
-            ..combined(&after, &before, |after, before| after - before)
+            ..combined(&after, &before, u64::sub)
         };
         let traffic = result(after)?.into_iter().zip(before).zip(self.nodes.iter()).map(did).collect();
         Ok(Did { traffic, asking, ..Did::default() })
@@ -305,10 +302,6 @@ impl<C: Cluster> Runner for Live<C> {
 
     fn crash_all(&mut self) {
         self.cluster.crash(self.nodes);
-    }
-
-    fn storage(&self) -> Storage {
-        self.cluster.storage()
     }
 }
 

@@ -114,7 +114,7 @@ impl Experiment {
     pub fn section(&self) -> Section {
         let missing = self.results.points.iter().filter(|measured| !measured.holds());
         let missing = missing.map(|measured| vec![measured.cell.series.clone(), place(measured), measured.why()]);
-        let missing = table("Points without numbers", ["curve", "point", "reason"], missing);
+        let missing = table("Points without numbers", &["curve", "point", "reason"], missing);
         let tables = [judged("Expected results", &self.shown.claims), missing];
         let Scenario { name, title, asks, expects, .. } = self.scenario;
         let text = match self.change() {
@@ -134,16 +134,15 @@ impl Experiment {
 /// Checks the conditions under which the numbers are valid. `before` and `after` are the speed of the machine before
 /// and after the runs.
 pub fn validity(all: &[Experiment], before: &Pulse, after: &Pulse) -> Vec<Claim> {
-    let count = |is_wrong: &dyn Fn(&Results, &Measured) -> bool| {
-        let wrong =
-            |Experiment { results, .. }: &Experiment| results.points.iter().filter(|it| is_wrong(results, it)).count();
-        all.iter().map(wrong).sum::<usize>()
+    let (points, void) = (points(all).count(), points(all).filter(|measured| measured.is_void()).count());
+    let short = |Experiment { results, .. }: &Experiment| {
+        results
+            .points
+            .iter()
+            .filter(|measured| measured.holds() && (measured.runs.len() as u64) < results.seeds)
+            .count()
     };
-    let points = count(&|_, _| true);
-    let void = count(&|_, measured| measured.is_void());
-    let short = count(&|results, measured| {
-        !measured.is_void() && measured.missing.is_none() && (measured.runs.len() as u64) < results.seeds
-    });
+    let short: usize = all.iter().map(short).sum();
     let mut claims = vec![
         Claim::new("All checks passed in every run", void == 0, format!("{void} of {points} points are void")),
         Claim::new("Every point has all its runs", short == 0, format!("{short} of {points} points have fewer")),
@@ -170,6 +169,10 @@ pub fn validity(all: &[Experiment], before: &Pulse, after: &Pulse) -> Vec<Claim>
     claims
 }
 
+fn points(all: &[Experiment]) -> impl Iterator<Item = &Measured> {
+    all.iter().flat_map(|experiment| &experiment.results.points)
+}
+
 /// The largest part of a processor that the clients used in a run, in percent.
 fn asking(measured: &Measured) -> Option<f64> {
     let length = measured.cell.setting.length.max(SECOND / 10) as f64;
@@ -181,17 +184,17 @@ fn asking(measured: &Measured) -> Option<f64> {
 pub fn report(all: &[Experiment], facts: Vec<(String, String)>, validity: &[Claim]) -> Report {
     let claims: Vec<&Claim> = all.iter().flat_map(|experiment| &experiment.shown.claims).collect();
     let held = claims.iter().filter(|claim| claim.held).count();
-    let runs: usize = all.iter().map(|experiment| experiment.results.runs().count()).sum();
-    let void =
-        all.iter().flat_map(|experiment| &experiment.results.points).filter(|measured| measured.is_void()).count();
-    let counted = match void {
+    let runs: usize = points(all).map(|measured| measured.runs.len()).sum();
+    let counted = match points(all).filter(|measured| measured.is_void()).count() {
         0 if runs == 0 => "Nothing was measured: none of these scenarios can run there.".into(),
         0 => format!(
             "All {runs} runs are valid. Their client histories were linearizable, and acknowledged writes were still \
              there after all nodes had crashed at once, under load. In the simulator, which sees every vote, no slot \
              had two chosen values."
         ),
-        _ => format!("{void} points are void, and they are not drawn. The tables show what is wrong with their runs."),
+        void => {
+            format!("{void} points are void, and they are not drawn. The tables show what is wrong with their runs.")
+        }
     };
     let expected = format!(
         "{held} of {} expected results appeared. All of them were written down before the first run.",
@@ -235,18 +238,14 @@ fn left_out(all: &[Experiment]) -> Option<String> {
     (!names.is_empty()).then(|| format!("Not in this report: {}.", names.join(", ")))
 }
 
-fn table<H: Into<String>>(
-    caption: &str,
-    head: impl IntoIterator<Item = H>,
-    rows: impl Iterator<Item = Vec<String>>,
-) -> Table {
-    Table { caption: caption.into(), head: head.into_iter().map(Into::into).collect(), rows: rows.collect() }
+fn table(caption: &str, head: &[impl ToString], rows: impl Iterator<Item = Vec<String>>) -> Table {
+    Table { caption: caption.into(), head: head.iter().map(ToString::to_string).collect(), rows: rows.collect() }
 }
 
 fn judged(caption: &str, claims: &[Claim]) -> Table {
     let met = |claim: &Claim| if claim.held { "yes" } else { "no" };
     let rows = claims.iter().map(|claim| vec![claim.says.clone(), met(claim).into(), claim.found.clone()]);
-    table(caption, ["expected", "met", "found"], rows)
+    table(caption, &["expected", "met", "found"], rows)
 }
 
 /// The position of a cell on its curve, as text.
@@ -266,7 +265,7 @@ fn numbers(experiment: &Experiment) -> Table {
         [measured.cell.series.clone(), place(measured)].into_iter().chain(numbers).collect()
     };
     let rows = experiment.results.points.iter().filter(|measured| measured.holds()).map(row);
-    table(&experiment.scenario.title, fixed.into_iter().chain(metrics), rows)
+    table(&experiment.scenario.title, &[&fixed[..], &metrics].concat(), rows)
 }
 
 /// A number with two decimals, or with fewer if it is 10 or more. A dash if it is unknown.

@@ -1,6 +1,7 @@
 //! The results of a scenario: its points with their runs.
 
 use std::{
+    collections::BTreeSet,
     fs,
     ops::Range,
     sync::{
@@ -162,13 +163,13 @@ impl Results {
 
     /// The names and colours of all curves, in the order of the cells.
     pub fn series(&self) -> Vec<(String, u8)> {
-        let mut all: Vec<(String, u8)> = Vec::new();
-        for cell in self.points.iter().map(|measured| &measured.cell) {
-            if !all.iter().any(|(name, _)| *name == cell.series) {
-                all.push((cell.series.clone(), cell.hue));
-            }
-        }
-        all
+        self.distinct(|cell| &cell.series).map(|cell| (cell.series.clone(), cell.hue)).collect()
+    }
+
+    /// The first cell with each name.
+    pub(crate) fn distinct(&self, name: fn(&Cell) -> &str) -> impl Iterator<Item = &Cell> {
+        let mut seen = BTreeSet::new();
+        self.points.iter().map(|measured| &measured.cell).filter(move |cell| seen.insert(name(cell)))
     }
 
     /// All `x` values in ascending order, with their labels.

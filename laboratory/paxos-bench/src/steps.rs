@@ -89,18 +89,15 @@ pub(crate) trait Runner {
 
     /// Crashes all nodes at the same time.
     fn crash_all(&mut self);
-
-    /// Where the nodes store their data.
-    fn storage(&self) -> Storage;
 }
 
-/// Runs all steps, and checks the results.
+/// Runs all steps, and checks the results. `storage` is where the nodes store their data.
 ///
 /// # Errors
 ///
 /// When the runner cannot continue.
-pub(crate) fn run_steps<S: Runner>(runner: &mut S, setting: &Setting) -> Result<Outcome, S::Error> {
-    let mut outcome = Outcome { storage: runner.storage(), measured: (0, 1), given_up: 1, ..Outcome::default() };
+pub(crate) fn run_steps<S: Runner>(runner: &mut S, setting: &Setting, storage: Storage) -> Result<Outcome, S::Error> {
+    let mut outcome = Outcome { storage, measured: (0, 1), given_up: 1, ..Outcome::default() };
     carry_out(runner, setting, &mut outcome)?;
     (outcome.operations, outcome.never_begun) = runner.clients().operations();
     Ok(outcome)

@@ -1,34 +1,12 @@
-//! What the processes of all protocols have in common: each is a node of the key-value store.
+//! What simulated nodes and threads have in common: their timeouts, and the size of their messages and records.
 
-use std::{hash::Hash, time::Duration};
+use std::time::Duration;
 
-use paxos_catalogue::StoreNode;
 use paxos_codec::encoded_len;
-use paxos_kv::{Batch, Output, Request};
-use paxos_messages::{Observed, Timed, Timeouts, multi::Entry};
-use serde::{Serialize, de::DeserializeOwned};
+use paxos_messages::Timeouts;
+use serde::Serialize;
 
-use crate::{Timing, wrong::Wrong};
-
-/// A process that can be compared: a node of the key-value store.
-pub(crate) trait Store:
-    Observed<
-        Message: Serialize + DeserializeOwned + Send,
-        Record: Serialize + DeserializeOwned + Send,
-        Timer: Timed + Send,
-        Request = Request,
-        Output = Output,
-        Decree = Entry<Batch>,
-    > + Clone
-    + Eq
-    + Hash
-    + Send
-    + 'static
-{
-}
-
-impl<P: StoreNode> Store for P {}
-impl Store for Wrong {}
+use crate::Timing;
 
 /// The timeouts of the nodes.
 pub(crate) fn timeouts(timing: &Timing) -> Timeouts {

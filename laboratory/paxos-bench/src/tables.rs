@@ -134,7 +134,7 @@ fn regions(measured: &Measured) -> Vec<String> {
     let places = valid(measured).flat_map(|run| setting.clients.iter().zip(&run.places).map(|place| (run.seed, place)));
     let line = |(seed, (region, times)): (u64, (&usize, &Times))| {
         let region = setting.network.regions.get(*region).map_or_else(String::new, |region| quoted(region));
-        let mean = field(milliseconds(times, Histogram::mean));
+        let mean = field((!times.is_empty()).then(|| times.mean() / 1_000.0));
         let [p50, p90, p99, most] = [0.5, 0.9, 0.99, 1.0].map(|part| field(quantile(times, part)));
         format!("{seed},{region},{},{mean},{p50},{p90},{p99},{most}", times.len())
     };
@@ -160,11 +160,7 @@ fn summary(measured: &Measured) -> Vec<String> {
 
 /// A quantile of these times in milliseconds. `None` if there are no times.
 fn quantile(times: &Histogram<u32>, part: f64) -> Option<f64> {
-    milliseconds(times, |times| times.value_at_quantile(part) as f64)
-}
-
-fn milliseconds(times: &Histogram<u32>, microseconds: impl Fn(&Histogram<u32>) -> f64) -> Option<f64> {
-    (!times.is_empty()).then(|| microseconds(times) / 1_000.0)
+    (!times.is_empty()).then(|| times.value_at_quantile(part) as f64 / 1_000.0)
 }
 
 /// A number as text. Empty if it is unknown.

@@ -3,15 +3,19 @@
 //! A node that votes before its disk has synced is faster than all correct nodes, but it can lose acknowledged writes.
 //! If the benchmark did not detect this, the incorrect node would look best.
 
+use paxos_catalogue::{StoreNode, Subject};
 use paxos_kv::{Batch, Service};
-use paxos_messages::{Wrapper, multi::Message};
+use paxos_messages::{Slot, Wrapper, multi::Message};
 use paxos_multi::Replica;
 use paxos_process::{BulkId, EffectsOf, Event, EventOf, Outgoing, Process};
+
+/// A node without a mistake.
+type Correct = Service<Replica<Batch>>;
 
 /// A node with a mistake.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Wrong {
-    node: Service<Replica<Batch>>,
+    node: Correct,
     mistake: Mistake,
     /// Its last request for missing values.
     asked: Option<Outgoing<Message<Batch>>>,
@@ -30,17 +34,17 @@ pub(crate) enum Mistake {
 }
 
 impl Wrong {
-    pub(crate) const fn new(node: Service<Replica<Batch>>, mistake: Mistake) -> Self {
+    pub(crate) const fn new(node: Correct, mistake: Mistake) -> Self {
         Self { node, mistake, asked: None }
     }
 }
 
 impl Process for Wrong {
-    type Message = <Service<Replica<Batch>> as Process>::Message;
-    type Record = <Service<Replica<Batch>> as Process>::Record;
-    type Timer = <Service<Replica<Batch>> as Process>::Timer;
-    type Request = <Service<Replica<Batch>> as Process>::Request;
-    type Output = <Service<Replica<Batch>> as Process>::Output;
+    type Message = <Correct as Process>::Message;
+    type Record = <Correct as Process>::Record;
+    type Timer = <Correct as Process>::Timer;
+    type Request = <Correct as Process>::Request;
+    type Output = <Correct as Process>::Output;
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
         let is_heartbeat = matches!(event, Event::Receive { message: Message::Heartbeat { .. }, .. });
@@ -71,14 +75,22 @@ impl Process for Wrong {
     }
 
     fn bulk(message: &Self::Message) -> Option<BulkId> {
-        Service::<Replica<Batch>>::bulk(message)
+        Correct::bulk(message)
     }
 }
 
 impl Wrapper for Wrong {
-    type Inner = Service<Replica<Batch>>;
+    type Inner = Correct;
 
     fn inner(&self) -> &Self::Inner {
         &self.node
+    }
+}
+
+impl Subject for Wrong {}
+
+impl StoreNode for Wrong {
+    fn about(message: &Self::Message) -> (Option<String>, Option<Slot>) {
+        Correct::about(message)
     }
 }

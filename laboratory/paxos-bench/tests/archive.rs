@@ -100,10 +100,8 @@ fn a_report_of_an_earlier_version_is_moved() {
 fn a_change_is_found_by_comparing_two_reports() {
     let (_place, archive) = archive();
     // In other runs of this length, a single slow batch can decide the 99th percentile. Then the result is "unknown".
-    let seeds = || 3..6;
-    let (before, ..) = command(&archive, "multi", "network=1ms", seeds());
-    let (same, slower) =
-        (command(&archive, "raft", "network=1ms", seeds()).0, command(&archive, "multi", "network=5ms", seeds()).0);
+    let of = |protocol, change| command(&archive, protocol, change, 3..6).0;
+    let (before, same, slower) = (of("multi", "network=1ms"), of("raft", "network=1ms"), of("multi", "network=5ms"));
     let verdict = |earlier: &Experiment, now: &Experiment| {
         changes(earlier, &now.results.points[0]).iter().map(|difference| difference.change).collect::<Vec<_>>()
     };

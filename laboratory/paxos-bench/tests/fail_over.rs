@@ -1,17 +1,17 @@
 //! Compares the length of a fail-over with the theory: `cargo test -p paxos-bench --test fail_over -- --nocapture`.
 
-use paxos_bench::{MILLISECOND, Metric, Run, Setting, Timing, contender};
+mod common;
+
+use common::{usual, valid};
+use paxos_bench::{MILLISECOND, Metric, Run, Timing};
 
 const RUNS: u64 = 100;
 
 /// The longest time without an answer after a crash of the leader, in milliseconds.
 fn gap(name: &str, nodes: u8, seed: u64) -> f64 {
     let changes = format!("nodes={nodes} workload.arrivals=constant:250 clients=50 warm_up=0 length=550ms");
-    let setting = Setting::default().with_all(&changes).and_then(|setting| setting.failing("100ms crash-leader"));
-    let setting = setting.expect("a setting that is possible");
-    let outcome = contender(name).expect("a protocol").simulated(&setting, seed);
-    assert!(outcome.verdict.holds(), "{name}, seed {seed}: {:?}", outcome.verdict);
-    Run::new(&setting, seed, &outcome).number(Metric::Gap)
+    let setting = usual(&changes).failing("100ms crash-leader").expect("a fault");
+    Run::new(&setting, seed, &valid(name, &setting, seed)).number(Metric::Gap)
 }
 
 /// A fail-over takes as long as the shortest election timer of the remaining nodes.

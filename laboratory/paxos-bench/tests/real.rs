@@ -10,21 +10,16 @@ fn usual(changes: &str) -> Setting {
 
 /// Runs all protocols, two at the same time, because a cluster mostly waits.
 fn run(setting: &Setting, look: impl Fn(&str, &Outcome) + Sync) {
+    let one = |contender: &Contender| {
+        let (name, outcome) = (contender.name, contender.on_threads(setting, 1).expect("threads can use this"));
+        assert!(outcome.verdict.holds(), "{name}: {:?}", outcome.verdict);
+        let has_log = name != "cas";
+        assert_eq!(outcome.verdict.digests, has_log.then_some(true), "{name}");
+        look(name, &outcome);
+    };
     for pair in contenders().chunks(2) {
-        thread::scope(|scope| {
-            for contender in pair {
-                scope.spawn(|| run_one(contender, setting, &look));
-            }
-        });
+        thread::scope(|scope| pair.iter().for_each(|contender| drop(scope.spawn(|| one(contender)))));
     }
-}
-
-fn run_one(contender: &Contender, setting: &Setting, look: &impl Fn(&str, &Outcome)) {
-    let outcome = contender.on_threads(setting, 1).expect("threads can use this");
-    assert!(outcome.verdict.holds(), "{}: {:?}", contender.name, outcome.verdict);
-    let has_log = contender.name != "cas";
-    assert_eq!(outcome.verdict.digests, has_log.then_some(true), "{}", contender.name);
-    look(contender.name, &outcome);
 }
 
 #[test]

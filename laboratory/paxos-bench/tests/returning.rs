@@ -6,7 +6,10 @@
 //!
 //! This command prints the measurements: `cargo test -p paxos-bench --test returning -- --nocapture`
 
-use paxos_bench::{Costs, Fault, MILLISECOND, Operation, Outcome, Return, SECOND, Setting, Time, contender};
+mod common;
+
+use common::{usual, valid};
+use paxos_bench::{Costs, Fault, MILLISECOND, Operation, Outcome, Return, SECOND, Setting, Time};
 
 /// The node returns at this time.
 const BACK: Time = 121 * SECOND;
@@ -30,11 +33,7 @@ fn setting(scale: usize, writes: usize, back: &[Fault], length: Time) -> Setting
         scale * WRITTEN / writes
     );
     let faults = away.into_iter().chain(back.iter().map(|fault| (BACK, fault.clone()))).collect();
-    Setting {
-        costs: Costs::SERVER,
-        faults,
-        ..Setting::default().with_all(&changes).expect("changes that are possible")
-    }
+    Setting { costs: Costs::SERVER, faults, ..usual(&changes) }
 }
 
 /// Runs a log, and returns the longest time that a write has waited since the node returned.
@@ -42,8 +41,7 @@ fn setting(scale: usize, writes: usize, back: &[Fault], length: Time) -> Setting
 /// In Fast Paxos, all three nodes must vote at once. While one of them is away or slow, the others wait for random
 /// timers, and the longest wait of all is a matter of luck. So one write in twenty does not count there.
 fn run(log: &str, setting: &Setting) -> (Outcome, Time) {
-    let outcome = contender(log).expect("a protocol").simulated(setting, 1);
-    assert!(outcome.verdict.holds(), "{log}: {:?}", outcome.verdict);
+    let outcome = valid(log, setting, 1);
     let late = outcome.measured_operations().filter(|operation| BACK - SECOND < operation.intended);
     let waited = |operation: &Operation| operation.answered.unwrap_or(outcome.given_up) - operation.intended;
     let mut waits: Vec<Time> = late.map(waited).collect();
@@ -128,11 +126,7 @@ fn a_node_that_asks_at_each_heartbeat_is_found() {
 #[test]
 fn a_node_with_a_new_disk_returns() {
     check("multi", 1, &[Fault::Replace(3), Fault::Restart], 1);
-}
-
-/// With `PAXOS_FULL`, the store has 100 MB.
-#[test]
-fn a_node_with_a_new_disk_gets_a_large_snapshot() {
+    // With `PAXOS_FULL`, it also gets the snapshot of a store with 100 MB.
     if std::env::var_os("PAXOS_FULL").is_some() {
         check("multi", 4, &[Fault::Replace(3), Fault::Restart], 1);
     }

@@ -1,5 +1,8 @@
 //! Runs under load and with faults: all checks pass, and the numbers are consistent.
 
+mod common;
+
+use common::{usual, valid};
 use paxos_bench::{
     Costs, MICROSECOND, MILLISECOND, Machine, Metric, Network, Operation, Outcome, Run, SECOND, Setting, Time, Timing,
     contender, contenders,
@@ -14,18 +17,11 @@ fn on_machine(changes: &str) -> Setting {
     usual(&(COSTS.to_owned() + changes))
 }
 
-fn usual(changes: &str) -> Setting {
-    Setting::default().with_all(changes).expect("changes that are possible")
+fn run(setting: &Setting, seed: u64, look: impl Fn(&str, &Outcome)) {
+    contenders().iter().for_each(|contender| look(contender.name, &valid(contender.name, setting, seed)));
 }
 
-fn run(setting: &Setting, seed: u64, mut look: impl FnMut(&str, &Outcome)) {
-    for contender in contenders() {
-        let outcome = contender.simulated(setting, seed);
-        assert!(outcome.verdict.holds(), "{}, seed {seed}: {:?}", contender.name, outcome.verdict);
-        look(contender.name, &outcome);
-    }
-}
-
+/// A run whose checks may fail.
 fn simulated(name: &str, setting: &Setting, seed: u64) -> Outcome {
     contender(name).expect("a protocol").simulated(setting, seed)
 }
@@ -68,10 +64,7 @@ fn a_crash_delays_operations_but_loses_none() {
 #[test]
 fn the_same_seed_gives_the_same_run() {
     let setting = on_machine("rate=2000 clients=20 reads=30").failing("1ms crash-leader").expect("a fault");
-    let mut first = Vec::new();
-    run(&setting, 7, |_, outcome| first.push(outcome.clone()));
-    let mut again = first.iter();
-    run(&setting, 7, |name, outcome| assert_eq!(Some(outcome), again.next(), "{name}"));
+    run(&setting, 7, |name, outcome| assert_eq!(outcome, &valid(name, &setting, 7), "{name}"));
 }
 
 /// Under overload, the time that operations wait for a free client is a part of their latency. It grows as long as the
@@ -91,8 +84,7 @@ fn waiting_for_a_free_client_is_part_of_the_latency() {
 #[test]
 fn large_answers_occupy_the_network_link() {
     let setting = usual("costs.wire=8us clients=64 workload.keys=1 reads=90 value=10000 length=200ms");
-    let outcome = simulated("multi", &setting, 1);
-    assert!(outcome.verdict.holds(), "{:?}", outcome.verdict);
+    let outcome = valid("multi", &setting, 1);
     // A value takes 80 us, so 2500 values fit into 200 ms. One operation in ten is a write, which needs two more
     // copies.
     let read = outcome.measured_operations().filter(|operation| operation.reads).count();
@@ -127,8 +119,7 @@ fn a_lease_ends_before_another_node_is_elected() {
     let faults = [300, 1_310, 2_325].map(cut).join("\n");
     let setting = on_machine(&format!("{load} timing.patience=50ms length=3s")).failing(&faults).expect("faults");
     for (name, seed) in ["multi", "raft"].into_iter().flat_map(|name| (1..=5).map(move |seed| (name, seed))) {
-        let outcome = simulated(name, &setting, seed);
-        assert!(outcome.verdict.holds(), "{name}, seed {seed}: {:?}", outcome.verdict);
+        valid(name, &setting, seed);
     }
 }
 
@@ -149,13 +140,8 @@ fn operations_without_an_answer_are_part_of_every_percentile() {
 /// loss.
 #[test]
 fn lost_writes_are_detected_under_every_load() {
-    for load in [
-        "clients=1",
-        "clients=2000",
-        "rate=2000 clients=100",
-        "workload.arrivals=constant:40000 clients=10",
-        "workload.arrivals=counted:1000 clients=10",
-    ] {
+    let closed = ["clients=1", "clients=2000", "workload.arrivals=counted:1000 clients=10"];
+    for load in closed.into_iter().chain(["rate=2000 clients=100", "workload.arrivals=constant:40000 clients=10"]) {
         assert_detected(&on_machine(&format!("{load} length=200ms")), load);
     }
 }

@@ -5,9 +5,7 @@
 
 use std::{collections::BTreeSet, env, fs, path::Path, sync::atomic::AtomicBool};
 
-use paxos_bench::{
-    Backend, Cell, Contender, Effort, Experiment, Results, contender, contenders, scenario, scenarios, statistic,
-};
+use paxos_bench::{Backend, Cell, Effort, Experiment, Results, contender, contenders, scenario, scenarios, statistic};
 use paxos_plot::Figure;
 
 fn measure(cells: Vec<Cell>, seeds: u64) -> Results {
@@ -45,8 +43,13 @@ fn the_expected_results_appear() {
     for scenario in scenarios().iter().filter(|scenario| full || SHORT.contains(&&*scenario.name)) {
         let results = measure(scenario.cells(Effort::Quick), scenario.seeds.0);
         for measured in results.points.iter().filter(|measured| !measured.holds()) {
-            let why: Vec<_> = measured.runs.iter().map(|run| &run.verdict).filter(|verdict| !verdict.holds()).collect();
-            wrong.push(format!("{}, {} at {}: {why:?}", scenario.name, measured.cell.series, measured.cell.x));
+            wrong.push(format!(
+                "{}, {} at {}: {}",
+                scenario.name,
+                measured.cell.series,
+                measured.cell.x,
+                measured.why()
+            ));
         }
         let (claims, shown) = (scenario.shows(&results).claims, Experiment::new(scenario, results).shown);
         let is_known = |figure: &Figure| scenario.figures().any(|name| name == figure.name);
@@ -79,26 +82,17 @@ fn the_expected_results_appear() {
 /// not wait for its disks is faster.
 #[test]
 fn runs_of_incorrect_protocols_are_void() {
-    for name in ["forgetful", "hasty"] {
-        assert!(contenders().iter().all(|contender| contender.name != name), "lists do not show {name}");
-        is_void(contender(name).expect("a protocol"));
-    }
-}
-
-fn is_void(mistaken: &'static Contender) {
-    let rate = scenario("rate").expect("a scenario");
-    let mut cells = rate.cells_of(Effort::Quick, &[contender("multi").expect("a protocol"), mistaken]);
+    let protocols = ["multi", "forgetful", "hasty"].map(|name| contender(name).expect("a protocol"));
+    let mut cells = scenario("rate").expect("a scenario").cells_of(Effort::Quick, &protocols);
     cells.retain(|cell| cell.x < 50_000.0); // more requests would only take more time
     let results = measure(cells, 1);
     let (right, wrong): (Vec<_>, Vec<_>) = results.points.iter().partition(|it| it.cell.contender.name == "multi");
-    assert!(right.len() == wrong.len() && !right.is_empty());
+    assert!(2 * right.len() == wrong.len() && !right.is_empty());
     assert!(right.iter().all(|measured| measured.holds()));
     assert!(wrong.iter().all(|measured| measured.is_void() && measured.why().starts_with("void: seed 0: ")));
-    println!("{}: {}", mistaken.name, wrong[0].why());
-    assert!(
-        results
-            .curves(&*statistic("answered"))
-            .iter()
-            .all(|curve| curve.name != mistaken.title || curve.points.is_empty())
-    );
+    let curves = results.curves(&*statistic("answered"));
+    for mistaken in &protocols[1..] {
+        assert!(contenders().iter().all(|listed| listed.name != mistaken.name), "lists do not show {}", mistaken.name);
+        assert!(curves.iter().all(|curve| curve.name != mistaken.title || curve.points.is_empty()));
+    }
 }

@@ -7,9 +7,10 @@
 //! Only two things take time: a message needs a millisecond, and a disk sync needs a microsecond. So a latency shows
 //! two numbers at once: its milliseconds are message delays, and its microseconds are syncs.
 
-use paxos_bench::{
-    Fault, MICROSECOND, MILLISECOND, Network, Outcome, Region, SECOND, Setting, Time, Timing, Traffic, contender,
-};
+mod common;
+
+use common::{usual, valid};
+use paxos_bench::{Fault, MICROSECOND, MILLISECOND, Network, Region, SECOND, Setting, Time, Timing, Traffic};
 
 /// The costs of a command:
 ///
@@ -26,16 +27,6 @@ const COMMANDS: u64 = 105;
 /// The number of keys. It is so large that no command uses the key of an earlier one.
 const MANY: u64 = 10_000_000;
 
-fn changed(changes: &str) -> Setting {
-    Setting::default().with_all(changes).expect("changes that are possible")
-}
-
-fn simulated(name: &str, setting: &Setting) -> Outcome {
-    let outcome = contender(name).expect("a protocol").simulated(setting, 1);
-    assert!(outcome.verdict.holds(), "{name}: {:?}", outcome.verdict);
-    outcome
-}
-
 /// One client sends `2 * COMMANDS` commands, one after the other. Returns their latencies, and the numbers of messages
 /// between nodes and of syncs that the second half of the commands needs. `reads` is the percentage of reads.
 fn run(name: &str, nodes: u8, keys: u64, reads: f64) -> (Vec<Time>, u64, u64) {
@@ -47,8 +38,7 @@ fn run(name: &str, nodes: u8, keys: u64, reads: f64) -> (Vec<Time>, u64, u64) {
             "nodes={nodes} network=1ms costs.sync=1us..1us workload.arrivals=counted:{commands} workload.keys={keys} \
              reads={reads} warm_up=0"
         );
-        let setting = Setting { timing, ..changed(&changes) };
-        simulated(name, &setting)
+        valid(name, &Setting { timing, ..usual(&changes) }, 1)
     });
     // At the end of both runs, the same number of messages is still on its way. So the difference contains all messages
     // of the second half.
@@ -67,8 +57,8 @@ fn price(name: &str, nodes: u8) -> Price {
     let waits = all[0] % MILLISECOND / MICROSECOND;
     assert!(all.iter().all(|latency| latency % MILLISECOND / MICROSECOND == waits), "{name} of {nodes}: {all:?}");
     assert_eq!(
-        (messages % COMMANDS, syncs % COMMANDS),
-        (0, 0),
+        [messages, syncs].map(|all| all % COMMANDS),
+        [0, 0],
         "{name} of {nodes}: {messages} messages, {syncs} syncs"
     );
     (messages / COMMANDS + 2, delays, waits, syncs / COMMANDS)
@@ -112,7 +102,7 @@ fn a_read_costs_one_round_trip_and_no_sync() {
 fn nodes_that_were_not_asked_get_the_value_later() {
     let sent = |name: &str, nodes: u8| {
         let changes = format!("nodes={nodes} network=1ms workload.arrivals=counted:1000 warm_up=0");
-        let outcome = simulated(name, &changed(&changes));
+        let outcome = valid(name, &usual(&changes), 1);
         outcome.did.traffic.iter().map(Traffic::messages).sum::<u64>() as f64 / 1_000.0
     };
     for nodes in [3, 5, 7] {
@@ -132,8 +122,7 @@ fn nodes_that_were_not_asked_get_the_value_later() {
 fn from_region(name: &str, leader: u8, place: Region, down: Option<u8>) -> Vec<Time> {
     let changes = format!("nodes=5 network=regions leader={leader} workload.arrivals=counted:20 warm_up=0");
     let faults = down.into_iter().map(|node| (0, Fault::Crash(node))).collect();
-    let setting = Setting { clients: vec![place], faults, ..changed(&changes) };
-    let outcome = simulated(name, &setting);
+    let outcome = valid(name, &Setting { clients: vec![place], faults, ..usual(&changes) }, 1);
     outcome.measured_operations().map(|operation| operation.latency().expect("answered")).collect()
 }
 
@@ -160,16 +149,9 @@ fn mean(name: &str, latencies: &[Time]) -> f64 {
 /// the leader needs only one near neighbour.
 #[test]
 fn five_regions_wait_for_the_leader_and_its_quorum() {
-    for (name, leader, needed, expected) in [
-        ("multi", 2, 2, 174.9),
-        ("multi", 1, 2, 248.8),
-        ("multi", 4, 2, 350.9),
-        ("raft", 2, 2, 174.9),
-        ("raft", 1, 2, 248.8),
-        ("raft", 4, 2, 350.9),
-        ("flexible", 2, 1, 168.5),
-        ("flexible", 1, 1, 185.2),
-    ] {
+    let stable = |name| [(name, 2, 2, 174.9), (name, 1, 2, 248.8), (name, 4, 2, 350.9)];
+    let flexible = [("flexible", 2, 1, 168.5), ("flexible", 1, 1, 185.2)];
+    for (name, leader, needed, expected) in [&stable("multi")[..], &stable("raft"), &flexible].concat() {
         let found = [0, 1, 2, 3, 4].map(|client| {
             let theory = two_round_trips(client, usize::from(leader) - 1, needed, None);
             // The client finds the leader with its first command.

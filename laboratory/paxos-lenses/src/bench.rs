@@ -24,28 +24,28 @@ pub(crate) fn run(bench: &Bench) -> anyhow::Result<ExitCode> {
     match &bench.command {
         Action::List { scenario: Some(name), .. } => settings(name),
         Action::List { scenario: None, json } => list(*json),
+        Action::Report { directory, bare } => draw(directory, *bare)?,
         Action::Run(flags) => return run_all(flags),
         Action::Compare { protocols, scenario, from_sending, out, how } => {
             return compare(protocols, scenario, *from_sending, out.as_deref(), how);
         }
-        Action::Report { directory, bare } => {
-            let file = directory.join("report.json");
-            let text = fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
-            let report: Report = serde_json::from_str(&text).with_context(|| {
-                format!("{} is not a report: create one with `{} bench run`", file.display(), called())
-            })?;
-            paxos_bench::draw(directory, &report)
-                .with_context(|| format!("cannot write into {}", directory.display()))?;
-            for figure in report.sections.iter().flat_map(|section| &section.figures).filter(|_| *bare) {
-                fs::write(directory.join("figures").join(format!("{}-bare.svg", figure.name)), figure.bare_svg())?;
-            }
-            say(directory.join("report.html").display());
-        }
-        Action::Reproduce { figure, check, quick, bare } => {
-            return reproduce(figure, check.as_deref(), *quick, *bare);
-        }
+        Action::Reproduce { figure, check, quick, bare } => return reproduce(figure, check.as_deref(), *quick, *bare),
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Draws a report again from its data.
+fn draw(directory: &Path, bare: bool) -> anyhow::Result<()> {
+    let file = directory.join("report.json");
+    let text = fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
+    let invalid = || format!("{} is not a report: create one with `{} bench run`", file.display(), called());
+    let report: Report = serde_json::from_str(&text).with_context(invalid)?;
+    paxos_bench::draw(directory, &report).with_context(|| format!("cannot write into {}", directory.display()))?;
+    for figure in report.sections.iter().flat_map(|section| &section.figures).filter(|_| bare) {
+        fs::write(directory.join("figures").join(format!("{}-bare.svg", figure.name)), figure.bare_svg())?;
+    }
+    say(directory.join("report.html").display());
+    Ok(())
 }
 
 /// Prints the settings at the first point of a scenario, after the short names of settings.
@@ -156,7 +156,7 @@ fn compare(
 
 fn reproduce(name: &str, check: Option<&Path>, quick: bool, bare: bool) -> anyhow::Result<ExitCode> {
     let scenario = scenarios().iter().find(|scenario| scenario.figures().any(|figure| figure == name)).expect(KNOWN);
-    let how = how::usual(quick);
+    let how = How { quick, ..How::default() };
     let planned = plan(scenario, &how, None)?;
     let stop = stop_on_interrupt()?;
     let experiment = how::run(planned, &how, None, &stop)?;

@@ -11,10 +11,7 @@ use crate::Workload;
 /// The keys of a run.
 #[derive(Clone, Debug)]
 pub(super) struct Keys {
-    conflict: f64,
-    /// The number of keys. If `local` is true, each region has this number of its own keys.
-    count: usize,
-    local: bool,
+    workload: Workload,
     chances: Option<WeightedIndex<f64>>,
 }
 
@@ -24,18 +21,19 @@ impl Keys {
         let weight = |rank: u64| (rank as f64).powf(-workload.zipf);
         let uneven = 0.0 < workload.zipf;
         let chances = uneven.then(|| WeightedIndex::new((1..=workload.keys).map(weight)).expect("weights above zero"));
-        Self { conflict: workload.conflict, count: workload.keys as usize, local: workload.local, chances }
+        Self { workload: workload.clone(), chances }
     }
 
     /// The key of the next operation in this region. `conflict` percent of the operations use `k0`, which all regions
     /// share.
     pub(super) fn draw(&self, place: usize, rng: &mut ChaCha8Rng) -> String {
-        let hot = 0.0 < self.conflict && rng.random_bool(self.conflict / 100.0);
-        let before = if self.local { place * self.count } else { 0 };
+        let Workload { conflict, keys, local, .. } = self.workload;
+        let hot = 0.0 < conflict && rng.random_bool(conflict / 100.0);
+        let before = if local { place * keys as usize } else { 0 };
         let position = match &self.chances {
             _ if hot => 0,
             Some(chances) => 1 + before + chances.sample(rng),
-            None => 1 + before + rng.random_range(0..self.count),
+            None => 1 + before + rng.random_range(0..keys as usize),
         };
         format!("k{position}")
     }

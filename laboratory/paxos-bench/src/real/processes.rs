@@ -19,7 +19,6 @@ use paxos_server::{
     inspect::{ask, transfer},
 };
 use serde::{Deserialize, Serialize};
-use tempfile::TempDir;
 
 use super::{Cluster, Count, NOTHING, check, processor, run};
 use crate::{Contender, Outcome, Setting, Storage, Time, Timing, Traffic};
@@ -84,8 +83,11 @@ impl Processes {
         let directory = tempfile::Builder::new().prefix("paxos-bench-").tempdir_in(&self.place);
         let directory =
             directory.map_err(|error| format!("cannot create a cluster in {}: {error}", self.place.display()))?;
-        let running = Running::create(&self.program, contender, setting, directory);
-        run(running.map_err(|error| format!("cannot start a cluster: {error:#}"))?, setting, seed)
+        let running = Running::create(&self.program, contender, setting, directory.path());
+        let running = running.map_err(|error| format!("cannot start a cluster: {error:#}"))?;
+        let config = running.config.clone();
+        // The processes end with `run`, before their directory is removed.
+        run(running, &config, self.storage(), setting, seed)
     }
 }
 
@@ -100,15 +102,13 @@ struct Running {
     ready: NodeSet,
     /// The last words of the nodes that have ended, although this program did not kill them.
     lost: BTreeMap<NodeId, String>,
-    /// This field is dropped after `supervisor`, so the processes end before their directory is removed.
-    directory: TempDir,
 }
 
 impl Running {
-    fn create(program: &Path, contender: &Contender, setting: &Setting, directory: TempDir) -> anyhow::Result<Self> {
+    fn create(program: &Path, contender: &Contender, setting: &Setting, directory: &Path) -> anyhow::Result<Self> {
         let (count, protocol) = (u8::try_from(setting.nodes.len())?, contender.protocol);
-        let path = directory.path().join("cluster");
-        let mut cluster = LocalCluster::create(&path, protocol, contender.rule(count), count, None)?;
+        let mut cluster =
+            LocalCluster::create(&directory.join("cluster"), protocol, contender.rule(count), count, None)?;
         let leads = protocol.has_leader();
         let leases = (leads && setting.has_leases()).then_some("--leases");
         cluster.options = contender.cluster.into_iter().flatten().copied().chain(leases).map(str::to_owned).collect();
@@ -116,7 +116,7 @@ impl Running {
         let remote = events.remote();
         let mut supervisor = Supervisor::new(cluster, events)?;
         program.clone_into(&mut supervisor.program);
-        Ok(Self { supervisor, remote, config, leads, ready: NodeSet::EMPTY, lost: BTreeMap::new(), directory })
+        Ok(Self { supervisor, remote, config, leads, ready: NodeSet::EMPTY, lost: BTreeMap::new() })
     }
 
     /// Handles the next event of the nodes. Returns the node that has ended, if one has. Returns an error if there is no
@@ -136,10 +136,6 @@ impl Running {
 }
 
 impl Cluster for Running {
-    fn config(&self) -> &Config {
-        &self.config
-    }
-
     fn start(&mut self) -> Result<(), String> {
         for node in self.config.nodes.keys() {
             if self.supervisor.pid(*node).is_none() {
@@ -179,10 +175,6 @@ impl Cluster for Running {
             let Ok(ended) = self.next_event(Instant::now() + PATIENCE) else { return };
             nodes = ended.map_or(nodes, |node| nodes.without(node));
         }
-    }
-
-    fn storage(&self) -> Storage {
-        Storage::of(self.directory.path())
     }
 
     fn count(&mut self, node: NodeId) -> Count {

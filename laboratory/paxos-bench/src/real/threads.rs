@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use paxos_catalogue::StoreNode;
 use paxos_kv::{Ask, Output, Reply, Request, client::Config as Clients};
 use paxos_messages::Timed as _;
 use paxos_node::{Carried, Config, Disk, Identity, Node, Observer, free_addresses};
@@ -21,12 +22,12 @@ use super::{Cluster, Count, NOTHING, check, processor, run};
 use crate::{
     Outcome, Setting, Storage, Time, Traffic,
     steps::position,
-    store::{Store, size, timeouts},
+    store::{size, timeouts},
 };
 
 /// Runs a cluster on threads. `make` creates the process of each node. `seed` determines all random numbers. Two runs
 /// with the same seed still differ, because the speed of the threads does.
-pub(crate) fn on_threads<P: Store>(
+pub(crate) fn on_threads<P: StoreNode>(
     setting: &Setting,
     seed: u64,
     make: impl Fn(NodeId) -> P,
@@ -37,19 +38,20 @@ pub(crate) fn on_threads<P: Store>(
     let clients = Clients::new(addresses, "threads".into());
     let nodes =
         members.iter().map(|id| Thread { id, driving: Driving::new(id), records: Memory(Arc::default()), node: None });
-    run(Threads { make, setting, seed, clients, nodes: nodes.collect() }, setting, seed)
+    let threads = Threads { make, setting, seed, clients: &clients, nodes: nodes.collect() };
+    run(threads, &clients, Storage::Memory, setting, seed)
 }
 
-struct Threads<'a, P: Store, M> {
+struct Threads<'a, P: StoreNode, M: Fn(NodeId) -> P> {
     make: M,
     setting: &'a Setting,
     seed: u64,
-    clients: Clients,
+    clients: &'a Clients,
     nodes: Vec<Thread<P>>,
 }
 
 /// A node, which runs on threads while it is up.
-struct Thread<P: Store> {
+struct Thread<P: StoreNode> {
     id: NodeId,
     records: Memory<P::Record>,
     node: Option<Node<P, Carried<P, Ask, Reply>>>,
@@ -76,7 +78,7 @@ impl Driving {
     }
 }
 
-impl<P: Store> Observer<P> for Driving {
+impl<P: StoreNode> Observer<P> for Driving {
     fn stepping(&mut self, _: &EventOf<P>) {
         self.thread.get_or_init(processor::this_thread);
     }
@@ -86,27 +88,13 @@ impl<P: Store> Observer<P> for Driving {
     }
 }
 
-impl<P: Store, M> Threads<'_, P, M> {
-    /// Stops these nodes at the same time.
-    fn stop(&mut self, nodes: NodeSet) {
-        let ending = self.nodes.iter_mut().filter(|thread| nodes.contains(thread.id));
-        let ending: Vec<_> = ending.filter_map(|thread| thread.node.take()).collect();
-        ending.iter().for_each(|node| node.handle().stop());
-        ending.into_iter().for_each(|node| node.join().expect("a node does not panic"));
-    }
-}
-
-impl<P: Store, M> Drop for Threads<'_, P, M> {
+impl<P: StoreNode, M: Fn(NodeId) -> P> Drop for Threads<'_, P, M> {
     fn drop(&mut self) {
-        self.stop(NodeSet::first(self.nodes.len() as u8));
+        self.crash(NodeSet::first(self.nodes.len() as u8));
     }
 }
 
-impl<P: Store, M: Fn(NodeId) -> P> Cluster for Threads<'_, P, M> {
-    fn config(&self) -> &Clients {
-        &self.clients
-    }
-
+impl<P: StoreNode, M: Fn(NodeId) -> P> Cluster for Threads<'_, P, M> {
     /// A node listens as soon as it has started, so it is ready at once.
     fn start(&mut self) -> Result<(), String> {
         for Thread { id, records, node, driving } in self.nodes.iter_mut().filter(|thread| thread.node.is_none()) {
@@ -139,11 +127,10 @@ impl<P: Store, M: Fn(NodeId) -> P> Cluster for Threads<'_, P, M> {
     }
 
     fn crash(&mut self, nodes: NodeSet) {
-        self.stop(nodes);
-    }
-
-    fn storage(&self) -> Storage {
-        Storage::Memory
+        let ending = self.nodes.iter_mut().filter(|thread| nodes.contains(thread.id));
+        let ending: Vec<_> = ending.filter_map(|thread| thread.node.take()).collect();
+        ending.iter().for_each(|node| node.handle().stop());
+        ending.into_iter().for_each(|node| node.join().expect("a node does not panic"));
     }
 
     fn count(&mut self, node: NodeId) -> Count {

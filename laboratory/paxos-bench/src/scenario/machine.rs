@@ -31,8 +31,7 @@ pub(super) fn predictions(results: &Results) -> Vec<(&Measured, Run)> {
 
 /// The prediction for this cell.
 pub(super) fn predicted(predictions: &[(&Measured, Run)], cell: &Cell, of: Statistic<'_>) -> Option<f64> {
-    let name = |cell: &Cell| (cell.panel.clone(), cell.series.clone(), cell.x.to_bits());
-    let (_, run) = predictions.iter().find(|(measured, _)| name(&measured.cell) == name(cell))?;
+    let (_, run) = predictions.iter().find(|(measured, _)| measured.cell.name() == cell.name())?;
     Some(of(&[run]))
 }
 

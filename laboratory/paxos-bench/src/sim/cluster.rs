@@ -2,6 +2,7 @@
 
 use std::{ops::RangeInclusive, time::Duration};
 
+use paxos_catalogue::StoreNode;
 use paxos_kv::Output;
 use paxos_messages::Timed as _;
 use paxos_process::NodeId;
@@ -15,7 +16,7 @@ use super::gauges::Gauges;
 use crate::{
     Setting,
     steps::OURS,
-    store::{Store, size, timeouts},
+    store::{size, timeouts},
 };
 
 /// The cluster of a setting. `make` creates its nodes.
@@ -39,7 +40,7 @@ impl<M> Cluster<'_, M> {
     }
 }
 
-impl<P: Store, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
+impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
     type Process = P;
     type Load = Gauges;
 

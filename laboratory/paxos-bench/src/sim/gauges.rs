@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use paxos_catalogue::StoreNode;
 use paxos_kv::{Output, Reply, Status};
 use paxos_messages::multi::Entry;
 use paxos_process::{NodeId, NodeSet};
@@ -12,7 +13,6 @@ use super::returning::Progress;
 use crate::{
     Time, Traffic,
     steps::{OURS, position},
-    store::Store,
     votes::Votes,
 };
 
@@ -31,8 +31,6 @@ pub(super) struct Gauges {
     pub(super) leaders: NodeSet,
     /// The status that each node reported when it was last asked.
     pub(super) statuses: BTreeMap<NodeId, Status>,
-    /// The nodes that have lost their data since they last started.
-    empty: NodeSet,
 }
 
 impl Gauges {
@@ -46,7 +44,6 @@ impl Gauges {
             progress: Progress::new(nodes),
             leaders: NodeSet::EMPTY,
             statuses: BTreeMap::new(),
-            empty: NodeSet::EMPTY,
         }
     }
 
@@ -59,9 +56,7 @@ impl Gauges {
     fn tell(&mut self, now: Time, id: NodeId, output: &Output) {
         let node = position(id);
         match output {
-            Output::Answer { token: OURS, reply: Reply::Status(status) } => {
-                _ = self.statuses.insert(id, *status);
-            }
+            Output::Answer { token: OURS, reply: Reply::Status(status) } => _ = self.statuses.insert(id, *status),
             Output::Answer { .. } => {}
             Output::Leads { .. } => {
                 self.leaders.insert(id);
@@ -80,7 +75,7 @@ impl Gauges {
     }
 }
 
-impl<P: Store> Load<P> for Gauges {
+impl<P: StoreNode> Load<P> for Gauges {
     /// The steps of the run make all requests.
     fn ask(&mut self, _: Duration, _: &World<P>, _: &mut Vec<(NodeId, P::Request)>) -> Option<Duration> {
         None
@@ -92,11 +87,8 @@ impl<P: Store> Load<P> for Gauges {
             Happening::Told(id, output) => self.tell(now, *id, output),
             Happening::Fact(id, fact) => self.chosen.extend(self.votes.hear(*id, fact)),
             Happening::Crashed(id, _) => self.leaders = self.leaders.without(*id),
-            Happening::Lost(id) => _ = self.empty.insert(*id),
-            Happening::Restarted(id, _) => {
-                self.progress.returns(now, position(*id), self.empty.contains(*id));
-                self.empty = self.empty.without(*id);
-            }
+            Happening::Lost(id) => self.progress.loses(position(*id)),
+            Happening::Restarted(id, _) => self.progress.returns(now, position(*id)),
             _ => {}
         }
     }

@@ -50,13 +50,14 @@ impl Progress {
         }
     }
 
-    /// A node returns. If its disk was replaced, it has no data.
-    pub(super) fn returns(&mut self, now: Time, node: usize, is_empty: bool) {
-        let standing = &mut self.nodes[node];
-        (standing.follows, standing.changed) = (false, now);
-        if is_empty {
-            standing.applied = 0;
-        }
+    /// The disk of a node is replaced, so the node has no data.
+    pub(super) fn loses(&mut self, node: usize) {
+        self.nodes[node].applied = 0;
+    }
+
+    /// A node returns.
+    pub(super) fn returns(&mut self, now: Time, node: usize) {
+        (self.nodes[node].follows, self.nodes[node].changed) = (false, now);
         let (has, length) = (self.length(self.nodes[node].applied), self.length(self.log.len()));
         if 0 < length {
             let seen = Return { since: now, missing: length - has, added: length, ..Return::default() };

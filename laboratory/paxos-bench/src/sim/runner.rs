@@ -2,21 +2,39 @@
 
 use std::{convert::Infallible, mem::take};
 
+use paxos_catalogue::StoreNode;
 use paxos_kv::{Ask, Reply, Request};
 use paxos_messages::Slot;
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Quorums;
 use paxos_sim::{
-    Invariant, Watch,
+    Invariant,
     timed::{Agenda, Engine, Work},
 };
 
 use super::cluster::Cluster;
 use crate::{
-    Did, Fault, Region, Setting, Storage, Time, Traffic, Verdict,
+    Did, Fault, Outcome, Region, Setting, Storage, Time, Traffic, Verdict,
     clients::{Alarm, Clients},
-    steps::{Due as Planned, OURS, Runner, compare_digests, position},
-    store::{Store, size},
+    steps::{Due as Planned, OURS, Runner, compare_digests, position, run_steps},
+    store::size,
 };
+
+/// Runs a cluster in the simulator. `make` creates the process of each node, and `seed` determines all random numbers.
+pub(crate) fn simulate<P: StoreNode>(
+    setting: &Setting,
+    quorums: Quorums,
+    seed: u64,
+    make: impl Fn(NodeId) -> P,
+) -> Outcome {
+    let (cluster, mut unwatched) = (Cluster { setting, quorums, make }, ());
+    let engine = Engine::new(&cluster, cluster.conditions(), !seed, &mut unwatched);
+    let (nodes, clients) = (quorums.members(), Clients::new(setting, seed));
+    let mut simulation =
+        Simulation { setting, nodes, engine, clients, agenda: Agenda::new(), client_processor: (0, 0) };
+    let Ok(outcome) = run_steps(&mut simulation, setting, Storage::Simulated);
+    outcome
+}
 
 /// An event outside of the nodes that is due.
 enum Due {
@@ -31,8 +49,9 @@ enum Due {
 }
 
 /// A run in progress.
-pub(super) struct Simulation<'a, P: Store, M: Fn(NodeId) -> P> {
+struct Simulation<'a, P: StoreNode, M: Fn(NodeId) -> P> {
     setting: &'a Setting,
+    nodes: NodeSet,
     engine: Engine<'a, Cluster<'a, M>>,
     clients: Clients,
     agenda: Agenda<Due>,
@@ -41,21 +60,7 @@ pub(super) struct Simulation<'a, P: Store, M: Fn(NodeId) -> P> {
     client_processor: (Time, Time),
 }
 
-impl<'a, P: Store, M: Fn(NodeId) -> P> Simulation<'a, P, M> {
-    pub(super) fn new(cluster: &'a Cluster<'a, M>, seed: u64, watch: &'a mut dyn Watch<P>) -> Self {
-        Self {
-            setting: cluster.setting,
-            engine: Engine::new(cluster, cluster.conditions(), !seed, watch),
-            clients: Clients::new(cluster.setting, seed),
-            agenda: Agenda::new(),
-            client_processor: (0, 0),
-        }
-    }
-
-    fn nodes(&self) -> impl Iterator<Item = NodeId> + use<P, M> {
-        (1..=self.setting.nodes.len() as u8).map(NodeId)
-    }
-
+impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
     /// Gives the clients what the nodes have produced in the last event.
     fn hear(&mut self) {
         for (session, sequence) in take(&mut self.engine.load.chosen) {
@@ -121,7 +126,7 @@ impl<'a, P: Store, M: Fn(NodeId) -> P> Simulation<'a, P, M> {
     }
 }
 
-impl<P: Store, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
+impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
     type Error = Infallible;
 
     fn now(&self) -> Time {
@@ -158,7 +163,7 @@ impl<P: Store, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
     }
 
     fn start(&mut self) -> Result<(), Infallible> {
-        self.nodes().for_each(|node| self.engine.restart(position(node)));
+        self.nodes.iter().for_each(|node| self.engine.restart(position(node)));
         Ok(())
     }
 
@@ -168,15 +173,11 @@ impl<P: Store, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
     }
 
     fn measured(&mut self) -> Result<Did, Infallible> {
-        let work = self.engine.take_work();
-        let all = |(sent, Work { busy, syncs, syncing, written }): (&Traffic, Work)| Traffic {
-            syncs,
-            syncing,
-            written,
-            busy: Some(busy),
-            ..sent.clone()
+        let (now, work) = (self.now(), self.engine.take_work());
+        let all = |(sent, work): (&Traffic, Work)| {
+            let Work { busy, syncs, syncing, written } = work;
+            Traffic { syncs, syncing, written, busy: Some(busy), ..sent.clone() }
         };
-        let now = self.now();
         let load = &mut self.engine.load;
         Ok(Did {
             traffic: load.traffic.iter().zip(work).map(all).collect(),
@@ -198,7 +199,7 @@ impl<P: Store, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
     /// Also checks the invariants. Only the simulator can do this, because it sees the messages and disks of all nodes.
     fn compare(&mut self, verdict: &mut Verdict) {
         self.engine.load.statuses.clear();
-        for node in self.nodes() {
+        for node in self.nodes {
             self.engine.request(node, Request::client(OURS, Ask::Status), 0);
         }
         self.run_until(1, |_| false);
@@ -215,10 +216,6 @@ impl<P: Store, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
     }
 
     fn crash_all(&mut self) {
-        self.nodes().for_each(|node| self.crash(node));
-    }
-
-    fn storage(&self) -> Storage {
-        Storage::Simulated
+        self.nodes.iter().for_each(|node| self.crash(node));
     }
 }

@@ -17,15 +17,6 @@ use paxos_quick::{
 };
 use paxos_text::{MAX_TEXT, read_file};
 
-/// The default options, with or without --quick.
-pub(super) fn usual(quick: bool) -> How {
-    How { quick, ..How::default() }
-}
-
-const fn effort(how: &How) -> Effort {
-    if how.quick { Effort::Quick } else { Effort::Full }
-}
-
 /// The directory for the files of the processes. `None` if --not-durable needs a directory in memory, and the system
 /// has none.
 pub(super) fn place(how: &How) -> Option<PathBuf> {
@@ -68,10 +59,8 @@ fn backend(how: &How, scenario: &Scenario) -> anyhow::Result<Backend> {
 /// The points of a scenario with the changes of the user. The error is a mistake of the user.
 fn cells(how: &How, scenario: &Scenario, protocols: Option<&[&'static Contender]>) -> Result<Vec<Cell>, String> {
     how.changes.iter().filter_map(|change| Setting::note_on_unit(change)).for_each(on_stderr);
-    let cells = match protocols {
-        Some(protocols) => scenario.cells_of(effort(how), protocols),
-        None => scenario.cells(effort(how)),
-    };
+    let effort = if how.quick { Effort::Quick } else { Effort::Full };
+    let cells = protocols.map_or_else(|| scenario.cells(effort), |protocols| scenario.cells_of(effort, protocols));
     let read = |file: &PathBuf| match read_file(file, MAX_TEXT) {
         Ok(lines) => Ok((file.display().to_string(), lines)),
         Err(error) => Err(format!("cannot read {}: {error}", file.display())),
