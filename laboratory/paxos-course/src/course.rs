@@ -1,5 +1,7 @@
 //! The files of each lab. `build.rs` puts them into this program.
 
+use std::sync::LazyLock;
+
 /// The sources of the judge: each file with its path in the workspace.
 pub(super) static SOURCES: &[(&str, &str)] = &include!(concat!(env!("OUT_DIR"), "/judge.rs"));
 
@@ -25,31 +27,33 @@ pub(crate) struct Course {
 }
 
 /// All labs, in order.
-pub(crate) fn all() -> Vec<Course> {
-    let starters = SOURCES.iter().filter_map(|(path, starter)| {
-        let (number, name) = path.strip_prefix(LABS)?.strip_suffix("/starter.rs")?.split_once('-')?;
-        Some((number, name, *starter))
-    });
-    starters
-        .map(|(number, name, starter)| {
-            let file = |file: &str| {
-                let path = format!("{LABS}{number}-{name}/{file}");
-                SOURCES.iter().find(|(known, _)| *known == path).map(|(_, text)| *text).expect("each lab has all files")
-            };
-            let title = starter.lines().next().unwrap_or_default();
-            Course {
-                number,
-                name,
-                question: title.split_once(": ").map_or(title, |(_, question)| question),
-                starter,
-                solution: file("solution.rs"),
-                hints: split_hints(file("hints.md")),
-                chapter: file("chapter.txt").trim(),
-                has_suite: name == "decide",
-                program: file("main.rs"),
-            }
-        })
-        .collect()
+pub(crate) fn all() -> &'static [Course] {
+    static ALL: LazyLock<Vec<Course>> = LazyLock::new(|| SOURCES.iter().filter_map(of_starter).collect());
+    &ALL
+}
+
+/// The lab that begins with this file. `None` if the file is not a starter.
+fn of_starter(&(path, starter): &(&'static str, &'static str)) -> Option<Course> {
+    let folder = path.strip_suffix("/starter.rs")?;
+    let (number, name) = folder.strip_prefix(LABS)?.split_once('-')?;
+    let file = |file: &str| source(&format!("{folder}/{file}"));
+    let title = starter.lines().next().unwrap_or_default();
+    Some(Course {
+        number,
+        name,
+        question: title.split_once(": ").map_or(title, |(_, question)| question),
+        starter,
+        solution: file("solution.rs"),
+        hints: split_hints(file("hints.md")),
+        chapter: file("chapter.txt").trim(),
+        has_suite: name == "decide",
+        program: file("main.rs"),
+    })
+}
+
+/// The text of one of the [`SOURCES`].
+pub(super) fn source(path: &str) -> &'static str {
+    SOURCES.iter().find(|(known, _)| *known == path).expect("the judge has all its files").1
 }
 
 /// The hints of a file, with a line `---` between two hints. Lines end as on any system.
@@ -65,9 +69,8 @@ mod tests {
 
     #[test]
     fn every_lab_has_a_question_and_three_hints() {
-        let all = all();
-        assert!(!all.is_empty());
-        for course in all {
+        assert!(!all().is_empty());
+        for course in all() {
             assert!(course.question.ends_with('?'), "{}", course.question);
             assert_eq!(course.hints.len(), 3, "{}", course.name);
             assert!(course.program.contains("ANSWER"), "{}", course.name);

@@ -12,7 +12,7 @@ use std::{
     hash::{DefaultHasher, Hash, Hasher as _},
     io,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, atomic::AtomicBool},
     time::SystemTime,
 };
 
@@ -60,14 +60,13 @@ impl Folder {
             return Self::unused(outside.join("paxos-labs"));
         };
         let path = without_dots(&here.join(named));
-        match workspace(&path).filter(|_| !is_own(&path)) {
-            Some(workspace) => Err(format!(
-                "{} is inside the cargo workspace {}: choose a folder outside with --dir",
-                path.display(),
-                workspace.display()
-            )),
-            None => Self::unused(path),
+        if let Some(workspace) = workspace(&path).filter(|_| !is_own(&path)) {
+            let [path, workspace] = [&path, workspace].map(Path::display);
+            return Err(format!(
+                "{path} is inside the cargo workspace {workspace}: choose a folder outside with --dir"
+            ));
         }
+        Self::unused(path)
     }
 
     /// The folder with this path, if no other program uses it.
@@ -177,13 +176,13 @@ impl Folder {
 
     /// The labs that have passed, each with its rule as a field of `Rules`, such as `prepare: promise::prepare`.
     pub(super) fn own_rules(&self) -> Vec<(&'static str, String)> {
-        let rule = |course: Course| {
+        let rule = |course: &Course| {
             let (_, rule) = course.program.split_once("Rules { ")?;
             let (rule, _) = rule.split_once(", ..").filter(|(rule, _)| rule.contains("answer::"))?;
             let own = rule.replace("answer", course.name);
-            self.passed_copy(&course).exists().then_some((course.name, own))
+            self.passed_copy(course).exists().then_some((course.name, own))
         };
-        course::all().into_iter().filter_map(rule).collect()
+        course::all().iter().filter_map(rule).collect()
     }
 
     fn hints(&self, course: &Course) -> PathBuf {
@@ -216,22 +215,18 @@ impl Folder {
 
     /// The program that judges the answer of the student.
     pub(super) fn program(&self, course: &Course) -> Program {
-        self.built(course, course.name, false)
-    }
-
-    fn built(&self, course: &Course, name: &str, is_graded: bool) -> Program {
-        let (package, name) = (self.path.clone(), name.to_owned());
+        let (package, name) = (self.path.clone(), course.name.to_owned());
         let part = if course.has_suite { Part::Suite } else { Part::Search };
-        Program { package, name, part, is_graded, stop: Arc::default() }
+        Program { package, name, part, is_graded: false, stop: Arc::default() }
     }
 
     /// Adds the answer of another person to this package. Returns the program that judges it.
-    pub(super) fn grade(&self, course: &Course, answer: &[u8]) -> anyhow::Result<Program> {
+    pub(super) fn grade(&self, course: &Course, answer: &[u8], stop: &Arc<AtomicBool>) -> anyhow::Result<Program> {
         let program = self.path.join("judge/programs").join(GRADED);
         write(&program.with_extension("rs"), course.program.replace("ANSWER", "answer.txt"))?;
         write(&program.with_file_name("answer.txt"), answer)?;
         self.write_manifest(&[GRADED])?;
-        Ok(self.built(course, GRADED, true))
+        Ok(Program { name: GRADED.to_owned(), is_graded: true, stop: Arc::clone(stop), ..self.program(course) })
     }
 
     /// Writes the manifest and the programs of the labs that were begun. Replaces the judge if it is from another
@@ -246,12 +241,11 @@ impl Folder {
                 write_new(&judge.join(path), text)?;
             }
             // Cargo removes the crates that the judge does not need, and keeps the versions of the others.
-            let (_, lock) = SOURCES.iter().find(|(path, _)| *path == "Cargo.lock").expect("the judge has a lock file");
-            write(&self.path.join("Cargo.lock"), lock)?;
+            write(&self.path.join("Cargo.lock"), course::source("Cargo.lock"))?;
             write(&judge.join(VERSION), version)?;
         }
         for course in course::all() {
-            let (name, Ok(answer)) = (course.name, self.read(&course)) else { continue };
+            let (name, Ok(answer)) = (course.name, self.read(course)) else { continue };
             let mut program = own_name(&course.program.replace("ANSWER", &format!("../../src/{name}.rs")));
             let own = if course.has_suite { self.own_rules() } else { Vec::new() };
             for (lab, rule) in own {
@@ -278,8 +272,7 @@ impl Folder {
 
     /// Writes the manifest with the programs of all labs that were begun, and with `others`.
     fn write_manifest(&self, others: &[&str]) -> anyhow::Result<()> {
-        let all = course::all();
-        let begun = all.iter().filter(|course| self.read(course).is_ok()).map(|course| course.name);
+        let begun = course::all().iter().filter(|course| self.read(course).is_ok()).map(|course| course.name);
         let program = |name: &str| format!("\n[[bin]]\nname = \"{name}\"\npath = \"judge/programs/{name}.rs\"\n");
         let programs: String = begun.chain(others.iter().copied()).map(program).collect();
         write_new(&self.path.join("Cargo.toml"), &format!("{MANIFEST}{programs}"))
@@ -319,29 +312,7 @@ fn hash(of: impl Hash) -> String {
 }
 
 /// The beginning of the manifest of a student's package.
-const MANIFEST: &str = r#"# `paxos lab` writes this file. Your answers are in `src`.
-[package]
-name = "paxos-labs-answers"
-version = "0.0.0"
-edition = "2024"
-publish = false
-autobins = false
-
-[workspace]
-exclude = ["judge"]
-
-[features]
-suite = ["paxos-labs/suite"]
-page = ["paxos-labs/page"]
-
-[dependencies]
-paxos-labs = { path = "judge/laboratory/paxos-labs", default-features = false }
-
-# The search is optimised only as far as the first build stays short.
-[profile.release]
-opt-level = 1
-lto = "off"
-"#;
+const MANIFEST: &str = include_str!("manifest.toml");
 
 /// The beginning of the file with the alias `cargo paxos`.
 const ALIAS: &str = "# `paxos lab` writes this file.\n[alias]\n";
@@ -363,22 +334,22 @@ mod tests {
     #[test]
     fn no_answer_is_lost() {
         let place = tempfile::tempdir().expect("a folder");
-        let (folder, course) = (Folder { path: place.path().to_owned() }, course::all().swap_remove(0));
-        let (file, old) = (folder.file(&course), place.path().join("old"));
+        let (folder, course) = (Folder { path: place.path().to_owned() }, &course::all()[0]);
+        let (file, old) = (folder.file(course), place.path().join("old"));
         // A folder cannot be read as a file.
         fs::create_dir_all(&file).expect("a folder");
-        assert_eq!(folder.state(&course), State::Begun);
-        folder.begin(&course).expect_err("the starter replaces nothing");
+        assert_eq!(folder.state(course), State::Begun);
+        folder.begin(course).expect_err("the starter replaces nothing");
         fs::remove_dir(&file).expect("the folder is empty");
 
         write(&file, "an answer").expect("an answer");
-        folder.passed(&course, b"an answer that has passed").expect("a copy");
-        assert_eq!(folder.reset(&course).expect("the copies are written"), old.join("promise-1.rs"));
+        folder.passed(course, b"an answer that has passed").expect("a copy");
+        assert_eq!(folder.reset(course).expect("the copies are written"), old.join("promise-1.rs"));
         let kept = ["promise-1.rs", "promise-1-passed.rs"].map(|copy| fs::read_to_string(old.join(copy)).ok());
         assert_eq!(kept.each_ref().map(Option::as_deref), [Some("an answer"), Some("an answer that has passed")]);
 
         for answer in ["first", "first", "second"] {
-            folder.passed(&course, answer.as_bytes()).expect("a copy");
+            folder.passed(course, answer.as_bytes()).expect("a copy");
         }
         assert_eq!(fs::read_to_string(old.join("promise-2-passed.rs")).expect("a copy of the first one"), "first");
         assert!(!old.join("promise-3-passed.rs").exists());

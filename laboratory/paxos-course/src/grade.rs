@@ -28,7 +28,7 @@ struct Answer {
     file: PathBuf,
     /// The path of the file without the name of the lab.
     student: String,
-    course: Course,
+    course: &'static Course,
 }
 
 /// The text without control characters, which could change the terminal. Students choose the names of files.
@@ -65,6 +65,7 @@ fn students(grades: &[Value]) -> Vec<Value> {
 
 /// The results as CSV: a line for each answer, for each missing one, and for each file in `others`, which is not graded.
 fn table(mut grades: Vec<Value>, students: &[Value], others: &[String]) -> String {
+    let row = |grade: &Value| COLUMNS.map(|column| cell(&grade[column])).join(",");
     let mut lines = vec![COLUMNS.join(",")];
     for student in students {
         let missing = student["missing"].as_array().into_iter().flatten();
@@ -73,14 +74,11 @@ fn table(mut grades: Vec<Value>, students: &[Value], others: &[String]) -> Strin
         }));
         for grade in grades.iter_mut().filter(|grade| grade["student"] == student["student"]) {
             grade["passed_labs"] = json!(format!("{} of {}", student["passed"], student["of"]));
-            lines.push(COLUMNS.map(|column| cell(&grade[column])).join(","));
+            lines.push(row(grade));
         }
     }
-    lines.extend(others.iter().map(|file| {
-        let row =
-            json!({ "passed": false, "mistake": format!("{file} is not graded: --help describes which files are") });
-        COLUMNS.map(|column| cell(&row[column])).join(",")
-    }));
+    let ungraded = |file| json!({ "passed": false, "mistake": format!("{file} {NOT_GRADED}") });
+    lines.extend(others.iter().map(|file| row(&ungraded(file))));
     lines.join("\n")
 }
 
@@ -107,6 +105,7 @@ fn is_copied(course: &Course, answer: &str) -> bool {
 /// The fields of a result that a table has.
 const COLUMNS: [&str; 9] =
     ["student", "passed_labs", "lab", "passed", "known_mistake", "mistake", "compiler_error", "copied", "run"];
+const NOT_GRADED: &str = "is not graded: --help describes which files are";
 /// The number of new lines in an answer that two students do not write in the same way.
 const LONG: usize = 10;
 
@@ -126,7 +125,7 @@ pub(super) fn run(flags: &Flags, folder: &Folder) -> anyhow::Result<ExitCode> {
     let mut others: Vec<String> = others.iter().map(|file| file.display().to_string()).collect();
     others.sort();
     for file in &others {
-        on_stderr(format_args!("{file} is not graded: --help describes which files are."));
+        on_stderr(format_args!("{file} {NOT_GRADED}."));
     }
     if answers.is_empty() {
         return Err(invalid(format_args!("{shown} has no answers: see --help for their names")).into());
@@ -146,9 +145,8 @@ pub(super) fn run(flags: &Flags, folder: &Folder) -> anyhow::Result<ExitCode> {
     folder.update()?;
     // This builds the judge, so that the time limits are only for the answers.
     for course in course::all().iter().filter(|course| answers.iter().any(|answer| answer.course.name == course.name)) {
-        let solution = folder.grade(course, course.solution.as_bytes())?;
-        if !matches!(judge(&Program { is_graded: false, stop: Arc::clone(&stop), ..solution })?, Verdict::Passed { .. })
-        {
+        let solution = Program { is_graded: false, ..folder.grade(course, course.solution.as_bytes(), &stop)? };
+        if !matches!(judge(&solution)?, Verdict::Passed { .. }) {
             bail!("the judge does not accept its own solution of the lab {}", course.name);
         }
     }
@@ -177,12 +175,8 @@ pub(super) fn run(flags: &Flags, folder: &Folder) -> anyhow::Result<ExitCode> {
 }
 
 /// Judges an answer. Returns the fields of its result.
-fn grade(
-    Answer { file, student, course }: &Answer,
-    flags: &Flags,
-    folder: &Folder,
-    stop: &Arc<AtomicBool>,
-) -> anyhow::Result<Value> {
+fn grade(answer: &Answer, flags: &Flags, folder: &Folder, stop: &Arc<AtomicBool>) -> anyhow::Result<Value> {
+    let Answer { file, student, course } = answer;
     let start = Instant::now();
     let mut grade = json!({
         "student": student, "lab": course.name, "file": file.display().to_string(), "passed": false, "mistake": null,
@@ -196,7 +190,7 @@ fn grade(
         }
     };
     grade["copied"] = json!(is_copied(course, &String::from_utf8_lossy(&text)));
-    match judge(&Program { stop: Arc::clone(stop), ..folder.grade(course, &text)? })? {
+    match judge(&folder.grade(course, &text, stop)?)? {
         Verdict::Passed { .. } => grade["passed"] = json!(true),
         Verdict::Broken(broken) => {
             if !broken.playable.is_empty() {
@@ -244,7 +238,7 @@ fn find(folder: &Path, depth: u8, files: &mut Vec<PathBuf>, others: &mut Vec<Pat
 fn answer(folder: &Path, file: &Path) -> Option<Answer> {
     let path = file.strip_prefix(folder).ok()?.with_extension("");
     let path = path.to_string_lossy().replace('\\', "/");
-    course::all().into_iter().find_map(|course| {
+    course::all().iter().find_map(|course| {
         let student = path.strip_suffix(course.name)?;
         let ends = student.is_empty() || student.ends_with(['-', '/', '_']);
         // A student can hand in the whole folder of `paxos lab`.
@@ -283,10 +277,7 @@ mod tests {
         assert_eq!(lines.next(), Some(r#""'=1+1","1 of 6","vote","true","","","","","""#));
         assert_eq!(lines.next(), Some(r#""'=1+1","1 of 6","promise","false","","there is no answer","","","""#));
         assert!(table.contains(r#""ada ""a""","1 of 6","promise""#), "{table}");
-        assert!(
-            table.ends_with(r#""carl/lab2.rs is not graded: --help describes which files are","","","""#),
-            "{table}"
-        );
+        assert!(table.ends_with(&format!(r#""carl/lab2.rs {NOT_GRADED}","","","""#)), "{table}");
         assert_eq!(table.lines().count(), 1 + 2 * labs + 1);
     }
 

@@ -43,24 +43,23 @@ pub fn run(flags: &Lab) -> anyhow::Result<ExitCode> {
     match &flags.task {
         None => list(&folder),
         Some(Task::Next(Name { lab: None })) => next(&folder)?,
-        Some(Task::Next(name)) => begin(&folder, &find(name, &folder)?)?,
+        Some(Task::Next(name)) => begin(&folder, find(name, &folder)?)?,
         Some(Task::Solution(name)) => say(own_name(find(name, &folder)?.solution.trim_end())),
-        Some(Task::Hint(name)) => hint(&folder, &begun(name, &folder)?)?,
-        Some(Task::Watch(name)) => watch(&folder, &begun(name, &folder)?)?,
+        Some(Task::Hint(name)) => hint(&folder, begun(name, &folder)?)?,
+        Some(Task::Watch(name)) => watch(&folder, begun(name, &folder)?)?,
         Some(Task::Reset(name)) => {
             let course = begun(name, &folder)?;
-            let copy = folder.reset(&course)?;
-            say(format_args!("{} is the starter again. Your answer is in {}.", folder.answer(&course), copy.display()));
+            let copy = folder.reset(course)?;
+            say(format_args!("{} is the starter again. Your answer is in {}.", folder.answer(course), copy.display()));
         }
         Some(Task::Check(name)) => {
-            let (has_passed, _) = check(&folder, &begun(name, &folder)?)?;
+            let (has_passed, _) = check(&folder, begun(name, &folder)?)?;
             return Ok(ExitCode::from(u8::from(!has_passed)));
         }
         Some(Task::Play(Play { name, page })) => {
             let course = begun(name, &folder)?;
-            let Some(failed) = page::play(&folder, &course, page)? else { return Ok(ExitCode::SUCCESS) };
-            let answer = folder.read(&course)?;
-            report(&folder, &course, &answer, failed)?;
+            let Some(failed) = page::play(&folder, course, page)? else { return Ok(ExitCode::SUCCESS) };
+            report(&folder, course, &folder.read(course)?, failed)?;
             return Ok(ExitCode::FAILURE);
         }
         Some(Task::Grade(flags)) => return grade::run(flags, &folder),
@@ -77,25 +76,22 @@ fn lab() -> String {
 static DIR: OnceLock<String> = OnceLock::new();
 
 /// The lab with this name. Without a name, the lab whose answer the student saved last.
-fn find(name: &Name, folder: &Folder) -> anyhow::Result<Course> {
-    let mut all = course::all();
+fn find(name: &Name, folder: &Folder) -> anyhow::Result<&'static Course> {
+    let all = course::all();
     let Some(name) = &name.lab else {
-        let saved = all.iter().enumerate().filter_map(|(position, course)| Some((folder.saved(course)?, position)));
-        let last = saved.max().map_or(0, |(_, position)| position);
-        return Ok(all.swap_remove(last));
+        let last = all.iter().filter_map(|course| Some((folder.saved(course)?, course))).max_by_key(|(time, _)| *time);
+        return Ok(last.map_or(&all[0], |(_, course)| course));
     };
-    let position = all.iter().position(|course| course.name.eq_ignore_ascii_case(name) || *name == course.number);
-    let Some(position) = position else {
+    all.iter().find(|course| course.name.eq_ignore_ascii_case(name) || *name == course.number).ok_or_else(|| {
         let names: Vec<&str> = all.iter().map(|course| course.name).collect();
-        return Err(invalid(format_args!("there is no lab {name:?}: expected one of {}", names.join(", "))).into());
-    };
-    Ok(all.swap_remove(position))
+        invalid(format_args!("there is no lab {name:?}: expected one of {}", names.join(", "))).into()
+    })
 }
 
 /// The same as [`find`], for a lab that the student must have begun.
-fn begun(name: &Name, folder: &Folder) -> anyhow::Result<Course> {
+fn begun(name: &Name, folder: &Folder) -> anyhow::Result<&'static Course> {
     let course = find(name, folder)?;
-    if folder.state(&course) == State::New {
+    if folder.state(course) == State::New {
         let problem = format!("you have not begun the lab {}: run `{} next`", course.name, lab());
         return Err(invalid(problem).into());
     }
@@ -104,7 +100,7 @@ fn begun(name: &Name, folder: &Folder) -> anyhow::Result<Course> {
 
 fn list(folder: &Folder) {
     for course in course::all() {
-        let state = match folder.state(&course) {
+        let state = match folder.state(course) {
             State::New => "",
             State::Begun => "begun",
             State::Passed => "passed",
@@ -175,17 +171,12 @@ fn report(folder: &Folder, course: &Course, answer: &[u8], verdict: Verdict) -> 
         }
         Verdict::Passed { states } => {
             folder.passed(course, answer)?;
-            let searched = format!(
-                " The checker has searched {} states, and found no run that breaks your rule.",
-                grouped(states)
-            );
+            let (searched, lab, name) = (grouped(states), lab(), course.name);
+            let searched =
+                format!(" The checker has searched {searched} states, and found no run that breaks your rule.");
             say(format_args!("Passed.{}", if 0 < states { searched.as_str() } else { "" }));
             say_own_rules(folder, course);
-            say(format_args!(
-                "`{0} solution {1}` explains a solution, and `{0} next` begins the next lab.",
-                lab(),
-                course.name
-            ));
+            say(format_args!("`{lab} solution {name}` explains a solution, and `{lab} next` begins the next lab."));
             return Ok(true);
         }
     };
@@ -200,8 +191,7 @@ fn report(folder: &Folder, course: &Course, answer: &[u8], verdict: Verdict) -> 
         say(format_args!("               {}", broken.plays));
     }
     say_own_rules(folder, course);
-    let all = course::all();
-    let other = all.iter().find(|other| other.name == broken.lab && other.name != course.name);
+    let other = course::all().iter().find(|other| other.name == broken.lab && other.name != course.name);
     if let Some(other) = other {
         say(format_args!("This mistake is in your answer to the lab {}. Repair it, and check it first.", other.name));
     }

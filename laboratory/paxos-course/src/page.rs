@@ -86,7 +86,7 @@ impl Player {
         let mut running = place.take().map_or_else(started, Ok)?;
         _ = writeln!(running.input, "{}", question.replace('\n', " ")); // without an input, there is no answer
         let end = Instant::now() + PATIENCE;
-        loop {
+        let what = loop {
             match running.answers.recv_timeout(Duration::from_millis(100)) {
                 Ok(answer) => {
                     *place = Some(running);
@@ -94,13 +94,11 @@ impl Player {
                     return if mark == "+" { Ok(text.to_owned()) } else { Err(capital(text)) };
                 }
                 Err(RecvTimeoutError::Timeout) if Instant::now() < end && is_wanted() => {}
-                Err(why) => {
-                    let what =
-                        if why == RecvTimeoutError::Timeout { "did not return in time" } else { "ended the program" };
-                    return Err(format!("Your function {what}. Repair {}, and open the page again.", self.file));
-                }
+                Err(RecvTimeoutError::Timeout) => break "did not return in time",
+                Err(RecvTimeoutError::Disconnected) => break "ended the program",
             }
-        }
+        };
+        Err(format!("Your function {what}. Repair {}, and open the page again.", self.file))
     }
 }
 

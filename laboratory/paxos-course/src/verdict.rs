@@ -1,8 +1,7 @@
 //! Builds and runs the judge with limits, and reads its verdict.
 
 use std::{
-    collections::hash_map::RandomState,
-    hash::{BuildHasher as _, Hasher as _},
+    hash::{BuildHasher as _, RandomState},
     io::{Read, Write as _},
     path::PathBuf,
     process::{Child, Command, ExitStatus, Stdio},
@@ -130,10 +129,8 @@ pub(super) fn judge_once(program: &Program) -> anyhow::Result<Verdict> {
     }
     let mut child = with_little_memory(|| command.spawn()).context("cannot start the judge")?;
     let secret = secret();
-    if let Some(mut input) = child.stdin.take() {
-        // The program can have ended already. Then it has no verdict.
-        _ = writeln!(input, "{secret}");
-    }
+    // The program can have ended already. Then it has no verdict.
+    _ = writeln!(child.stdin.take().expect("it is a pipe"), "{secret}");
     let (report, errors) = (read(child.stdout.take()), read(child.stderr.take()));
     let ended = wait(&mut child, RUN, &program.stop)?;
     let [report, errors] = [report, errors].map(Reader::finish);
@@ -150,7 +147,7 @@ pub(super) fn judge_once(program: &Program) -> anyhow::Result<Verdict> {
 
 /// A text that the function of a student does not know, so it cannot print a report of its own.
 pub(super) fn secret() -> String {
-    format!("{:016x}", RandomState::new().build_hasher().finish())
+    format!("{:016x}", RandomState::new().hash_one(()))
 }
 
 /// Builds a program, and returns its file. Returns the verdict if the answer cannot be built.
@@ -174,11 +171,7 @@ pub(super) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict
     build.args(["build", "--release", "--offline", "--locked", "--bin", name, "--target-dir", target]).args(options);
     // Cargo lists what it has built on its output. It shows the errors to a student as text.
     build.arg(if *is_graded { "--message-format=json" } else { "--message-format=json-render-diagnostics" });
-    build.stdout(Stdio::piped());
-    build.current_dir(package).stdin(Stdio::null());
-    if !is_first {
-        build.arg("--quiet");
-    }
+    build.args((!is_first).then_some("--quiet")).current_dir(package).stdin(Stdio::null()).stdout(Stdio::piped());
     if *is_graded {
         build.stderr(Stdio::null());
         begin_group(&mut build);
@@ -279,9 +272,7 @@ fn read(output: Option<impl Read + Send + 'static>) -> Reader {
     let thread = thread::spawn(move || {
         let Some(mut output) = output else { return };
         let mut part = vec![0; 1 << 16];
-        while let Ok(length) = output.read(&mut part)
-            && 0 < length
-        {
+        while let Ok(length @ 1..) = output.read(&mut part) {
             let mut kept = shared.lock().unwrap_or_else(PoisonError::into_inner);
             kept.extend_from_slice(&part[..length]);
             if 2 * KEPT < kept.len() {

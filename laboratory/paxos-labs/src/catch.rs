@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use paxos_mistakes::Mistake;
-use paxos_sim::{Invariant, Script, ScriptError, World};
+use paxos_sim::{Invariant, Script, ScriptError};
 
-use crate::{LABS, Rules, Shown, Verdict, Version, answers, node::Node, run::chosen, search::Place};
+use crate::{LABS, Rules, Shown, Verdict, Version, answers, notes::listed, run::chosen, search::Place};
 
 /// The wrong versions of earlier labs that the tests must catch. The first ones are easy to catch.
 const KNOWN: [&str; 6] = ["M7", "A1", "A2", "M3b", "M2", "M9"];
@@ -40,7 +40,8 @@ pub fn judge_tests(tests: &[&str]) -> Verdict {
         };
         let found = test.chosen(&Rules::CORRECT);
         if let Some(expected) = test.expected.as_ref().filter(|expected| **expected != found) {
-            let [expected, found] = [expected, &found].map(listed);
+            let names = |values: &BTreeSet<char>| listed(values.iter().map(|it| format!("`{it}`")), " and ", "nothing");
+            let [expected, found] = [expected, &found].map(names);
             let mistake = format!(
                 "test {number} expects that {expected} is chosen, but with the correct rules {found} is chosen there"
             );
@@ -50,12 +51,9 @@ pub fn judge_tests(tests: &[&str]) -> Verdict {
     }
     let (caught, missed): (Vec<&Version>, Vec<&Version>) =
         wanted().partition(|version| read.iter().any(|test| test.fails(&version.rules)));
-    let names: Vec<&str> = caught.iter().map(|version| version.mistake.name).collect();
-    let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+    let names = listed(caught.iter().map(|version| version.mistake.name), ", ", "none");
     let found = format!("Your tests catch {} of {} wrong versions: {names}.", caught.len(), wanted().count());
-    let Some(missed) = missed.first() else {
-        return Verdict { mistake: None, ..Verdict::without_run("", &found) };
-    };
+    let Some(missed) = missed.first() else { return Verdict { consequence: found, ..Verdict::default() } };
     let (rule, _) = missed.mistake.explanation();
     let mistake = format!("no test catches {}: {rule}", missed.mistake.name);
     let near = read.iter().find_map(|test| Some((test, *test.violated(&missed.rules, &Invariant::ALL).first()?)));
@@ -110,7 +108,7 @@ impl Test {
 
     /// The commands that are possible with these rules, and `stabilize` at the end.
     fn possible(&self, rules: &'static Rules) -> Script {
-        self.script.corrected(world(rules))
+        self.script.corrected(Place::TWO.world(rules))
     }
 
     /// The same commands without `stabilize`. The student expects something at this moment.
@@ -126,13 +124,13 @@ impl Test {
 
     /// Those of `invariants` that fail with these rules.
     fn violated(&self, rules: &'static Rules, invariants: &[Invariant]) -> Vec<Invariant> {
-        let replayed = self.possible(rules).replay_judged(world(rules), invariants, &mut ());
+        let replayed = self.possible(rules).replay_judged(Place::TWO.world(rules), invariants, &mut ());
         replayed.map_or_else(|_| Vec::new(), |replayed| replayed.violated.into_iter().map(|(it, _)| it).collect())
     }
 
     /// The values that are chosen after the last command, before all messages arrive.
     fn chosen(&self, rules: &'static Rules) -> BTreeSet<char> {
-        let replayed = self.until_expectation(rules).replay(world(rules), &mut ());
+        let replayed = self.until_expectation(rules).replay(Place::TWO.world(rules), &mut ());
         replayed.map(|replayed| chosen(&replayed.world).iter().map(|vote| vote.value).collect()).unwrap_or_default()
     }
 
@@ -154,10 +152,6 @@ impl Test {
     }
 }
 
-fn world(rules: &'static Rules) -> World<Node> {
-    Place::TWO.world(rules)
-}
-
 /// The values that the last line of a test expects. `None` if this line is another command.
 fn expectation(line: &str) -> Option<BTreeSet<char>> {
     match *line.split_whitespace().collect::<Vec<_>>().as_slice() {
@@ -165,12 +159,6 @@ fn expectation(line: &str) -> Option<BTreeSet<char>> {
         ["expect", "chosen", value] => value.parse().ok().map(|value| BTreeSet::from([value])),
         _ => None,
     }
-}
-
-/// `a`, or `nothing`.
-fn listed(values: &BTreeSet<char>) -> String {
-    let names: Vec<String> = values.iter().map(|value| format!("`{value}`")).collect();
-    if names.is_empty() { "nothing".to_owned() } else { names.join(" and ") }
 }
 
 const UNFINISHED: &str = "But no wrong value is chosen or learned there yet, so continue this run.";

@@ -1,11 +1,13 @@
 //! Lab 3: the value that a proposer may propose.
 
+use std::iter::successors;
+
 use paxos_process::NodeId;
 
 pub use crate::types::Vote;
 pub use paxos_messages::Ballot;
 
-use crate::notes::{Cases, Faults, whole};
+use crate::notes::{Cases, listed, named, only};
 
 /// The rule of this lab.
 pub type Choose = fn(&[Vote], char) -> char;
@@ -18,11 +20,7 @@ pub(crate) fn highest(reports: &[Vote], own: char) -> char {
 
 /// The mistake in the value that `node` proposes in `ballot`, if there is one. `reports` are the votes that a quorum
 /// has reported.
-pub(crate) fn faults(node: NodeId, ballot: Ballot, reports: &[Vote], own: char, proposed: char) -> Faults<char> {
-    fault(node, ballot, reports, own, proposed).map(whole).into_iter().collect()
-}
-
-fn fault(node: NodeId, ballot: Ballot, reports: &[Vote], own: char, proposed: char) -> Option<String> {
+pub(crate) fn fault(node: NodeId, ballot: Ballot, reports: &[Vote], own: char, proposed: char) -> Option<String> {
     let Some(Vote { ballot: voted, value }) = reports.iter().max_by_key(|vote| vote.ballot) else {
         let free = "although no vote was reported and its client had asked for";
         return (proposed != own).then(|| format!("{node} proposed `{proposed}` in {ballot}, {free} `{own}`"));
@@ -47,34 +45,20 @@ pub(crate) fn cases(choose: Choose, cases: &mut Cases) {
             let ballot = Ballot { round: 6, node: NodeId(1) };
             // Other nodes can have voted for the own value of the proposer too.
             for own in ['a', 'c'] {
-                let describe =
-                    || format!("the own value is `{own}`, and these votes were reported: {}", listed(&reports));
+                let reported = || listed(reports.iter().map(named), ", ", "none");
+                let describe = || format!("the own value is `{own}`, and these votes were reported: {}", reported());
                 let answer = || choose(&reports, own);
-                cases.ask(describe, answer, |proposed| faults(NodeId(1), ballot, &reports, own, *proposed));
+                cases.ask(describe, answer, |proposed| only(fault(NodeId(1), ballot, &reports, own, *proposed)));
             }
         }
     }
-}
-
-/// `a in b1.1, b in b1.2`.
-fn listed(votes: &[Vote]) -> String {
-    let texts: Vec<String> = votes.iter().map(|vote| format!("`{}` in {}", vote.value, vote.ballot)).collect();
-    if texts.is_empty() { "none".to_owned() } else { texts.join(", ") }
 }
 
 /// Every list of at most three positions below `many`.
 fn lists(many: usize) -> Vec<Vec<usize>> {
-    let mut lists = vec![Vec::new()];
-    let mut from = 0;
-    for _ in 0..3 {
-        let known = lists.len();
-        for list in from..known {
-            for position in 0..many {
-                let longer = [lists[list].as_slice(), &[position]].concat();
-                lists.push(longer);
-            }
-        }
-        from = known;
-    }
-    lists
+    let longer = |list: &Vec<usize>| (0..many).map(|position| [&list[..], &[position]].concat()).collect::<Vec<_>>();
+    successors(Some(vec![Vec::new()]), |lists| Some(lists.iter().flat_map(longer).collect()))
+        .take(4)
+        .flatten()
+        .collect()
 }

@@ -8,22 +8,13 @@ pub use crate::types::Vote;
 pub use paxos_messages::Ballot;
 pub use paxos_process::NodeId;
 
-use crate::notes::{Cases, Faults, whole};
+use crate::notes::{Cases, listed, named, only};
 
 /// The rule of this lab.
 pub type Count = fn(&[(NodeId, Vote)], usize) -> Option<char>;
 
 /// The mistake in what `node` reports, if there is one. `arrived` are the messages with votes, each with its sender.
-pub(crate) fn faults(
-    node: NodeId,
-    arrived: &[(NodeId, Vote)],
-    nodes: usize,
-    chosen: Option<char>,
-) -> Faults<Option<char>> {
-    fault(node, arrived, nodes, chosen).map(whole).into_iter().collect()
-}
-
-fn fault(node: NodeId, arrived: &[(NodeId, Vote)], nodes: usize, chosen: Option<char>) -> Option<String> {
+pub(crate) fn fault(node: NodeId, arrived: &[(NodeId, Vote)], nodes: usize, chosen: Option<char>) -> Option<String> {
     let mut voters = BTreeMap::<&Vote, NodeSet>::new();
     for (from, vote) in arrived {
         voters.entry(vote).or_insert(NodeSet::EMPTY).insert(*from);
@@ -34,32 +25,25 @@ fn fault(node: NodeId, arrived: &[(NodeId, Vote)], nodes: usize, chosen: Option<
     match (chosen, decided.next()) {
         (None, None) => None,
         (Some(value), Some((vote, _))) if vote.value == value || decided.any(|(vote, _)| vote.value == value) => None,
-        (None, Some((vote, voters))) => {
-            let (value, ballot) = (vote.value, vote.ballot);
-            let who = names(*voters);
-            Some(format!(
-                "{node} did not report `{value}` as chosen, although {who} of {nodes} nodes have voted for it in {ballot}"
-            ))
+        (None, Some((Vote { ballot, value }, voters))) => {
+            let voted = format!("{} of {nodes} nodes have voted for it in {ballot}", names(*voters));
+            Some(format!("{node} did not report `{value}` as chosen, although {voted}"))
         }
-        (Some(value), _) => Some(match most(value) {
-            Some((vote, voters)) => {
+        (Some(value), _) => {
+            let reason = most(value).map_or("no vote for it has arrived".to_owned(), |(vote, voters)| {
                 let (who, have) = (names(*voters), if voters.len() == 1 { "has" } else { "have" });
-                let ballot = vote.ballot;
                 let messages = arrived.iter().filter(|(_, arrived)| arrived == *vote).count();
                 let twice = if voters.len() < messages { ", and the same vote has arrived twice" } else { "" };
-                format!(
-                    "{node} reported `{value}` as chosen, although only {who} of {nodes} nodes {have} voted for it in \
-                     {ballot}{twice}"
-                )
-            }
-            None => format!("{node} reported `{value}` as chosen, although no vote for it has arrived"),
-        }),
+                format!("only {who} of {nodes} nodes {have} voted for it in {}{twice}", vote.ballot)
+            });
+            Some(format!("{node} reported `{value}` as chosen, although {reason}"))
+        }
     }
 }
 
 /// `n1`, or `n1 and n2`.
 fn names(nodes: NodeSet) -> String {
-    nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>().join(" and ")
+    listed(nodes.iter(), " and ", "")
 }
 
 /// Calls the rule with every small list of messages, in clusters of several sizes.
@@ -89,15 +73,10 @@ pub(crate) fn cases(count: Count, cases: &mut Cases) {
             let mut arrived: Vec<_> = list.into_iter().map(|position| messages[position].clone()).collect();
             arrived.sort();
             let nodes = usize::from(nodes);
-            let describe = || {
-                let votes: Vec<String> = arrived
-                    .iter()
-                    .map(|(from, vote)| format!("{from} for `{}` in {}", vote.value, vote.ballot))
-                    .collect();
-                let votes = if votes.is_empty() { "none".to_owned() } else { votes.join(", ") };
-                format!("the cluster has {nodes} nodes, and these votes have arrived: {votes}")
-            };
-            cases.ask(describe, || count(&arrived, nodes), |chosen| faults(NodeId(1), &arrived, nodes, *chosen));
+            let votes =
+                || listed(arrived.iter().map(|(from, vote)| format!("{from} for {}", named(vote))), ", ", "none");
+            let describe = || format!("the cluster has {nodes} nodes, and these votes have arrived: {}", votes());
+            cases.ask(describe, || count(&arrived, nodes), |chosen| only(fault(NodeId(1), &arrived, nodes, *chosen)));
         }
     }
 }

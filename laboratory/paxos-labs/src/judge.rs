@@ -8,14 +8,14 @@ use paxos_sim::Invariant::{self, DurableBeforeVote};
 use crate::suite::{Failure, suite};
 use crate::{
     Lab, Rules, Shown, Version,
-    notes::{self, Cases, Fault, cause},
+    notes::{Cases, Fault, cause},
     progress::stuck,
-    run::{answers_of, written},
+    run::written,
     search::{Broken, Place, replay, search},
 };
 
 /// The verdict about a rule.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Verdict {
     /// The first mistake, in a sentence without its full stop. `None` if the rule has passed.
     pub mistake: Option<String>,
@@ -34,8 +34,7 @@ pub struct Verdict {
 impl Verdict {
     /// A mistake that no run shows.
     pub(crate) fn without_run(mistake: &str, consequence: &str) -> Self {
-        let (mistake, consequence) = (Some(mistake.to_owned()), consequence.to_owned());
-        Self { mistake, consequence, chapter: None, lab: "", shown: None, states: 0 }
+        Self { mistake: Some(mistake.to_owned()), consequence: consequence.to_owned(), ..Self::default() }
     }
 }
 
@@ -43,9 +42,7 @@ impl Verdict {
 /// much less.
 #[must_use]
 pub fn judge(lab: &Lab, rules: &'static Rules, time: Duration) -> Verdict {
-    let mut cases = Cases::default();
-    (lab.cases)(rules, &mut cases);
-    notes::on_case(String::new);
+    let cases = lab.ask(rules);
     if cases.is_random {
         return random(lab, rules, cases, time);
     }
@@ -71,7 +68,7 @@ pub fn judge(lab: &Lab, rules: &'static Rules, time: Duration) -> Verdict {
     }
     // The first mistake in the cases can be another one than that of the run.
     let Some(Fault { text, chapter, lab }) = shown.as_ref().map(|shown| shown.fault.clone()).or(cases.fault) else {
-        return Verdict { mistake: None, states, ..Verdict::without_run("", "") };
+        return Verdict { states, ..Verdict::default() };
     };
     let harmless = || format!("{} {HARMLESS}", happens(&cases.state));
     let consequence = shown.as_ref().map_or_else(harmless, |shown| shown.consequence.clone());
@@ -118,32 +115,30 @@ fn explained(lab: &Lab, rules: &'static Rules, Broken { place, invariant, comman
 fn shortest(lab: &Lab, rules: &'static Rules, time: Duration) -> (Option<Broken>, usize) {
     // The stored run of a mutant is a shortest one. So it is also a shortest one for a rule that always gives the same
     // answers.
-    let own = answers_of(lab, rules);
-    let twin = lab.wrong.iter().find(|version| answers_of(lab, &version.rules) == own);
+    let own = lab.ask(rules).answers;
+    let twin = lab.wrong.iter().find(|version| lab.ask(&version.rules).answers == own);
     let known = |place: &Place| replay(*place, rules, twin?.mistake.script, lab.breaks);
     if let Some(known) = lab.places.iter().find_map(known) {
         return (Some(known), 0);
     }
     let run = |(place, invariant, run): &(Place, Invariant, &str)| replay(*place, rules, run, *invariant);
     let known = || lab.known.iter().find_map(run);
-    let (start, mut states) = (Instant::now(), 0);
-    let (mut sign, mut left) = (None, lab.places.len());
-    for (number, place) in lab.places.iter().enumerate() {
-        let searched = search(*place, rules, &Invariant::ALL, start + share(time, number + 1, lab.places.len()));
-        states += searched.states;
-        sign = searched.broken;
+    let (mut sign, mut states, mut left) = (None, 0, lab.places);
+    for (place, end) in shares(lab.places, time) {
+        let (broken, searched) = search(place, rules, &Invariant::ALL, end);
+        (sign, states) = (broken, states + searched);
         if sign.is_some() {
             break;
         }
-        left -= 1;
         // Only the first cluster is quick to search, and these runs are quick to try.
-        if let Some(known) = known().filter(|_| number == 0) {
+        if let Some(known) = known().filter(|_| left.len() == lab.places.len()) {
             return (Some(known), states);
         }
+        left = &left[1..];
     }
     if sign.as_ref().is_some_and(|sign| sign.invariant == DurableBeforeVote) {
         // A mistake with the disk has no consequence without a crash. But the rule can have another mistake too.
-        let other = search(lab.places[0], rules, &[lab.breaks], Instant::now() + time).broken;
+        let (other, _) = search(lab.places[0], rules, &[lab.breaks], Instant::now() + time);
         if let Some(run) = other.or_else(known) {
             return (Some(run), states);
         }
@@ -152,20 +147,14 @@ fn shortest(lab: &Lab, rules: &'static Rules, time: Duration) -> (Option<Broken>
         return (sign, states);
     }
     // The earlier clusters have no run that violates an invariant.
-    let first = lab.places.len() - left;
-    let start = Instant::now();
-    for (number, place) in lab.places[first..].iter().enumerate() {
-        let searched = search(*place, rules, &[lab.breaks], start + share(time, number + 1, left));
-        if searched.broken.is_some() {
-            return (searched.broken, states);
-        }
-    }
-    (sign, states)
+    let broken = shares(left, time).find_map(|(place, end)| search(place, rules, &[lab.breaks], end).0);
+    (broken.or(sign), states)
 }
 
-/// The time until the end of part `number` of `parts`.
-fn share(time: Duration, number: usize, parts: usize) -> Duration {
-    time * u32::try_from(number).unwrap_or(u32::MAX) / u32::try_from(parts).unwrap_or(u32::MAX)
+/// Divides the time from now on among the clusters. Returns each of them with the end of its search.
+fn shares(places: &[Place], time: Duration) -> impl Iterator<Item = (Place, Instant)> {
+    let start = Instant::now();
+    (1..).zip(places).map(move |(number, place)| (*place, start + time * number / places.len() as u32))
 }
 
 /// The number of times that a rule with different answers can repeat a run.

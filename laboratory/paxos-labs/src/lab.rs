@@ -24,6 +24,16 @@ pub struct Lab {
     pub(crate) known: &'static [(Place, Invariant, &'static str)],
 }
 
+impl Lab {
+    /// Calls the rule of this lab in every small state.
+    pub(crate) fn ask(&self, rules: &'static Rules) -> Cases {
+        let mut cases = Cases::default();
+        (self.cases)(rules, &mut cases);
+        crate::notes::on_case(String::new);
+        cases
+    }
+}
+
 /// A known wrong version of a rule.
 #[derive(Debug)]
 pub struct Version {

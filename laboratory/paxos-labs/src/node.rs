@@ -1,7 +1,7 @@
 //! A compact node of Basic Paxos whose rules are plain functions. It sends the same messages as `paxos-basic`.
 
 use paxos_messages::{Fact, Memory, Observed, Phase};
-use paxos_process::{NodeId, Process};
+use paxos_process::{NodeId, NodeSet, Process};
 
 use crate::{
     Rules,
@@ -22,7 +22,7 @@ pub(crate) struct Node {
 impl Node {
     /// Creates node `id` of a cluster with these rules. The quorums are majorities.
     pub(crate) fn new(rules: &'static Rules, id: NodeId, nodes: u8) -> Self {
-        let site = Site { id, nodes };
+        let site = Site { id, members: NodeSet::first(nodes) };
         let parts = Parts {
             proposer: Proposer::new(site, rules.choose),
             acceptor: Acceptor::new(site, rules.prepare, rules.accept),
@@ -30,9 +30,7 @@ impl Node {
         };
         Self { id, rules: Rule(rules), parts }
     }
-}
 
-impl Node {
     /// The value that this node has learned.
     pub(crate) const fn learned(&self) -> Option<char> {
         self.parts.learner.learned()

@@ -5,11 +5,13 @@ use std::{
     hash::{DefaultHasher, Hash, Hasher as _},
     mem,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
     thread,
 };
+
+use crate::types::Vote;
 
 thread_local! {
     /// The notes about the current run. `None` during a search, which needs no notes.
@@ -30,15 +32,20 @@ impl Case {
 
     /// The description of the case. Empty during a search.
     pub(crate) fn text(&self) -> String {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.0).clone()
     }
+}
+
+/// Locks a note, also after a rule has panicked.
+pub(crate) fn lock<T>(note: &Mutex<T>) -> MutexGuard<'_, T> {
+    note.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Whether a rule was called since the last look. Then the calls before have ended.
 static IS_ACTIVE: AtomicBool = AtomicBool::new(false);
 
 /// Notes about a run.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Run {
     /// The mistakes, in order.
     faults: Vec<Fault>,
@@ -68,9 +75,24 @@ pub(crate) fn whole<A>(text: String) -> (Fault, fn(&mut A, A)) {
     part(text, |done, right| *done = right)
 }
 
+/// The only mistake of a call, if there is one.
+pub(crate) fn only<A>(text: Option<String>) -> Faults<A> {
+    text.map(whole).into_iter().collect()
+}
+
 /// A mistake that concerns only a part of what a rule has done.
 pub(crate) fn part<A>(text: String, correct: fn(&mut A, A)) -> (Fault, fn(&mut A, A)) {
     (Fault { text, ..Fault::default() }, correct)
+}
+
+/// The value and the ballot of a vote, for a sentence about a mistake.
+pub(crate) fn named(vote: &Vote) -> String {
+    format!("`{}` in {}", vote.value, vote.ballot)
+}
+
+/// The texts with `between` between them, or `empty` if there are none.
+pub(crate) fn listed(texts: impl Iterator<Item = impl ToString>, between: &str, empty: &str) -> String {
+    texts.map(|text| text.to_string()).reduce(|all, text| all + between + &text).unwrap_or_else(|| empty.to_owned())
 }
 
 /// Returns `done`, which is what the rule of `lab` has done. If the current run is recorded, stores the mistakes in it, and
@@ -106,11 +128,9 @@ pub(crate) fn is_recorded() -> bool {
 
 /// Calls `run`, and forgets the mistakes in it.
 pub(crate) fn unrecorded<T>(run: impl FnOnce() -> T) -> T {
-    let faults = || RUN.with_borrow_mut(|run| run.as_mut().map(|run| mem::take(&mut run.faults)).unwrap_or_default());
-    let before = faults();
+    let before = RUN.with_borrow(Clone::clone);
     let result = run();
-    faults();
-    RUN.with_borrow_mut(|run| run.get_or_insert_default().faults = before);
+    RUN.set(before);
     result
 }
 
@@ -150,7 +170,7 @@ pub(crate) struct IfPanics<F: Fn() -> String>(pub(crate) F);
 impl<F: Fn() -> String> Drop for IfPanics<F> {
     fn drop(&mut self) {
         if thread::panicking() {
-            PANICKED.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert_with(&self.0);
+            lock(&PANICKED).get_or_insert_with(&self.0);
         }
     }
 }
@@ -173,7 +193,7 @@ pub(crate) fn was_active() -> bool {
 /// Sets the case that this thread judges now.
 pub(crate) fn on_case(describe: impl FnOnce() -> String) {
     on_call();
-    CASE.with(|case| *case.0.lock().unwrap_or_else(PoisonError::into_inner) = describe());
+    CASE.with(|case| *lock(&case.0) = describe());
 }
 
 /// The answers of a rule in all small states.

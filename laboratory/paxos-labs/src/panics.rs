@@ -1,29 +1,22 @@
 //! The verdict about a rule that panics or never returns.
 
-use std::{
-    panic,
-    sync::{Mutex, PoisonError},
-};
+use std::{panic, sync::Mutex};
 
 use crate::{
     Verdict,
     judge::happens,
-    notes::{self, Case},
+    notes::{Case, PANICKED, lock},
 };
 
 /// Keeps the message of the first panic, and prints none.
 pub(crate) fn listen() {
     panic::set_hook(Box::new(|about| {
-        let place = about.location().map(|at| {
+        let place = about.location().map_or_else(String::new, |at| {
             let file = if at.file().contains("laboratory") { format!(" of {}", at.file()) } else { String::new() };
             format!(" in line {}{file}", at.line())
         });
-        let place = place.unwrap_or_default();
         let text = about.payload_as_str().unwrap_or("no message");
-        PANIC
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get_or_insert_with(|| format!("with the message `{text}`{place}"));
+        lock(&PANIC).get_or_insert_with(|| format!("with the message `{text}`{place}"));
     }));
 }
 
@@ -31,16 +24,13 @@ static PANIC: Mutex<Option<String>> = Mutex::new(None);
 
 /// The verdict about a call that has no end. `case` is the one that is judged.
 pub(crate) fn without_run(mistake: String, case: &Case) -> Verdict {
-    let in_run = || {
-        let handled = notes::PANICKED.lock().unwrap_or_else(PoisonError::into_inner).take();
-        handled.map(|handled| format!("This happened when {handled}."))
-    };
+    let in_run = || lock(&PANICKED).take().map(|handled| format!("This happened when {handled}."));
     let state = Some(case.text()).filter(|state| !state.is_empty()).map(|state| happens(&state));
     Verdict::without_run(&mistake, &state.or_else(in_run).unwrap_or_default())
 }
 
 /// The verdict about a rule that has panicked.
 pub(crate) fn panicked(case: &Case) -> Verdict {
-    let said = PANIC.lock().unwrap_or_else(PoisonError::into_inner).take().unwrap_or_default();
+    let said = lock(&PANIC).take().unwrap_or_default();
     without_run(format!("your function panicked {said}").trim_end().to_owned(), case)
 }

@@ -66,13 +66,13 @@ pub(crate) fn stuck(place: Place, rules: &'static Rules) -> Option<Stuck> {
             for choice in choices {
                 let mut after = world.clone();
                 after.apply_within(&bounds, &choice, &mut ());
-                let longer = path.iter().cloned().chain([choice]).collect();
-                next.push((after, longer));
+                next.push((after, [&path[..], &[choice]].concat()));
             }
         }
         level = next;
     }
-    without_one(place, rules).or_else(|| RUNS.into_iter().find_map(|run| unfinished(place, rules, run)))
+    without_one(place, rules)
+        .or_else(|| RUNS.replace('\r', "").split("\n\n").find_map(|run| unfinished(place, rules, run)))
 }
 
 /// The part of a run after which correct nodes have learned a value.
@@ -96,8 +96,11 @@ fn without_one(place: Place, rules: &'static Rules) -> Option<Stuck> {
 }
 
 /// Replays a whole run. At its end, all nodes must know the chosen value, each client must have an answer, and no timer
-/// may open another ballot. `unlearned` is the consequence if a node does not know the value.
-fn unfinished(place: Place, rules: &'static Rules, (run, unlearned): (&str, &str)) -> Option<Stuck> {
+/// may open another ballot. `text` is a paragraph of [`RUNS`].
+fn unfinished(place: Place, rules: &'static Rules, text: &str) -> Option<Stuck> {
+    let mut lines = text.lines().filter(|line| !line.starts_with('#'));
+    let unlearned = lines.next_back()?;
+    let run = &(lines.collect::<Vec<_>>().join("\n") + "\n");
     let is_unlearned: Ends =
         |world, _| world.setting().quorums.members().iter().any(|node| world.process(node).learned().is_none());
     let is_unanswered: Ends = |_, waiting| !waiting.is_empty();
@@ -189,44 +192,8 @@ fn undecided(mut world: World<Node>) -> Option<(String, Ends, &'static str)> {
 }
 
 /// Whole runs, each with the consequence if a node does not know the chosen value at the end.
-const RUNS: [(&str, &str); 8] = [
-    ("request n1 propose a\nstabilize\n", UNLEARNED),
-    ("request n1 propose a\nrequest n2 propose b\nstabilize\n", UNLEARNED),
-    ("request n1 propose a\nstabilize\nrequest n2 propose b\nstabilize\n", UNLEARNED),
-    // The first messages are lost. Then node 1 must try again when its timer fires.
-    (
-        "request n1 propose a\ndrop n1 n2 Prepare b1.1\ndrop n1 n3 Prepare b1.1\nfire n1 Retry\nstabilize\n",
-        "So a lost message can stop the node permanently.",
-    ),
-    // Node 1 is elected, but the others do not receive its value.
-    (
-        "request n1 propose a\ndeliver n1 n2 Prepare b1.1\ndeliver n2 n1 Promise b1.1\ndrop n1 n3 Prepare b1.1\n\
-         drop n1 n2 Accept b1.1\ndrop n1 n3 Accept b1.1\nfire n1 Retry\nstabilize\n",
-        "So a lost message can stop the node permanently.",
-    ),
-    // Only a refusal tells node 1 how high its second ballot must be.
-    (
-        "request n2 propose b\nfire n2 Retry\nfire n2 Retry\nfire n2 Retry\nfire n2 Retry\ncrash n2\nstabilize\n\
-         request n1 propose a\nstabilize\nfire n1 Retry\nstabilize\nrestart n2\nstabilize\n",
-        "So n1 needs many attempts, because its next ballot is not above the ballot that the refusals have named.",
-    ),
-    // Each node votes in another ballot. So a value is chosen only if a node votes again.
-    (
-        "request n1 propose a\ndeliver n1 n2 Prepare b1.1\ndeliver n2 n1 Promise b1.1\n\
-         request n2 propose b\ndeliver n2 n3 Prepare b1.2\ndeliver n3 n2 Promise b1.2\n\
-         request n3 propose c\ndeliver n3 n1 Prepare b1.3\ndeliver n1 n3 Promise b1.3\nstabilize\n",
-        "So no value is ever chosen, although all nodes work and all messages arrive.",
-    ),
-    // n3 receives the proposal, but has not received the `Prepare`.
-    (
-        "request n1 propose a\ndeliver n1 n2 Prepare b1.1\ndeliver n2 n1 Promise b1.1\ndrop n1 n3 Prepare b1.1\n\
-         drop n1 n2 Accept b1.1\nstabilize\n",
-        "This is safe, but no value is chosen here, although a majority has received the proposal.",
-    ),
-];
+const RUNS: &str = include_str!("progress.txt");
 const STABILIZE: &str = "stabilize\n";
-/// The usual consequence.
-const UNLEARNED: &str = "So some nodes never learn the chosen value, although all messages arrive.";
 /// The consequence if messages have no end.
 const ENDLESS: &str = "So the nodes send messages again and again, and never stop.";
 /// The number of messages after which a run counts as endless. The runs of a correct node have fewer than a hundred.

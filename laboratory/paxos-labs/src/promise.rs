@@ -5,7 +5,7 @@ use paxos_process::NodeId;
 pub use crate::types::Vote;
 pub use paxos_messages::Ballot;
 
-use crate::notes::{Cases, Faults, part, whole};
+use crate::notes::{Cases, Faults, named, part, whole};
 
 /// Everything that an acceptor remembers. It is on its disk too, so a restart does not change it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -19,9 +19,8 @@ pub struct Acceptor {
 impl Acceptor {
     /// The state in words.
     pub(crate) fn describe(&self) -> String {
-        let promised = self.promised.map_or_else(|| "nothing".to_owned(), |ballot| ballot.to_string());
-        let vote = self.accepted.as_ref().map(|vote| format!(" and voted for `{}` in {}", vote.value, vote.ballot));
-        format!("the acceptor has promised {promised}{}", vote.unwrap_or_default())
+        let vote = self.accepted.as_ref().map(|vote| format!(" and voted for {}", named(vote)));
+        format!("the acceptor has promised {}{}", name(self.promised), vote.unwrap_or_default())
     }
 }
 
@@ -59,8 +58,8 @@ pub(crate) fn faults(node: NodeId, before: &Acceptor, ballot: Ballot, (answer, a
             faults.push(whole(format!("{node} promised {ballot} after it had promised {promised}, which is higher")));
         }
         (Answer::Promise(reported), _) => {
-            if let Some(text) = reports(node, before, ballot, reported.as_ref()) {
-                faults.push(part(text, |done, right| done.0 = right.0));
+            if before.accepted != *reported {
+                faults.push(part(reports(node, before, ballot, reported.as_ref()), |done, right| done.0 = right.0));
             }
             if after.promised != Some(ballot) {
                 let text = format!("{node} promised {ballot}, but it did not store this promise");
@@ -74,11 +73,8 @@ pub(crate) fn faults(node: NodeId, before: &Acceptor, ballot: Ballot, (answer, a
             }
         }
         (Answer::Refuse, promised) => {
-            let reason = promised.map_or_else(
-                || "although it had promised nothing".to_owned(),
-                |promised| format!("although it had promised only {promised}, which is lower"),
-            );
-            faults.push(whole(format!("{node} refused {ballot}, {reason}")));
+            let promised = promised.map_or("nothing".to_owned(), |promised| format!("only {promised}, which is lower"));
+            faults.push(whole(format!("{node} refused {ballot}, although it had promised {promised}")));
         }
     }
     faults
@@ -86,32 +82,19 @@ pub(crate) fn faults(node: NodeId, before: &Acceptor, ballot: Ballot, (answer, a
 
 /// `changed its promise from b1.2 to b1.1`.
 pub(crate) fn changed(before: &Acceptor, after: &Acceptor) -> String {
-    let name = |promised: Option<Ballot>| promised.map_or_else(|| "nothing".to_owned(), |ballot| ballot.to_string());
     format!("changed its promise from {} to {}", name(before.promised), name(after.promised))
 }
 
-/// The mistake in the vote that a promise reports, if there is one.
-fn reports(node: NodeId, before: &Acceptor, ballot: Ballot, reported: Option<&Vote>) -> Option<String> {
-    if before.accepted.as_ref() == reported {
-        return None;
-    }
-    let name = |vote: &Vote| format!("a vote for `{}` in {}", vote.value, vote.ballot);
-    Some(match (&before.accepted, reported) {
-        (Some(vote), None) => format!(
-            "{node} had voted for `{}` in {}, but its promise of {ballot} does not report this vote",
-            vote.value, vote.ballot
-        ),
-        (Some(vote), Some(reported)) => format!(
-            "{node} had voted for `{}` in {}, but its promise of {ballot} reports {}",
-            vote.value,
-            vote.ballot,
-            name(reported)
-        ),
-        (None, reported) => {
-            let reported = reported.map(name).unwrap_or_default();
-            format!("{node} had not voted, but its promise of {ballot} reports {reported}")
-        }
-    })
+fn name(promised: Option<Ballot>) -> String {
+    promised.map_or_else(|| "nothing".to_owned(), |ballot| ballot.to_string())
+}
+
+/// The mistake of a promise that does not report the last vote.
+fn reports(node: NodeId, before: &Acceptor, ballot: Ballot, reported: Option<&Vote>) -> String {
+    let voted = before.accepted.as_ref().map_or("not voted".to_owned(), |vote| format!("voted for {}", named(vote)));
+    let reports = reported.map(|vote| format!("reports a vote for {}", named(vote)));
+    let reports = reports.as_deref().unwrap_or("does not report this vote");
+    format!("{node} had {voted}, but its promise of {ballot} {reports}")
 }
 
 /// Every small state of an acceptor in which the last vote is not above the promise.

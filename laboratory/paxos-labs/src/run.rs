@@ -1,6 +1,6 @@
 //! A run that shows a mistake: as a script, as a drawing, and as a file for the page.
 
-use paxos_messages::{Ballot, Observed as _, Vote};
+use paxos_messages::{Observed as _, Vote};
 use paxos_process::NodeSet;
 use paxos_sim::{Diagram, Happening, Header, Invariant, Packet, Replayed, Script, Watch as _, World, write_path};
 use paxos_trace::SpaceTime;
@@ -9,7 +9,7 @@ use crate::{
     Lab, Rules, Version,
     decide::Message,
     node::Node,
-    notes::{self, Cases, Fault},
+    notes::{self, Fault, listed, named},
     search::Place,
 };
 
@@ -53,17 +53,17 @@ impl Shown {
     ) -> Self {
         let header = Header { expect: breaks, ..place.header() };
         let script = Script::parse(&written(&header, "", commands)).expect("the written script can be read");
-        let (replayed, diagram, drawing) = drawn(&script, place.world(rules));
+        let (replayed, drawn) = drawn(&script, place.world(rules));
         let fault =
             cause.unwrap_or_else(|| Fault { text: "the rule is broken in this run".to_owned(), ..Fault::default() });
-        let own = answers_of(lab, rules);
+        let own = lab.ask(rules).answers;
         let makes_it = |version: &&'static Version| {
             let (_, faults) = notes::record(None, || script.replay(place.world(&version.rules), &mut ()));
             faults.contains(&fault)
         };
         // Several versions can make this mistake. The one whose answers differ in the fewest cases is most like the rule.
         let differ = |version: &&'static Version| {
-            answers_of(lab, &version.rules).iter().zip(&own).filter(|(theirs, own)| theirs != own).count()
+            lab.ask(&version.rules).answers.iter().zip(&own).filter(|(theirs, own)| theirs != own).count()
         };
         let same_as = lab.wrong.iter().filter(makes_it).min_by_key(differ);
         let choices = |script: &Script| script.texts().1.join("\n");
@@ -73,9 +73,6 @@ impl Shown {
         let (playable, plays) = playable(&script, commands, place, same_as);
         Self {
             title: "This run shows it".to_owned(),
-            script: effects(&replayed.text),
-            diagram,
-            drawing,
             own: written(&place.header(), "", commands),
             playable,
             plays: format!("It shows {plays}."),
@@ -84,11 +81,10 @@ impl Shown {
             is_stored,
             fault,
             consequence,
+            ..drawn
         }
     }
-}
 
-impl Shown {
     /// The run of a test in lab 6 with a wrong version, or with the correct rules.
     pub(crate) fn test(number: usize, place: Place, commands: &str, version: Option<&'static Version>) -> Self {
         let rules = version.map_or(&Rules::CORRECT, |version| &version.rules);
@@ -97,26 +93,18 @@ impl Shown {
         let is_mutant = version.is_none_or(|version| version.is_same);
         let header = Header { mutant: name.filter(|_| is_mutant).map(str::to_owned), ..place.header() };
         let script = Script::parse(&written(&header, &format!("{title}."), commands)).expect("the commands were read");
-        let (replayed, diagram, drawing) = drawn(&script, place.world(rules));
+        let (replayed, drawn) = drawn(&script, place.world(rules));
         let (playable, plays) = if is_mutant {
             (replayed.text.clone(), "The page shows this run.")
         } else {
             (corrected(&script, place), "The page shows the same choices with the correct rules.")
         };
-        Self {
-            title,
-            script: effects(&replayed.text),
-            diagram,
-            drawing,
-            playable,
-            plays: plays.to_owned(),
-            ..Self::default()
-        }
+        Self { title, playable, plays: plays.to_owned(), ..drawn }
     }
 }
 
-/// Replays a run. Also returns its drawings, for the terminal and as SVG.
-fn drawn(script: &Script, world: World<Node>) -> (Replayed<Node>, String, String) {
+/// Replays a run. Also returns its commands with their effects, and its drawings for the terminal and as SVG.
+fn drawn(script: &Script, world: World<Node>) -> (Replayed<Node>, Shown) {
     let quorums = script.header.quorums;
     let mut diagram = Diagram::new(quorums.members(), false);
     let mut drawing = SpaceTime::with_votes(quorums, false);
@@ -129,7 +117,8 @@ fn drawn(script: &Script, world: World<Node>) -> (Replayed<Node>, String, String
         drawing.violates(invariant.name());
     }
     let diagram = if diagram.text().lines().count() <= READABLE { diagram.text() } else { "" };
-    (replayed, diagram.to_owned(), drawing.finish())
+    let script = without_header(&replayed.text).trim_end().to_owned();
+    (replayed, Shown { script, diagram: diagram.to_owned(), drawing: drawing.finish(), ..Shown::default() })
 }
 
 /// A script for the page, and what it shows. The page knows the mutants, but not the rule of the student.
@@ -161,18 +150,9 @@ pub(crate) fn written(header: &Header, about: &str, commands: &str) -> String {
     write_path(header, about, fresh(), &[]) + commands
 }
 
-/// A hash of each answer of a rule in the cases of its lab.
-pub(crate) fn answers_of(lab: &Lab, rules: &'static Rules) -> Vec<u64> {
-    let mut cases = Cases::default();
-    (lab.cases)(rules, &mut cases);
-    notes::on_case(String::new);
-    cases.answers
-}
-
-/// The commands and their effects, without the header.
-fn effects(text: &str) -> String {
-    let begin = text.find("\n\n").map_or(0, |end| end + 2);
-    text[begin..].trim_end().to_owned()
+/// The lines of a script after its header.
+pub(crate) fn without_header(script: &str) -> &str {
+    script.split_once("\n\n").map_or("", |(_, lines)| lines)
 }
 
 /// The same choices with the correct protocol.
@@ -197,9 +177,8 @@ fn consequence(invariant: Invariant, world: &World<Node>) -> String {
     match invariant {
         Invariant::Agreement => {
             let other = chosen.iter().find(|vote| vote.value != chosen[0].value);
-            let names = [Some(&chosen[0]), other].into_iter().flatten();
-            let names: Vec<String> = names.map(|vote| format!("`{}` in {}", vote.value, vote.ballot)).collect();
-            format!("So two values are chosen: {}.", names.join(" and "))
+            let names = chosen.iter().take(1).chain(other).map(|vote| named(vote));
+            format!("So two values are chosen: {}.", listed(names, " and ", ""))
         }
         Invariant::OnlyChosenIsLearned => {
             let wrong = history.learned().iter().find(|(_, value)| chosen.iter().all(|vote| vote.value != *value));
@@ -211,25 +190,21 @@ fn consequence(invariant: Invariant, world: &World<Node>) -> String {
         Invariant::ChosenStaysChosen => "So a chosen value can be replaced.".to_owned(),
         Invariant::OneValuePerBallot => "So one ballot has two values.".to_owned(),
         Invariant::DurableBeforeVote => "A crash can destroy what the other nodes rely on.".to_owned(),
-        Invariant::PromisesOnlyGrow => match world.network().iter().find_map(|packet| misleading(packet, world)) {
-            Some(ballot) => {
-                format!(
-                    "It will still refuse to vote in {ballot}, so this promise only misleads the proposer of {ballot}."
-                )
-            }
-            None => "The proposer of the higher ballot relies on this promise.".to_owned(),
-        },
+        Invariant::PromisesOnlyGrow => {
+            let misleads = world.network().iter().find_map(|packet| misleading(packet, world));
+            misleads.unwrap_or_else(|| "The proposer of the higher ballot relies on this promise.".to_owned())
+        }
         Invariant::Validity => "So a value is chosen for which no client has asked.".to_owned(),
         Invariant::LogsArePrefixes | Invariant::FreshReads => String::new(),
     }
 }
 
-/// The ballot of a promise, if its sender has stored a higher one and will not vote in this ballot.
-fn misleading(packet: &Packet<Message>, world: &World<Node>) -> Option<Ballot> {
-    match packet.message {
-        Message::Promise { ballot, .. } if Some(ballot) < world.process(packet.from).memory().promised => Some(ballot),
-        _ => None,
-    }
+/// The consequence of a promise, if its sender has stored a higher one and will not vote in this ballot.
+fn misleading(packet: &Packet<Message>, world: &World<Node>) -> Option<String> {
+    let Message::Promise { ballot, .. } = packet.message else { return None };
+    (Some(ballot) < world.process(packet.from).memory().promised).then(|| {
+        format!("It will still refuse to vote in {ballot}, so this promise only misleads the proposer of {ballot}.")
+    })
 }
 
 /// The number of lines in the longest drawing for the terminal.
@@ -242,7 +217,7 @@ mod tests {
 
     #[test]
     fn no_case_is_judged_after_a_comparison() {
-        answers_of(&LABS[0], &Rules::CORRECT);
+        LABS[0].ask(&Rules::CORRECT);
         assert_eq!(notes::Case::of_this_thread().text(), "");
     }
 }

@@ -1,13 +1,12 @@
 //! The search for a shortest run in which a rule fails.
 
-use std::{num::NonZero, time::Instant};
+use std::{num::NonZero, sync::atomic::Ordering::Relaxed, time::Instant};
 
-use paxos_check::{Limits, Report, Verdict, check};
+use paxos_check::{Limits, Progress, Report, Verdict, check};
 use paxos_process::{NodeId, NodeSet};
-use paxos_quorums::Quorums;
-use paxos_sim::{Bounds, ChoiceOf, Disk, Header, Invariant, Loopback, Script, Setting, World, write_path};
+use paxos_sim::{Bounds, ChoiceOf, Disk, Header, Invariant, Loopback, Script, World, write_path};
 
-use crate::{Rules, decide::Request, node::Node};
+use crate::{Rules, decide::Request, node::Node, run::without_header};
 
 /// A small cluster, and the events that can happen in it. `laboratory/paxos-mutants` searches the same ones.
 #[derive(Clone, Copy, Debug)]
@@ -50,9 +49,7 @@ impl Place {
 
     /// Creates the cluster.
     pub(crate) fn world(&self, rules: &'static Rules) -> World<Node> {
-        let Setting { quorums, disk, loopback } = self.header().setting();
-        let quorums = Quorums::majority(quorums.members()).expect("a cluster has nodes");
-        World::new(Setting { quorums, disk, loopback }, |id| Node::new(rules, id, self.nodes))
+        World::new(self.header().setting(), |id| Node::new(rules, id, self.nodes))
     }
 
     /// The requests and the faults that are possible.
@@ -81,46 +78,33 @@ pub(crate) struct Broken {
     pub(crate) commands: String,
 }
 
-/// The result of a search.
-#[derive(Clone, Debug)]
-pub(crate) struct Searched {
-    /// A shortest run that violates an invariant, if there is one.
-    pub(crate) broken: Option<Broken>,
-    /// The number of states.
-    pub(crate) states: usize,
-}
-
-/// Searches a cluster until `end` for a shortest run that violates one of `invariants`.
-pub(crate) fn search(place: Place, rules: &'static Rules, invariants: &[Invariant], end: Instant) -> Searched {
+/// Searches a cluster until `end` for a shortest run that violates one of `invariants`. Also returns the number of
+/// states.
+pub(crate) fn search(
+    place: Place,
+    rules: &'static Rules,
+    invariants: &[Invariant],
+    end: Instant,
+) -> (Option<Broken>, usize) {
     let limits = Limits::default();
     // Each thread reserves addresses, and `paxos lab` limits these.
     let threads = limits.threads.min(THREADS);
     let limits = Limits { invariants: invariants.to_vec(), bytes: 512 << 20, depth: place.depth, threads, ..limits };
-    let stop = limits.stop.clone();
-    let Report { verdict, progress } = check(&place.world(rules), &place.bounds(), &limits, |_| {
-        if end < Instant::now() {
-            stop.store(true, std::sync::atomic::Ordering::Relaxed);
-        }
-    });
-    let broken = match verdict {
-        Verdict::Violated { invariant, path } => {
-            Some(Broken { place, invariant, commands: commands(place, rules, &path) })
-        }
-        Verdict::Holds | Verdict::NotExhaustive => None,
-    };
-    Searched { broken, states: progress.states }
+    let watch = |_: &Progress| limits.stop.store(end < Instant::now(), Relaxed);
+    let Report { verdict, progress } = check(&place.world(rules), &place.bounds(), &limits, watch);
+    let Verdict::Violated { invariant, path } = verdict else { return (None, progress.states) };
+    (Some(Broken { place, invariant, commands: commands(place, rules, &path) }), progress.states)
 }
 
 /// The choices of a run as the commands of a script.
 pub(crate) fn commands(place: Place, rules: &'static Rules, path: &[ChoiceOf<Node>]) -> String {
-    let script = write_path(&place.header(), "", place.world(rules), path);
-    script.split_once("\n\n").map(|(_, commands)| commands.to_owned()).unwrap_or_default()
+    without_header(&write_path(&place.header(), "", place.world(rules), path)).to_owned()
 }
 
 /// Replays `text`, a stored run of this cluster. Returns it if it violates `invariant` with these rules.
 pub(crate) fn replay(place: Place, rules: &'static Rules, text: &str, invariant: Invariant) -> Option<Broken> {
-    let replayed = Script::parse(text).ok()?.replay(place.world(rules), &mut ()).ok()?;
-    let commands = Script::parse(text).ok()?.texts().1.join("\n") + "\n";
+    let script = Script::parse(text).ok()?;
+    let replayed = script.replay(place.world(rules), &mut ()).ok()?;
     let is_broken = replayed.violated.iter().any(|(violated, _)| *violated == invariant);
-    is_broken.then_some(Broken { place, invariant, commands })
+    is_broken.then(|| Broken { place, invariant, commands: script.texts().1.join("\n") + "\n" })
 }

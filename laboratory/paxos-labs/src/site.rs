@@ -7,23 +7,11 @@ use std::{
 
 use paxos_process::{NodeId, NodeSet};
 
-/// The ID of a node, and the size of its cluster.
+/// The ID of a node, and all nodes of its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Site {
     pub(crate) id: NodeId,
-    pub(crate) nodes: u8,
-}
-
-impl Site {
-    /// The number of nodes in a majority.
-    pub(crate) const fn majority(&self) -> usize {
-        self.nodes as usize / 2 + 1
-    }
-
-    /// All nodes of the cluster.
-    pub(crate) const fn members(&self) -> NodeSet {
-        NodeSet::first(self.nodes)
-    }
+    pub(crate) members: NodeSet,
 }
 
 /// A rule of a node. All nodes of a cluster have the same rules, so two states never differ in them.

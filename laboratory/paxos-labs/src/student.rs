@@ -3,7 +3,6 @@
 use std::{
     env,
     io::stdin,
-    panic,
     process::ExitCode,
     sync::mpsc,
     thread,
@@ -41,7 +40,7 @@ pub fn run_tests(tests: &'static [&'static str]) -> ExitCode {
 }
 
 /// Judges in another thread, so that an endless function gets a verdict too.
-fn print_verdict(judge: impl FnOnce() -> Verdict + Send + panic::UnwindSafe + 'static) -> ExitCode {
+fn print_verdict(judge: impl FnOnce() -> Verdict + Send + 'static) -> ExitCode {
     // The function of a student does not know this text, so it cannot print a verdict of its own.
     let mut secret = String::new();
     let for_program = env::args().nth(1).is_some_and(|argument| argument == "--report");
@@ -53,24 +52,24 @@ fn print_verdict(judge: impl FnOnce() -> Verdict + Send + panic::UnwindSafe + 's
     let (send, verdict) = mpsc::channel();
     thread::spawn(move || {
         _ = judges.send(Case::of_this_thread());
-        _ = send.send(panic::catch_unwind(judge).ok());
+        _ = send.send(judge()); // after a panic, the channel is closed without a verdict
     });
     let mut verdict = wait(&verdict, &case.recv().unwrap_or_default());
     verdict.shown = verdict.shown.filter(|shown| !shown.script.is_empty()); // a test can have no commands
-    if for_program {
-        print!("{}", report(secret.trim(), &verdict));
-    } else {
-        println!("{}", text(&verdict));
+    match &verdict.mistake {
+        _ if for_program => print!("{}", report(secret.trim(), &verdict)),
+        None => println!("passed: {} states were searched", verdict.states),
+        Some(mistake) => println!("{mistake}.{}", details(&verdict)),
     }
     ExitCode::from(u8::from(verdict.mistake.is_some()))
 }
 
 /// Waits for the verdict, but not for a function that never returns. `case` is the one that is judged.
-fn wait(verdict: &mpsc::Receiver<Option<Verdict>>, case: &Case) -> Verdict {
+fn wait(verdict: &mpsc::Receiver<Verdict>, case: &Case) -> Verdict {
     let start = Instant::now();
     loop {
         match verdict.recv_timeout(PATIENCE) {
-            Ok(verdict) => return verdict.unwrap_or_else(|| panicked(case)),
+            Ok(verdict) => return verdict,
             Err(mpsc::RecvTimeoutError::Disconnected) => return panicked(case),
             Err(mpsc::RecvTimeoutError::Timeout) => {}
         }
@@ -124,13 +123,6 @@ fn known(shown: &Shown) -> Option<String> {
     let known = if shown.is_equal { "This is a known mistake" } else { "A known mistake is like yours" };
     let story = if shown.is_stored { format!("\n{story}") } else { String::new() };
     Some(format!("\n\n{known}, {}: {rule}.{story}", mistake.name))
-}
-
-fn text(verdict: &Verdict) -> String {
-    match &verdict.mistake {
-        None => format!("passed: {} states were searched", verdict.states),
-        Some(mistake) => format!("{mistake}.{}", details(verdict)),
-    }
 }
 
 /// The time for the searches. The program with the suite runs after the one without it, which has searched already.

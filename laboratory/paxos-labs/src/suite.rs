@@ -40,9 +40,7 @@ pub(crate) fn suite(rules: &'static Rules) -> Option<Failure> {
         let failure = SEEDS.into_iter().find_map(|seed| explained(&cluster, seed));
         return failure.or_else(|| Some(other("your node never learned a value", "")));
     }
-    let is_random =
-        fails(conformance::the_same_seed_is_the_same_run) || fails(conformance::every_step_is_deterministic);
-    if is_random {
+    if fails(conformance::the_same_seed_is_the_same_run) || fails(conformance::every_step_is_deterministic) {
         let mistake = "your node did two different things in the same state";
         return Some(other(mistake, "A node must always do the same, so that a run can be repeated."));
     }

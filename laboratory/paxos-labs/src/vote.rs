@@ -56,19 +56,16 @@ pub(crate) fn faults(node: NodeId, before: &Acceptor, vote: &Vote, done: &Done) 
     let is_repeated = before.accepted.as_ref() == Some(vote);
     let mut faults = Faults::<Done>::new();
     match (answer, forbids) {
-        _ if is_repeated => {
-            if before != after {
-                let text =
-                    format!("{node} changed its state when the `Accept` of {ballot} arrived again after its vote");
-                faults.push(part(text, |done, right| done.2 = right.2));
-            }
+        _ if is_repeated && before != after => {
+            let text = format!("{node} changed its state when the `Accept` of {ballot} arrived again after its vote");
+            faults.push(part(text, |done, right| done.2 = right.2));
         }
-        (Answer::Refuse, Some(_)) => {
-            if before != after {
-                let text = format!("{node} refused to vote in {ballot}, but it also changed its state");
-                faults.push(part(text, |done, right| done.2 = right.2));
-            }
+        _ if is_repeated => {}
+        (Answer::Refuse, Some(_)) if before != after => {
+            let text = format!("{node} refused to vote in {ballot}, but it also changed its state");
+            faults.push(part(text, |done, right| done.2 = right.2));
         }
+        (Answer::Refuse, Some(_)) => {}
         (Answer::Refuse, None) => {
             let text = format!("{node} refused to vote in {ballot}, although it had promised no higher ballot");
             faults.push(whole(text));

@@ -21,8 +21,7 @@ impl Visitor<char> for Replay<'_> {
 
 #[test]
 fn a_saved_run_is_the_same_with_its_mutant() {
-    for version in LABS.iter().flat_map(|lab| lab.wrong.iter().map(move |version| (lab, version))) {
-        let (lab, version) = version;
+    for (lab, version) in LABS.iter().flat_map(|lab| lab.wrong.iter().map(move |version| (lab, version))) {
         let mutant: Mutant = version.mistake.name.parse().expect("a wrong version has the name of a mutant");
         assert_eq!(version.mistake.script, mutant.script(), "{mutant}");
         let verdict = judge(lab, &version.rules, Duration::from_secs(30));

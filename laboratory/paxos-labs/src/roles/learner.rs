@@ -6,7 +6,7 @@ use paxos_process::NodeId;
 use crate::{
     answers,
     count::{self, Count},
-    notes::{judged, on_part},
+    notes::{judged, on_part, only},
     site::{Rule, Site},
     types::{Effects, Message, Vote},
 };
@@ -40,12 +40,12 @@ impl Learner {
         }
         let position = self.arrived.partition_point(|known| *known <= (from, vote.clone()));
         self.arrived.insert(position, (from, vote));
-        let nodes = usize::from(self.site.nodes);
+        let nodes = self.site.members.len();
         let right = || answers::count::count(&self.arrived, nodes);
-        let faults = |chosen: &Option<char>| count::faults(self.site.id, &self.arrived, nodes, *chosen);
+        let faults = |chosen: &Option<char>| only(count::fault(self.site.id, &self.arrived, nodes, *chosen));
         let chosen = judged("count", (self.count.0)(&self.arrived, nodes), right, faults);
         let Some(value) = chosen else { return false };
-        let others = self.site.members().without(self.site.id);
+        let others = self.site.members.without(self.site.id);
         if !others.is_empty() {
             out.send(others, Message::Learn { value });
         }

@@ -5,7 +5,7 @@ use paxos_process::{NodeId, NodeSet};
 
 use crate::{
     choose::{self, Choose},
-    notes::{judged, on_part},
+    notes::{judged, on_part, only},
     site::{Rule, Site},
     types::{Effects, Message, Record, Vote},
 };
@@ -57,27 +57,26 @@ impl Proposer {
         (self.opened, self.refused_for) = (Some(ballot), None);
         self.phase = Phase::Electing(NodeSet::EMPTY, Vec::new());
         out.persist(Record::Round(ballot));
-        out.send_after_sync(self.site.members(), Message::Prepare { ballot });
+        out.send_after_sync(self.site.members, Message::Prepare { ballot });
         out.set_timer(Timer::Retry);
     }
 
     /// Handles a promise, which can report a vote. After a majority of promises, the proposer proposes a value.
     pub fn promise(&mut self, from: NodeId, promised: Ballot, accepted: Option<Vote>, out: &mut Effects) {
-        on_part(|| {
-            format!("proposer.promise({from}, {promised}, {})", accepted.as_ref().map_or("no vote", |_| "a vote"))
-        });
+        let reported = if accepted.is_some() { "a vote" } else { "no vote" };
+        on_part(|| format!("proposer.promise({from}, {promised}, {reported})"));
         let (Some(ballot), Some(own)) = (self.opened, self.own) else { return };
         let Phase::Electing(promised_by, reports) = &mut self.phase else { return };
         if promised != ballot || !promised_by.insert(from) {
             return;
         }
         reports.extend(accepted);
-        if self.site.majority() <= promised_by.len() {
+        if self.site.members.len() < 2 * promised_by.len() {
             let right = || choose::highest(reports, own);
-            let faults = |value: &char| choose::faults(self.site.id, ballot, reports, own, *value);
+            let faults = |value: &char| only(choose::fault(self.site.id, ballot, reports, own, *value));
             let value = judged("choose", (self.choose.0)(reports, own), right, faults);
             self.phase = Phase::Proposing(*promised_by);
-            out.send(self.site.members(), Message::Accept { ballot, value });
+            out.send(self.site.members, Message::Accept { ballot, value });
         }
     }
 

@@ -16,7 +16,7 @@ pub(crate) fn keeps(acceptor: &mut Acceptor, ballot: Ballot) -> promise::Answer 
 }
 
 /// The rule with only some of its parts.
-pub(crate) fn vote<const COMPARES: bool, const RAISES: bool, const WRITES: bool, const SYNCS: bool>(
+pub(crate) fn only<const COMPARES: bool, const RAISES: bool, const WRITES: bool, const SYNCS: bool>(
     acceptor: &mut Acceptor,
     vote: Vote,
     disk: &mut Disk,
@@ -36,19 +36,11 @@ pub(crate) fn vote<const COMPARES: bool, const RAISES: bool, const WRITES: bool,
 
 pub(crate) fn writes_first(acceptor: &mut Acceptor, vote: Vote, disk: &mut Disk) -> Answer {
     disk.write(vote.clone());
-    if Some(vote.ballot) < acceptor.promised {
-        return Answer::Refuse;
-    }
-    acceptor.promised = Some(vote.ballot);
-    acceptor.accepted = Some(vote);
-    Answer::VoteAfterSync
+    only::<true, true, false, true>(acceptor, vote, disk)
 }
 
 pub(crate) fn equal_only(acceptor: &mut Acceptor, vote: Vote, disk: &mut Disk) -> Answer {
-    if acceptor.promised != Some(vote.ballot) {
-        return Answer::Refuse;
-    }
-    (Rules::CORRECT.accept)(acceptor, vote, disk)
+    if acceptor.promised == Some(vote.ballot) { (Rules::CORRECT.accept)(acceptor, vote, disk) } else { Answer::Refuse }
 }
 
 pub(crate) fn takes_back(acceptor: &mut Acceptor, vote: Vote, disk: &mut Disk) -> Answer {
@@ -123,8 +115,7 @@ pub(crate) fn forgets(acceptor: &mut Acceptor, ballot: Ballot) -> promise::Answe
 }
 
 pub(crate) fn deaf(node: &mut Parts, event: Event, out: &mut Effects) {
-    let message = if let Event::Receive { message, .. } = &event { Some(message) } else { None };
-    if !matches!(message, Some(Message::Refused { .. } | Message::Learn { .. })) {
+    if !matches!(event, Event::Receive { message: Message::Refused { .. } | Message::Learn { .. }, .. }) {
         (Rules::CORRECT.step)(node, event, out);
     }
 }

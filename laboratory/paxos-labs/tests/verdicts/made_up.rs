@@ -73,12 +73,10 @@ pub(crate) fn no_stop(node: &mut Parts, event: Event, out: &mut Effects) {
 
 /// Stops the proposer after the first vote, although the others can be lost.
 pub(crate) fn stop_early(node: &mut Parts, event: Event, out: &mut Effects) {
-    match event {
-        Event::Receive { from, message: Message::Accepted { ballot, value } } => {
-            node.learner.vote(from, Vote { ballot, value }, out);
-            node.proposer.stop(out);
-        }
-        event => (Rules::CORRECT.step)(node, event, out),
+    let is_vote = matches!(event, Event::Receive { message: Message::Accepted { .. }, .. });
+    no_stop(node, event, out);
+    if is_vote {
+        node.proposer.stop(out);
     }
 }
 

@@ -4,8 +4,10 @@
 
 use std::{collections::BTreeSet, env, fmt::Write as _, fs, time::Duration};
 
-use paxos_labs::{LABS, Lab, Rules, Verdict, judge, judge_tests};
+use paxos_labs::{LABS, Rules, Verdict, judge, judge_tests};
 use paxos_sim::Script;
+
+use common::only;
 
 mod common;
 mod made_up;
@@ -25,19 +27,23 @@ mod vote;
 #[path = "../../labs/5-decide/starter.rs"]
 mod decide;
 
+const CORRECT: Rules = Rules::CORRECT;
+
 static STARTERS: [(&str, Rules); 5] = [
-    ("promise", Rules { prepare: promise::prepare, ..Rules::CORRECT }),
-    ("vote", Rules { accept: vote::accept, ..Rules::CORRECT }),
-    ("choose", Rules { choose: choose::choose, ..Rules::CORRECT }),
-    ("count", Rules { count: count::count, ..Rules::CORRECT }),
-    ("decide", Rules { step: decide::step, replay: decide::replay, ..Rules::CORRECT }),
+    ("promise", Rules { prepare: promise::prepare, ..CORRECT }),
+    ("vote", Rules { accept: vote::accept, ..CORRECT }),
+    ("choose", Rules { choose: choose::choose, ..CORRECT }),
+    ("count", Rules { count: count::count, ..CORRECT }),
+    ("decide", Rules { step: decide::step, replay: decide::replay, ..CORRECT }),
 ];
 
 /// Enough time for every search that finds a mistake, also on a busy machine.
 const ENOUGH: Duration = Duration::from_secs(60);
+/// Enough time for mistakes that need no search, or only a short one.
+const SHORT: Duration = Duration::from_secs(1);
 
-fn lab(name: &str) -> &'static Lab {
-    LABS.iter().find(|lab| lab.name == name).expect("the lab exists")
+fn judged(name: &str, rules: Rules, time: Duration) -> Verdict {
+    judge(LABS.iter().find(|lab| lab.name == name).expect("the lab exists"), Box::leak(Box::new(rules)), time)
 }
 
 fn line(text: &mut String, name: &str, verdict: &Verdict) {
@@ -77,64 +83,36 @@ fn every_wrong_version_fails_with_its_own_sentence() {
 /// shows, and the chapter must explain this mistake.
 #[test]
 fn a_common_mistake_gets_its_reason() {
-    const CORRECT: Rules = Rules::CORRECT;
-    /// Enough time for mistakes that need no search, or only a short one.
-    const SHORT: Duration = Duration::from_secs(1);
-    static COMMON: [(&str, &str, Duration, Rules); 20] = [
-        ("promise", "reports no vote, and does not remember", ENOUGH, Rules { prepare: common::forgets, ..CORRECT }),
-        (
-            "promise",
-            "promises lower ballots too, and keeps the highest",
-            SHORT,
-            Rules { prepare: common::keeps, ..CORRECT },
-        ),
-        (
-            "vote",
-            "votes before the sync, and does not raise the promise",
-            ENOUGH,
-            Rules { accept: common::vote::<true, false, true, false>, ..CORRECT },
-        ),
-        (
-            "vote",
-            "votes before the sync, and in every ballot",
-            ENOUGH,
-            Rules { accept: common::vote::<false, true, true, false>, ..CORRECT },
-        ),
-        (
-            "vote",
-            "votes in every ballot, and does not raise the promise",
-            ENOUGH,
-            Rules { accept: common::vote::<false, false, true, true>, ..CORRECT },
-        ),
-        (
-            "vote",
-            "writes nothing, and does not raise the promise",
-            ENOUGH,
-            Rules { accept: common::vote::<true, false, false, true>, ..CORRECT },
-        ),
-        ("vote", "writes before it refuses", SHORT, Rules { accept: common::writes_first, ..CORRECT }),
-        ("vote", "votes only if the ballots are equal", SHORT, Rules { accept: common::equal_only, ..CORRECT }),
-        ("vote", "takes its promise back", ENOUGH, Rules { accept: common::takes_back, ..CORRECT }),
-        ("choose", "counts in a hash map", SHORT, Rules { choose: common::most_frequent, ..CORRECT }),
-        ("choose", "ignores votes for its own value", SHORT, Rules { choose: common::others_only, ..CORRECT }),
-        ("choose", "prefers its own value", SHORT, Rules { choose: common::own_first, ..CORRECT }),
-        (
-            "choose",
-            "takes the most frequent value, and then the highest ballot",
-            SHORT,
-            Rules { choose: common::most_then_highest, ..CORRECT },
-        ),
-        ("count", "waits for all nodes", SHORT, Rules { count: common::all_nodes, ..CORRECT }),
-        ("count", "keeps only the last vote of each node", SHORT, Rules { count: common::last_votes, ..CORRECT }),
-        ("decide", "ignores refusals, and learns nothing from others", SHORT, Rules { step: common::deaf, ..CORRECT }),
-        ("decide", "swaps the ballots of a refusal", SHORT, Rules { step: common::swapped, ..CORRECT }),
-        ("decide", "proposes after it has learned a value", SHORT, Rules { step: made_up::propose_again, ..CORRECT }),
-        ("decide", "restores no vote", SHORT, Rules { replay: made_up::no_vote, ..CORRECT }),
-        ("decide", "opens a ballot after each refusal", SHORT, Rules { step: common::impatient, ..CORRECT }),
+    let prepare = |prepare| ("promise", Rules { prepare, ..CORRECT });
+    let accept = |accept| ("vote", Rules { accept, ..CORRECT });
+    let choose = |choose| ("choose", Rules { choose, ..CORRECT });
+    let count = |count| ("count", Rules { count, ..CORRECT });
+    let step = |step| ("decide", Rules { step, ..CORRECT });
+    let mistakes = [
+        ("reports no vote, and does not remember", ENOUGH, prepare(common::forgets)),
+        ("promises lower ballots too, and keeps the highest", SHORT, prepare(common::keeps)),
+        ("votes before the sync, and does not raise the promise", ENOUGH, accept(only::<true, false, true, false>)),
+        ("votes before the sync, and in every ballot", ENOUGH, accept(only::<false, true, true, false>)),
+        ("votes in every ballot, and does not raise the promise", ENOUGH, accept(only::<false, false, true, true>)),
+        ("writes nothing, and does not raise the promise", ENOUGH, accept(only::<true, false, false, true>)),
+        ("writes before it refuses", SHORT, accept(common::writes_first)),
+        ("votes only if the ballots are equal", SHORT, accept(common::equal_only)),
+        ("takes its promise back", ENOUGH, accept(common::takes_back)),
+        ("counts in a hash map", SHORT, choose(common::most_frequent)),
+        ("ignores votes for its own value", SHORT, choose(common::others_only)),
+        ("prefers its own value", SHORT, choose(common::own_first)),
+        ("takes the most frequent value, and then the highest ballot", SHORT, choose(common::most_then_highest)),
+        ("waits for all nodes", SHORT, count(common::all_nodes)),
+        ("keeps only the last vote of each node", SHORT, count(common::last_votes)),
+        ("ignores refusals, and learns nothing from others", SHORT, step(common::deaf)),
+        ("swaps the ballots of a refusal", SHORT, step(common::swapped)),
+        ("proposes after it has learned a value", SHORT, step(made_up::propose_again)),
+        ("restores no vote", SHORT, ("decide", Rules { replay: made_up::no_vote, ..CORRECT })),
+        ("opens a ballot after each refusal", SHORT, step(common::impatient)),
     ];
     let mut text = String::new();
-    for (name, mistake, time, rules) in &COMMON {
-        line(&mut text, &format!("{name} that {mistake}"), &judge(lab(name), rules, *time));
+    for (mistake, time, (name, rules)) in mistakes {
+        line(&mut text, &format!("{name} that {mistake}"), &judged(name, rules, time));
     }
     golden("tests/common_mistakes.txt", &text);
 }
@@ -143,15 +121,13 @@ fn a_common_mistake_gets_its_reason() {
 #[test]
 #[should_panic(expected = "this cannot happen")]
 fn the_judge_repeats_an_accept() {
-    static PANICS: Rules = Rules { accept: common::no_repeated_accept, ..Rules::CORRECT };
-    _ = judge(lab("vote"), &PANICS, Duration::ZERO);
+    judged("vote", Rules { accept: common::no_repeated_accept, ..CORRECT }, Duration::ZERO);
 }
 
 /// A whole node also has the rules of other labs.
 #[test]
 fn a_verdict_about_a_whole_node_names_the_lab_of_the_mistake() {
-    static WRONG: Rules = Rules { accept: common::vote::<false, false, true, true>, ..Rules::CORRECT };
-    assert_eq!(judge(lab("decide"), &WRONG, ENOUGH).lab, "vote");
+    assert_eq!(judged("decide", Rules { accept: only::<false, false, true, true>, ..CORRECT }, ENOUGH).lab, "vote");
 }
 
 #[test]
@@ -165,7 +141,6 @@ fn every_solution_passes() {
 
 #[test]
 fn answers_that_are_made_for_examples_fail() {
-    const CORRECT: Rules = Rules::CORRECT;
     static MADE_UP: [(&str, &str, Rules); 11] = [
         ("refuse", "promise", Rules { prepare: made_up::refuse, ..CORRECT }),
         ("promise twice", "promise", Rules { prepare: made_up::promise_twice, ..CORRECT }),
@@ -179,53 +154,45 @@ fn answers_that_are_made_for_examples_fail() {
         ("two votes", "count", Rules { count: made_up::two_votes, ..CORRECT }),
         ("rounds", "count", Rules { count: made_up::rounds, ..CORRECT }),
     ];
-    for (name, of, rules) in &MADE_UP {
+    for (name, of, rules) in MADE_UP {
         // The cases alone must find most of them.
-        let verdict = judge(lab(of), rules, Duration::from_secs(1));
-        assert!(verdict.mistake.is_some(), "{name} has passed");
+        assert!(judged(of, rules, SHORT).mistake.is_some(), "{name} has passed");
     }
 }
 
 #[test]
 fn a_node_that_votes_only_once_prevents_progress() {
-    static ONCE: Rules = Rules { accept: made_up::vote_once, ..Rules::CORRECT };
-    let verdict = judge(lab("vote"), &ONCE, Duration::from_secs(1));
+    let verdict = judged("vote", Rules { accept: made_up::vote_once, ..CORRECT }, SHORT);
     assert!(verdict.shown.is_some() && verdict.consequence.contains("no value is ever chosen"), "{verdict:?}");
 }
 
 /// These mistakes need long runs, so only the conformance suite finds them.
 #[test]
 fn the_suite_judges_a_whole_node() {
-    static FORGETS: Rules = Rules { replay: made_up::first_promises, ..Rules::CORRECT };
-    static STOPS: Rules = Rules { step: made_up::first_rounds, ..Rules::CORRECT };
-    let [forgets, stops] = [&FORGETS, &STOPS].map(|rules| judge(lab("decide"), rules, Duration::from_secs(1)));
+    let forgets = judged("decide", Rules { replay: made_up::first_promises, ..CORRECT }, SHORT);
+    let stops = judged("decide", Rules { step: made_up::first_rounds, ..CORRECT }, SHORT);
     let is_ignored = |mistake: Option<&str>, what: &str| {
         mistake.is_some_and(|mistake| mistake.starts_with(what) && mistake.ends_with("but the node ignored this"))
     };
     assert!(is_ignored(forgets.mistake.as_deref(), "`Promised b"), "{:?}", forgets.mistake);
     assert!(forgets.shown.is_some_and(|shown| shown.script.lines().count() < 40), "the run is short");
     assert!(is_ignored(stops.mistake.as_deref(), "`Prepare b"), "{:?}", stops.mistake);
-    let consequence = stops.consequence;
-    assert!(consequence.contains("some clients never get an answer"), "{consequence}");
+    assert!(stops.consequence.contains("some clients never get an answer"), "{}", stops.consequence);
 }
 
 #[test]
 fn other_correct_answers_pass() {
-    const CORRECT: Rules = Rules::CORRECT;
-    static OTHERS: [(&str, Rules); 6] = [
-        ("promise", Rules { prepare: made_up::promise_once, ..CORRECT }),
-        ("vote", Rules { accept: made_up::vote_again, ..CORRECT }),
-        ("count", Rules { count: made_up::hashed, ..CORRECT }),
+    let (prepare, accept, count) = (made_up::promise_once, made_up::vote_again, made_up::hashed);
+    for (name, rules) in [
+        ("promise", Rules { prepare, ..CORRECT }),
+        ("vote", Rules { accept, ..CORRECT }),
+        ("count", Rules { count, ..CORRECT }),
         ("decide", Rules { step: made_up::retry_if_needed, ..CORRECT }),
         ("decide", Rules { replay: made_up::vote_is_promise, ..CORRECT }),
         // A node with other rules that have passed.
-        (
-            "decide",
-            Rules { prepare: made_up::promise_once, accept: made_up::vote_again, count: made_up::hashed, ..CORRECT },
-        ),
-    ];
-    for (name, rules) in &OTHERS {
-        assert_eq!(judge(lab(name), rules, Duration::from_secs(1)).mistake, None, "{name}");
+        ("decide", Rules { prepare, accept, count, ..CORRECT }),
+    ] {
+        assert_eq!(judged(name, rules, SHORT).mistake, None, "{name}");
     }
 }
 
