@@ -36,7 +36,7 @@ pub(crate) fn draw(canvas: &mut Canvas, bars: &Bars) -> usize {
         let left = column as f64 * (room + GAP);
         let bottom = top + blocks.iter().map(Block::height).sum::<f64>();
         let frame = Frame { left: left + before, right: left + room - behind, top, bottom };
-        Column { frame, scale: &scale, log: bars.y.log }.draw(canvas, blocks, left);
+        Column { frame, scale: &scale }.draw(canvas, blocks, left);
         canvas.height = canvas.height.max(bottom + 6.0);
     }
     if has_place.iter().any(|bar| bar.theory.is_some()) {
@@ -107,7 +107,6 @@ impl Row {
 struct Column<'a> {
     frame: Frame,
     scale: &'a Scale,
-    log: bool,
 }
 
 impl Column<'_> {
@@ -146,13 +145,13 @@ impl Column<'_> {
         };
         let x = |value: f64| if self.scale.holds(value) { self.frame.x(self.scale, value) } else { self.frame.left };
         let end = x(bar.value);
-        if self.log {
+        if self.scale.log {
             canvas.line(&format!("whisker {}", hue(row.hue)), (base, middle), (end, middle));
         } else {
             let (place, size) = ((base.min(end), middle - 6.0), ((base - end).abs(), 12.0));
             canvas.rectangle(&format!("bar {}", hue(row.hue)), place, size, &row.tooltip);
         }
-        let mut free = base.max(end) + if self.log { 9.0 } else { 5.0 };
+        let mut free = base.max(end) + if self.scale.log { 9.0 } else { 5.0 };
         if drawable(bar.low) && drawable(bar.high) && bar.low != bar.high {
             let (low, high) = (x(bar.low), x(bar.high));
             let caps = [low, high].map(|x| format!("M{} {}v6", pixel(x), pixel(middle - 3.0)));
@@ -168,7 +167,7 @@ impl Column<'_> {
                 free = theory + 5.0;
             }
         }
-        if self.log {
+        if self.scale.log {
             // A logarithmic axis has no zero, so a length would have no meaning. The position of a marker shows the
             // value.
             marker(canvas, row.hue, (end, middle), 1.0, &row.tooltip);

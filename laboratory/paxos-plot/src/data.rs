@@ -23,15 +23,9 @@ fn of_curves(curves: &Curves) -> Vec<Table> {
             _ => format!("{}: one in {every} of its {} points, and the last point", curve.name, curve.points.len()),
         };
         let has_intervals = curve.points.iter().any(|point| point.low != point.high);
-        let mut head = vec![name(&curves.x), name(&curves.y)];
-        if has_intervals {
-            head.extend(["from".to_owned(), "to".to_owned()]);
-        }
-        let row = |point: &crate::Point| {
-            let numbers = [point.x, point.y, point.low, point.high];
-            numbers[..head.len()].iter().copied().map(plain).collect()
-        };
-        let rows = shown.map(|(_, point)| row(point)).collect();
+        let columns = if has_intervals { 4 } else { 2 };
+        let head = [name(&curves.x), name(&curves.y), "from".to_owned(), "to".to_owned()][..columns].to_vec();
+        let rows = shown.map(|(_, it)| [it.x, it.y, it.low, it.high].map(plain)[..columns].to_vec()).collect();
         Table { caption, head, rows }
     });
     let events = curves.marks.iter().map(|mark| vec![plain(mark.x), mark.text.clone()]).collect::<Vec<_>>();
@@ -46,8 +40,7 @@ fn of_bars(bars: &Bars) -> Table {
         for series in &bars.series {
             let numbers = match series.bars.get(index).copied().flatten() {
                 Some(bar) => {
-                    let theory = bar.theory.map_or(String::new(), plain);
-                    [plain(bar.value), plain(bar.low), plain(bar.high), theory]
+                    [plain(bar.value), plain(bar.low), plain(bar.high), bar.theory.map(plain).unwrap_or_default()]
                 }
                 None => ["void, or not run", "", "", ""].map(str::to_owned),
             };

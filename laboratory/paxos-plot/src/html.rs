@@ -36,24 +36,13 @@ impl Report {
 }
 
 fn contents(sections: &[Section]) -> Markup {
-    html! {
-        nav aria-label="Contents" {
-            ul {
-                @for section in sections {
-                    li {
-                        a href=(format!("#{}", anchor(&section.name))) { (section.heading) }
-                        @if !section.figures.is_empty() {
-                            ul {
-                                @for figure in &section.figures {
-                                    li { a href=(format!("#{}", anchor(&figure.name))) { (figure.title) } }
-                                }
-                            }
-                        }
-                    }
-                }
-            }
-        }
-    }
+    let link = |name: &str, text: &str| html! { a href=(format!("#{}", anchor(name))) { (text) } };
+    let figures =
+        |figures: &[Figure]| html! { ul { @for figure in figures { li { (link(&figure.name, &figure.title)) } } } };
+    let entry = |Section { name, heading, figures: own, .. }: &Section| {
+        html! { li { (link(name, heading)) @if !own.is_empty() { (figures(own)) } } }
+    };
+    html! { nav aria-label="Contents" { ul { @for section in sections { (entry(section)) } } } }
 }
 
 fn of_section(section: &Section) -> Markup {

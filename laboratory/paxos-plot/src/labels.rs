@@ -82,7 +82,7 @@ impl Trace<'_> {
     pub(crate) fn coincides_with(&self, other: &Self) -> bool {
         let strokes = other.strokes();
         let is_hidden = |(x, y): &&(f64, f64)| {
-            let near = Area { left: x - 1.5, right: x + 1.5, top: y - 1.5, bottom: y + 1.5 };
+            let near = Frame { left: x - 1.5, right: x + 1.5, top: y - 1.5, bottom: y + 1.5 };
             strokes.iter().any(|stroke| near.is_crossed(stroke))
         };
         let points: Vec<_> = self.places.iter().flatten().collect();
@@ -109,7 +109,7 @@ type Stroke = [(f64, f64); 2];
 /// no room, no name is written, because readers would look for the missing one. A single line gets no name either. The
 /// legend always has all names.
 pub(crate) fn name_directly(canvas: &mut Canvas, frame: &Frame, lines: &[Trace<'_>], events: &[f64]) {
-    let mut taken: Vec<(Area, &Curve)> = Vec::new();
+    let mut taken: Vec<(Frame, &Curve)> = Vec::new();
     // No name may cover a line or an interval.
     let with_strokes = |line: &Trace<'_>| {
         let whiskers = line.intervals.iter().map(|(x, low, high)| [(*x, *low), (*x, *high)]);
@@ -121,7 +121,7 @@ pub(crate) fn name_directly(canvas: &mut Canvas, frame: &Frame, lines: &[Trace<'
     let has_twin = |line: &Trace<'_>| lines.iter().any(|it| !is_theory(it) && it.curve.hue == line.curve.hue);
     for Trace { curve, places, .. } in lines.iter().filter(|line| !is_theory(line) || !has_twin(line)) {
         let wide = width(&curve.name, SMALL) * BOLD;
-        let free = |area: &Area| {
+        let free = |area: &Frame| {
             let clear = |(hue, strokes): &(u8, Vec<Stroke>)| {
                 let area = area.grown(if *hue == curve.hue { 3.0 } else { 11.0 });
                 !strokes.iter().any(|stroke| area.is_crossed(stroke))
@@ -145,8 +145,8 @@ pub(crate) fn name_directly(canvas: &mut Canvas, frame: &Frame, lines: &[Trace<'
 }
 
 /// The areas around a point in which a name can be placed: on its right, above it, below it and on its left.
-fn around((x, y): (f64, f64), wide: f64) -> [Area; 6] {
-    let area = |left: f64, top: f64| Area { left, right: left + wide, top, bottom: top + SMALL };
+fn around((x, y): (f64, f64), wide: f64) -> [Frame; 6] {
+    let area = |left: f64, top: f64| Frame { left, right: left + wide, top, bottom: top + SMALL };
     let (above, below) = (y - 9.0 - SMALL, y + 9.0);
     [
         area(x + 10.0, y - SMALL / 2.0),
@@ -158,21 +158,13 @@ fn around((x, y): (f64, f64), wide: f64) -> [Area; 6] {
     ]
 }
 
-/// The area of a text on the canvas.
-#[derive(Clone, Copy, Debug, PartialEq)]
-struct Area {
-    left: f64,
-    right: f64,
-    top: f64,
-    bottom: f64,
-}
-
-impl Area {
+/// A frame is also the area of a text.
+impl Frame {
     fn grown(&self, by: f64) -> Self {
         Self { left: self.left - by, right: self.right + by, top: self.top - by, bottom: self.bottom + by }
     }
 
-    fn is_within(&self, frame: &Frame) -> bool {
+    fn is_within(&self, frame: &Self) -> bool {
         let (wide, high) = ((frame.left + 2.0, frame.right), (frame.top, frame.bottom));
         wide.0 <= self.left && self.right <= wide.1 && high.0 <= self.top && self.bottom <= high.1
     }
@@ -209,7 +201,7 @@ mod tests {
 
     #[test]
     fn a_stroke_crosses_an_area_or_passes_it() {
-        let area = Area { left: 10.0, right: 20.0, top: 10.0, bottom: 20.0 };
+        let area = Frame { left: 10.0, right: 20.0, top: 10.0, bottom: 20.0 };
         for (stroke, crosses) in [
             ([(0.0, 15.0), (30.0, 15.0)], true),
             ([(0.0, 0.0), (30.0, 30.0)], true),

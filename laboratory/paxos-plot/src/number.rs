@@ -7,9 +7,10 @@ pub(crate) fn drawable(value: f64) -> bool {
     value == 0.0 || (1e-100..1e100).contains(&value.abs())
 }
 
-/// Ten to a whole power. It is parsed and not computed, so it is exact.
-pub(crate) fn ten_to(power: i32) -> f64 {
-    format!("1e{power}").parse().expect("a number")
+/// A whole number times a power of ten. It is parsed, because a computed value would not be exact: 3 times 0.1 is
+/// not 0.3.
+pub(crate) fn scientific(times: i64, power: i32) -> f64 {
+    format!("{times}e{power}").parse().expect("a number")
 }
 
 /// The exponent of the largest power of ten that is not above a value. The sign of the value is ignored.
@@ -44,11 +45,7 @@ pub(crate) fn short(value: f64, digits: usize) -> String {
 pub(crate) fn labels(ticks: &[f64], step: f64) -> Vec<String> {
     let top = ticks.iter().fold(0.0, |top: f64, tick| top.max(tick.abs()));
     if top > 0.0 && !(1e-3..1e15).contains(&top) {
-        return ticks
-            .iter()
-            .map(|tick| format!("{:e}", rounded(*tick, 4)))
-            .map(|text| text.replace("0e0", "0"))
-            .collect();
+        return ticks.iter().map(|tick| format!("{:e}", rounded(*tick, 4)).replace("0e0", "0")).collect();
     }
     // Use a letter only if it saves digits, and if the steps between the labels remain visible.
     let fits = |unit: f64| top >= 10.0 * unit.min(1e3) && top >= unit && decimals(step / unit) <= 1;
@@ -64,7 +61,7 @@ pub(crate) fn labels(ticks: &[f64], step: f64) -> Vec<String> {
 /// The number of decimals that are necessary to distinguish one step from the next.
 fn decimals(step: f64) -> usize {
     let step = rounded(step, 3);
-    (0..12).find(|digits| rounded(step * ten_to(*digits), 6).fract() == 0.0).unwrap_or(12) as usize
+    (0..12).find(|digits| rounded(step * scientific(1, *digits), 6).fract() == 0.0).unwrap_or(12) as usize
 }
 
 fn rounded(value: f64, digits: usize) -> f64 {
@@ -108,7 +105,7 @@ mod tests {
     #[test]
     fn decades_are_exact_at_their_ends() {
         for power in -99..100 {
-            assert_eq!(decade(ten_to(power)), power);
+            assert_eq!(decade(scientific(1, power)), power);
         }
         assert_eq!(decade(999.999), 2);
         assert_eq!(decade(-0.02), -2);

@@ -1,24 +1,15 @@
 //! The colours of the series as a style sheet. Colour-blind readers can distinguish all ten, on paper and on a dark
 //! screen.
 
-use std::fmt::Write;
-
 /// The styles of all drawings. They are plain rules without variables, because some programs that convert drawings for
 /// a paper do not support variables.
 pub(crate) fn styles() -> String {
-    let mut styles = include_str!("plot.css").to_owned();
-    colours(&mut styles, &LIGHT);
-    styles += "@media screen and (prefers-color-scheme: dark) {\n";
-    styles += include_str!("dark.css");
-    colours(&mut styles, &DARK);
-    styles += "}\n";
-    styles
+    let (light, dark) = (include_str!("plot.css"), include_str!("dark.css"));
+    format!("{light}{}@media screen and (prefers-color-scheme: dark) {{\n{dark}{}}}\n", colours(&LIGHT), colours(&DARK))
 }
 
-fn colours(styles: &mut String, hues: &[&str]) {
-    for (index, colour) in hues.iter().enumerate() {
-        writeln!(styles, ".plot .h{index} {{ color: {colour}; }}").expect("writing to a string cannot fail");
-    }
+fn colours(hues: &[&str]) -> String {
+    hues.iter().enumerate().map(|(index, colour)| format!(".plot .h{index} {{ color: {colour}; }}\n")).collect()
 }
 
 /// Blue, orange, green, pink and black are the easiest to distinguish, so they come first. A search has found the

@@ -2,7 +2,7 @@
 
 use crate::{
     Axis,
-    number::{decade, drawable, labels, ten_to},
+    number::{decade, drawable, labels, scientific, short},
 };
 
 /// An axis with room for all values that it was created for.
@@ -10,7 +10,7 @@ use crate::{
 pub(crate) struct Scale {
     from: f64,
     to: f64,
-    log: bool,
+    pub(crate) log: bool,
     /// The values with a label, and their labels.
     pub(crate) ticks: Vec<(f64, String)>,
     /// Fainter lines between the ticks, which show that the steps of a logarithmic axis are not equal.
@@ -80,23 +80,18 @@ impl Scale {
         let (first, last) = ((low / step + SPARE).floor() as i64, (high / step - SPARE).ceil() as i64);
         let ticks: Vec<f64> = (first..=last).map(|count| multiple(count, step)).collect();
         let named = ticks.iter().copied().zip(labels(&ticks, step)).collect();
-        Self {
-            from: low.min(ticks[0]),
-            to: high.max(ticks[ticks.len() - 1]),
-            log: false,
-            ticks: named,
-            between: Vec::new(),
-        }
+        let (from, to) = (low.min(ticks[0]), high.max(ticks[ticks.len() - 1]));
+        Self { from, to, log: false, ticks: named, between: Vec::new() }
     }
 
     fn log(low: f64, high: f64, start: Start, most: usize) -> Self {
         let (first, last) = (decade(low) - 1, decade(high) + 1);
-        let all = |digits: &[f64]| -> Vec<f64> {
-            (first..=last).flat_map(|power| digits.iter().map(move |digit| power_times(power, *digit))).collect()
+        let all = |digits: &[i64]| -> Vec<f64> {
+            (first..=last).flat_map(|power| digits.iter().map(move |digit| scientific(*digit, power))).collect()
         };
         // The narrowest range around the values that begins and ends with 1, 2 or 5 times a power of ten. The shortest
         // bar must be visible, and a single value must not be at the edge.
-        let frame = all(&[1.0, 2.0, 5.0]);
+        let frame = all(&[1, 2, 5]);
         let (may_begin, may_end) = (start == Start::Near && low < high, low < high);
         let from = frame.iter().rfind(|tick| **tick < low || may_begin && **tick == low).copied();
         let from = from.expect("the first decade is below");
@@ -106,33 +101,26 @@ impl Scale {
             |ticks: Vec<f64>| -> Vec<f64> { ticks.into_iter().filter(|tick| (from..=to).contains(tick)).collect() };
         let few = |ticks: &Vec<f64>| ticks.len() <= most;
         let sparse =
-            (1..).map(|every| inside(all(&[1.0])).into_iter().filter(|tick| decade(*tick) % every == 0).collect());
-        let ticks = [inside(frame.clone()), inside(all(&[1.0, 3.0]))].into_iter().chain(sparse).find(few);
+            (1..).map(|every| inside(all(&[1])).into_iter().filter(|tick| decade(*tick) % every == 0).collect());
+        let ticks = [inside(frame.clone()), inside(all(&[1, 3]))].into_iter().chain(sparse).find(few);
         let ticks = ticks.expect("a large distance needs only a few ticks");
         let ticks = if ticks.len() < 2 { vec![from, to] } else { ticks };
-        let between =
-            if last - first <= 7 { inside(all(&[1.0, 2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, 9.0])) } else { Vec::new() };
+        let between = if last - first <= 7 { inside(all(&[1, 2, 3, 4, 5, 6, 7, 8, 9])) } else { Vec::new() };
         let between = between.into_iter().filter(|line| !ticks.contains(line)).collect();
-        let named = ticks.into_iter().map(|tick| (tick, crate::number::short(tick, 3))).collect();
+        let named = ticks.into_iter().map(|tick| (tick, short(tick, 3))).collect();
         Self { from, to, log: true, ticks: named, between }
     }
 }
 
 /// 1, 2 and 5 times the powers of ten. The first values are far smaller than `span`.
 fn steps_from(span: f64) -> impl Iterator<Item = f64> {
-    (decade(span) - 2..).flat_map(|power| [1.0, 2.0, 5.0].map(|digit| power_times(power, digit)))
-}
-
-/// A digit times a power of ten. It is parsed, because a computed value would not be exact: 3 times 0.1 is not 0.3.
-fn power_times(power: i32, digit: f64) -> f64 {
-    format!("{digit}e{power}").parse().expect("a number")
+    (decade(span) - 2..).flat_map(|power| [1, 2, 5].map(|digit| scientific(digit, power)))
 }
 
 /// A multiple of a step, without the rounding errors of a multiplication.
 fn multiple(count: i64, step: f64) -> f64 {
     let power = decade(step);
-    let digit = (step / ten_to(power)).round() as i64;
-    format!("{}e{power}", count * digit).parse().expect("a number")
+    scientific(count * (step / scientific(1, power)).round() as i64, power)
 }
 
 const MOST_TICKS: usize = 9;

@@ -30,9 +30,13 @@ impl Figure {
 
     /// Draws only the chart, for a paper that has its own caption.
     pub fn bare_svg(&self) -> String {
-        let mut canvas = Canvas::new(WIDE);
+        self.file(self.bare(WIDE))
+    }
+
+    fn bare(&self, width: f64) -> Canvas {
+        let mut canvas = Canvas::new(width);
         self.draw(&mut canvas);
-        self.file(canvas)
+        canvas
     }
 
     fn file(&self, canvas: Canvas) -> String {
@@ -42,16 +46,8 @@ impl Figure {
     /// Draws only the chart, for a page that has the styles and the texts. There is one drawing for a wide page and one
     /// for a phone, and the page shows one of them.
     pub(crate) fn inline(&self) -> Markup {
-        html! {
-            @for (width, class) in [(WIDE, "plot wide"), (NARROW, "plot narrow")] {
-                @let canvas = {
-                    let mut canvas = Canvas::new(width);
-                    self.draw(&mut canvas);
-                    canvas
-                };
-                (self.sheet(canvas, 0.0, class, html! {}))
-            }
-        }
+        let sheet = |width, class| self.sheet(self.bare(width), 0.0, class, html! {});
+        html! { (sheet(WIDE, "plot wide")) (sheet(NARROW, "plot narrow")) }
     }
 
     fn draw(&self, canvas: &mut Canvas) {

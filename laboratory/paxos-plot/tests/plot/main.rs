@@ -1,14 +1,32 @@
 //! The guarantees of this crate to its users: the same data gives the same bytes, texts cannot become markup, and any
 //! data gives a figure.
 
-mod golden;
-mod samples;
+use std::{env, fs};
 
 use paxos_plot::{Axis, Bar, Bars, Chart, Curve, Curves, Figure, Line, Point, Report, Section, Series, Table};
 
+/// Compares drawings with stored ones that were checked by eye. `UPDATE_GOLDEN=1` writes the stored drawings again.
+/// Look at them before you commit them.
+#[test]
+fn figures_look_as_they_did() {
+    for name in ["curves", "bars"] {
+        // Each element gets its own line, so that a difference is easy to read.
+        let (path, drawn) = (format!("tests/golden/{name}.svg"), sample(name).svg().replace("><", ">\n<") + "\n");
+        if env::var_os("UPDATE_GOLDEN").is_some() {
+            fs::write(&path, &drawn).unwrap();
+        }
+        assert!(drawn == fs::read_to_string(&path).unwrap(), "{path} differs: UPDATE_GOLDEN=1 writes it again");
+    }
+}
+
+/// A small figure with every kind of element of its chart, as a report stores it.
+fn sample(name: &str) -> Figure {
+    serde_json::from_slice(&fs::read(format!("tests/golden/{name}.json")).unwrap()).unwrap()
+}
+
 #[test]
 fn a_report_can_be_drawn_again_from_a_file() {
-    let mut report = a_report(samples::curves());
+    let mut report = a_report(sample("curves"));
     let again = |report: &Report| serde_json::from_str::<Report>(&serde_json::to_string(report).unwrap()).unwrap();
     assert_eq!(again(&report), report);
     assert_eq!(again(&report).html(), report.html());
@@ -81,16 +99,9 @@ fn values_without_a_position_are_left_out_and_counted() {
 
 #[test]
 fn a_line_does_not_hide_another() {
-    let both = |factor: f64| {
-        let curve = |factor: f64| Curve {
-            name: "a".into(),
-            hue: 0,
-            line: Line::Measured,
-            points: (1..9).map(f64::from).map(|x| Point::exact(x, factor * x)).collect(),
-        };
-        let curves = vec![curve(1.0), curve(factor)];
-        figure(Chart::Curves(Curves { curves, ..Curves::default() })).svg()
-    };
+    let line = |factor: f64| line((1..9).map(f64::from).map(|x| Point::exact(x, factor * x)).collect());
+    let both =
+        |factor| figure(Chart::Curves(Curves { curves: vec![line(1.0), line(factor)], ..Curves::default() })).svg();
     let says = "Where lines coincide, the line behind is drawn wider.";
     assert!(both(1.0).contains("line under1 h0") && both(1.0).contains(says));
     assert!(!both(2.0).contains("line under1 h0") && !both(2.0).contains(says));
@@ -105,7 +116,7 @@ fn a_figure_without_values_says_so() {
 
 #[test]
 fn a_report_needs_no_other_files() {
-    let html = a_report(samples::curves()).html();
+    let html = a_report(sample("curves")).html();
     let namespace = "http://www.w3.org/2000/svg";
     let elsewhere = html.replace(namespace, "");
     for link in ["http:", "https:", "url(", "@import", "<script", "<link"] {
@@ -137,9 +148,12 @@ fn a_report(figure: Figure) -> Report {
     Report { title: "Report".into(), sections: vec![section], ..Report::default() }
 }
 
+fn line(points: Vec<Point>) -> Curve {
+    Curve { name: "Raft".into(), hue: 0, line: Line::Measured, points }
+}
+
 fn curve(points: Vec<Point>) -> Figure {
-    let curves = vec![Curve { name: "Raft".into(), hue: 1, line: Line::Measured, points }];
-    figure(Chart::Curves(Curves { curves, ..Curves::default() }))
+    figure(Chart::Curves(Curves { curves: vec![line(points)], ..Curves::default() }))
 }
 
 fn figure(chart: Chart) -> Figure {
