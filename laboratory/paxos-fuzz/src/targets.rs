@@ -1,5 +1,12 @@
 //! The targets, sorted by the source of the data: first the network, then the disk, then other files.
 
+/// The seeds with these names in a folder of `corpus`. They are texts, so the corpus has the only copy.
+macro_rules! stored {
+    ($folder:literal: $($name:literal),+) => {
+        vec![$(($name, include_bytes!(concat!("../../corpus/", $folder, "/", $name)).to_vec())),+]
+    };
+}
+
 mod frames;
 mod history;
 mod kv;
@@ -154,13 +161,17 @@ fn framed(mut input: &[u8]) -> Vec<u8> {
     let mut stream = Vec::new();
     while let Some((length, rest)) = input.split_first_chunk() {
         let (payload, rest) = rest.split_at(rest.len().min(u16::from_le_bytes(*length).into()));
-        let start = stream.len();
-        stream.extend_from_slice(&[0; paxos_codec::FRAME_HEADER]);
-        stream.extend_from_slice(payload);
-        paxos_codec::close_frame(&mut stream[start..]);
+        stream.extend(frame(payload));
         input = rest;
     }
     stream
+}
+
+/// A frame with this payload.
+fn frame(payload: &[u8]) -> Vec<u8> {
+    let mut frame = [&[0; paxos_codec::FRAME_HEADER], payload].concat();
+    paxos_codec::close_frame(&mut frame);
+    frame
 }
 
 /// The input from which [`framed`] creates frames with these payloads.

@@ -39,18 +39,15 @@ fn the_seeds_are_what_the_program_writes() {
             (target.seeds)().into_iter().map(|(name, bytes)| (name.to_owned(), bytes)).collect();
         assert!(seeds.values().all(|bytes| bytes.len() <= target.longest), "a seed of {} is too long", target.name);
         if env::var_os("UPDATE_GOLDEN").is_some() {
-            let folder = corpus(target);
-            fs::create_dir_all(&folder).expect("a folder");
-            for (name, bytes) in &seeds {
-                fs::write(folder.join(name), bytes).expect("a file");
-            }
+            fs::create_dir_all(corpus(target)).expect("a folder");
+            seeds.iter().for_each(|(name, bytes)| fs::write(corpus(target).join(name), bytes).expect("a file"));
         }
         let mut inputs = inputs(target);
         inputs.retain(|name, _| !name.starts_with(FAILED_ONCE));
+        let name = target.name;
         assert!(
             inputs == seeds,
-            "corpus/{}: UPDATE_GOLDEN=1 cargo test -p paxos-fuzz writes it again; check the difference",
-            target.name
+            "corpus/{name}: UPDATE_GOLDEN=1 cargo test -p paxos-fuzz writes it again; check the difference"
         );
     }
 }

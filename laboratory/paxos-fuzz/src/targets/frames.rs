@@ -6,20 +6,14 @@
 //! - If the payloads are written as frames again, the result is the bytes that were read.
 //! - At most one frame is kept in memory.
 
-use paxos_codec::{FrameError, Frames, close_frame, encode_frame};
+use paxos_codec::{FrameError, Frames};
 
-use super::{Seed, read_in_pieces, seed};
+use super::{Seed, encoded, frame, read_in_pieces, seed};
 
 pub(super) fn run(bytes: &[u8]) {
     read_in_pieces(1, |piece| pulled(bytes, piece));
     let (payloads, _) = read_in_pieces(7, |piece| pulled(bytes, piece));
-    let mut again = Vec::new();
-    for payload in &payloads {
-        let mut frame = vec![0; paxos_codec::FRAME_HEADER];
-        frame.extend_from_slice(payload);
-        close_frame(&mut frame);
-        again.extend_from_slice(&frame);
-    }
+    let again: Vec<u8> = payloads.iter().flat_map(|payload| frame(payload)).collect();
     assert_eq!(again, bytes[..again.len()], "the frames are encoded differently than they were read");
 }
 
@@ -41,12 +35,7 @@ fn pulled(bytes: &[u8], piece: usize) -> (Vec<Vec<u8>>, Option<FrameError>) {
 }
 
 pub(super) fn seeds() -> Vec<Seed> {
-    let mut two = Vec::new();
-    for word in ["prepare", "accept"] {
-        encode_frame(word, &mut two).expect("the value is short");
-    }
-    let mut empty = vec![0; paxos_codec::FRAME_HEADER];
-    close_frame(&mut empty);
+    let two = ["prepare", "accept"].map(|word| frame(&encoded(&word))).concat();
     let cut = two[..two.len() - 3].to_vec();
-    vec![seed("two", two), seed("empty", empty), seed("cut", cut), seed("http", &b"GET / HTTP/1.1\r\n\r\n"[..])]
+    vec![seed("two", two), seed("empty", frame(&[])), seed("cut", cut), seed("http", &b"GET / HTTP/1.1\r\n\r\n"[..])]
 }

@@ -8,7 +8,7 @@
 
 use paxos_judge::{Verdict, judge_within, read_history, write_history};
 
-use super::{Seed, seed};
+use super::Seed;
 
 pub(super) fn run(bytes: &[u8]) {
     let Ok(history) = read_history(bytes) else { return };
@@ -41,12 +41,5 @@ fn word(verdict: &Verdict) -> Option<bool> {
 const MOST_BYTES: usize = 1 << 20;
 
 pub(super) fn seeds() -> Vec<Seed> {
-    let linearizable = include_str!("../../../../crates/paxos-judge/histories/linearizable.ndjson");
-    let call = linearizable.lines().next().expect("a call");
-    vec![
-        seed("linearizable", linearizable),
-        seed("stale-read", include_str!("../../../../crates/paxos-judge/histories/stale-read.ndjson")),
-        seed("overlaps-itself", [call, call].join("\n")),
-        seed("no-history", "{}"),
-    ]
+    stored!("history": "linearizable", "stale-read", "overlaps-itself", "no-history")
 }

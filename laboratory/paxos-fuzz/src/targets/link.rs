@@ -28,10 +28,8 @@ pub(super) fn hello(input: &[u8]) {
         let heard = node(&own, Some(&key), stream, 100);
         assert!(!heard.admitted && heard.values == 0, "a caller without the key is admitted: {heard:?}");
         let told = heard.wrong.unwrap_or_default();
-        assert!(
-            !told.contains(&own.cluster) && !told.contains(&own.membership),
-            "a caller without the key learns {told:?}"
-        );
+        let is_revealed = told.contains(&own.cluster) || told.contains(&own.membership);
+        assert!(!is_revealed, "a caller without the key learns {told:?}");
         read_in_pieces(5, |piece| heard_by_client::<Reply>(None, stream, piece));
         assert!(!heard_by_client::<Reply>(Some(&key), stream, 100).admitted, "a client accepts a node without the key");
     }
@@ -69,7 +67,7 @@ pub(super) fn hello_seeds() -> Vec<Seed> {
         seed("client-with-key", pieces(&[greeting(false, true), proof.clone()])),
         seed("peer", pieces(&[greeting(true, false)])),
         seed("peer-with-key", pieces(&[greeting(true, true), proof])),
-        seed("welcome", pieces(&[encoded(&(0_u32, NodeId(1), 0_u8))])),
+        seed("welcome", pieces(&[welcome()])),
         seed("challenge", pieces(&[keyed, admission])),
         seed("refusal", pieces(&[encoded(&Err::<(), _>("no"))])),
         seed("another-version", pieces(&[vec![9, 0, 1, 2, 3]])),
@@ -82,7 +80,7 @@ pub(super) fn asks(input: &[u8]) {
     for peer in [false, true] {
         let greeting = framed(&pieces(&[greeting(peer, false)]));
         let stream = [greeting, framed(input)].concat();
-        let heard = read_in_pieces(11, |piece| heard_by_node::<Message<Batch>, Ask>(&own, None, &stream, piece));
+        let heard = read_in_pieces(11, |piece| node(&own, None, &stream, piece));
         assert!(heard.admitted, "the handshake is valid: {heard:?}");
     }
 }

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use paxos_messages::{
     Bytes, Slot,
-    multi::{Effects, Event, Message, Output, Record, SnapshotPart},
+    multi::{Effects, Event, Message, Output, SnapshotPart},
 };
 use paxos_multi::{Options, Replica};
 use paxos_process::{NodeId, NodeSet, Process};
@@ -21,7 +21,7 @@ use paxos_quorums::Quorums;
 use super::{Seed, seed};
 
 pub(super) fn run(input: &[u8]) {
-    let (mut replica, mut records, mut said) = (replica(), Vec::new(), BTreeMap::new());
+    let (mut replica, mut restarted, mut said) = (replica(), replica(), BTreeMap::new());
     let mut out = Effects::new();
     for part in parts(input) {
         note(&part, &mut said);
@@ -29,30 +29,20 @@ pub(super) fn run(input: &[u8]) {
         replica.step(Event::Receive { from: NodeId(2), message }, &mut out);
         for output in &out.outputs {
             if let Output::Installed { upto, state } = output {
-                assert!(
-                    *upto == part.upto && state.len() as u64 == part.total,
-                    "{part} installs {} bytes",
-                    state.len()
-                );
+                assert_eq!((*upto, state.len() as u64), (part.upto, part.total), "{part} installs another snapshot");
                 let place = |(at, byte): (u64, &u8)| said[&(*upto, at)].contains(byte);
                 assert!((0..).zip(state.as_slice()).all(place), "a byte of the snapshot to {upto} was never received");
             }
         }
-        records.append(&mut out.records);
+        out.records.drain(..).for_each(|record| restarted.replay(record));
         out.clear();
     }
-    assert_eq!(again(records).checkpoint(), replica.checkpoint(), "after a restart, the node has other parts");
+    assert_eq!(restarted.checkpoint(), replica.checkpoint(), "after a restart, the node has other parts");
 }
 
 fn replica() -> Replica<String> {
     let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes are a cluster");
     Replica::new(NodeId(1), quorums, Options::default())
-}
-
-fn again(records: Vec<Record<String>>) -> Replica<String> {
-    let mut replica = replica();
-    records.into_iter().for_each(|record| replica.replay(record));
-    replica
 }
 
 /// Creates parts of snapshots. Six bytes of the input describe a part: its snapshot, the length of the snapshot, the
@@ -63,12 +53,8 @@ fn parts(input: &[u8]) -> impl Iterator<Item = SnapshotPart> {
     chunks.iter().map(|&[upto, total, offset, length, fill, large]| {
         let far =
             |number: u8, bit: u8| if large >> bit & 1 == 1 { u64::MAX - u64::from(number) } else { number.into() };
-        SnapshotPart {
-            upto: Slot(far(upto, 0)),
-            total: far(total, 1),
-            offset: far(offset, 2),
-            part: Bytes::from(vec![fill; length.into()]),
-        }
+        let part = Bytes::from(vec![fill; length.into()]);
+        SnapshotPart { upto: Slot(far(upto, 0)), total: far(total, 1), offset: far(offset, 2), part }
     })
 }
 

@@ -23,13 +23,12 @@
 use std::slice;
 
 use paxos_judge::{TraceVerdict, judge_trace};
-use paxos_process::NodeSet;
-use paxos_sim::{Header, Script, Scriptable, Trace, Watch, World};
+use paxos_sim::{Header, Script, Scriptable, World};
 use paxos_text::json_value;
 use paxos_trace::{Recorder, Run, replay};
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::{Seed, seed};
+use super::Seed;
 
 /// The simulated cluster of Basic Paxos that `header` describes.
 fn basic(header: &Header) -> World<paxos_basic::Replica<String>> {
@@ -87,10 +86,7 @@ pub(super) fn run(bytes: &[u8]) {
     }
 }
 
-fn replay_run<P>(run: &Run, world: &World<P>)
-where
-    P: Scriptable<Message: Serialize + DeserializeOwned>,
-{
+fn replay_run<P: Scriptable<Message: Serialize + DeserializeOwned>>(run: &Run, world: &World<P>) {
     let mut recorder = Recorder::of_world(Vec::new(), &run.header);
     let replayed = replay(slice::from_ref(run), world.clone(), &mut recorder);
     // If a line was not possible, the lines before it were replayed and recorded. Their recording must be a run too.
@@ -136,65 +132,16 @@ pub(super) fn trace(bytes: &[u8]) {
 
 const MEMORY: &str = "writing to memory never fails";
 
-/// A decision, with a duplicated and a lost message, a crash and a cut link.
-const DECISION: &str = "protocol basic\nnodes 3\n\nrequest n1 propose a\nsync n1\nduplicate 1\nsync n2\ncrash n2\ndrop 2\n\
-                        cut n1 n3\nrestart n2\nstabilize\n";
-/// A log with one command.
-const LOG: &str = "protocol multi\nnodes 3\n\nrequest n1 campaign\nstabilize\nrequest n1 propose a\nstabilize\n";
-
-fn watched<P: Scriptable>(script: &Script, fresh: fn(&Header) -> World<P>, watch: &mut dyn Watch<P>) {
-    script.replay(fresh(&script.header), watch).expect("every command is possible");
-}
-
-fn recorded<P: Scriptable<Message: Serialize>>(script: &str, fresh: fn(&Header) -> World<P>) -> Vec<u8> {
-    let script = Script::parse(script).expect("it is a script");
-    let mut recorder = Recorder::of_world(Vec::new(), &script.header);
-    watched(&script, fresh, &mut recorder);
-    recorder.finish().expect(MEMORY)
-}
-
-/// People have written these scripts, so the corpus has the only copy.
 pub(super) fn script_seeds() -> Vec<Seed> {
-    vec![
-        seed("basic", include_str!("../../corpus/script/basic")),
-        seed("grid", include_str!("../../corpus/script/grid")),
-        seed("log", include_str!("../../corpus/script/log")),
-        seed("log-crashes", include_str!("../../corpus/script/log-crashes")),
-        seed("no-script", include_str!("../../corpus/script/no-script")),
-    ]
+    stored!("script": "basic", "grid", "log", "log-crashes", "no-script")
 }
 
 pub(super) fn run_seeds() -> Vec<Seed> {
-    let decision = recorded(DECISION, basic);
-    // A run of n1 alone, which receives no messages.
-    let meta = r#"{"ev":"meta","format":"paxos-run/1","protocol":"basic","members":["n1","n2","n3"],"quorums":"majority","disk":"manual","loopback":"in-flight","options":{},"node":"n1"}"#;
-    let start = |records: u8| format!(r#"{{"ev":"start","node":"n1","records":{records},"at_ns":1}}"#);
-    let asked = r#"{"ev":"request","node":"n1","request":"propose a","at_ns":2}"#;
-    let wrote = r#"{"ev":"wrote","node":"n1","text":"Round b1.1","at_ns":3}"#;
-    let lives = [meta, &start(0), asked, wrote, r#"{"ev":"syn"#, meta, &start(1), asked].join("\n");
-    let torn = [&decision[..decision.len() / 2], b"\n"].concat();
-    vec![
-        seed("decision", decision),
-        seed("log", recorded(LOG, multi)),
-        seed("two-lives-of-a-node", lives),
-        seed("torn-in-the-middle", torn),
-        seed("no-run", "{\"ev\":\"meta\"}"),
-    ]
+    stored!("run": "decision", "log", "two-lives-of-a-node", "torn-in-the-middle", "no-run")
 }
 
 pub(super) fn trace_seeds() -> Vec<Seed> {
-    let mut trace = Trace::new(Vec::new(), NodeSet::first(3));
-    watched(&Script::parse(DECISION).expect("it is a script"), basic, &mut trace);
-    let allowed = String::from_utf8(trace.finish().expect(MEMORY)).expect("a trace is text");
-    let amnesia: Vec<&str> = allowed.lines().filter(|line| !line.contains("\"ev\":\"restart\"")).collect();
-    let forgot = r#"{"ev":"restart","from":0,"node":"n1","promised":[],"run":0,"votes":[]}"#;
-    let quorums = r#"{"ev":"meta","format":"paxos-trace/1","acceptors":["a","b","c"],"stride":3,"quorums1":[["a","b"],["c"]],"quorums2":[["a","c"]]}"#;
-    vec![
-        seed("amnesia", [amnesia.join("\n").as_str(), forgot].join("\n")),
-        seed("decision", allowed),
-        seed("quorums", quorums),
-        seed("no-trace", "{}"),
-    ]
+    stored!("trace": "amnesia", "decision", "quorums", "no-trace")
 }
 
 #[cfg(test)]
@@ -206,7 +153,9 @@ mod tests {
         let seeds = run_seeds();
         let runs = [0, 1, 2].map(|seed| Run::read(seeds[seed].1.as_slice()).expect("a run"));
         assert!(runs.iter().all(|run| 3 < run.inputs.len() && is_small(&run.header, run.inputs.len())));
-        let [.., lives] = runs;
+        let [decision, log, lives] = runs;
+        replay(slice::from_ref(&decision), basic(&decision.header), &mut ()).expect("the stored run is possible");
+        replay(slice::from_ref(&log), multi(&log.header), &mut ()).expect("the stored run is possible");
         let world = basic(&lives.header);
         assert_eq!(replay(&[lives], world, &mut ()).map(|replayed| replayed.choices.len()).ok(), Some(5));
         let verdict = |at: usize| judge_trace(trace_seeds()[at].1.as_slice());
