@@ -11,8 +11,8 @@ use std::{
     ops::Range,
     panic::resume_unwind,
     sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        Mutex,
+        atomic::{AtomicUsize, Ordering},
     },
     thread,
 };
@@ -48,20 +48,19 @@ pub(crate) struct Part {
 pub(crate) struct Team<'a, P: Checkable> {
     walkers: Vec<Walker<'a, P>>,
     bounds: &'a Bounds<P::Request>,
-    invariants: &'a [Invariant],
-    stop: &'a Arc<AtomicBool>,
+    limits: &'a Limits,
 }
 
 impl<'a, P: Checkable> Team<'a, P> {
     pub(crate) fn new(initial: &World<P>, bounds: &'a Bounds<P::Request>, limits: &'a Limits) -> Self {
         let walkers = (0..limits.threads.get()).map(|_| Walker::new(initial, bounds)).collect();
-        Self { walkers, bounds, invariants: &limits.invariants, stop: &limits.stop }
+        Self { walkers, bounds, limits }
     }
 
     /// Expands the states of a batch, each reached by `depth` choices.
     pub(crate) fn expand(&mut self, batch: Range<usize>, depth: usize, seen: &Seen, steps: &Steps) -> Vec<Part> {
         let (next, parts) = (AtomicUsize::new(batch.start), Mutex::new(Vec::new()));
-        let (bounds, invariants, stop) = (self.bounds, self.invariants, self.stop);
+        let (bounds, Limits { invariants, stop, .. }) = (self.bounds, self.limits);
         let look = |walker: &mut Walker<'a, P>| {
             loop {
                 let first = next.fetch_add(PART, Ordering::Relaxed);
@@ -103,7 +102,7 @@ impl<'a, P: Checkable> Team<'a, P> {
     ) -> bool {
         let Some(stop) = self.walkers[0].go_to(first, depth, steps) else { return false };
         let mut part = Part::default();
-        part.look(first, stop, self.bounds, self.invariants, seen);
+        part.look(first, stop, self.bounds, &self.limits.invariants, seen);
         let known = |place: usize| part.worlds[..place].iter().map(|found| found.fingerprint);
         let again =
             part.worlds.iter().enumerate().filter(|(place, found)| known(*place).all(|it| it != found.fingerprint));

@@ -2,13 +2,10 @@
 //! without an interruption. A file that does not belong to the search is refused and not changed.
 
 use std::{
-    fs::{self, OpenOptions},
+    fs::{self, File},
     io,
     path::{Path, PathBuf},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, atomic::Ordering},
 };
 
 use paxos_basic::Replica;
@@ -58,15 +55,12 @@ fn a_search_continues_after_a_limit_and_ends_with_the_same_result() {
     let (_directory, file) = new_file();
     let all = counted(&in_one_go(&Limits::default()));
     assert_eq!(all.1[0], 69_278);
-    for states in [1, 500, 9_001, 30_000, 69_277] {
-        let limits = Limits { states, ..Limits::default() };
-        let found = search(&file, &limits).expect("the search continues");
-        assert_eq!(counted(&found), counted(&in_one_go(&limits)), "stopped at {states} states");
-    }
-    for depth in [3, 15] {
-        // The file contains more states than this limit allows. The search must ignore them.
-        let limits = Limits { depth, ..Limits::default() };
-        assert_eq!(counted(&search(&file, &limits).expect("the search continues")), counted(&in_one_go(&limits)));
+    let states = [1, 500, 9_001, 30_000, 69_277].map(|states| Limits { states, ..Limits::default() });
+    // The file then contains more states than these limits allow. The search must ignore them.
+    let depths = [3, 15].map(|depth| Limits { depth, ..Limits::default() });
+    for limits in states.iter().chain(&depths) {
+        let found = search(&file, limits).expect("the search continues");
+        assert_eq!(counted(&found), counted(&in_one_go(limits)), "{limits:?}");
     }
     assert_eq!(counted(&search(&file, &Limits::default()).expect("the search continues")), all);
     let bytes = fs::read(&file).expect("the file");
@@ -82,16 +76,14 @@ fn a_stopped_search_loses_nothing() {
     let (_directory, file) = new_file();
     let (world, bounds) = model();
     // Here, the search is stopped before it begins. The states that it has not expanded must not count as expanded.
-    let limits = Limits { stop: Arc::new(AtomicBool::new(true)), ..Limits::default() };
+    let limits = Limits { stop: Arc::new(true.into()), ..Limits::default() };
     assert_eq!(search(&file, &limits).expect("a new file").verdict, Verdict::NotExhaustive);
     let mut least = 0;
     for batches in [1, 3, 1, 4] {
-        let stop = Arc::new(AtomicBool::new(false));
-        let limits = Limits { stop: Arc::clone(&stop), ..Limits::default() };
-        let mut new = 0;
+        let (limits, mut new) = (Limits::default(), 0);
         let found = check_with_file(&world, &bounds, &limits, (&file, "basic"), |progress| {
             new += usize::from(least < progress.states);
-            stop.store(new == batches, Ordering::Relaxed);
+            limits.stop.store(new == batches, Ordering::Relaxed);
         });
         let found = found.expect("the search continues");
         assert_eq!(found.verdict, Verdict::NotExhaustive);
@@ -131,10 +123,6 @@ fn a_file_of_another_search_is_refused_and_not_changed() {
         other[at] ^= byte;
         other
     };
-    let is = |error: &io::Error, what: &str| {
-        assert!(error.to_string().contains(what), "{error}");
-        assert!(error.to_string().contains(&file.display().to_string()), "{error}");
-    };
     let length = bytes.len();
     let cases = [
         (b"a letter to a friend, longer than any header".repeat(99), "is not a state file"),
@@ -143,22 +131,16 @@ fn a_file_of_another_search_is_refused_and_not_changed() {
         (with(length / 2, 1), "damaged at byte"),
         (with(length / 3, 128), "damaged at byte"),
     ];
-    for (bytes, what) in cases {
-        is(&search_of(&file, &bytes).expect_err(what), what);
-        assert!(fs::read(&file).expect("the file") == bytes, "{what}");
-    }
-    fs::write(&file, &bytes).expect("the file");
+    cases.iter().for_each(|(bytes, what)| assert_refused(&file, bytes, what, || search(&file, &Limits::default())));
     let (world, bounds) = model();
     let other = |model: &str, bounds: &Bounds<Request<char>>, limits: &Limits, what: &str| {
-        let found = check_with_file(&world, bounds, limits, (&file, model), |_| {});
-        is(&found.expect_err(what), what);
-        assert!(fs::read(&file).expect("the file") == bytes, "{what}");
+        assert_refused(&file, &bytes, what, || check_with_file(&world, bounds, limits, (&file, model), |_| {}));
     };
     other("basic M2", &bounds, &Limits::default(), "model basic M2");
     other("basic", &Bounds { fires: 1, ..bounds.clone() }, &Limits::default(), "fires: 1");
     let agreement = Limits { invariants: vec![Invariant::Agreement], ..Limits::default() };
     other("basic", &bounds, &agreement, "invariants Agreement");
-    let open = OpenOptions::new().read(true).write(true).open(&file).expect("the file");
+    let open = File::options().read(true).write(true).open(&file).expect("the file");
     open.lock().expect("no other process has locked it");
     other("basic", &bounds, &Limits::default(), "in use");
 }
@@ -182,13 +164,14 @@ fn a_file_that_other_code_wrote_is_refused() {
         other[at] ^= byte;
         let checksum = crc32fast::hash(&other[states.clone()]);
         other[states.end..states.end + 4].copy_from_slice(&checksum.to_le_bytes());
-        let error = search_of(&file, &other).expect_err("the state leads to other states");
-        assert!(error.to_string().contains("was written by other code: state 0"), "{error}");
-        assert!(fs::read(&file).expect("the file") == other);
+        assert_refused(&file, &other, "was written by other code: state 0", || search(&file, &Limits::default()));
     }
 }
 
-fn search_of(file: &Path, bytes: &[u8]) -> io::Result<Found> {
+/// Checks that `search` refuses a file with these bytes, names the file and `what` is wrong, and does not change it.
+fn assert_refused(file: &Path, bytes: &[u8], what: &str, search: impl Fn() -> io::Result<Found>) {
     fs::write(file, bytes).expect("the file");
-    search(file, &Limits::default())
+    let error = search().expect_err(what).to_string();
+    assert!(error.contains(what) && error.contains(&file.display().to_string()), "{error}");
+    assert!(fs::read(file).expect("the file") == bytes, "{what}");
 }

@@ -49,10 +49,7 @@ pub(crate) fn run(flags: &Corrupt) -> anyhow::Result<ExitCode> {
     for subject in subjects().context("cannot create a store to damage")? {
         let tries = tries(&subject, usize::from(flags.every));
         let bar = bar("damaging", "cases", tries.len() as u64, flags.json);
-        for (case, may_be_shorter, files) in tries {
-            if stop.load(Ordering::Relaxed) {
-                break;
-            }
+        for (case, may_be_shorter, files) in tries.into_iter().take_while(|_| !stop.load(Ordering::Relaxed)) {
             let (result, told) = outcome(directory.path(), &files, &subject.records)?;
             let row = rows.entry(case).or_insert_with(|| RESULTS.map(|result| (result, 0)).into());
             *row.entry(result).or_default() += 1;
@@ -158,10 +155,8 @@ fn tries(subject: &Subject, every: usize) -> Vec<Try> {
     let mut all = Vec::new();
     let mut add = |region, damage, may_be_shorter, name, bytes: Option<Vec<u8>>| {
         let mut files = subject.files.clone();
-        match bytes {
-            Some(bytes) => drop(files.insert(name, bytes)),
-            None => drop(files.remove(name)),
-        }
+        files.remove(name);
+        files.extend(bytes.map(|bytes| (name, bytes)));
         all.push(((subject.name, region, damage), may_be_shorter, files));
     };
     let (wal, lock) = (&subject.files["wal"], &subject.files["lock"]);
@@ -226,16 +221,14 @@ fn regions(wal: &[u8]) -> Vec<(&'static str, Range<usize>)> {
 }
 
 fn show(rows: &BTreeMap<Case, Row>) {
-    say(format_args!(
-        "{:<12}{:<17}{:<19}{:>7}{:>7}{:>7}{:>6}{:>9}{:>7}",
-        "store", "where", "damage", "tried", "exact", "place", "file", "shorter", "wrong"
-    ));
-    for ((store, region, damage), row) in rows {
-        let (tried, [exact, place, file, shorter, wrong]) =
-            (row.values().sum::<u64>(), RESULTS.map(|result| row[result]));
-        say(format_args!(
+    let line = |(store, region, damage): Case, tried: &str, [exact, place, file, shorter, wrong]: [String; 5]| {
+        say(format!(
             "{store:<12}{region:<17}{damage:<19}{tried:>7}{exact:>7}{place:>7}{file:>6}{shorter:>9}{wrong:>7}"
         ));
+    };
+    line(("store", "where", "damage"), "tried", RESULTS.map(str::to_owned));
+    for (case, row) in rows {
+        line(*case, &row.values().sum::<u64>().to_string(), RESULTS.map(|result| row[result].to_string()));
     }
 }
 

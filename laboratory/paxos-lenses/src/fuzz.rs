@@ -111,14 +111,12 @@ mod tests {
     }
 
     /// This target fails for inputs with the byte 7. Its seed does not contain this byte.
-    const FAILS: Target = Target::new(
-        "fails",
-        "it fails",
-        4096,
-        64 << 20,
-        |bytes| assert!(!bytes.contains(&7), "there is a seven"),
-        || vec![("four", vec![1, 2, 3, 4])],
-    );
+    const FAILS: Target =
+        Target::new("fails", "it fails", 4096, 64 << 20, no_seven, || vec![("four", vec![1, 2, 3, 4])]);
+
+    fn no_seven(bytes: &[u8]) {
+        assert!(!bytes.contains(&7), "there is a seven");
+    }
 
     #[test]
     fn an_input_that_fails_is_kept_and_fails_again() {

@@ -105,10 +105,8 @@ fn one(flags: &Maelstrom, seed: u64, stop: &AtomicBool) -> anyhow::Result<u8> {
         let history = kept.join("history.ndjson");
         save_history(&seen.history, &history)?;
         if !flags.json {
-            say(format_args!(
-                "Kept in {}: the data and the logs of the nodes, and the client history.",
-                kept.display()
-            ));
+            let kept = kept.display();
+            say(format_args!("Kept in {kept}: the data and the logs of the nodes, and the client history."));
             say(format_args!("To check the history again: paxos judge {}", quoted(&history.display().to_string())));
         }
     }

@@ -29,7 +29,7 @@ impl Line {
     }
 
     pub(crate) fn show(&self, progress: &Progress) {
-        self.0.set_message(format!(
+        self.say(format!(
             "{} states, depth {}, {} to explore, {:.0} states/s, {}",
             grouped(progress.states),
             progress.depth,
@@ -37,7 +37,6 @@ impl Line {
             progress.states_per_second(),
             memory(progress)
         ));
-        self.0.tick();
     }
 
     pub(crate) fn say(&self, text: String) {

@@ -2,7 +2,6 @@
 
 use std::{
     fs::{self, File},
-    hash::Hash,
     io::BufReader,
     path::{Path, PathBuf},
     process::ExitCode,
@@ -179,7 +178,7 @@ impl InWorld for Make<'_> {
 
     fn run<P>(self, fresh: impl Fn() -> World<P>, kind: &Kind) -> anyhow::Result<Made>
     where
-        P: Scriptable<Message: Serialize + DeserializeOwned> + Hash,
+        P: Scriptable<Message: Serialize + DeserializeOwned>,
     {
         let (header, quorums) = (self.header, self.header.quorums);
         let members = quorums.members();
@@ -233,7 +232,7 @@ impl Make<'_> {
     /// Replays the input. The result contains a script with the effects of each command, if the format needs it.
     fn replay<P>(&self, fresh: &impl Fn() -> World<P>, kind: &Kind, watch: &mut dyn Watch<P>) -> anyhow::Result<Made>
     where
-        P: Scriptable<Message: Serialize + DeserializeOwned> + Hash,
+        P: Scriptable<Message: Serialize + DeserializeOwned>,
     {
         let runs = match &self.source {
             Source::Script(script) => {

@@ -76,15 +76,12 @@ where
 /// # Errors
 ///
 /// The same as for [`replay`].
-pub fn replay_first<P>(
+pub fn replay_first<P: Scriptable<Message: DeserializeOwned>>(
     most: usize,
     runs: &[Run],
     world: World<P>,
     watch: &mut dyn Watch<P>,
-) -> Result<Replayed<P>, ReplayError>
-where
-    P: Scriptable<Message: DeserializeOwned>,
-{
+) -> Result<Replayed<P>, ReplayError> {
     check(runs)?;
     let source = |run| Source { run, passed: 0, packet: None, blocked: false };
     let mut sources: Vec<Source<'_, P>> = runs.iter().map(source).collect();
@@ -200,11 +197,9 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Source<'a, P> {
 
     fn why_blocked(&self, cluster: &Cluster<P>) -> String {
         let Some(Packet { from, to, message }) = &self.packet else { return "no event is possible".to_owned() };
-        let near: Vec<String> = (cluster.world.network().iter())
-            .filter(|packet| packet.from == *from && packet.to == *to && P::phase(&packet.message) == P::phase(message))
-            .map(|packet| packet.message.to_string())
-            .collect();
-        let near = near.iter().rev().take(3).cloned().collect::<Vec<_>>();
+        let on_link = cluster.world.network().iter().filter(|packet| packet.from == *from && packet.to == *to);
+        let near = on_link.filter(|packet| P::phase(&packet.message) == P::phase(message));
+        let near: Vec<String> = near.rev().take(3).map(|packet| packet.message.to_string()).collect();
         format!(
             "{to} receives {message} from {from}, but {from} has not sent this message yet. Is the run of a node \
              missing, or does it come from another program? Messages of this phase in flight: {near:?}"
@@ -223,7 +218,7 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Source<'a, P> {
         }
         let packet = || self.packet.clone().ok_or_else(|| "`message` is missing".to_owned());
         match does {
-            Does::Start { records } => return self.start(node, *records, cluster, watch),
+            Does::Start { records } => return Self::start(node, *records, cluster, watch),
             Does::Receive { from, .. } if *from == node && cluster.loops_back() => {}
             Does::Receive { .. } => {
                 let packet = packet()?;
@@ -267,8 +262,9 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Source<'a, P> {
             Does::Restart => cluster.apply(Choice::Restart(node), watch)?,
             Does::Cut { from } => cluster.apply(Choice::Cut(*from, node), watch)?,
             Does::Healed { from } => cluster.apply(Choice::Heal(*from, node), watch)?,
-            Does::Wrote { text } => return cluster.of(node).same(text, "writes", |node| &mut node.wrote),
-            Does::Told { text } => return cluster.of(node).same(text, "reports", |node| &mut node.told),
+            Does::Wrote { .. } | Does::Told { .. } if cluster.of(node).just_begun => return Ok(()),
+            Does::Wrote { text } => return same(text, "writes", &mut cluster.of(node).wrote),
+            Does::Told { text } => return same(text, "reports", &mut cluster.of(node).told),
         }
         cluster.of(node).just_begun = false;
         self.keep(node, cluster, watch)
@@ -276,13 +272,7 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Source<'a, P> {
 
     /// A node starts. The new cluster already contains its first start. Before each later start, the node has crashed.
     /// `records` shows how many records have survived the crash.
-    fn start(
-        &self,
-        node: NodeId,
-        records: u64,
-        cluster: &mut Cluster<P>,
-        watch: &mut dyn Watch<P>,
-    ) -> Result<(), String> {
+    fn start(node: NodeId, records: u64, cluster: &mut Cluster<P>, watch: &mut dyn Watch<P>) -> Result<(), String> {
         let of = cluster.of(node);
         if of.cutting.take() == Some(records) {
             of.stable = records;
@@ -380,21 +370,11 @@ impl<P: Scriptable> Cluster<P> {
     }
 }
 
-impl Node {
-    /// Checks that the next record or output of the node in the replay is the same as in the run.
-    fn same(
-        &mut self,
-        text: &str,
-        does: &str,
-        queue: impl Fn(&mut Self) -> &mut VecDeque<String>,
-    ) -> Result<(), String> {
-        if self.just_begun {
-            return Ok(());
-        }
-        match queue(self).pop_front() {
-            Some(same) if same == text => Ok(()),
-            Some(other) => Err(format!("the node {does} {text:?} in the run, but {other:?} in the replay")),
-            None => Err(format!("the node {does} {text:?} in the run, but nothing in the replay")),
-        }
+/// Checks that the next record or output of a node in the replay is the same as in the run.
+fn same(text: &str, does: &str, replayed: &mut VecDeque<String>) -> Result<(), String> {
+    match replayed.pop_front() {
+        Some(same) if same == text => Ok(()),
+        Some(other) => Err(format!("the node {does} {text:?} in the run, but {other:?} in the replay")),
+        None => Err(format!("the node {does} {text:?} in the run, but nothing in the replay")),
     }
 }

@@ -37,7 +37,7 @@ pub struct SpaceTime<M> {
 
 /// What is drawn. This code does not depend on the type of the messages, so the page of `paxos play` contains it only once
 /// for all protocols.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct Sheet {
     nodes: Vec<NodeId>,
     /// The next free row.
@@ -64,14 +64,8 @@ impl<M: Ord> SpaceTime<M> {
     /// An empty diagram of `nodes`.
     #[must_use]
     pub fn new(nodes: NodeSet) -> Self {
-        let sheet = Sheet {
-            nodes: nodes.iter().collect(),
-            row: 1,
-            state: nodes.iter().map(|node| (node, (true, 0))).collect(),
-            lines: String::new(),
-            words: String::new(),
-            votes: None,
-        };
+        let state = nodes.iter().map(|node| (node, (true, 0))).collect();
+        let sheet = Sheet { nodes: nodes.iter().collect(), row: 1, state, ..Sheet::default() };
         Self { flying: BTreeMap::new(), copied: false, sheet }
     }
 

@@ -17,26 +17,8 @@ pub fn rust_test(about: &str, script: &str, uses: &[&str], process: &str, make: 
     uses.iter().for_each(|line| _ = writeln!(text, "use {line};"));
     // A raw string ends at the first quote that is followed by as many `#` as there are at its beginning. So the test
     // needs more of them than follow any quote in the script.
-    let marks = "#".repeat(
-        1 + script.split('"').skip(1).map(|rest| rest.len() - rest.trim_start_matches('#').len()).max().unwrap_or(0),
-    );
-    _ = write!(
-        text,
-        "use paxos_sim::{{Invariant, Script, World}};
-
-/// The script of the run, with its events.
-const SCRIPT: &str = r{marks}\"{script}\"{marks};
-
-#[test]
-fn the_run_has_the_same_events() {{
-    let script = Script::parse(SCRIPT).expect(\"it is a script\");
-    let (setting, quorums) = (script.header.setting(), script.header.quorums);
-    let world = World::new(setting, |id| -> {process} {{ {make} }});
-    let replayed = script.replay_judged(world, &{judged}, &mut ()).expect(\"every command can be carried out\");
-    // The events include the violated invariants.
-    assert_eq!(replayed.text, SCRIPT);
-}}
-"
-    );
-    text
+    let most = script.split('"').skip(1).map(|rest| rest.len() - rest.trim_start_matches('#').len()).max();
+    let marks = "#".repeat(1 + most.unwrap_or(0));
+    let script = format!("r{marks}\"{script}\"{marks}");
+    text + &format!(include_str!("test.txt"), script = script, process = process, make = make, judged = judged)
 }

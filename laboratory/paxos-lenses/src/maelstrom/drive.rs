@@ -210,11 +210,10 @@ impl Run {
         last.push(("0".to_owned(), Action::put("last.".to_owned()), "written"));
         let deadline = Instant::now() + RECOVERY;
         for (key, action, done) in last {
-            let is_answered = |run: &Self| matches!(run.seen.history.last(), Some(Call { end: End::Returned(_), .. }));
             loop {
                 self.send(0, key.clone(), action.clone());
                 self.until(|run| run.clients[0].asked.is_none());
-                if is_answered(self) {
+                if matches!(self.seen.history.last(), Some(Call { end: End::Returned(_), .. })) {
                     break;
                 }
                 if deadline < Instant::now() {

@@ -1,7 +1,7 @@
 //! Node processes, and a network between them. A seed selects which lines it loses, repeats, delays or cuts off.
 
 use std::{
-    collections::BTreeMap,
+    collections::VecDeque,
     env,
     fs::File,
     io::{BufRead as _, BufReader, Write as _},
@@ -42,8 +42,8 @@ pub(super) struct Rig {
     nodes: Vec<Node>,
     sender: Sender<String>,
     lines: Receiver<String>,
-    in_flight: BTreeMap<(Instant, u64), Line>,
-    count: u64,
+    /// The lines on their way, in the order of the times at which they are due.
+    in_flight: VecDeque<(Instant, Line)>,
     /// Whether lines are lost, repeated and delayed.
     unreliable: bool,
     pub(super) counts: Counts,
@@ -63,20 +63,9 @@ impl Rig {
         let (sender, lines) = mpsc::channel();
         let [rng, faults] = [(); 2].map(|()| ChaCha8Rng::seed_from_u64(seed));
         let nodes = (0..count).map(|_| Node::default()).collect();
-        let (in_flight, counts) = (BTreeMap::new(), Counts::default());
-        let mut rig = Self {
-            rng,
-            faults,
-            directory,
-            mutant,
-            nodes,
-            sender,
-            lines,
-            in_flight,
-            count: 0,
-            unreliable: true,
-            counts,
-        };
+        let (in_flight, counts) = (VecDeque::new(), Counts::default());
+        let mut rig =
+            Self { rng, faults, directory, mutant, nodes, sender, lines, in_flight, unreliable: true, counts };
         rig.start_all()?;
         Ok(rig)
     }
@@ -99,7 +88,7 @@ impl Rig {
         thread::spawn(move || stdout.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
         // The new process does not know which lines of clients the old one has received, so it would execute a repeated
         // request again.
-        self.in_flight.retain(|_, line| line.dest != name(node) || index(&line.src).is_some());
+        self.in_flight.retain(|(_, line)| line.dest != name(node) || index(&line.src).is_some());
         let names: Vec<_> = (0..self.nodes.len()).map(name).collect();
         let Node { side, starts, .. } = self.nodes[node];
         self.nodes[node] = Node { process: Some((child, stdin)), starts: starts + 1, is_ready: false, side };
@@ -158,8 +147,7 @@ impl Rig {
         for _ in 0..=repeated {
             let most = if self.strikes() { 300 } else { 8 };
             let due = Instant::now() + Duration::from_millis(self.rng.random_range(0..=most));
-            self.count += 1;
-            self.in_flight.insert((due, self.count), line.clone());
+            self.in_flight.insert(self.in_flight.partition_point(|(other, _)| *other <= due), (due, line.clone()));
         }
     }
 
@@ -171,23 +159,20 @@ impl Rig {
     /// Lets the network deliver lines for a moment. Returns the lines for clients.
     pub(super) fn work(&mut self) -> Vec<Line> {
         let (now, mut for_clients) = (Instant::now(), Vec::new());
-        while let Some(entry) = self.in_flight.first_entry().filter(|entry| entry.key().0 <= now) {
-            let line = entry.remove();
+        while let Some((_, line)) = self.in_flight.pop_front_if(|(due, _)| *due <= now) {
             if index(&line.dest).is_some() { self.deliver(&line) } else { for_clients.push(line) }
         }
-        let due = self.in_flight.first_key_value().map_or(TICK, |((due, _), _)| due.saturating_duration_since(now));
-        let mut next = self.lines.recv_timeout(due.min(TICK)).ok();
-        while let Some(text) = next {
-            // A killed node can leave an incomplete line.
-            if let Ok(line) = serde_json::from_str::<Line>(&text) {
-                match index(&line.src) {
-                    Some(node) if line.dest == STARTER => {
-                        self.nodes[node].is_ready |= line.body["in_reply_to"] == self.nodes[node].starts;
-                    }
-                    _ => self.send(line),
+        let due = self.in_flight.front().map_or(TICK, |(due, _)| due.saturating_duration_since(now));
+        let first = self.lines.recv_timeout(due.min(TICK));
+        let texts: Vec<String> = first.into_iter().chain(self.lines.try_iter()).collect();
+        // A killed node can leave an incomplete line.
+        for line in texts.iter().filter_map(|text| serde_json::from_str::<Line>(text).ok()) {
+            match index(&line.src) {
+                Some(node) if line.dest == STARTER => {
+                    self.nodes[node].is_ready |= line.body["in_reply_to"] == self.nodes[node].starts;
                 }
+                _ => self.send(line),
             }
-            next = self.lines.try_recv().ok();
         }
         for_clients
     }

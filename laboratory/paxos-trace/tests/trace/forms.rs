@@ -12,24 +12,11 @@ use paxos_trace::{Mermaid, Recorder, Run, SpaceTime, replay, rust_test};
 
 use crate::{fresh, header};
 
-/// The run for the diagrams. It has a lost and a duplicated message, a crash, a promise that survives the crash, a cut
-/// link that is restored, and a decision.
+/// Records the run for the diagrams. It has a lost and a duplicated message, a crash, a promise that survives the crash,
+/// a cut link that is restored, and a decision.
 fn story() -> Vec<u8> {
-    let (mut world, mut recorder) = (fresh(), Recorder::of_world(Vec::new(), &header()));
-    let mut run = |choice| world.apply(&choice, &mut recorder);
-    run(Choice::Request(NodeId(1), Request::Propose("a<b & \"c\"".to_owned())));
-    run(Choice::Sync(NodeId(1)));
-    run(Choice::Duplicate(1)); // n2 receives a Prepare, and a copy stays in flight
-    run(Choice::Sync(NodeId(2)));
-    run(Choice::Crash(NodeId(2)));
-    run(Choice::Drop(2)); // the Prepare to n3 is lost
-    run(Choice::Cut(NodeId(1), NodeId(3)));
-    run(Choice::Restart(NodeId(2)));
-    world.stabilize(&mut recorder);
-    let heal = Choice::Heal(NodeId(1), NodeId(3));
-    world.apply(&heal, &mut recorder);
-    world.apply(&Choice::Request(NodeId(3), Request::Learn), &mut recorder);
-    world.stabilize(&mut recorder);
+    let mut recorder = Recorder::of_world(Vec::new(), &header());
+    Script::parse(include_str!("../forms/story.script")).unwrap().replay(fresh(), &mut recorder).unwrap();
     recorder.finish().unwrap()
 }
 

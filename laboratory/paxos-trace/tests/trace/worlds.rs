@@ -1,7 +1,5 @@
 //! Runs of simulated clusters: the replay makes exactly the recorded choices.
 
-use std::hash::Hash;
-
 use paxos_basic::Replica;
 use paxos_messages::{multi, single};
 use paxos_process::{NodeId, NodeSet};
@@ -12,17 +10,14 @@ use serde::{Serialize, de::DeserializeOwned};
 use crate::{fresh, header};
 
 /// Runs a seed, records it, and replays the record. Returns the record and the choices.
-fn record_and_replay<P>(
+fn record_and_replay<P: Scriptable<Message: Serialize + DeserializeOwned>>(
     header: &Header,
     fresh: impl Fn() -> World<P>,
-    random: Random,
+    mut random: Random,
     bounds: &Bounds<P::Request>,
     steps: usize,
-) -> (Vec<u8>, Vec<ChoiceOf<P>>)
-where
-    P: Scriptable<Message: Serialize + DeserializeOwned> + Hash,
-{
-    let (mut world, mut path, mut random) = (fresh(), Vec::new(), random);
+) -> (Vec<u8>, Vec<ChoiceOf<P>>) {
+    let (mut world, mut path) = (fresh(), Vec::new());
     let mut recorder = Recorder::of_world(Vec::new(), header);
     random.run(&mut world, bounds, &[], steps, &mut path, &mut recorder);
     let record = recorder.finish().unwrap();
@@ -32,10 +27,8 @@ where
     assert!(replayed.choices == path, "the replay makes other choices");
     // The worlds themselves can differ, because they also store how much of the bounds is used. This is not part of a
     // run.
-    assert!(
-        replayed.world.network() == world.network() && replayed.world.history() == world.history(),
-        "the replay ends in another state"
-    );
+    assert!(replayed.world.network() == world.network(), "other messages are in flight");
+    assert!(replayed.world.history() == world.history(), "the replay has another history");
     for node in header.quorums.members() {
         assert!(replayed.world.process(node) == world.process(node), "{node} has another state");
     }
@@ -53,13 +46,9 @@ fn basic_bounds() -> Bounds<single::Request<String>> {
 #[test]
 fn a_replayed_run_of_basic_paxos_has_the_same_choices() {
     for seed in 0..200 {
-        let mut header = header();
-        if seed % 3 == 1 {
-            header.disk = Disk::AtOnce;
-        }
-        if seed % 5 == 1 {
-            header.loopback = Loopback::AtOnce;
-        }
+        let disk = if seed % 3 == 1 { Disk::AtOnce } else { Disk::Manual };
+        let loopback = if seed % 5 == 1 { Loopback::AtOnce } else { Loopback::InFlight };
+        let header = Header { disk, loopback, ..header() };
         let fresh = || World::new(header.setting(), |id| Replica::<String>::new(id, header.quorums));
         record_and_replay(&header, fresh, Random::new(seed), &basic_bounds(), 400);
     }
@@ -72,19 +61,8 @@ fn a_replayed_run_of_a_log_has_the_same_choices_with_lost_disks() {
     let options = paxos_multi::Options { window: 4, retain: 4 };
     let fresh = || World::new(header.setting(), |id| paxos_multi::Replica::<String>::new(id, header.quorums, options));
     let commands = (0..40).map(|n: u8| (NodeId(n % 3 + 1), multi::Request::Propose(format!("c{n}"))));
-    let may_crash = NodeSet::first(3);
-    let (fires, duplicates, drops, crashes, losses, cuts) = (10_000, 50, 50, 10, 1, 50);
-    let bounds = Bounds {
-        ahead: 8,
-        fires,
-        duplicates,
-        drops,
-        crashes,
-        losses,
-        cuts,
-        may_crash,
-        ..Bounds::requests(commands.collect())
-    };
+    let requests = Bounds { ahead: 8, may_crash: NodeSet::first(3), ..Bounds::requests(commands.collect()) };
+    let bounds = Bounds { fires: 10_000, duplicates: 50, drops: 50, crashes: 10, losses: 1, cuts: 50, ..requests };
     let mut lost = 0;
     for seed in 0..40 {
         let (_, path) = record_and_replay(&header, fresh, Random::new(seed).ticking(), &bounds, 1_500);
@@ -97,12 +75,9 @@ fn a_replayed_run_of_a_log_has_the_same_choices_with_lost_disks() {
 fn a_changed_record_is_refused() {
     let (record, _) = record_and_replay(&header(), fresh, Random::new(1), &basic_bounds(), 400);
     let text = String::from_utf8(record).unwrap();
-    let said = |text: String| match Run::read(text.as_bytes()) {
-        Err(error) => error.to_string(),
-        Ok(run) => match replay(&[run], fresh(), &mut ()) {
-            Err(error) => error.to_string(),
-            Ok(_) => "nothing".to_owned(),
-        },
+    let said = |text: String| {
+        let run = Run::read(text.as_bytes()).map_err(|error| error.to_string());
+        run.and_then(|run| replay(&[run], fresh(), &mut ()).map_err(|error| error.to_string())).unwrap_err()
     };
     let without = |what: &str| {
         let mut left: Vec<&str> = text.lines().collect();
