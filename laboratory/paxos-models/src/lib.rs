@@ -6,9 +6,6 @@
 //!   why.
 //! - [`lamport`]: our own acceptor and our own proposer, in place of the rules of Lamport's specification. The number
 //!   of states of this specification is known.
-//! - [`members`]: an abstract model of how Raft changes its members. It is small enough for a complete search, which
-//!   finds no error. Without the rule that was added to Raft in 2015, the search finds a run that loses a committed
-//!   entry.
 //! - [`simulated`]: clusters for the simulation with time, each with the requests that its nodes get.
 //! - [`theory`]: the cost of a decision in messages, message delays and disk syncs.
 //!
@@ -20,6 +17,5 @@
 pub mod changed;
 pub mod claims;
 pub mod lamport;
-pub mod members;
 pub mod simulated;
 pub mod theory;

@@ -282,18 +282,18 @@ pub struct Lamport {
     pub json: bool,
 }
 
-/// Check that no committed entry is lost when Raft changes its members, one server at a time
+/// Check that no committed entry is lost when Raft changes its members
 #[derive(Args)]
 #[command(after_help = "Examples:
-  cargo paxos check members                         4 servers, 3 terms: nothing is lost
-  cargo paxos check members --without-the-rule      the shortest run that loses an entry
+  cargo paxos check members                         3 nodes, 2 terms, 1 crash: nothing is lost
+  cargo paxos check members --without-the-rule      the shortest run that can lose an entry
 
-This command searches an abstract model of Raft. The rule was added to Raft in 2015: a leader may change the members \
-only after an entry of its own term is committed.
+This command searches the real replicas of Raft, with joint consensus. The rule was added to Raft in 2015: a leader \
+may change the members only after an entry of its own term is committed. Without it, the replicas are the mutant J1.
 
-Exit code: 0 no committed entry is lost; 1 an entry is lost; 2 invalid arguments.")]
+Exit code: 0 no committed entry is lost; 1 an entry can be lost; 2 invalid arguments.")]
 pub struct Members {
-    /// Let a leader change the members immediately after its election, as in the first publication
+    /// Let a leader change the members immediately after its election
     #[arg(long)]
     pub without_the_rule: bool,
     /// Print the result as one JSON object

@@ -8,8 +8,8 @@ use paxos_check::{Limits, Progress};
 use paxos_models::{
     claims::{self, Claim},
     lamport,
-    members::{self, Searched},
 };
+use paxos_mutants::{Found, Mutant, Search};
 use paxos_quick::{
     flags::check::{Claims, Lamport, Members},
     output::{UNDECIDED, called, grouped, say, tell},
@@ -48,13 +48,15 @@ pub(super) fn lamport(flags: &Lamport) -> ExitCode {
 }
 
 pub(super) fn members(flags: &Members) -> ExitCode {
-    // The rule: a leader of Raft changes the members only after it has committed an entry of its own term. Without it,
-    // logs of two entries are enough to lose an entry. With it, the search uses logs with one entry more, to show that
-    // nothing is lost.
-    let length = if flags.without_the_rule { members::LENGTH - 1 } else { members::LENGTH };
-    let Searched { states, depth, lost } = members::search(!flags.without_the_rule, length);
-    let run: Vec<String> = lost.iter().flatten().map(ToString::to_string).collect();
-    let (servers, terms, holds) = (members::SERVERS, members::TERMS, lost.is_none());
+    let scenario = Mutant::J1.scenario().expect("the checker finds J1");
+    let search = Search { scenario, mutant: flags.without_the_rule.then_some(Mutant::J1), limits: Limits::default() };
+    let Found { violated, progress: Progress { states, depth, .. }, exhausted: holds } = search.run(&mut |_| {});
+    // The choices of a script come after the empty line that ends its header.
+    let choices = violated.iter().flat_map(|(_, shown)| shown.script.lines().skip_while(|line| !line.is_empty()));
+    let run: Vec<String> = choices.skip(1).map(str::to_owned).collect();
+    // Each election adds a no-op to the log, and the change adds two entries.
+    let terms = scenario.requests.iter().filter(|(_, request)| *request == "campaign").count();
+    let (servers, length) = (scenario.nodes, terms + 2);
     let fields = json!({
         "servers": servers, "terms": terms, "entries": length, "rule": !flags.without_the_rule,
         "states": states, "depth": depth, "holds": holds, "run": run,
@@ -66,7 +68,7 @@ pub(super) fn members(flags: &Members) -> ExitCode {
     let verdict = if holds {
         "holds: no committed entry is ever replaced"
     } else {
-        "lost: the last step commits another entry in place of a committed one"
+        "lost: the last step commits entries that another leader can replace"
     };
     tell(flags.json, &fields, [&run[..], &[searched, verdict.to_owned()]].concat().join("\n"));
     ExitCode::from(u8::from(!holds))
