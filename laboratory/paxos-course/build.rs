@@ -13,6 +13,7 @@ const FOLDERS: &[&str] = &[
     "crates/paxos-process",
     "crates/paxos-quorums",
     "crates/paxos-messages",
+    "crates/paxos-members",
     "crates/paxos-text",
     "crates/paxos-codec",
     "crates/paxos-wal",
