@@ -85,7 +85,7 @@ pub use bounds::{Bounds, Spent};
 pub use choice::{Choice, ChoiceOf};
 pub use diagram::Diagram;
 pub use golden::golden;
-pub use invariants::{History, Invariant};
+pub use invariants::{History, Invariant, SlotVoters};
 pub use minimise::{Smaller, minimise, minimise_within};
 #[cfg(feature = "random")]
 pub use paxos_run::Recorder;

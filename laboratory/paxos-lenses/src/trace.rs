@@ -16,7 +16,7 @@ use paxos_quick::{
     worlds::{InWorld, Kind},
 };
 use paxos_quorums::Quorums;
-use paxos_sim::{Diagram, Header, Invariant, Script, Scriptable, Trace, Watch, World, write_path};
+use paxos_sim::{Diagram, Header, Invariant, Script, Scriptable, SlotVoters, Trace, Watch, World, write_path};
 use paxos_text::{MAX_TEXT, json_lines, read_file};
 use paxos_trace::{Mermaid, Recorder, Run, SpaceTime, replay_first, rust_test};
 use serde::{Serialize, de::DeserializeOwned};
@@ -202,7 +202,9 @@ impl InWorld for Make<'_> {
                 // decisions are not marked.
                 let mut drawn = match header.protocol.as_str() {
                     "cas" => SpaceTime::<P::Message>::new(members),
-                    protocol => SpaceTime::with_votes(quorums, !matches!(protocol, "basic" | "fast")),
+                    protocol => {
+                        SpaceTime::with_voters(members, SlotVoters::of(&fresh()), !matches!(protocol, "basic" | "fast"))
+                    }
                 };
                 let made = self.replay(&fresh, kind, &mut drawn)?;
                 made.violated.iter().for_each(|invariant| drawn.violates(invariant.name()));

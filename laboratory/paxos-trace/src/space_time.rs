@@ -23,7 +23,7 @@ use std::{
 use paxos_messages::{Ballot, Fact, Observed, Phase, Slot, Vote};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
-use paxos_sim::{Happening, Packet, Watch};
+use paxos_sim::{Happening, Packet, SlotVoters, Watch};
 
 /// Draws a space-time diagram while a run happens.
 #[derive(Clone, Debug)]
@@ -53,7 +53,7 @@ struct Sheet {
 /// The votes of a run, from which the marks for decisions are made.
 #[derive(Clone, Debug)]
 struct Votes {
-    quorums: Quorums,
+    voters: SlotVoters,
     is_log: bool,
     /// The nodes that have voted, by slot, ballot and value as text.
     cast: BTreeMap<(Slot, Ballot, String), NodeSet>,
@@ -79,8 +79,14 @@ impl<M: Ord> SpaceTime<M> {
     /// marks, and each mark names its slot.
     #[must_use]
     pub fn with_votes(quorums: Quorums, is_log: bool) -> Self {
-        let mut drawing = Self::new(quorums.members());
-        drawing.sheet.votes = Some(Votes { quorums, is_log, cast: BTreeMap::new(), chosen: BTreeSet::new() });
+        Self::with_voters(quorums.members(), SlotVoters::fixed(quorums), is_log)
+    }
+
+    /// The same as [`with_votes`](Self::with_votes), also for a log whose members change.
+    #[must_use]
+    pub fn with_voters(nodes: NodeSet, voters: SlotVoters, is_log: bool) -> Self {
+        let mut drawing = Self::new(nodes);
+        drawing.sheet.votes = Some(Votes { voters, is_log, cast: BTreeMap::new(), chosen: BTreeSet::new() });
         drawing
     }
 
@@ -200,20 +206,24 @@ impl Sheet {
         self.say(class, at, is_last, text);
     }
 
-    /// Adds the marks for a vote. If this vote completes a quorum, the value is chosen.
+    /// Adds the marks for a vote. If this vote completes a quorum, the value is chosen. If it chooses a change of
+    /// members, the votes in later slots can become a quorum too.
     fn voted(&mut self, node: NodeId, slot: Slot, ballot: Ballot, value: String) {
-        let Some(Votes { quorums, is_log, cast, chosen }) = &mut self.votes else { return };
+        let Some(Votes { voters, is_log, cast, chosen }) = &mut self.votes else { return };
         let is_log = *is_log;
-        let voters = cast.entry((slot, ballot, value.clone())).or_insert(NodeSet::EMPTY);
-        if !voters.insert(node) {
+        let nodes = cast.entry((slot, ballot, value.clone())).or_insert(NodeSet::EMPTY);
+        if !nodes.insert(node) {
             return;
         }
-        let is_enough = if ballot == Ballot::FAST { quorums.is_fast(*voters) } else { quorums.is_phase2(*voters) };
-        let is_chosen = is_enough && chosen.insert((slot, value.clone()));
+        let slots = voters.voted(slot, ballot, &value, *nodes);
+        let votes = cast.range((slot, Ballot::FAST, String::new())..).take_while(|((at, ..), _)| slots.contains(at));
+        let enough = votes.filter(|((slot, ballot, _), nodes)| voters.is_quorum(*slot, *ballot, **nodes));
+        let decisions = enough.map(|((slot, _, value), _)| (*slot, value.clone()));
+        let new: Vec<_> = decisions.filter(|decision| chosen.insert(decision.clone())).collect();
         if !is_log {
             self.mark(node, "✔", "decide", &format!("votes for {value}"));
         }
-        if is_chosen {
+        for (slot, value) in new {
             let slot = if is_log { format!("{slot}: ") } else { String::new() };
             self.mark(node, "◆", "decide strong", &format!("{slot}{value} is chosen"));
         }

@@ -54,8 +54,18 @@ impl<V: Value> Voters<V> {
         }
     }
 
-    /// Finds the chosen changes again, after a new vote for one of them.
-    pub(crate) fn update(&mut self, votes: &[(Slot, Vote<V>, NodeSet)], all: &Quorums, gives_up_votes: bool) {
+    /// The voters of `slot`, if a chosen change has named them.
+    pub(crate) fn of(&self, slot: Slot) -> Option<Quorums> {
+        self.switches.iter().rfind(|(switch, ..)| *switch <= slot).map(|(.., quorums)| *quorums)
+    }
+
+    /// Finds the chosen changes again, after a new vote for one of them. Returns their result.
+    pub(crate) fn update(
+        &mut self,
+        votes: &[(Slot, Vote<V>, NodeSet)],
+        all: &Quorums,
+        gives_up_votes: bool,
+    ) -> Configuration {
         let mut now = Configuration::first(self.first.as_ref().map_or(*all, |first| first.quorums), 1);
         self.switches.clear();
         for (slot, value, change) in &self.changes {
@@ -68,5 +78,6 @@ impl<V: Value> Voters<V> {
                 now = next;
             }
         }
+        now
     }
 }
