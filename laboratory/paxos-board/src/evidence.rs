@@ -1,13 +1,13 @@
 //! What an invariant says, and the two facts that contradict each other when it is violated.
 
 use paxos_judge::Explanation;
+use paxos_members::Change;
 use paxos_messages::Ballot;
 use paxos_process::NodeSet;
 use paxos_sim::{History, Invariant, Scriptable};
 
 use crate::{
     Chosen, Evidence, Question,
-    kind::Kind,
     seen::{Decision, Proposal, Seen, Votes},
     words::{list, names},
 };
@@ -40,10 +40,7 @@ pub(crate) fn chosen<P: Scriptable>(seen: &Seen<P>) -> Vec<Chosen> {
     seen.chosen().map(|decision| described(seen, decision)).collect()
 }
 
-pub(crate) fn described<P: Scriptable>(
-    seen: &Seen<P>,
-    ((slot, ballot, value), voters, since): Decision<'_, P::Decree>,
-) -> Chosen {
+fn described<P: Scriptable>(seen: &Seen<P>, ((slot, ballot, value), voters, since): Decision<'_, P::Decree>) -> Chosen {
     Chosen {
         slot: seen.kind.is_log().then(|| slot.to_string()),
         value: value.to_string(),
@@ -53,25 +50,26 @@ pub(crate) fn described<P: Scriptable>(
     }
 }
 
-/// Whether a value is chosen. In a log, the question is about the value and the slot of `newest`, which is the newest vote.
-pub(crate) fn question(kind: &Kind, newest: Option<Chosen>, chosen: &[Chosen]) -> Question {
+/// Whether a value is chosen. In a log, the question is about the value and the slot of the newest vote.
+pub(crate) fn question<P: Scriptable>(seen: &Seen<P>, chosen: &[Chosen]) -> Question {
     let any = "Is a value chosen now?".to_owned();
-    let Some(Chosen { slot, value, ballot, voters, .. }) = newest else {
+    let Some(newest @ ((at, ..), ..)) = seen.newest_vote() else {
         return Question { text: any, is_so: false, why: "No vote is on a disk.".to_owned() };
     };
+    let Chosen { slot, value, ballot, voters, .. } = described(seen, newest);
     let is_meant = |it: &&Chosen| slot.is_none() || (&it.slot, &it.value) == (&slot, &value);
     let mut meant: Vec<&Chosen> = chosen.iter().filter(is_meant).collect();
     meant.dedup_by_key(|it| &it.value);
     let votes = meant.iter().map(|it| format!("{} voted for {} in {}.", it.voters.join(", "), it.value, it.ballot));
     let why = if !meant.is_empty() {
         format!("{} This is a quorum.", votes.collect::<Vec<_>>().join(" "))
-    } else if kind.name == "raft" {
-        format!("No leader has stored {value}, and an entry of its own term, on a majority of the nodes.")
+    } else if seen.kind.name == "raft" {
+        format!("No leader has stored {value}, and an entry of its own term, on a majority of the voters.")
     } else {
         format!("Only {} voted for {value} in {ballot}.", voters.join(", "))
     };
     let text = slot.as_ref().map_or(any, |slot| format!("Is {value} chosen in {slot} now?"));
-    Question { text, is_so: !meant.is_empty(), why }
+    Question { text, is_so: !meant.is_empty(), why: why + &seen.voters_of(*at) }
 }
 
 /// Two facts of the run that contradict each other.
@@ -90,6 +88,10 @@ pub(crate) fn contradiction<P: Scriptable>(
         Invariant::OneValuePerBallot => two_in_one_ballot(seen),
         Invariant::ChosenStaysChosen => another_is_proposed(seen),
         Invariant::PromisesOnlyGrow => seen.lowered.clone(),
+        Invariant::DurableBeforeVote if matches!(last_change(seen, violators), Some(Change::Settle(_))) => Some([
+            now(format!("{who} has voted that the old voters may stop.")),
+            now(format!("The disk of {who} does not have the chosen values of all their slots.")),
+        ]),
         Invariant::DurableBeforeVote => {
             let sent = now(format!("{who} has promised a ballot, or has voted."));
             let at = seen.last_promise(violators).unwrap_or(sent.at);
@@ -107,6 +109,12 @@ pub(crate) fn contradiction<P: Scriptable>(
         }
     };
     facts.unwrap_or_else(|| [now("This step has broken the rule.".to_owned()), now("The drawing shows it.".to_owned())])
+}
+
+/// The change of members for which one of these nodes has voted in the last command.
+fn last_change<P: Scriptable>(seen: &Seen<P>, nodes: NodeSet) -> Option<Change> {
+    let is_meant = |votes: &Votes| votes.last == seen.steps && !votes.voters.intersection(nodes).is_empty();
+    seen.votes.iter().filter(|(_, votes)| is_meant(votes)).find_map(|((.., value), _)| value.to_string().parse().ok())
 }
 
 /// The answer that no single store could have given, and what it contradicts.

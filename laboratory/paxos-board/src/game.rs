@@ -1,6 +1,7 @@
 //! The board of a cluster.
 
 mod hint;
+mod members;
 mod requests;
 
 use std::fmt::Display;
@@ -15,8 +16,8 @@ use paxos_sim::{
 
 use crate::{
     Action, Board, Envelope, Evidence, Guide, Light, Member, Step, View,
-    evidence::{chosen, contradiction, described, question, says, two_are_chosen, unanswerable},
-    kind::{Kind, sizes},
+    evidence::{chosen, contradiction, question, says, two_are_chosen, unanswerable},
+    kind::Kind,
     seen::Seen,
     words::{meaning, names, shown, until_synced},
 };
@@ -54,6 +55,8 @@ pub struct Game<P: Shown> {
     judged: Vec<Invariant>,
     /// Whether the votes show which values are chosen.
     shows_chosen: bool,
+    /// Whether the script has the option `members`. Then the page offers to change them.
+    offers_changes: bool,
     world: World<P>,
     /// The ballot in which a node believes that it leads.
     leads: fn(&P) -> Option<Ballot>,
@@ -87,7 +90,8 @@ impl<P: Shown> Game<P> {
         leads: fn(&P) -> Option<Ballot>,
         clients: Option<Box<dyn Clients<P>>>,
     ) -> Self {
-        let (seen, protocol) = (Seen::new(&header.setting(), kind), header.protocol.clone());
+        let (seen, protocol) = (Seen::new(&world, kind), header.protocol.clone());
+        let offers_changes = header.options.contains_key("members");
         // `apply` replays each command as a script of its own. Most commands do not violate the invariant that the whole
         // script expects to be violated.
         let head = write_path(&Header { expect: None, ..header }, "", world.clone(), &[]);
@@ -95,7 +99,21 @@ impl<P: Shown> Game<P> {
         let judged: Vec<Invariant> = script.checkable(&kind.judged()).collect();
         let shows_chosen = judged.contains(&Invariant::OnlyChosenIsLearned);
         let (effects, ends, broken) = (Vec::new(), Vec::new(), Vec::new());
-        Self { head, protocol, kind, judged, shows_chosen, world, leads, clients, seen, effects, ends, broken }
+        Self {
+            head,
+            protocol,
+            kind,
+            judged,
+            shows_chosen,
+            offers_changes,
+            world,
+            leads,
+            clients,
+            seen,
+            effects,
+            ends,
+            broken,
+        }
     }
 }
 
@@ -152,9 +170,8 @@ impl<P: Shown> Board for Game<P> {
     fn view(&self) -> View {
         let quorums = &self.world.setting().quorums;
         // If the acceptors can change, the votes do not show what is chosen.
-        let sizes = if self.shows_chosen { format!(". {}", sizes(quorums)) } else { String::new() };
+        let sizes = if self.shows_chosen { format!(". {}", self.quorums()) } else { String::new() };
         let chosen = self.shows_chosen.then(|| chosen(&self.seen));
-        let newest = self.seen.newest_vote().map(|vote| described(&self.seen, vote));
         let mut drawing = self.seen.drawing.clone();
         self.broken.iter().for_each(|broken| drawing.violates(broken.name));
         View {
@@ -165,7 +182,7 @@ impl<P: Shown> Board for Game<P> {
             messages: self.envelopes(),
             links: self.links(),
             invariants: self.lights(),
-            question: chosen.as_ref().map(|chosen| question(&self.kind, newest, chosen)),
+            question: chosen.as_ref().map(|chosen| question(&self.seen, chosen)),
             chosen,
             cost: Some(self.seen.cost),
             cost_until_chosen: self.seen.cost_until_chosen,
@@ -245,6 +262,7 @@ impl<P: Shown> Game<P> {
             name: id.to_string(),
             up: self.world.is_up(id),
             leads: (self.leads)(process).map(|ballot| self.kind.ballot(ballot)),
+            role: self.role(id),
             promised: promised.chain(promises).chain(old_promises.map(str::to_owned)).collect(),
             accepted: accepted.chain(old_votes.map(str::to_owned)).collect(),
             learned: installed.chain(learned).collect(),

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use paxos_messages::{Ballot, Fact, Phase, Slot};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
-use paxos_sim::{Disk, Happening, Packet, Scriptable, Setting, Watch};
+use paxos_sim::{Disk, Happening, Packet, Scriptable, SlotVoters, Watch, World};
 use paxos_trace::SpaceTime;
 
 use crate::{
@@ -41,6 +41,7 @@ pub(crate) struct Seen<P: Scriptable> {
     /// Whether the message that arrives next is a copy, so that the message itself stays in flight.
     is_copy: bool,
     quorums: Quorums,
+    pub(crate) voters: SlotVoters,
     /// The first node that has proposed a value, and the position of the command.
     pub(crate) proposals: BTreeMap<Proposal<P::Decree>, (NodeId, usize)>,
     pub(crate) votes: BTreeMap<Proposal<P::Decree>, Votes>,
@@ -102,20 +103,22 @@ pub(crate) struct Known {
 }
 
 impl<P: Scriptable> Seen<P> {
-    pub(crate) fn new(setting: &Setting, kind: Kind) -> Self {
+    pub(crate) fn new(world: &World<P>, kind: Kind) -> Self {
+        let (setting, voters) = (world.setting(), SlotVoters::of(world));
         let members = setting.quorums.members();
         Self {
             kind,
             is_synced_at_once: setting.disk == Disk::AtOnce,
             is_writing: false,
             nodes: members.iter().map(|node| (node, Known::default())).collect(),
-            drawing: SpaceTime::with_votes(setting.quorums, kind.is_log()),
+            drawing: SpaceTime::with_voters(members, voters.clone(), kind.is_log()),
             cost: Cost::default(),
             cost_until_chosen: None,
             cost_until_learned: None,
             chains: BTreeMap::new(),
             is_copy: false,
             quorums: setting.quorums,
+            voters,
             proposals: BTreeMap::new(),
             votes: BTreeMap::new(),
             lowered: None,
@@ -174,6 +177,16 @@ impl<P: Scriptable> Seen<P> {
     /// The end of a sentence about a slot. Empty if the protocol has no slots.
     fn within(&self, slot: Slot) -> String {
         if self.kind.is_log() { format!(" in {slot}") } else { String::new() }
+    }
+
+    /// A sentence that names the voters of `slot`, after a space. Empty if all nodes are voters.
+    pub(crate) fn voters_of(&self, slot: Slot) -> String {
+        let voters = self.voters.of_slot(slot).members();
+        if voters == self.quorums.members() {
+            String::new()
+        } else {
+            format!(" Only votes of {} count in {slot}.", list(voters))
+        }
     }
 
     fn node(&mut self, node: NodeId) -> &mut Known {
@@ -296,6 +309,7 @@ impl<P: Scriptable> Seen<P> {
             Some((_, Votes { chosen: Some(_), .. })) => return,
             Some(((_, ballot, _), Votes { voters, last, .. })) => {
                 let text = format!("Only {} voted for {value} in {}.", list(*voters), self.kind.ballot(*ballot));
+                let text = text + &self.voters_of(slot);
                 Evidence { at: *last, ..self.evidence(*voters, text) }
             }
             None => self.evidence(NodeSet::EMPTY, format!("No node has voted for {value}.")),
@@ -324,15 +338,19 @@ impl<P: Scriptable> Seen<P> {
 
     fn voted(&mut self, node: NodeId, slot: Slot, ballot: Ballot, value: P::Decree) {
         self.binds(node, slot, ballot, "voted in");
-        let votes = self.votes.entry((slot, ballot, value)).or_default();
+        let votes = self.votes.entry((slot, ballot, value.clone())).or_default();
         if votes.voters.insert(node) {
             votes.last = self.steps;
         }
-        let voters = votes.voters;
-        let is_fast = ballot == Ballot::FAST;
-        let is_chosen = if is_fast { self.quorums.is_fast(voters) } else { self.quorums.is_phase2(voters) };
+        let slots = self.voters.voted(slot, ballot, &value.to_string(), votes.voters);
+        let concerned = self.votes.range_mut((slot, ballot, value)..).take_while(|((at, ..), _)| slots.contains(at));
+        let mut is_chosen = false;
+        for ((slot, ballot, _), votes) in concerned {
+            let is_quorum = self.voters.is_quorum(*slot, *ballot, votes.voters);
+            votes.chosen = is_quorum.then(|| votes.chosen.unwrap_or(self.steps));
+            is_chosen |= is_quorum;
+        }
         if is_chosen {
-            votes.chosen.get_or_insert(self.steps);
             let now = Cost { delays: self.node(node).chain, ..self.cost };
             self.cost_until_chosen.get_or_insert(now);
         }

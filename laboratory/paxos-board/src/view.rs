@@ -50,6 +50,9 @@ pub struct Member {
     pub up: bool,
     /// The ballot or term in which this node believes that it leads.
     pub leads: Option<String>,
+    /// What the chosen changes of members have made of this node, such as `voter`, `learner` or `spare`. The node itself may
+    /// not know it yet. `None` if the members stay the same.
+    pub role: Option<&'static str>,
     /// The highest ballot that the node has promised, or that of each slot, such as `s0: b1.1`.
     pub promised: Vec<String>,
     /// The highest vote of the node in each slot, such as `blue in b1.1`.

@@ -79,7 +79,8 @@ function card(node, view, hands, next) {
     ["stop", "Stop the process"], ["fail", "Let the next sync fail"], ["damage", "Damage the first record"], ["compact", "Shorten the log"]]);
   const arriving = view.messages.filter((message) => message.to === node.name);
   const isAccused = view.invariants.some((light) => light.facts.some((fact) => fact.nodes.includes(node.name)));
-  const state = node.up ? (node.leads === null ? "running" : `leads in ${node.leads}`) : "down";
+  const activity = node.up ? (node.leads === null ? "running" : `leads in ${node.leads}`) : "down";
+  const state = node.role === null ? activity : `${node.role}, ${activity}`;
   const unsynced = node.disk.filter((record) => !record.synced).map((record) => record.text);
   const synced = node.disk.filter((record) => record.synced).map((record) => record.text);
   const actions = node.actions.map((action) => {

@@ -4,7 +4,7 @@ import { Program } from "./program.js";
 
 /**
  * @typedef {{ command: string, why_not: string | null }} Action
- * @typedef {{ name: string, up: boolean, leads: string | null, promised: string[], accepted: string[],
+ * @typedef {{ name: string, up: boolean, leads: string | null, role: string | null, promised: string[], accepted: string[],
  *   learned: string[], disk: { text: string, synced: boolean }[], waiting: string[],
  *   requests: { name: string, asks: string, command: string, value: string | null, why_not: string | null }[], actions: Action[] }} Member
  * @typedef {{ from: string, to: string, text: string, says: string, phase: string, name: string, why_not: string | null }} Envelope

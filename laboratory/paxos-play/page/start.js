@@ -12,6 +12,7 @@ function head(form) {
   if (value("protocol").endsWith("fast")) lines.push("quorums fast");
   if (value("quorums") === "flexible") lines.push(`quorums flexible ${Number(value("nodes")) - 1} 2`);
   lines.push(`disk ${value("disk")}`, `loopback ${value("loopback")}`);
+  if (value("members") !== "") lines.push(...value("members").split(", "));
   if (value("mutant") !== "") lines.push(`mutant ${value("mutant")}`);
   return lines.join("\n") + "\n";
 }
@@ -26,9 +27,14 @@ export function choose(dialog, { protocols, rules }, begin) {
   const nodes = select("nodes", ["3", "4", "5", "6", "7"].map((count) => option(count, count)));
   const quorums = select("quorums", [option("", "majorities"), option("flexible", "flexible: promises from all nodes but one, and only two votes")]);
   const disk = select("disk", [option("manual", "you decide when a disk syncs"), option("at-once", "every write is on the disk at once")]);
+  const changing = option("", "can change: n1, n2 and n3 begin, and the others are spare");
+  const members = select("members", [option("", "are fixed"), changing], () => {
+    if (members.value !== "" && nodes.value === "3") nodes.value = "4";
+  });
   const loopback = /** @type {HTMLInputElement} */ (el("input", { type: "hidden", name: "loopback", value: "at-once" }));
   const settings = /** @type {HTMLFieldSetElement} */ (el("fieldset", {},
-    el("label", {}, "Nodes ", nodes), rules.length > 0 && el("label", {}, "Quorums ", quorums), el("label", {}, "Disks ", disk)));
+    el("label", {}, "Nodes ", nodes), rules.length > 0 && el("label", {}, "Quorums ", quorums),
+    rules.length > 0 && el("label", {}, "Members ", members), el("label", {}, "Disks ", disk)));
   const broken = select("mutant", [], () => prepare());
   const chosen = () => rules.find(({ mutant }) => mutant === broken.value);
   const named = (/** @type {Rule} */ { mutant, rule }) => option(mutant, rule);
@@ -46,7 +52,13 @@ export function choose(dialog, { protocols, rules }, begin) {
     const value = (/** @type {string} */ name) => rule?.head.find((line) => line.startsWith(`${name} `))?.slice(name.length + 1);
     settings.disabled = Boolean(rule?.script);
     loopback.value = rule ? value("loopback") ?? "in-flight" : "at-once";
+    const options = rule?.head.filter((line) => line.startsWith("option ")).join(", ") ?? "";
+    const isAboutMembers = options.includes("option members ");
+    // With a small window, a change fills only a few slots with no-ops.
+    changing.setAttribute("value", isAboutMembers ? options : `option members 3${protocol.value === "multi" ? ", option window 2" : ""}`);
+    members.disabled = !["multi", "raft"].includes(protocol.value);
     if (!rule) return;
+    members.selectedIndex = Number(isAboutMembers);
     nodes.value = value("nodes") ?? "3";
     quorums.value = "";
     disk.value = value("disk") ?? "manual";

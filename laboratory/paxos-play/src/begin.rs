@@ -108,7 +108,7 @@ impl Visitor<String> for Begin {
 
     fn any<P: Subject>(self, make: impl Make<P>) -> Box<dyn Board> {
         let Self { header, kind, acceptors, .. } = self;
-        let world = World::new(header.setting(), |id| make(id, acceptors));
+        let world = World::new(header.setting(), |id| make(id, acceptors).with_changes());
         Box::new(Game::new(header, kind, world, P::leads, None))
     }
 }

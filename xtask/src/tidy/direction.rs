@@ -84,7 +84,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Both, "paxos-play", ANYTHING),
     (Both, "paxos-page", "play board"),
     // paxos-board contains no protocol, so that a student waits for few crates.
-    (Both, "paxos-board", "process messages quorums sim check trace judge text"),
+    (Both, "paxos-board", "process messages quorums members sim check trace judge text"),
     (Both, "paxos-site", "node quick"),
     (Both, "paxos-lenses", ANYTHING),
     // paxos-course is built before the first lab, so it needs hardly more crates than paxos-quick.

@@ -46,6 +46,7 @@ impl<P: Shown> Game<P> {
         if self.kind.keeps_log() && !self.kind.is_store {
             requests.push(request("Read", "read the log", &format!("read {number}"), None));
         }
+        requests.extend(self.changes(id));
         requests
     }
 
