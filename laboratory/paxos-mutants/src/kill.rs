@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use paxos_check::{Limits, Progress, Report, Verdict, check};
 use paxos_sim::{Invariant, write_path};
 
-use crate::{Home, Make, Mutant, Options, Scenario, Subject, Visitor, visit};
+use crate::{Home, Make, Mutant, Options, Scenario, Subject, Visitor, visit, worlds::visit_changeable};
 
 /// The result of the checker for one mutant.
 #[derive(Clone, Debug)]
@@ -76,6 +76,10 @@ pub struct Found {
 impl Search {
     /// Searches the scenario, and passes the progress to `tell` from time to time.
     pub fn run(self, tell: &mut dyn FnMut(&Progress)) -> Found {
+        if let Some(window) = self.scenario.window() {
+            let log = paxos_multi::Options { window, ..paxos_multi::Options::default() };
+            return visit_changeable(self.mutant, log, Searching(self, tell));
+        }
         visit::<char, _>(self.scenario.protocol, self.mutant, &Options::default(), Searching(self, tell))
     }
 }

@@ -82,7 +82,12 @@
 //! | Raft: the leader answers reads without a quorum | R7 |
 //! | Raft: a new leader answers reads before an entry of its own term is chosen | R8 |
 //! | Raft: a leader changes the members before an entry of its own term is chosen | none: `cargo paxos check members` searches all runs of a small model |
-//! | a new configuration is used before it is chosen | none: the members of a log never change |
+//! | a change of members counts before it is chosen, or while the last one is not settled | G1, G7 |
+//! | a leader proposes beyond the window, or after its own removal | G2, G5 |
+//! | during a change, a candidate does not wait for the new voters, or for the old ones | G3, G4 |
+//! | a snapshot does not contain the members | G6 |
+//! | the old voters may stop although the new ones lack their slots | G8 |
+//! | old voters confirm a read | G9 |
 //! | Fast Paxos: three quarters of the votes, rounded down, choose a value | F1 |
 //! | Fast Paxos: after a collision, the proposer takes any vote | F2 |
 //! | CASPaxos: a deleted register is removed when only a quorum has voted for the empty value | C1 |

@@ -49,6 +49,7 @@ impl Layer {
     pub fn blind_to(self, mutant: Mutant) -> Option<&'static str> {
         let why = match (self, mutant.home()) {
             (Self::Checker, Home::Story(..)) => "its shortest run is too long: there are too many runs of this length",
+            (Self::Linearizability, _) if mutant.changes_members() => "the members of this store do not change",
             (Self::Simulation, Home::Clients) if mutant == Mutant::S2 => return None, // the states of its nodes differ
             (Self::Checker | Self::Simulation, Home::Clients) => "the invariants do not check the answers to clients",
             (Self::Checker | Self::Linearizability, Home::Clocks(_)) => {
@@ -251,6 +252,7 @@ fn references(layer: Layer, effort: Effort) -> Vec<String> {
             let mut clusters = BTreeSet::new();
             for mutant in Mutant::all().filter(|mutant| layer.blind_to(*mutant).is_none()) {
                 let situation = matches!(mutant.home(), Home::Clocks(_) | Home::Time(_)).then_some(mutant);
+                let situation = situation.or(Some(mutant).filter(|mutant| mutant.changes_members()));
                 let cluster = (mutant.protocol(), mutant.scenario().map(|scenario| scenario.nodes), situation);
                 let is_tested = layer == Layer::Linearizability && mutant.home() == Home::Clients;
                 if !is_tested && clusters.insert(cluster) {

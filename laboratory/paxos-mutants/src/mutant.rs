@@ -11,7 +11,7 @@ use paxos_sim::{Header, Invariant, Setting};
 pub use entries::Mutant;
 
 use self::entries::ENTRIES;
-use crate::Scenario;
+use crate::{Scenario, scenario::FIRST};
 
 /// Where the mistake of a mutant can be seen. This decides which layers of tests can find it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,6 +101,12 @@ impl Mutant {
         matches!(self.home(), Home::Clocks(_))
     }
 
+    /// Whether the mistake is about a change of the members of Multi-Paxos.
+    #[must_use]
+    pub fn changes_members(self) -> bool {
+        self.scenario().is_some_and(|scenario| scenario.protocol == "multi" && scenario.changes().next().is_some())
+    }
+
     /// The scenario in which the mistake can be seen, if the mutant has one.
     #[must_use]
     pub fn scenario(self) -> Option<Scenario> {
@@ -154,7 +160,9 @@ impl Scenario {
     #[must_use]
     pub fn header(&self, mutant: Option<Mutant>) -> Header {
         let Setting { quorums, disk, loopback } = self.setting();
-        let (protocol, options) = (self.protocol.to_owned(), BTreeMap::new());
+        let options = self.window().into_iter().flat_map(|window| [("members", FIRST.into()), ("window", window)]);
+        let options = options.map(|(name, value)| (name.to_owned(), value)).collect();
+        let protocol = self.protocol.to_owned();
         let expect = mutant.and_then(Mutant::breaks);
         let mutant = mutant.map(|mutant| mutant.name().to_owned());
         Header { protocol, quorums, disk, loopback, mutant, options, expect }

@@ -8,6 +8,7 @@ use std::{
 };
 
 use paxos_messages::Observed;
+use paxos_multi::members::Members;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
 use paxos_sim::{Bounds, Disk, Loopback, Setting, World};
@@ -36,6 +37,9 @@ pub struct Scenario {
     /// arrive late or twice, so the search has more states.
     pub own_words_fly: bool,
 }
+
+/// The number of first members, if the members change.
+pub(crate) const FIRST: u8 = 3;
 
 /// Parses a request to a node, in the form in which scripts contain it.
 pub(crate) fn parse_request<Q: FromStr<Err: Display>>(text: impl Display) -> Q {
@@ -95,17 +99,38 @@ impl Scenario {
         Setting { quorums, disk, loopback }
     }
 
+    /// The requests that change the members.
+    pub(crate) fn changes(&self) -> impl Iterator<Item = &'static str> {
+        self.requests.iter().map(|(_, request)| *request).filter(|request| request.starts_with("propose members "))
+    }
+
+    /// If a request changes the members of Multi-Paxos, the window that it names. The log then begins with the members n1,
+    /// n2 and n3.
+    ///
+    /// # Panics
+    ///
+    /// Never, because the changes of every scenario are valid.
+    #[must_use]
+    pub fn window(&self) -> Option<u64> {
+        let change = self.changes().next().filter(|_| self.protocol == "multi")?;
+        Some(parse_request::<Members>(change.trim_start_matches("propose ")).window)
+    }
+
+    /// The quorums with which the nodes begin.
+    fn first(&self) -> Quorums {
+        Self { nodes: if self.window().is_some() { FIRST } else { self.nodes }, ..*self }.setting().quorums
+    }
+
     /// Creates the simulated cluster. `make` creates each node.
     pub fn world<P: Observed + Clone + Hash>(&self, make: impl Fn(NodeId, Quorums) -> P) -> World<P> {
-        let setting = self.setting();
-        World::new(setting, |id| make(id, setting.quorums))
+        World::new(self.setting(), |id| make(id, self.first()))
     }
 
     /// Creates the simulated cluster for random runs. Syncs and messages of a node to itself are choices too. So a
     /// crash can come before them.
     pub(crate) fn random_world<P: Observed + Clone + Hash>(&self, make: impl Fn(NodeId, Quorums) -> P) -> World<P> {
         let setting = Setting { disk: Disk::Manual, loopback: Loopback::InFlight, ..self.setting() };
-        World::new(setting, |id| make(id, setting.quorums))
+        World::new(setting, |id| make(id, self.first()))
     }
 
     /// The limits for the requests and the faults.

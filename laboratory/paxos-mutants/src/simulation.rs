@@ -9,14 +9,20 @@ use paxos_process::NodeId;
 use paxos_sim::{Bounds, Choice, Invariant, Random, World};
 
 use crate::{
-    Make, Mutant, Options, Scenario, Subject, Visitor, pushed, scenario::parse_request, stopped::unless_stopped, visit,
-    worlds::OfMutants,
+    Make, Mutant, Options, Scenario, Subject, Visitor, pushed,
+    scenario::parse_request,
+    stopped::unless_stopped,
+    visit,
+    worlds::{OfMutants, visit_changeable},
 };
 
 /// The first of `seeds` in which the mutant `wrong` violates an invariant or stops at an assertion, with the name of the
 /// invariant or the panic message. The cluster has the size of `scenario`. If `wrong` is `None`, the nodes are the real
 /// replicas, without any code for mutants.
 pub(crate) fn simulate(scenario: Scenario, wrong: Option<Mutant>, seeds: Range<u64>) -> Option<(u64, String)> {
+    if let Some(window) = scenario.window() {
+        return visit_changeable(wrong, paxos_multi::Options { window, retain: 0 }, Simulate(scenario, seeds));
+    }
     visit(scenario.protocol, wrong, &Options::default(), OfMutants(Simulate(scenario, seeds)))
 }
 
@@ -31,7 +37,7 @@ impl Visitor<char> for Simulate {
             let mut world = scenario.random_world(make);
             let violated = unless_stopped(|| match scenario.protocol {
                 "cas" => one_register(seed, &mut world),
-                _ if scenario.is_log => one_log(seed, &mut world),
+                _ if scenario.is_log => one_log(seed, &scenario, &mut world),
                 _ => pushed::decision(seed, &mut world, (&Invariant::ALL, true), &mut ()),
             });
             let broken = violated.map_or_else(Some, |violated| violated.map(|invariant| invariant.to_string()));
@@ -57,8 +63,9 @@ fn one_register<P: Subject>(seed: u64, world: &mut World<P>) -> Option<Invariant
 }
 
 /// Runs a log. Every leader receives commands and reads, turn after turn. All faults are possible, and in some seeds a
-/// node can also lose its disk.
-fn one_log<P: Subject>(seed: u64, world: &mut World<P>) -> Option<Invariant> {
+/// node can also lose its disk. If the scenario changes the members, the leaders also receive these changes, and make
+/// snapshots.
+fn one_log<P: Subject>(seed: u64, scenario: &Scenario, world: &mut World<P>) -> Option<Invariant> {
     let members = world.setting().quorums.members();
     let none = Bounds::requests(Vec::new());
     let (fires, duplicates, drops, crashes, cuts) = (10_000, 100, 100, 10, 60);
@@ -70,7 +77,7 @@ fn one_log<P: Subject>(seed: u64, world: &mut World<P>) -> Option<Invariant> {
         members.iter().filter(|id| world.is_up(*id) && world.process(*id).leads().is_some()).collect()
     };
     let mut random = Random::new(seed).ticking();
-    for turn in 0..60 {
+    for turn in 0..60_u32 {
         let violated = random.run(world, &bounds, &Invariant::ALL, 10, &mut Vec::new(), &mut ()).violated;
         if violated.is_some() {
             return violated;
@@ -80,7 +87,10 @@ fn one_log<P: Subject>(seed: u64, world: &mut World<P>) -> Option<Invariant> {
             // If the seed is odd, reads are rare. In every third seed, there are periods without proposals.
             let read = (seed.is_multiple_of(2) || turn % 5 == 4).then(|| parse_request(format_args!("read {turn}")));
             let proposed = (!seed.is_multiple_of(3) || turn % 9 < 4).then(|| P::wants(value));
-            for request in read.into_iter().chain(proposed) {
+            let changes = scenario.changes().filter(|_| seed % 20 <= turn.into()).map(parse_request);
+            let learned = scenario.changes().next().map(|_| world.process(leader).memory().from);
+            let compact = learned.map(|learned| parse_request(format_args!("compact {learned} state")));
+            for request in changes.chain(read).chain(proposed).chain(compact) {
                 world.apply(&Choice::Request(leader, request), &mut ());
             }
         }

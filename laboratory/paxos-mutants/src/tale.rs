@@ -1,11 +1,12 @@
 //! Replays the stored scripts of the mutants. With its mutant, each script must show a mistake. With the correct
 //! replica, it must show none.
 
+use paxos_catalogue::acceptors;
 use paxos_sim::{Happening, Invariant, Script, ScriptError, World};
 
 use crate::{
     History, Home, Make, Mutant, Options, Subject, Visitor, WrongService, clients, play, store_world, time, visit,
-    worlds::OfMutants,
+    worlds::{OfMutants, visit_changeable},
 };
 
 /// The result of replaying a script.
@@ -32,6 +33,10 @@ pub fn tell(mutant: Mutant, text: &str, is_wrong: bool) -> Result<Tale, ScriptEr
     // so this line becomes a comment.
     let text = if is_wrong { text.to_owned() } else { text.replace("expect ", "# expect ") };
     let script = Script::parse(&text)?;
+    if mutant.changes_members() {
+        let options = Options::of(&script.header).map_err(|what| ScriptError { line: 0, what })?;
+        return visit_changeable(wrong, options.log, Replay { mutant, script });
+    }
     if mutant.home() != Home::Clients {
         let options = Options { leases: mutant.has_leases(), ..Options::default() };
         return visit::<char, _>(mutant.protocol(), wrong, &options, OfMutants(Replay { mutant, script }));
@@ -78,7 +83,8 @@ impl Visitor<char> for Replay {
 
     fn any<P: Subject>(self, make: impl Make<P>) -> Self::Output {
         let setting = self.script.header.setting();
-        let replayed = self.script.replay(World::new(setting, |id| make(id, setting.quorums)), &mut ())?;
+        let first = acceptors(&self.script.header).map_err(|what| ScriptError { line: 0, what })?;
+        let replayed = self.script.replay(World::new(setting, |id| make(id, first)), &mut ())?;
         let shows = match self.mutant.home() {
             Home::Time(_) => time::missing_progress(self.mutant, &replayed.world).map(str::to_owned),
             _ => {

@@ -11,6 +11,7 @@ mod decision;
 mod disk;
 mod fast;
 mod log;
+mod members;
 mod raft;
 mod service;
 
@@ -34,6 +35,9 @@ fn checks(wrong: Option<Mutant>) -> Vec<Check> {
         Some("multi") if wrong.is_some_and(Mutant::has_leases) => {
             log::leases(|id, quorums| WrongLog::new(wrong, id, quorums))
         }
+        Some("multi") if wrong.is_some_and(Mutant::changes_members) => {
+            members::checks(|id, quorums, options| WrongLog::with_options(wrong, id, quorums, options))
+        }
         Some("multi") => log::checks(|id, quorums| WrongLog::new(wrong, id, quorums)),
         Some("raft") => raft::checks(|id, quorums| WrongRaft::new(wrong, id, quorums)),
         Some("store") => disk::checks(wrong),
@@ -48,6 +52,7 @@ fn checks(wrong: Option<Mutant>) -> Vec<Check> {
                 cas::checks(paxos_cas::Replica::new),
                 log::checks(log),
                 log::leases(|id, quorums| log(id, quorums).leased(true)),
+                members::checks(paxos_multi::Replica::new),
                 raft::checks(raft),
                 service::checks(None),
                 disk::checks(None),

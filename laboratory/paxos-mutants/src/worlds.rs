@@ -48,7 +48,22 @@ impl<V: Word, W: Visitor<V>> Visitor<V> for OfMutants<W> {
 pub fn visit<V: Word, W: Visitor<V>>(protocol: &str, wrong: Option<Mutant>, options: &Options, what: W) -> W::Output {
     match wrong {
         None => paxos_catalogue::enter(protocol, options, what).expect("the protocol is in the catalogue"),
+        Some(mutant) if mutant.changes_members() => enter_with(protocol, wrong, options.log, what),
         Some(_) => enter_wrong(protocol, wrong, what),
+    }
+}
+
+/// Runs `what` with a log of Multi-Paxos whose members can change. Its commands are strings, because a change is a text.
+pub(crate) fn visit_changeable<W: Visitor<char>>(
+    wrong: Option<Mutant>,
+    log: paxos_multi::Options,
+    what: W,
+) -> W::Output {
+    match wrong {
+        None => what.any(move |id, quorums| paxos_multi::Replica::<String>::new(id, quorums, log).with_changes()),
+        Some(_) => {
+            what.any(move |id, quorums| WrongLog::<String>::with_options(wrong, id, quorums, log).with_changes())
+        }
     }
 }
 
@@ -60,11 +75,20 @@ pub fn visit<V: Word, W: Visitor<V>>(protocol: &str, wrong: Option<Mutant>, opti
 ///
 /// If this protocol has no mutants.
 pub fn enter_wrong<V: Word, W: Visitor<V>>(protocol: &str, wrong: Option<Mutant>, what: W) -> W::Output {
+    enter_with(protocol, wrong, paxos_multi::Options::default(), what)
+}
+
+fn enter_with<V: Word, W: Visitor<V>>(
+    protocol: &str,
+    wrong: Option<Mutant>,
+    log: paxos_multi::Options,
+    what: W,
+) -> W::Output {
     match protocol {
         "basic" => what.decision(move |id, quorums| Wrong::<V>::new(wrong, id, quorums)),
         "fast" => what.decision(move |id, quorums| WrongFast::<V>::new(wrong, id, quorums)),
         "cas" => what.registers(move |id, quorums| WrongCas::new(wrong, id, quorums)),
-        "multi" => what.log(move |id, quorums| WrongLog::<V>::new(wrong, id, quorums)),
+        "multi" => what.log(move |id, quorums| WrongLog::<V>::with_options(wrong, id, quorums, log)),
         "raft" => what.log(move |id, quorums| WrongRaft::<V>::new(wrong, id, quorums)),
         _ => unreachable!("{protocol} has no mutants"),
     }
@@ -99,5 +123,9 @@ where
 {
     fn leads(&self) -> Option<Ballot> {
         self.replica().leads()
+    }
+
+    fn with_changes(self) -> Self {
+        Self { replica: self.replica.with_changes(), ..self }
     }
 }

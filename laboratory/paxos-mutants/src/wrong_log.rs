@@ -1,5 +1,7 @@
-//! A replica of Multi-Paxos in a wrapper that makes one mistake. `rules.rs` contains the possible mistakes.
+//! A replica of Multi-Paxos in a wrapper that makes one mistake. `rules.rs` and `members.rs` contain the possible
+//! mistakes.
 
+mod members;
 mod rules;
 mod snapshot;
 
@@ -20,7 +22,9 @@ impl<V: Value> WrongLog<V> {
         Self::with_options(wrong, id, quorums, Options::default())
     }
 
-    pub(crate) fn with_options(wrong: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
+    /// The same as [`new`](Self::new), with these options.
+    #[must_use]
+    pub fn with_options(wrong: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
         let replica = Replica::new(id, quorums, options).leased(wrong.is_some_and(Mutant::has_leases));
         Self { wrong, quorums, replica, notes: Notes::new(options) }
     }

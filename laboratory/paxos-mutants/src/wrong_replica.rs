@@ -136,6 +136,14 @@ where
         R::unasked()
     }
 
+    fn first_members(&self) -> Option<String> {
+        self.replica.first_members()
+    }
+
+    fn change_of_members(&self, value: &R::Decree) -> Option<String> {
+        self.replica.change_of_members(value)
+    }
+
     fn without_memory(&self, life: u64) -> Option<Self> {
         self.without_disk(life)
     }

@@ -10,7 +10,7 @@ use std::{
 use paxos_cas::Edit;
 use paxos_check::{Checkable, Limits, Verdict, check};
 use paxos_messages::{Fact, Memory, Observed, Phase};
-use paxos_mutants::{Home, Mutant, Wrong, WrongCas, WrongFast, WrongLog, WrongRaft};
+use paxos_mutants::{Home, Mutant, Subject as _, Wrong, WrongCas, WrongFast, WrongLog, WrongRaft};
 use paxos_process::{Effects, EffectsOf, EventOf, NodeId, Process};
 use paxos_quorums::Quorums;
 
@@ -76,6 +76,12 @@ where
     fn unasked() -> Vec<R::Decree> {
         same(R::unasked(), W::unasked())
     }
+    fn first_members(&self) -> Option<String> {
+        same(self.0.first_members(), self.1.first_members())
+    }
+    fn change_of_members(&self, value: &R::Decree) -> Option<String> {
+        same(self.0.change_of_members(value), self.1.change_of_members(value))
+    }
     fn without_memory(&self, life: u64) -> Option<Self> {
         Some(Self(self.0.without_memory(life)?, self.1.without_memory(life)?))
     }
@@ -102,6 +108,12 @@ fn compare(mutant: Mutant, wrong: Option<Mutant>, depth: usize) -> bool {
         }),
         "cas" => search(mutant, depth, |id, quorums| {
             Both(paxos_cas::Replica::<char, Edit, Vec<Edit>>::new(id, quorums), WrongCas::new(wrong, id, quorums))
+        }),
+        "multi" if mutant.changes_members() => search(mutant, depth, |id, quorums| {
+            let window = mutant.scenario().and_then(|scenario| scenario.window()).expect("a window");
+            let options = paxos_multi::Options { window, ..paxos_multi::Options::default() };
+            let replica = paxos_multi::Replica::<String>::new(id, quorums, options);
+            Both(replica.with_changes(), WrongLog::with_options(wrong, id, quorums, options).with_changes())
         }),
         "multi" => search(mutant, depth, |id, quorums| {
             let replica = paxos_multi::Replica::<char>::new(id, quorums, paxos_multi::Options::default());

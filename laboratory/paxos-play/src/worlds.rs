@@ -1,6 +1,6 @@
 //! Creates the simulated cluster of a script or a recorded run, also for mutants.
 
-use paxos_catalogue::Options;
+use paxos_catalogue::{Options, acceptors};
 pub use paxos_mutants::visit;
 use paxos_mutants::{Mutant, store_world};
 use paxos_quick::{
@@ -24,9 +24,17 @@ pub fn enter<W: InWorld>(header: &Header, correct: bool, what: W) -> Result<W::O
     if mutant.protocol() != protocol {
         return Err(format!("{mutant} is a mutant of protocol {}", mutant.protocol()));
     }
-    Options::of(header)?;
+    let options = Options::of(header)?;
     let wrong = Some(mutant).filter(|_| !correct);
     let rule = wrong.map_or_else(|| "None::<Mutant>".to_owned(), |mutant| format!("Some(Mutant::{mutant})"));
+    if mutant.changes_members() {
+        let (quorums, log) = (acceptors(header)?, options.log);
+        let first = format!("quorums.rule().of(NodeSet::first({})).expect(\"quorums\")", quorums.members().len());
+        let make = format!("WrongLog::with_options({rule}, id, {first}, {log:?}).with_changes()");
+        let uses = vec!["paxos_multi::Options", "paxos_mutants::{Mutant, Subject, WrongLog}"];
+        let kind = Kind::new(uses, "WrongLog<String>", make);
+        return Ok(visit(protocol, wrong, &options, Inside { what, setting, quorums, kind }));
+    }
     if let Some((uses, process)) = paxos_mutants::in_rust(protocol) {
         let make = format!("{}::new({rule}, id, quorums)", process.trim_end_matches("<String>"));
         let kind = Kind::new(uses.to_vec(), process, make);

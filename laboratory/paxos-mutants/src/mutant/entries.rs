@@ -1,7 +1,8 @@
 //! All mutants, each with the place where its mistake can be seen.
 
 use paxos_sim::Invariant::{
-    Agreement, ChosenStaysChosen, FreshReads, LogsArePrefixes, OneValuePerBallot, OnlyChosenIsLearned, PromisesOnlyGrow,
+    Agreement, ChosenStaysChosen, DurableBeforeVote, FreshReads, LogsArePrefixes, OneValuePerBallot,
+    OnlyChosenIsLearned, PromisesOnlyGrow,
 };
 
 use super::{
@@ -42,8 +43,31 @@ const BACK: Asks = &[(3, "campaign"), (3, "propose a"), (1, "campaign"), (1, "ca
 /// Node 2 gets `b` chosen after node 1 was elected. Then a client reads at node 1.
 const OUTDATED: Asks = &[(1, "campaign"), (2, "campaign"), (2, "propose b"), (1, "read 1")];
 
+/// Node 1 makes itself the only voter.
+const ALONE: Asks = &[(1, "campaign"), (1, "propose members 1: n1")];
+/// Node 1 replaces two voters by n4, and proposes `a`.
+const AWAY: Asks = &[(1, "campaign"), (1, "propose members 1: n3 n4"), (1, "propose a")];
+/// Node 1 removes itself, and proposes `a`.
+const LEAVES: Asks = &[(1, "campaign"), (1, "propose members 1: n2 n3"), (1, "propose a")];
+/// The requests of `AWAY` with a window of two slots, so `a` is in a slot of the old voters. Then node 3 starts an election.
+const OPEN: Asks = &[(1, "campaign"), (1, "propose members 1: n3 n4, window 2"), (1, "propose a"), (3, "campaign")];
+/// Node 1 proposes two changes for the same members, and then `a`.
+const BOTH: Asks = &[
+    (1, "campaign"),
+    (1, "propose members 1: n1 n2, window 2"),
+    (1, "propose members 1: n1, window 2"),
+    (1, "propose a"),
+];
+/// Node 1 replaces the other two voters.
+const OTHERS: Asks = &[(1, "campaign"), (1, "propose members 1: n1 n4 n5")];
+
 const fn log(requests: Asks) -> Scenario {
     Scenario::log("multi", requests)
+}
+
+/// A log that begins with the members n1, n2 and n3. The other nodes can join it.
+const fn changing(nodes: u8, requests: Asks) -> Scenario {
+    Scenario { nodes, ..log(requests) }
 }
 
 const fn raft(requests: Asks) -> Scenario {
@@ -61,6 +85,7 @@ macro_rules! mutants {
         /// - F: Fast Paxos
         /// - C: CASPaxos
         /// - L: the implementation of a log
+        /// - G: a change of the members of Multi-Paxos
         /// - R: Raft
         /// - S: the service on a log
         /// - V: a rule that is needed for progress
@@ -129,6 +154,16 @@ mutants! {
     L7 => World(log(LATE), OnlyChosenIsLearned),
     L8 => Story(Scenario { crash: Crash::AnyMoment, ..log(FAR) }, OneValuePerBallot),
     L9 => World(log(OUTDATED), FreshReads),
+    // A change of the members of Multi-Paxos.
+    G1 => World(changing(3, ALONE), OnlyChosenIsLearned),
+    G2 => World(changing(4, AWAY), OnlyChosenIsLearned),
+    G3 => Story(changing(5, OTHERS), Agreement),
+    G4 => World(changing(4, OPEN), Agreement),
+    G5 => World(changing(3, LEAVES), OnlyChosenIsLearned),
+    G6 => Story(changing(4, AWAY), OnlyChosenIsLearned),
+    G7 => World(changing(3, BOTH), OnlyChosenIsLearned),
+    G8 => World(changing(4, &[(1, "campaign"), (1, "propose members 1: n1 n4")]), DurableBeforeVote),
+    G9 => Story(changing(5, OTHERS), FreshReads),
     // Raft. R1 to R6 each leave out a rule that takes only one line in Figure 2 of the Raft paper. R7 and R8 each leave
     // out a rule for reads (§8 of the paper).
     R1 => World(Scenario { crash: Crash::Synced, ..raft(FAR) }, OneValuePerBallot),

@@ -1,5 +1,5 @@
-//! All mistakes that a mutant of Multi-Paxos can make. In each function, the last line or the last arm of the `match`
-//! is the correct rule, which changes nothing.
+//! The mistakes that a mutant of Multi-Paxos can make with fixed members. In each function, the last line or the last arm
+//! of the `match` is the correct rule, which changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +27,7 @@ struct Led {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Notes<V> {
     /// The nodes that have voted in each slot and ballot, as far as this node knows.
-    votes: BTreeMap<(Slot, Ballot), NodeSet>,
+    pub(super) votes: BTreeMap<(Slot, Ballot), NodeSet>,
     /// The slots that M14 has delivered to the application as soon as a quorum had voted in them.
     delivered: BTreeSet<Slot>,
     /// The value that this node has proposed in each slot.
@@ -49,6 +49,7 @@ impl<V: Value> Rules<Replica<V>> for WrongLog<V> {
 
     fn hears(&mut self, event: Event<V>, out: &mut Effects<V>) -> Vec<Event<V>> {
         match (self.wrong, event) {
+            (Some(wrong), event) if wrong.changes_members() => self.during_a_change(wrong, event, out),
             (Some(wrong), Event::Receive { from, message }) => self.receives(wrong, from, message, out),
             (Some(Mutant::V1), Event::Timeout(Timer::Election)) if self.replica.leads().is_some() => {
                 out.set_timer(Timer::Election); // it still leads, because no node has refused its ballot
