@@ -1,6 +1,7 @@
 //! The claims: all searches of the model checker that the workspace relies on, with their expected results.
 
 mod log;
+mod members;
 
 use std::{io, path::Path};
 
@@ -12,6 +13,7 @@ use paxos_quorums::Quorums;
 use paxos_sim::{Bounds, Disk, Loopback, Setting, World};
 
 pub use log::{instances, multi, raft};
+pub use members::{changeable, members};
 
 use crate::changed::{Change, Changed};
 
@@ -29,6 +31,8 @@ pub enum Protocol {
     Quiet(Bounds<multi::Request<char>>),
     /// The same as `Quiet`, but the leader is thrifty: it sends its proposals only to as many acceptors as it needs.
     Thrifty(Bounds<multi::Request<char>>),
+    /// Multi-Paxos whose members change. The log begins with this many of the nodes: see [`changeable`].
+    Changing(u8, Bounds<multi::Request<char>>),
     /// A log without a leader, in which Basic Paxos decides each slot.
     OfBasic(Bounds<multi::Request<char>>),
     /// A log without a leader, in which Fast Paxos decides each slot.
@@ -118,6 +122,7 @@ impl Claim {
             }
             Protocol::Thrifty(bounds) => search
                 .run("multi, quiet, thrifty", bounds, |id, quorums| Changed(log(id, quorums).thrifty(true), Quiet)),
+            Protocol::Changing(first, bounds) => search.run("multi, changing", bounds, |id, _| changeable(id, *first)),
             Protocol::OfBasic(bounds) => {
                 search.run("log of basic", bounds, |id, quorums| instances::OfBasic::new(id, quorums, options))
             }
@@ -203,10 +208,10 @@ pub fn rivals(proposers: u8) -> Bounds<Request<char>> {
     Bounds::requests((1..=proposers.min(26)).map(request).collect())
 }
 
-/// All claims: those of Basic Paxos, Fast Paxos, Multi-Paxos, logs without a leader, Raft and CASPaxos.
+/// All claims: those of Basic Paxos, Fast Paxos, Multi-Paxos and its changes, logs without a leader, Raft and CASPaxos.
 #[must_use]
 pub fn all() -> Vec<Claim> {
-    [basic(), fast(), multi(), instances(), raft(), cas()].concat()
+    [basic(), fast(), multi(), members(), instances(), raft(), cas()].concat()
 }
 
 /// The claim with this name.

@@ -37,9 +37,9 @@ fn the_checker_finds_each_shortest_run() {
     }
 }
 
-/// The mutants with the longest searches, the longest one first. All searches together take five seconds. These six
-/// take four of them, and the first one takes two.
-const LONG: [Mutant; 6] = [Mutant::B2, Mutant::L7, Mutant::B1, Mutant::R4, Mutant::M1, Mutant::M19];
+/// The mutants with the longest searches, the longest one first. Each of the others takes a fraction of a second.
+const LONG: [Mutant; 8] =
+    [Mutant::G7, Mutant::G5, Mutant::B2, Mutant::L7, Mutant::B1, Mutant::R4, Mutant::M1, Mutant::M19];
 
 /// With `PAXOS_FULL=1`, the correct replicas must survive hundreds of random runs. `the_kill_matrix` uses only one seed
 /// for each mutant.
@@ -177,7 +177,7 @@ fn stored_scripts_show_their_mistakes() {
         if tell(mutant, mutant.script(), false).is_ok() && matches!(mutant.home(), Home::World(..)) {
             use Mutant::*;
             assert!(
-                [A1, A2, M7, M8, M9, M9b, F1, M14, M15, M16, M17, L6, R3, R4, R6, R7, R8, C2].contains(&mutant),
+                [A1, A2, M7, M8, M9, M9b, F1, M14, M15, M16, M17, L6, R3, R4, R6, R7, R8, C2, G1].contains(&mutant),
                 "{mutant}: a wrong acceptor, proposer or driver sends a message that the correct one does not send. So \
                  the script stops, unless the mistake is in a learner or in an answer, or comes at the very end"
             );

@@ -134,6 +134,47 @@ fn the_question_names_a_value_of_a_log() {
     assert_eq!((question.text.as_str(), question.is_so), ("Is a chosen in s1 now?", false));
 }
 
+/// The buttons of the page add a node and remove the leader, in both logs.
+#[test]
+fn the_members_change_with_the_requests_of_the_page() {
+    for protocol in ["multi\noption window 2", "raft"] {
+        let head = format!("protocol {protocol}\nnodes 4\ndisk at-once\nloopback at-once\noption members 3\n");
+        let mut board = board(&head).expect("a head");
+        let button = |view: View, node: usize, name: &str| {
+            view.nodes[node].requests.iter().find(|request| request.name == name).expect("a button").clone()
+        };
+        assert!(button(board.view(), 3, "Add").why_not.is_some_and(|why| why.starts_with("no node leads")));
+        for (node, name, roles) in [
+            (0, "Lead", ["voter", "voter", "voter", "spare"]),
+            (3, "Add", ["voter", "voter", "voter", "learner"]),
+            (3, "Make voter", ["voter"; 4]),
+            (0, "Remove", ["removed", "voter", "voter", "voter"]),
+        ] {
+            let command = button(board.view(), node, name).command;
+            for command in [command.as_str(), "stabilize", "fire n1 Heartbeat", "stabilize"] {
+                // After it has handed over, n1 has no such timer.
+                assert!(board.apply(command).is_ok() || command.starts_with("fire"), "{command}");
+            }
+            let shown: Vec<_> = board.view().nodes.iter().filter_map(|node| node.role).collect();
+            assert_eq!(shown, roles, "{protocol}: {name}");
+        }
+        assert!(board.view().about.ends_with("Voters: n2, n3, n4. Any 2 of 3 voters are a quorum"));
+    }
+}
+
+/// In G6, two of the first three members vote for `a` in a slot of n3 and n4. In G3, two of five nodes are a quorum.
+#[test]
+fn only_the_voters_of_a_slot_choose_its_value() {
+    let view = shown(&mutant("G6")).view;
+    let question = view.question.expect("the votes show it");
+    assert_eq!(question.why, "Only n2, n3 voted for a in b1.3. Only votes of n3, n4 count in s1.");
+    assert!(view.drawing.contains("s0: members 1") && !view.drawing.contains("s1: a is chosen"));
+    let view = shown(&mutant("G3")).view;
+    let chosen = view.chosen.expect("the votes show it");
+    assert_eq!(chosen.iter().map(|it| it.value.as_str()).collect::<Vec<_>>(), ["members 1: n1 n4 n5", "a", "b"]);
+    assert!(view.drawing.contains("s1: a is chosen"));
+}
+
 /// In the text of a message, `chosen s0` means that no slot is known to be chosen. A student would read the opposite.
 #[test]
 fn a_card_does_not_say_that_an_empty_slot_is_chosen() {

@@ -202,6 +202,28 @@ testPage("a command for all disks is explained", hash(book("promise-after-sync")
   assert.equal(await page.value(hint), "Next, all disks sync.");
 });
 
+testPage("a student adds a node and removes the leader", "", async (page) => {
+  const select = (/** @type {string} */ name, /** @type {string} */ choice) => page.value(`(() => {
+    const list = document.querySelector("[name=${name}]");
+    list.selectedIndex = [...list.options].findIndex((option) => option.text.startsWith("${choice}"));
+    list.dispatchEvent(new Event("change"));
+  })()`);
+  const shows = (/** @type {string} */ label) => page.until(`Boolean(document.querySelector('[aria-label^="Node ${label}"]'))`);
+  await page.click("New run…");
+  await select("protocol", "Multi-Paxos");
+  await select("members", "can change");
+  await page.click("Begin");
+  await shows("n4, spare");
+  for (const [button, result] of [["Ask n1 to lead", "n1, voter, leads"], ["Ask the leader to add n4 as a learner", "n4, learner"],
+    ["Ask the leader to remove n1", "n1, old voter"]]) {
+    const before = await page.value("location.hash");
+    await page.click(button);
+    await page.until(`location.hash !== ${JSON.stringify(before)}`);
+    await page.click("Finish");
+    await shows(result);
+  }
+});
+
 testPage("a stored run can be chosen as a broken rule, and a rule brings its cluster", "", async (page) => {
   const choose = (/** @type {string} */ rule) => page.value(`(() => {
     const rules = document.querySelector("[name=mutant]");

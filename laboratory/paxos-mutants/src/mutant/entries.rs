@@ -158,11 +158,11 @@ mutants! {
     G1 => World(changing(3, ALONE), OnlyChosenIsLearned),
     G2 => World(changing(4, AWAY), OnlyChosenIsLearned),
     G3 => Story(changing(5, OTHERS), Agreement),
-    G4 => World(changing(4, OPEN), Agreement),
+    G4 => Story(changing(4, OPEN), Agreement),
     G5 => World(changing(3, LEAVES), OnlyChosenIsLearned),
     G6 => Story(changing(4, AWAY), OnlyChosenIsLearned),
     G7 => World(changing(3, BOTH), OnlyChosenIsLearned),
-    G8 => World(changing(4, &[(1, "campaign"), (1, "propose members 1: n1 n4")]), DurableBeforeVote),
+    G8 => World(changing(4, &[(1, "campaign"), (1, "propose members 1: n1 n2 n4")]), DurableBeforeVote),
     G9 => Story(changing(5, OTHERS), FreshReads),
     // Raft. R1 to R6 each leave out a rule that takes only one line in Figure 2 of the Raft paper. R7 and R8 each leave
     // out a rule for reads (§8 of the paper).

@@ -41,7 +41,7 @@ impl<V: Value> WrongLog<V> {
             }
             // The candidate does not wait for some nodes, as if they had promised and reported no vote.
             (Mutant::G3 | Mutant::G4, &Message::Promise { ballot, until: until @ Until::End, .. }) if from == id => {
-                let promise = Message::Promise { ballot, from: learned, until, chosen: learned, accepted: None };
+                let promise = Message::Promise { ballot, from: learned, until, chosen: Slot(0), accepted: None };
                 Some((if wrong == Mutant::G3 { joining } else { leaving }, promise))
             }
             (Mutant::G6, Message::SnapshotAndMembers(part, _)) => {
