@@ -1,10 +1,12 @@
 //! Tests of whole clusters: links that fail in every pattern, and changes of the leader.
 //!
 //! The other files test single parts (`tests/parts.rs`), crashes (`tests/restarts.rs`), leaders that ask only as many
-//! acceptors as they need (`tests/thrifty.rs`), and messages for several slots (`tests/joined.rs`). The scripts in the
+//! acceptors as they need (`tests/thrifty.rs`), messages for several slots (`tests/joined.rs`), and changes of members
+//! (`tests/change.rs`). The scripts in the
 //! folder `tests/rare` are runs that random searches do not find. The tests of `paxos-models` measure the cost of a
 //! command.
 
+mod change;
 mod joined;
 mod parts;
 mod restarts;

@@ -6,17 +6,15 @@ use paxos_kv::Batch;
 use paxos_models::simulated;
 use paxos_sim::timed::{System, simulate};
 
-/// Checks that no run has a violation, and that the voters change once in a run on average.
+/// Checks that no run has a violation, and that the voters change at least once in a run on average.
 fn sweep<S: System>(system: &S, seeds: u64, changes: impl Fn(&S::Load) -> u64) {
     let seeds = if std::env::var_os("PAXOS_FULL").is_some() { seeds } else { seeds / 4 };
-    let seeds = std::env::var("SEEDS").map_or(seeds, |seeds| seeds.parse().unwrap());
     let mut all = 0;
     for seed in 0..seeds {
         let run = simulate(system, seed, &mut ());
         assert_eq!(run.violation, None, "seed {seed}");
         all += changes(&run.load);
     }
-    println!("{all} in {seeds}");
     assert!(seeds <= all, "only {all} changes in {seeds} runs");
 }
 
@@ -32,7 +30,20 @@ fn multi_changes_its_members() {
 }
 
 #[test]
+fn raft_changes_its_members() {
+    for leased in [false, true] {
+        let system = simulated::multi(3, |id, quorums, options| {
+            paxos_raft::Replica::new(id, quorums, options).leased(leased).changeable(Commands::text())
+        });
+        sweep(&system.spare(3), 60, simulated::MultiLoad::changes);
+    }
+}
+
+#[test]
 fn the_store_changes_its_members() {
+    let log = |id, quorums, options| paxos_raft::Replica::new(id, quorums, options).changeable(Batch::CHANGES);
+    let store = |id, quorums, options| simulated::service(log)(id, quorums, options).changeable();
+    sweep(&simulated::kv(3, simulated::STORE, store).spare(3), 40, simulated::KvLoad::changes);
     let log = |id, quorums, options| paxos_multi::Replica::new(id, quorums, options).changeable(Batch::CHANGES);
     let store = |id, quorums, options| simulated::service(log)(id, quorums, options).changeable();
     sweep(&simulated::kv(3, simulated::STORE, store).spare(3), 60, simulated::KvLoad::changes);
