@@ -106,7 +106,7 @@ impl Contender {
     }
 
     fn run(&self, setting: &Setting, seed: u64, is_real: bool) -> Result<Outcome, String> {
-        let order = Order { setting, quorums: self.quorums_of(setting)?, seed, is_real };
+        let order = Order { contender: self, setting, quorums: self.quorums_of(setting)?, seed, is_real };
         // All logs have the same limits for their batches.
         let Setting { pipeline, batch, .. } = *setting;
         let store = paxos_kv::Options { pipeline, batch_commands: batch, ..paxos_kv::Options::default() };
@@ -124,6 +124,7 @@ impl Contender {
 
 /// A run in this process.
 struct Order<'a> {
+    contender: &'a Contender,
     setting: &'a Setting,
     quorums: Quorums,
     seed: u64,
@@ -135,8 +136,12 @@ impl Visitor<String> for Order<'_> {
     type Output = Result<Outcome, String>;
 
     fn store<P: StoreNode>(self, make: impl Make<P>) -> Self::Output {
-        let Self { setting, quorums, seed, is_real } = self;
+        let Self { contender, setting, quorums, seed, is_real } = self;
         let make = |id| make(id, quorums);
-        if is_real { real::on_threads(setting, seed, make) } else { Ok(simulate(setting, quorums, seed, make)) }
+        if is_real {
+            real::on_threads(setting, seed, make)
+        } else {
+            Ok(simulate(contender, setting, quorums, seed, make))
+        }
     }
 }

@@ -114,8 +114,8 @@ impl Setting {
         };
         let fault = Fault::parse(fault).filter(|fault| self.can_fail(fault)).ok_or_else(|| {
             format!(
-                "expected crash N, replace N, crash-leader, restart, cut N M, heal, slow N TIMES, slow-disk N TIMES or \
-                 slow-link N BYTES, with nodes from 1 to {}",
+                "expected crash N, replace N, crash-leader, restart, cut N M, heal, slow N TIMES, slow-disk N TIMES, \
+                 slow-link N BYTES, add N, remove N or swap OLD NEW, with nodes from 1 to {}",
                 self.nodes.len()
             )
         })?;
@@ -130,8 +130,8 @@ impl Setting {
     pub(crate) fn can_fail(&self, fault: &Fault) -> bool {
         let is_node = |node: &u8| (1..=self.nodes.len()).contains(&(*node).into());
         match fault {
-            Fault::Crash(node) | Fault::Replace(node) => is_node(node),
-            Fault::Cut(one, other) => is_node(one) && is_node(other),
+            Fault::Crash(node) | Fault::Replace(node) | Fault::Add(node) | Fault::Remove(node) => is_node(node),
+            Fault::Cut(one, other) | Fault::Swap(one, other) => is_node(one) && is_node(other),
             Fault::Slow(node, times) | Fault::SlowDisk(node, times) => is_node(node) && 0 < *times,
             Fault::SlowLink(node, rate) => is_node(node) && 0 < *rate,
             Fault::CrashLeader | Fault::Restart | Fault::Heal => true,

@@ -4,7 +4,7 @@
 //! [`contenders`]. Then the simulator, the real nodes, the scenarios, the report and `tests/theory.rs` can use it.
 
 use paxos_catalogue::Protocol;
-use paxos_process::NodeSet;
+use paxos_kv::members::Objection;
 use paxos_quorums::{Quorums, Rule};
 
 use crate::{Setting, wrong::Mistake};
@@ -97,13 +97,16 @@ impl Contender {
 
     /// The rule for its quorums, for this number of nodes.
     pub(crate) fn rule(&self, nodes: u8) -> Rule {
-        if self.is_flexible { Rule::Flexible(nodes - 1, 2) } else { self.protocol.quorums() }
+        if self.is_flexible { Rule::Flexible(nodes.saturating_sub(1), 2) } else { self.protocol.quorums() }
     }
 
-    /// The quorums for the nodes of this setting.
+    /// The quorums for the first members of this setting.
     pub(crate) fn quorums_of(&self, setting: &Setting) -> Result<Quorums, String> {
-        let nodes = u8::try_from(setting.nodes.len()).unwrap_or(u8::MAX);
-        self.rule(nodes).of(NodeSet::first(nodes)).map_err(|error| format!("{}: {error}", self.title))
+        if !self.protocol.has_leader() && setting.faults.iter().any(|(_, fault)| fault.change().is_some()) {
+            return Err(format!("{}: {}", self.title, Objection::Fixed));
+        }
+        let nodes = setting.first_members();
+        self.rule(nodes.len() as u8).of(nodes).map_err(|error| format!("{}: {error}", self.title))
     }
 }
 

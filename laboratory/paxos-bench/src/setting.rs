@@ -1,5 +1,6 @@
 //! The settings that are the same for every protocol in a comparison.
 
+use paxos_process::{NodeId, NodeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::{MICROSECOND, MILLISECOND, Network, Reads, Region, SECOND, Time, Workload};
@@ -140,9 +141,33 @@ pub enum Fault {
     /// A crashed node gets a new disk, so it restarts without its data. If its protocol has no rule for this, the node
     /// stays down.
     Replace(u8),
+    /// This node is no member at the beginning. Now it gets the log as a learner, and then becomes a voter.
+    Add(u8),
+    /// This node is removed from the members.
+    Remove(u8),
+    /// The second node is added, and takes the place of the first one.
+    Swap(u8, u8),
+}
+
+impl Fault {
+    /// If this is a change of members: the node that joins, and the node that leaves.
+    pub(crate) const fn change(&self) -> Option<(Option<NodeId>, Option<NodeId>)> {
+        match *self {
+            Self::Add(new) => Some((Some(NodeId(new)), None)),
+            Self::Remove(old) => Some((None, Some(NodeId(old)))),
+            Self::Swap(old, new) => Some((Some(NodeId(new)), Some(NodeId(old)))),
+            _ => None,
+        }
+    }
 }
 
 impl Setting {
+    /// The nodes that are members from the beginning.
+    pub(crate) fn first_members(&self) -> NodeSet {
+        let later = self.faults.iter().filter_map(|(_, fault)| fault.change()?.0);
+        later.fold(NodeSet::first(self.nodes.len().min(63) as u8), NodeSet::without)
+    }
+
     /// Whether leaders have leases.
     pub(crate) fn has_leases(&self) -> bool {
         self.workload.read == Reads::Leased

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use paxos_kv::{Batch, Command};
+use paxos_kv::{Batch, Command, members::Configuration};
 use paxos_messages::{Ballot, Fact, Slot, Vote, multi::Entry};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
@@ -13,7 +13,7 @@ type Cast = BTreeMap<Vote<Entry<Batch>>, NodeSet>;
 /// The votes of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct Votes {
-    quorums: Quorums,
+    members: Configuration,
     /// For each slot, the votes and the nodes that have cast them. `None` if a value is chosen there.
     slots: BTreeMap<Slot, Option<Cast>>,
     /// The number of slots that were chosen in a fast ballot, and in any ballot.
@@ -22,7 +22,7 @@ pub(crate) struct Votes {
 
 impl Votes {
     pub(crate) const fn new(quorums: Quorums) -> Self {
-        Self { quorums, slots: BTreeMap::new(), chosen: (0, 0) }
+        Self { members: Configuration::first(quorums, 1), slots: BTreeMap::new(), chosen: (0, 0) }
     }
 
     /// Counts the votes of a node. Returns the session and the number of each command that is chosen with these votes.
@@ -41,12 +41,17 @@ impl Votes {
         let Some(votes) = self.slots.entry(slot).or_insert_with(|| Some(Cast::new())) else { return Vec::new() };
         let voters = votes.entry(vote.clone()).or_default();
         voters.insert(node);
-        let is_fast = vote.ballot == Ballot::FAST;
-        if !(if is_fast { self.quorums.is_fast(*voters) } else { self.quorums.is_phase2(*voters) }) {
+        let (is_fast, quorums) = (vote.ballot == Ballot::FAST, self.members.voters(slot));
+        if !(if is_fast { quorums.is_fast(*voters) } else { quorums.is_phase2(*voters) }) {
             return Vec::new();
         }
         self.chosen = (self.chosen.0 + u64::from(is_fast), self.chosen.1 + 1);
         self.slots.insert(slot, None);
+        if let Entry::Command(batch) = &vote.value
+            && let Some(next) = batch.change().and_then(|change| self.members.after(slot, &change))
+        {
+            self.members = next;
+        }
         commands(&vote.value)
     }
 }

@@ -34,7 +34,7 @@ const IN_THE_BOOK: [&str; 8] =
     ["rate-3", "regions", "conflict", "slow", "crash-leader", "crash-timeline", "partial", "zones-gone"];
 
 /// The scenarios of a short test. CI runs the tests with `PAXOS_FULL=1`, which includes all scenarios.
-const SHORT: [&str; 4] = ["crash", "partial", "slow", "zones"];
+const SHORT: [&str; 5] = ["crash", "members", "partial", "slow", "zones"];
 
 #[test]
 fn the_expected_results_appear() {

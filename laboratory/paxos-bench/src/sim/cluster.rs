@@ -5,7 +5,7 @@ use std::{ops::RangeInclusive, time::Duration};
 use paxos_catalogue::StoreNode;
 use paxos_kv::Output;
 use paxos_messages::Timed as _;
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_sim::{
     Invariant,
@@ -45,7 +45,9 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
     type Load = Gauges;
 
     fn setting(&self) -> paxos_sim::Setting {
-        paxos_sim::Setting::new(self.quorums)
+        let all = NodeSet::first(self.setting.nodes.len() as u8);
+        let with_spare_nodes = Quorums::majority(all).ok().filter(|_| all != self.quorums.members());
+        paxos_sim::Setting::new(with_spare_nodes.unwrap_or(self.quorums))
     }
 
     fn make(&self, id: NodeId) -> P {
@@ -57,7 +59,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
     }
 
     fn load(&self, _: u64) -> Gauges {
-        Gauges::new(self.quorums)
+        Gauges::new(self.quorums, self.setting.nodes.len())
     }
 
     /// They are checked at the end of the run.

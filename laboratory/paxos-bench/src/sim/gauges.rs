@@ -34,8 +34,7 @@ pub(super) struct Gauges {
 }
 
 impl Gauges {
-    pub(super) fn new(quorums: Quorums) -> Self {
-        let nodes = quorums.members().len();
+    pub(super) fn new(quorums: Quorums, nodes: usize) -> Self {
         Self {
             answers: Vec::new(),
             chosen: Vec::new(),

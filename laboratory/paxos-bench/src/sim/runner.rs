@@ -1,9 +1,9 @@
 //! Runs the steps of `steps` in the simulator: the clients, and their connections to the nodes.
 
-use std::{convert::Infallible, mem::take};
+use std::{collections::VecDeque, convert::Infallible, mem::take};
 
 use paxos_catalogue::StoreNode;
-use paxos_kv::{Ask, Reply, Request};
+use paxos_kv::{Ask, Reply, Request, members::Goal};
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
@@ -14,7 +14,7 @@ use paxos_sim::{
 
 use super::cluster::Cluster;
 use crate::{
-    Did, Fault, Outcome, Region, Setting, Storage, Time, Traffic, Verdict,
+    Contender, Did, Fault, MILLISECOND, Outcome, Region, Setting, Storage, Time, Traffic, Verdict,
     clients::{Alarm, Clients},
     steps::{Due as Planned, OURS, Runner, compare_digests, position, run_steps},
     store::size,
@@ -22,6 +22,7 @@ use crate::{
 
 /// Runs a cluster in the simulator. `make` creates the process of each node, and `seed` determines all random numbers.
 pub(crate) fn simulate<P: StoreNode>(
+    contender: &Contender,
     setting: &Setting,
     quorums: Quorums,
     seed: u64,
@@ -29,9 +30,10 @@ pub(crate) fn simulate<P: StoreNode>(
 ) -> Outcome {
     let (cluster, mut unwatched) = (Cluster { setting, quorums, make }, ());
     let engine = Engine::new(&cluster, cluster.conditions(), !seed, &mut unwatched);
-    let (nodes, clients) = (quorums.members(), Clients::new(setting, seed));
+    let (nodes, clients) = (NodeSet::first(setting.nodes.len() as u8), Clients::new(setting, seed));
+    let (agenda, changes) = (Agenda::new(), VecDeque::new());
     let mut simulation =
-        Simulation { setting, nodes, engine, clients, agenda: Agenda::new(), client_processor: (0, 0) };
+        Simulation { contender, setting, nodes, engine, clients, agenda, changes, client_processor: (0, 0) };
     let Ok(outcome) = run_steps(&mut simulation, setting, Storage::Simulated);
     outcome
 }
@@ -44,17 +46,22 @@ enum Due {
     Answer(NodeId, u64, Reply),
     /// A client has processed an answer.
     Heard(NodeId, u64, Reply),
+    /// The operator takes the next step of a change of members.
+    Operate,
     /// An event that every run has, with simulated or real nodes.
     Planned(Planned),
 }
 
 /// A run in progress.
 struct Simulation<'a, P: StoreNode, M: Fn(NodeId) -> P> {
+    contender: &'a Contender,
     setting: &'a Setting,
     nodes: NodeSet,
     engine: Engine<'a, Cluster<'a, M>>,
     clients: Clients,
     agenda: Agenda<Due>,
+    /// The changes of members that are not complete: the node that joins, and the node that leaves.
+    changes: VecDeque<(Option<NodeId>, Option<NodeId>)>,
     /// The time at which the processor of the clients becomes free, and the time that it has worked since the
     /// measurement began.
     client_processor: (Time, Time),
@@ -89,6 +96,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
                 self.agenda.enter(ends, Due::Heard(node, token, reply));
             }
             Due::Heard(node, token, reply) => self.act(|clients| clients.hear(node, token, reply)),
+            Due::Operate => self.operate(),
             Due::Planned(Planned::Wake(alarm)) => self.act(|clients| clients.wake(alarm)),
             Due::Planned(Planned::Fault(fault)) => self.fail(fault),
             Due::Planned(Planned::Measure) => {
@@ -122,6 +130,25 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
             Fault::SlowLink(node, rate) => self.engine.set_rate(place(node), Some(rate)),
             Fault::Replace(node) if !self.engine.world().is_up(NodeId(node)) => self.engine.refuse(place(node)),
             Fault::Replace(_) => {}
+            Fault::Add(_) | Fault::Remove(_) | Fault::Swap(..) => {
+                self.changes.extend(fault.change());
+                self.agenda.enter(self.now(), Due::Operate);
+            }
+        }
+    }
+
+    /// Asks the leader for the next step of the first change, again and again, as `paxos members` does.
+    fn operate(&mut self) {
+        let Some((joins, leaves)) = self.changes.front().copied() else { return };
+        self.agenda.enter(self.now() + (self.setting.timing.heartbeat / 2).max(MILLISECOND), Due::Operate);
+        let Some(leader) = self.engine.load.leaders.iter().next() else { return };
+        let Some(now) = self.engine.world().process(leader).configuration() else { return };
+        let voters = now.members.voters().union(joins.into_iter().collect()).difference(leaves.into_iter().collect());
+        let (joins, rule) = (joins.map(|node| (node, node.to_string())), self.contender.rule(voters.len() as u8));
+        match (Goal { joins, only_learns: false, leaves, rule: Some(rule) }).next(now) {
+            Ok(Some(next)) => _ = self.engine.request(leader, Request::client(OURS, Ask::Change(Box::new(next))), 0),
+            Ok(None) => _ = self.changes.pop_front(),
+            Err(_) => {} // if this does not end, `compare` reports it
         }
     }
 }
@@ -210,7 +237,8 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
         let checked: Vec<_> =
             Invariant::ALL.into_iter().filter(|invariant| *invariant != Invariant::Validity).collect();
         let violated = self.engine.world().violated(&checked);
-        verdict.agreement = Some(violated.is_none());
+        verdict.agreement = Some(violated.is_none() && self.changes.is_empty());
+        verdict.why.extend(self.changes.drain(..).next().map(|_| "the members could not change as planned".to_owned()));
         verdict.why.extend(violated.map(|invariant| format!("the run violates {invariant}")));
         compare_digests(&self.engine.load.statuses, verdict);
     }
