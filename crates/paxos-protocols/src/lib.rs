@@ -13,9 +13,10 @@
 //! 8. [`fast`]: Fast Paxos. It saves one message delay and needs larger quorums.
 //! 9. [`instances`]: a log of such decisions, without a leader.
 //! 10. [`leader`]: failure detection and reads, for every log with a leader.
-//! 11. [`multi`]: Multi-Paxos, a log with a leader, built from the same roles.
-//! 12. [`raft`]: Raft, for comparison.
-//! 13. [`cas`]: CASPaxos, registers without a log.
+//! 11. [`members`]: the commands that change the members of such a log.
+//! 12. [`multi`]: Multi-Paxos, a log with a leader, built from the same roles.
+//! 13. [`raft`]: Raft, for comparison.
+//! 14. [`cas`]: CASPaxos, registers without a log.
 //!
 //! # A cluster in a `for` loop
 //!

@@ -70,8 +70,10 @@ impl Visitor<String> for Sweeping<'_> {
     }
 
     fn log<P: Log<String>>(self, make: impl Make<P>) -> Self::Output {
-        let make = move |id, quorums, _| make(id, quorums).with_changes();
-        sweep(self.0, |nodes| simulated::multi(nodes, make).spare(self.0.spare))
+        // Looking for changes in all commands takes time, so only a sweep with spare nodes does it.
+        let spare = self.0.spare;
+        let make = move |id, quorums, _| if 0 < spare { make(id, quorums).with_changes() } else { make(id, quorums) };
+        sweep(self.0, |nodes| simulated::multi(nodes, make).spare(spare))
     }
 
     fn registers<P: Registered>(self, make: impl Make<P>) -> Self::Output {
