@@ -4,16 +4,11 @@ use std::fmt;
 
 use paxos_catalogue::{Make, Options, StoreNode, Visitor, enter};
 use paxos_kv::Service;
-use paxos_process::NodeId;
 use paxos_quorums::Quorums;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Cell, Contender, MILLISECOND, Outcome, Processes, Run, SECOND, Setting, Storage,
-    real::{self, threads::on_threads},
-    sim::simulate,
-    store::Store,
-    wrong::Wrong,
+    Cell, Contender, MILLISECOND, Outcome, Processes, Run, SECOND, Setting, Storage, real, sim::simulate, wrong::Wrong,
 };
 
 /// Where the protocols run. The protocols, clients, faults and checks are the same everywhere.
@@ -111,7 +106,7 @@ impl Contender {
     }
 
     fn run(&self, setting: &Setting, seed: u64, is_real: bool) -> Result<Outcome, String> {
-        let order = Order { setting, quorums: self.quorums_of(setting)?, seed, is_real };
+        let order = Order { contender: self, setting, quorums: self.quorums_of(setting)?, seed, is_real };
         // All logs have the same limits for their batches.
         let Setting { pipeline, batch, .. } = *setting;
         let store = paxos_kv::Options { pipeline, batch_commands: batch, ..paxos_kv::Options::default() };
@@ -120,8 +115,7 @@ impl Contender {
             let entered = enter(self.protocol.world(), &options, order);
             return entered.expect("the catalogue has a store on each protocol");
         };
-        let quorums = order.quorums;
-        order.carry_out(|id| {
+        order.store(|id, quorums| {
             let replica = paxos_multi::Replica::new(id, quorums, options.log).leased(options.leases);
             Wrong::new(Service::new(replica, store), mistake)
         })
@@ -130,6 +124,7 @@ impl Contender {
 
 /// A run in this process.
 struct Order<'a> {
+    contender: &'a Contender,
     setting: &'a Setting,
     quorums: Quorums,
     seed: u64,
@@ -141,15 +136,12 @@ impl Visitor<String> for Order<'_> {
     type Output = Result<Outcome, String>;
 
     fn store<P: StoreNode>(self, make: impl Make<P>) -> Self::Output {
-        let quorums = self.quorums;
-        self.carry_out(|id| make(id, quorums))
-    }
-}
-
-impl Order<'_> {
-    /// Runs nodes that `make` creates.
-    fn carry_out<P: Store>(self, make: impl Fn(NodeId) -> P) -> Result<Outcome, String> {
-        let Self { setting, quorums, seed, is_real } = self;
-        if is_real { on_threads(setting, seed, make) } else { Ok(simulate(setting, quorums, seed, make)) }
+        let Self { contender, setting, quorums, seed, is_real } = self;
+        let make = |id| make(id, quorums);
+        if is_real {
+            real::on_threads(setting, seed, make)
+        } else {
+            Ok(simulate(contender, setting, quorums, seed, make))
+        }
     }
 }

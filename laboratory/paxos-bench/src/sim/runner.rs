@@ -1,22 +1,42 @@
 //! Runs the steps of `steps` in the simulator: the clients, and their connections to the nodes.
 
-use std::{convert::Infallible, mem::take};
+use std::{collections::VecDeque, convert::Infallible, mem::take};
 
-use paxos_kv::{Ask, Reply, Request};
+use paxos_catalogue::StoreNode;
+use paxos_kv::{Ask, Reply, Request, members::Goal};
 use paxos_messages::Slot;
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Quorums;
 use paxos_sim::{
-    Invariant, Watch,
+    Invariant,
     timed::{Agenda, Engine, Work},
 };
 
 use super::cluster::Cluster;
 use crate::{
-    Did, Fault, Region, Setting, Storage, Time, Traffic, Verdict,
+    Contender, Did, Fault, MILLISECOND, Outcome, Region, Setting, Storage, Time, Traffic, Verdict,
     clients::{Alarm, Clients},
-    steps::{Due as Planned, OURS, Runner, compare_digests, position},
-    store::{Store, size},
+    steps::{Due as Planned, OURS, Runner, compare_digests, position, run_steps},
+    store::size,
 };
+
+/// Runs a cluster in the simulator. `make` creates the process of each node, and `seed` determines all random numbers.
+pub(crate) fn simulate<P: StoreNode>(
+    contender: &Contender,
+    setting: &Setting,
+    quorums: Quorums,
+    seed: u64,
+    make: impl Fn(NodeId) -> P,
+) -> Outcome {
+    let (cluster, mut unwatched) = (Cluster { setting, quorums, make }, ());
+    let engine = Engine::new(&cluster, cluster.conditions(), !seed, &mut unwatched);
+    let (nodes, clients) = (NodeSet::first(setting.nodes.len() as u8), Clients::new(setting, seed));
+    let (agenda, changes) = (Agenda::new(), VecDeque::new());
+    let mut simulation =
+        Simulation { contender, setting, nodes, engine, clients, agenda, changes, client_processor: (0, 0) };
+    let Ok(outcome) = run_steps(&mut simulation, setting, Storage::Simulated);
+    outcome
+}
 
 /// An event outside of the nodes that is due.
 enum Due {
@@ -26,36 +46,28 @@ enum Due {
     Answer(NodeId, u64, Reply),
     /// A client has processed an answer.
     Heard(NodeId, u64, Reply),
+    /// The operator takes the next step of a change of members.
+    Operate,
     /// An event that every run has, with simulated or real nodes.
     Planned(Planned),
 }
 
 /// A run in progress.
-pub(super) struct Simulation<'a, P: Store, M: Fn(NodeId) -> P> {
+struct Simulation<'a, P: StoreNode, M: Fn(NodeId) -> P> {
+    contender: &'a Contender,
     setting: &'a Setting,
+    nodes: NodeSet,
     engine: Engine<'a, Cluster<'a, M>>,
     clients: Clients,
     agenda: Agenda<Due>,
+    /// The changes of members that are not complete: the node that joins, and the node that leaves.
+    changes: VecDeque<(Option<NodeId>, Option<NodeId>)>,
     /// The time at which the processor of the clients becomes free, and the time that it has worked since the
     /// measurement began.
     client_processor: (Time, Time),
 }
 
-impl<'a, P: Store, M: Fn(NodeId) -> P> Simulation<'a, P, M> {
-    pub(super) fn new(cluster: &'a Cluster<'a, M>, seed: u64, watch: &'a mut dyn Watch<P>) -> Self {
-        Self {
-            setting: cluster.setting,
-            engine: Engine::new(cluster, cluster.conditions(), !seed, watch),
-            clients: Clients::new(cluster.setting, seed),
-            agenda: Agenda::new(),
-            client_processor: (0, 0),
-        }
-    }
-
-    fn nodes(&self) -> impl Iterator<Item = NodeId> + use<P, M> {
-        (1..=self.setting.nodes.len() as u8).map(NodeId)
-    }
-
+impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
     /// Gives the clients what the nodes have produced in the last event.
     fn hear(&mut self) {
         for (session, sequence) in take(&mut self.engine.load.chosen) {
@@ -84,6 +96,7 @@ impl<'a, P: Store, M: Fn(NodeId) -> P> Simulation<'a, P, M> {
                 self.agenda.enter(ends, Due::Heard(node, token, reply));
             }
             Due::Heard(node, token, reply) => self.act(|clients| clients.hear(node, token, reply)),
+            Due::Operate => self.operate(),
             Due::Planned(Planned::Wake(alarm)) => self.act(|clients| clients.wake(alarm)),
             Due::Planned(Planned::Fault(fault)) => self.fail(fault),
             Due::Planned(Planned::Measure) => {
@@ -117,11 +130,30 @@ impl<'a, P: Store, M: Fn(NodeId) -> P> Simulation<'a, P, M> {
             Fault::SlowLink(node, rate) => self.engine.set_rate(place(node), Some(rate)),
             Fault::Replace(node) if !self.engine.world().is_up(NodeId(node)) => self.engine.refuse(place(node)),
             Fault::Replace(_) => {}
+            Fault::Add(_) | Fault::Remove(_) | Fault::Swap(..) => {
+                self.changes.extend(fault.change());
+                self.agenda.enter(self.now(), Due::Operate);
+            }
+        }
+    }
+
+    /// Asks the leader for the next step of the first change, again and again, as `paxos members` does.
+    fn operate(&mut self) {
+        let Some((joins, leaves)) = self.changes.front().copied() else { return };
+        self.agenda.enter(self.now() + (self.setting.timing.heartbeat / 2).max(MILLISECOND), Due::Operate);
+        let Some(leader) = self.engine.load.leaders.iter().next() else { return };
+        let Some(now) = self.engine.world().process(leader).configuration() else { return };
+        let voters = now.members.voters().union(joins.into_iter().collect()).difference(leaves.into_iter().collect());
+        let (joins, rule) = (joins.map(|node| (node, node.to_string())), self.contender.rule(voters.len() as u8));
+        match (Goal { joins, only_learns: false, leaves, rule: Some(rule) }).next(now) {
+            Ok(Some(next)) => _ = self.engine.request(leader, Request::client(OURS, Ask::Change(Box::new(next))), 0),
+            Ok(None) => _ = self.changes.pop_front(),
+            Err(_) => {} // if this does not end, `compare` reports it
         }
     }
 }
 
-impl<P: Store, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
+impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
     type Error = Infallible;
 
     fn now(&self) -> Time {
@@ -158,7 +190,7 @@ impl<P: Store, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
     }
 
     fn start(&mut self) -> Result<(), Infallible> {
-        self.nodes().for_each(|node| self.engine.restart(position(node)));
+        self.nodes.iter().for_each(|node| self.engine.restart(position(node)));
         Ok(())
     }
 
@@ -168,15 +200,11 @@ impl<P: Store, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
     }
 
     fn measured(&mut self) -> Result<Did, Infallible> {
-        let work = self.engine.take_work();
-        let all = |(sent, Work { busy, syncs, syncing, written }): (&Traffic, Work)| Traffic {
-            syncs,
-            syncing,
-            written,
-            busy: Some(busy),
-            ..sent.clone()
+        let (now, work) = (self.now(), self.engine.take_work());
+        let all = |(sent, work): (&Traffic, Work)| {
+            let Work { busy, syncs, syncing, written } = work;
+            Traffic { syncs, syncing, written, busy: Some(busy), ..sent.clone() }
         };
-        let now = self.now();
         let load = &mut self.engine.load;
         Ok(Did {
             traffic: load.traffic.iter().zip(work).map(all).collect(),
@@ -198,7 +226,7 @@ impl<P: Store, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
     /// Also checks the invariants. Only the simulator can do this, because it sees the messages and disks of all nodes.
     fn compare(&mut self, verdict: &mut Verdict) {
         self.engine.load.statuses.clear();
-        for node in self.nodes() {
+        for node in self.nodes {
             self.engine.request(node, Request::client(OURS, Ask::Status), 0);
         }
         self.run_until(1, |_| false);
@@ -209,16 +237,13 @@ impl<P: Store, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
         let checked: Vec<_> =
             Invariant::ALL.into_iter().filter(|invariant| *invariant != Invariant::Validity).collect();
         let violated = self.engine.world().violated(&checked);
-        verdict.agreement = Some(violated.is_none());
+        verdict.agreement = Some(violated.is_none() && self.changes.is_empty());
+        verdict.why.extend(self.changes.drain(..).next().map(|_| "the members could not change as planned".to_owned()));
         verdict.why.extend(violated.map(|invariant| format!("the run violates {invariant}")));
         compare_digests(&self.engine.load.statuses, verdict);
     }
 
     fn crash_all(&mut self) {
-        self.nodes().for_each(|node| self.crash(node));
-    }
-
-    fn storage(&self) -> Storage {
-        Storage::Simulated
+        self.nodes.iter().for_each(|node| self.crash(node));
     }
 }
