@@ -49,6 +49,7 @@ impl Layer {
     pub fn blind_to(self, mutant: Mutant) -> Option<&'static str> {
         let why = match (self, mutant.home()) {
             (Self::Checker, Home::Story(..)) => "its shortest run is too long: there are too many runs of this length",
+            (Self::Linearizability, _) if mutant.changes_members() => "the members of this store do not change",
             (Self::Simulation, Home::Clients) if mutant == Mutant::S2 => return None, // the states of its nodes differ
             (Self::Checker | Self::Simulation, Home::Clients) => "the invariants do not check the answers to clients",
             (Self::Checker | Self::Linearizability, Home::Clocks(_)) => {
@@ -251,6 +252,7 @@ fn references(layer: Layer, effort: Effort) -> Vec<String> {
             let mut clusters = BTreeSet::new();
             for mutant in Mutant::all().filter(|mutant| layer.blind_to(*mutant).is_none()) {
                 let situation = matches!(mutant.home(), Home::Clocks(_) | Home::Time(_)).then_some(mutant);
+                let situation = situation.or(Some(mutant).filter(|mutant| mutant.changes_members()));
                 let cluster = (mutant.protocol(), mutant.scenario().map(|scenario| scenario.nodes), situation);
                 let is_tested = layer == Layer::Linearizability && mutant.home() == Home::Clients;
                 if !is_tested && clusters.insert(cluster) {
@@ -279,7 +281,7 @@ impl Mutant {
 
 /// Runs that show these mistakes are too rare for the number of seeds in the tests. (Four of the seeds kill L9. This is
 /// too few to rely on.)
-const SURVIVE_SIMULATION: [Mutant; 5] = [Mutant::M19, Mutant::L7, Mutant::L8, Mutant::L9, Mutant::R1];
+const SURVIVE_SIMULATION: [Mutant; 6] = [Mutant::M19, Mutant::L7, Mutant::L8, Mutant::L9, Mutant::G9, Mutant::R1];
 /// These mutants break a rule, but hardly any seed of the tests gives a client a wrong answer.
 const SURVIVE_CLIENTS: [Mutant; 11] = {
     use Mutant::{B2, L7, L8, M2, M2b, M6b, M8, M19, R1, R3, R5};
