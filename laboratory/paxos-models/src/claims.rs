@@ -39,6 +39,8 @@ pub enum Protocol {
     OfFast(Bounds<multi::Request<char>>),
     /// Raft.
     Raft(Bounds<multi::Request<char>>),
+    /// Raft whose members change. The log begins with node 1 alone, and a change is its text.
+    Joint(Bounds<multi::Request<String>>),
     /// CASPaxos.
     Cas(Bounds<paxos::cas::Request<char, Edit>>),
 }
@@ -132,6 +134,9 @@ impl Claim {
             Protocol::Raft(bounds) => {
                 search.run("raft", bounds, |id, quorums| raft::Replica::new(id, quorums, options))
             }
+            Protocol::Joint(bounds) => search.run("raft, changing", bounds, |id, _| {
+                raft::Replica::new(id, majority(1), options).changeable(raft::members::Commands::text())
+            }),
             Protocol::Cas(bounds) => search.run("cas", bounds, Register::new),
         }
     }

@@ -76,9 +76,10 @@ pub struct Found {
 impl Search {
     /// Searches the scenario, and passes the progress to `tell` from time to time.
     pub fn run(self, tell: &mut dyn FnMut(&Progress)) -> Found {
-        if let Some(window) = self.scenario.window() {
+        if self.scenario.changes().next().is_some() {
+            let window = self.scenario.window().unwrap_or(Options::default().log.window);
             let log = paxos_multi::Options { window, ..paxos_multi::Options::default() };
-            return visit_changeable(self.mutant, log, Searching(self, tell));
+            return visit_changeable(self.scenario.protocol, self.mutant, log, Searching(self, tell));
         }
         visit::<char, _>(self.scenario.protocol, self.mutant, &Options::default(), Searching(self, tell))
     }

@@ -81,7 +81,9 @@
 //! | Raft: a follower applies all that the leader reports as chosen, even entries that differ from the leader's | R6 |
 //! | Raft: the leader answers reads without a quorum | R7 |
 //! | Raft: a new leader answers reads before an entry of its own term is chosen | R8 |
-//! | Raft: a leader changes the members before an entry of its own term is chosen | none: `cargo paxos check members` searches all runs of a small model |
+//! | Raft: a leader changes the members before an entry of its own term is chosen | J1 |
+//! | Raft: a change of members counts only when it is applied | J2 |
+//! | Raft: in the joint phase, the new voters are enough | J3 |
 //! | a change of members counts before it is chosen, or while the last one is not settled | G1, G7 |
 //! | a leader proposes beyond the window, or after its own removal | G2, G5 |
 //! | during a change, a candidate does not wait for the new voters, or for the old ones | G3, G4 |

@@ -101,10 +101,10 @@ impl Mutant {
         matches!(self.home(), Home::Clocks(_))
     }
 
-    /// Whether the mistake is about a change of the members of Multi-Paxos.
+    /// Whether the mistake is about a change of members.
     #[must_use]
     pub fn changes_members(self) -> bool {
-        self.scenario().is_some_and(|scenario| scenario.protocol == "multi" && scenario.changes().next().is_some())
+        self.scenario().is_some_and(|scenario| scenario.changes().next().is_some())
     }
 
     /// The scenario in which the mistake can be seen, if the mutant has one.

@@ -20,8 +20,14 @@ use crate::{
 /// invariant or the panic message. The cluster has the size of `scenario`. If `wrong` is `None`, the nodes are the real
 /// replicas, without any code for mutants.
 pub(crate) fn simulate(scenario: Scenario, wrong: Option<Mutant>, seeds: Range<u64>) -> Option<(u64, String)> {
-    if let Some(window) = scenario.window() {
-        return visit_changeable(wrong, paxos_multi::Options { window, retain: 0 }, Simulate(scenario, seeds));
+    if scenario.changes().next().is_some() {
+        let window = scenario.window().unwrap_or(Options::default().log.window);
+        return visit_changeable(
+            scenario.protocol,
+            wrong,
+            paxos_multi::Options { window, retain: 0 },
+            Simulate(scenario, seeds),
+        );
     }
     visit(scenario.protocol, wrong, &Options::default(), OfMutants(Simulate(scenario, seeds)))
 }

@@ -35,7 +35,7 @@ pub fn tell(mutant: Mutant, text: &str, is_wrong: bool) -> Result<Tale, ScriptEr
     let script = Script::parse(&text)?;
     if mutant.changes_members() {
         let options = Options::of(&script.header).map_err(|what| ScriptError { line: 0, what })?;
-        return visit_changeable(wrong, options.log, Replay { mutant, script });
+        return visit_changeable(mutant.protocol(), wrong, options.log, Replay { mutant, script });
     }
     if mutant.home() != Home::Clients {
         let options = Options { leases: mutant.has_leases(), ..Options::default() };

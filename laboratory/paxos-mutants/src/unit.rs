@@ -39,6 +39,9 @@ fn checks(wrong: Option<Mutant>) -> Vec<Check> {
             members::checks(|id, quorums, options| WrongLog::with_options(wrong, id, quorums, options))
         }
         Some("multi") => log::checks(|id, quorums| WrongLog::new(wrong, id, quorums)),
+        Some("raft") if wrong.is_some_and(Mutant::changes_members) => {
+            raft::members(|id, quorums| WrongRaft::new(wrong, id, quorums))
+        }
         Some("raft") => raft::checks(|id, quorums| WrongRaft::new(wrong, id, quorums)),
         Some("store") => disk::checks(wrong),
         Some("kv") => service::checks(wrong),
@@ -54,6 +57,7 @@ fn checks(wrong: Option<Mutant>) -> Vec<Check> {
                 log::leases(|id, quorums| log(id, quorums).leased(true)),
                 members::checks(paxos_multi::Replica::new),
                 raft::checks(raft),
+                raft::members(|id, quorums| paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default())),
                 service::checks(None),
                 disk::checks(None),
             ]

@@ -53,13 +53,20 @@ pub fn visit<V: Word, W: Visitor<V>>(protocol: &str, wrong: Option<Mutant>, opti
     }
 }
 
-/// Runs `what` with a log of Multi-Paxos whose members can change. Its commands are strings, because a change is a text.
+/// Runs `what` with a log whose members can change. Its commands are strings, because a change is a text.
 pub(crate) fn visit_changeable<W: Visitor<char>>(
+    protocol: &str,
     wrong: Option<Mutant>,
     log: paxos_multi::Options,
     what: W,
 ) -> W::Output {
     match wrong {
+        None if protocol == "raft" => {
+            what.any(move |id, quorums| paxos_raft::Replica::<String>::new(id, quorums, log).with_changes())
+        }
+        Some(_) if protocol == "raft" => {
+            what.any(move |id, quorums| WrongRaft::<String>::with_options(wrong, id, quorums, log).with_changes())
+        }
         None => what.any(move |id, quorums| paxos_multi::Replica::<String>::new(id, quorums, log).with_changes()),
         Some(_) => {
             what.any(move |id, quorums| WrongLog::<String>::with_options(wrong, id, quorums, log).with_changes())

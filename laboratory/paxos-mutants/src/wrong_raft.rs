@@ -1,5 +1,6 @@
-//! A replica of Raft in a wrapper that makes one mistake. `rules.rs` contains the possible mistakes.
+//! A replica of Raft in a wrapper that makes one mistake. `rules.rs` and `members.rs` contain the possible mistakes.
 
+mod members;
 mod rules;
 
 use paxos_process::{NodeId, Value};

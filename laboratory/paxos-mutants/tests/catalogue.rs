@@ -96,7 +96,7 @@ fn rows(text: &str) -> Vec<Vec<String>> {
 fn names(cell: &str) -> impl Iterator<Item = &str> {
     let is_name = |word: &&str| {
         let digits = word.get(1..).map(|rest| rest.trim_end_matches(['b', 'c', 'd']));
-        word.starts_with(['A', 'B', 'C', 'D', 'F', 'G', 'L', 'M', 'R', 'S', 'V'])
+        word.starts_with(['A', 'B', 'C', 'D', 'F', 'G', 'J', 'L', 'M', 'R', 'S', 'V'])
             && digits.is_some_and(|digits| !digits.is_empty() && digits.chars().all(|digit| digit.is_ascii_digit()))
     };
     cell.split(|c: char| !c.is_alphanumeric()).filter(is_name)
@@ -113,7 +113,7 @@ fn the_catalogue_has_every_mistake_and_every_mutant() {
     let numbers: Vec<u32> = words.filter_map(|word| word.parse().ok()).collect();
     assert_eq!(numbers, (1..=25).collect::<Vec<_>>(), "each number of the catalogue, once and in order");
     let spared = table.iter().filter(|row| row[2].starts_with("none: ")).count();
-    assert_eq!(spared, 2, "a mistake without a mutant has a reason");
+    assert_eq!(spared, 1, "a mistake without a mutant has a reason");
 }
 
 /// The chapter "What tests cannot show" must contain the right numbers for each layer: how many mutants it kills, how

@@ -119,6 +119,10 @@ fn compare(mutant: Mutant, wrong: Option<Mutant>, depth: usize) -> bool {
             let replica = paxos_multi::Replica::<char>::new(id, quorums, paxos_multi::Options::default());
             Both(replica, WrongLog::new(wrong, id, quorums))
         }),
+        _ if mutant.changes_members() => search(mutant, depth, |id, quorums| {
+            let replica = paxos_raft::Replica::<String>::new(id, quorums, paxos_raft::Options::default());
+            Both(replica.with_changes(), WrongRaft::new(wrong, id, quorums).with_changes())
+        }),
         _ => search(mutant, depth, |id, quorums| {
             let replica = paxos_raft::Replica::<char>::new(id, quorums, paxos_raft::Options::default());
             Both(replica, WrongRaft::new(wrong, id, quorums))

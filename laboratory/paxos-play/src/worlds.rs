@@ -32,7 +32,12 @@ pub fn enter<W: InWorld>(header: &Header, correct: bool, what: W) -> Result<W::O
         let first = format!("quorums.rule().of(NodeSet::first({})).expect(\"quorums\")", quorums.members().len());
         let make = format!("WrongLog::with_options({rule}, id, {first}, {log:?}).with_changes()");
         let uses = vec!["paxos_multi::Options", "paxos_mutants::{Mutant, Subject, WrongLog}"];
-        let kind = Kind::new(uses, "WrongLog<String>", make);
+        let kind = if protocol == "raft" {
+            let make = format!("WrongRaft::new({rule}, id, {first}).with_changes()");
+            Kind::new(vec!["paxos_mutants::{Mutant, Subject, WrongRaft}"], "WrongRaft<String>", make)
+        } else {
+            Kind::new(uses, "WrongLog<String>", make)
+        };
         return Ok(visit(protocol, wrong, &options, Inside { what, setting, quorums, kind }));
     }
     if let Some((uses, process)) = paxos_mutants::in_rust(protocol) {

@@ -61,6 +61,9 @@ const BOTH: Asks = &[
 /// Node 1 replaces the other two voters.
 const OTHERS: Asks = &[(1, "campaign"), (1, "propose members 1: n1 n4 n5")];
 
+/// Node 2 makes itself the only voter, and starts a second election.
+const ELECTED_AGAIN: Asks = &[(2, "campaign"), (2, "propose members 1: n2"), (2, "campaign")];
+
 const fn log(requests: Asks) -> Scenario {
     Scenario::log("multi", requests)
 }
@@ -87,6 +90,7 @@ macro_rules! mutants {
         /// - L: the implementation of a log
         /// - G: a change of the members of Multi-Paxos
         /// - R: Raft
+        /// - J: a change of the members of Raft, with joint consensus
         /// - S: the service on a log
         /// - V: a rule that is needed for progress
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -174,6 +178,10 @@ mutants! {
     R6 => World(raft(&[(3, "campaign"), (3, "propose a"), (1, "campaign"), (1, "read 1")]), OnlyChosenIsLearned),
     R7 => World(raft(&[(1, "campaign"), (2, "campaign"), (1, "read 1")]), FreshReads),
     R8 => World(raft(&[(1, "campaign"), (2, "campaign"), (2, "read 1")]), FreshReads),
+    // A change of the members of Raft.
+    J1 => World(Scenario { crash: Crash::Synced, ..raft(ELECTED_AGAIN) }, OnlyChosenIsLearned),
+    J2 => World(raft(&[(1, "campaign"), (1, "propose members 1: n1"), (2, "campaign")]), ChosenStaysChosen),
+    J3 => World(raft(&[(1, "campaign"), (1, "propose members 1: n1")]), OnlyChosenIsLearned),
     // The service on a log: clients get wrong answers, or get them too early.
     S1 => Clients,
     S2 => Clients,

@@ -6,12 +6,13 @@ use paxos_messages::{
 };
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
-use paxos_raft::{Message, Position, Replica, Term};
+use paxos_raft::{Message, Position, Record, Replica, Term};
 
 use super::{
     Check,
     bench::{Bench, Like},
 };
+use crate::Subject;
 
 /// A message from the leader of `term`. If there is a new entry, it follows the position `before`. All slots below
 /// `chosen` are chosen.
@@ -65,5 +66,25 @@ pub(super) fn checks<P: Like<Replica<char>> + Observed>(make: impl Fn(NodeId, Qu
         ("a_new_leader_serves_after_an_entry_of_its_term", !leader.request(Request::Read(1)).outputs(readable)),
         ("entries_of_old_terms_are_not_counted", !leader.receive(2, appended(1)).outputs(chosen)),
         ("a_read_waits_for_a_quorum", !leader.receive(2, appended(2)).request(Request::Read(2)).outputs(readable)),
+    ]
+}
+
+/// Checks of a change of members. n2 and n3 are the old voters that leave.
+pub(super) fn members<P: Like<Replica<String>> + Subject>(make: impl Fn(NodeId, Quorums) -> P) -> Vec<Check> {
+    // The node has a joint entry of term 1 that is not chosen. It campaigns in term 2, and n2 votes for it.
+    let candidate = |voters: &str| {
+        let mut bench = Bench::new(&|id, quorums| make(id, quorums).with_changes(), 3);
+        bench.node.replay(Record::Term(Term(1)));
+        bench.node.replay(Record::Appended(Slot(0), Term(1), Entry::Command(format!("members 1: {voters}"))));
+        bench.request(Request::Campaign);
+        let leads_alone = bench.node.leads().is_some();
+        bench.receive(2, Message::Vote { term: Term(2) });
+        (leads_alone, bench)
+    };
+    let ((leads_alone, leader), (_, without_n4)) = (candidate("n1"), candidate("n1 n4"));
+    vec![
+        ("the_joint_phase_needs_the_old_voters", !leads_alone),
+        ("a_change_counts_as_soon_as_it_is_in_the_log", without_n4.node.leads().is_none()),
+        ("a_new_leader_stays_in_the_joint_phase", !leader.outputs(|output| matches!(output, Output::Chosen { .. }))),
     ]
 }

@@ -23,11 +23,34 @@ pub struct Notes {
     /// A term in which this node leads, and a slot for each node that has answered in this term. Below this slot, the
     /// log of the other node is the same as the log of this node.
     matched: (Term, BTreeMap<NodeId, Slot>),
+    /// A term in which this node is a candidate, and the nodes that have voted for it.
+    votes: (Term, NodeSet),
 }
 
 impl Notes {
     pub(super) const fn new() -> Self {
-        Self { chosen: Slot(0), delivered: Slot(0), matched: (Term(0), BTreeMap::new()) }
+        Self {
+            chosen: Slot(0),
+            delivered: Slot(0),
+            matched: (Term(0), BTreeMap::new()),
+            votes: (Term(0), NodeSet::EMPTY),
+        }
+    }
+
+    /// Notes an answer in `term`. Returns the nodes that have all slots below `matched`.
+    pub(super) fn having(&mut self, from: NodeId, term: Term, matched: Slot) -> NodeSet {
+        if self.matched.0 != term {
+            self.matched = (term, BTreeMap::new());
+        }
+        let end = self.matched.1.entry(from).or_insert(matched);
+        *end = matched.max(*end);
+        self.matched.1.iter().filter(|(_, end)| matched <= **end).map(|(id, _)| *id).collect()
+    }
+
+    /// Notes a vote in `term`. Returns all nodes that have voted in it.
+    pub(super) fn voters(&mut self, from: NodeId, term: Term) -> NodeSet {
+        self.votes = (term, if self.votes.0 == term { self.votes.1 } else { NodeSet::EMPTY }.with(from));
+        self.votes.1
     }
 }
 
@@ -37,6 +60,10 @@ impl<V: Value> Rules<Replica<V>> for WrongRaft<V> {
     fn hears(&mut self, mut event: Event<V>, out: &mut Effects<V>) -> Vec<Event<V>> {
         match (self.wrong, &mut event) {
             (Some(_), Event::Receive { message, .. }) if self.would_stop(message) => return Vec::new(),
+            (Some(Mutant::J2 | Mutant::J3), Event::Receive { from, message }) => {
+                let invented = self.invents(*from, message);
+                return [vec![event], invented].concat();
+            }
             (Some(wrong), Event::Receive { from, message }) => self.receives(wrong, *from, message, out),
             (Some(Mutant::R7), Event::Request(Request::Read(read))) if self.replica.serves() => {
                 out.emit(Output::Readable(*read)); // without asking a quorum whether it still leads
@@ -52,8 +79,10 @@ impl<V: Value> Rules<Replica<V>> for WrongRaft<V> {
     }
 
     fn says(&mut self, out: &mut Effects<V>) {
-        if let Some(Mutant::R3 | Mutant::R6) = self.wrong {
-            self.deliver_chosen(out);
+        match self.wrong {
+            Some(Mutant::R3 | Mutant::R6) => self.deliver_chosen(out),
+            Some(Mutant::J1) => self.ends_joint_phase(out),
+            _ => {}
         }
     }
 
@@ -117,12 +146,8 @@ impl<V: Value> WrongRaft<V> {
         if self.replica.leads().is_none() || term != self.replica.term() {
             return;
         }
-        if self.notes.matched.0 != term {
-            self.notes.matched = (term, BTreeMap::new());
-        }
-        let ends = &mut self.notes.matched.1;
-        let end = ends.entry(from).or_insert(matched);
-        *end = matched.max(*end);
+        self.notes.having(from, term, matched);
+        let ends = &self.notes.matched.1;
         let having = |slot: Slot| ends.iter().filter(|(_, end)| slot <= **end).map(|(id, _)| *id).collect::<NodeSet>();
         let chosen = ends.values().copied().filter(|end| self.quorums.is_phase2(having(*end))).max();
         self.notes.chosen = self.notes.chosen.max(chosen.unwrap_or(Slot(0)));
