@@ -17,7 +17,7 @@ use paxos_process::{Event, TimerOp};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    command, put,
+    apply, command, put,
     scripted::{BALLOT, TestNode},
 };
 
@@ -61,12 +61,6 @@ fn balance(name: &str) -> Query {
 
 fn found(balance: u64) -> Found {
     Found::Value(Some(encoded(&vec![balance])))
-}
-
-fn apply(machine: &mut Machine<Custom<Accounts>>, commands: &[Command]) -> Vec<Outcome> {
-    let mut outcomes = Vec::new();
-    machine.apply(machine.applied(), &Entry::Command(Batch::of(commands)), |outcome| outcomes.push(outcome));
-    outcomes
 }
 
 #[test]
@@ -136,8 +130,7 @@ impl StateMachine for Wrong {
 fn the_digest_covers_the_answers() {
     fn digest<M: StateMachine>() -> u64 {
         let mut machine = Machine::with(Custom::<M>::default());
-        let batch = Batch::of(&[Command::Open { nonce: 1 }, command(0, add("ann", 3))]);
-        machine.apply(Slot(0), &Entry::Command(batch), |_| {});
+        apply(&mut machine, &[Command::Open { nonce: 1 }, command(0, add("ann", 3))]);
         machine.digest()
     }
     assert_ne!(digest::<Accounts>(), digest::<Wrong>());

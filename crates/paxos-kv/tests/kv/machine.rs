@@ -9,13 +9,7 @@ use paxos_kv::{
 use paxos_messages::{Bytes, Slot, multi::Entry};
 use proptest::prelude::*;
 
-use crate::{append, bytes, command, get, put, swap};
-
-fn apply(machine: &mut Machine, commands: &[Command]) -> Vec<Outcome> {
-    let mut outcomes = Vec::new();
-    machine.apply(machine.applied(), &Entry::Command(Batch::of(commands)), |outcome| outcomes.push(outcome));
-    outcomes
-}
+use crate::{append, apply, bytes, command, get, put, swap};
 
 fn apply_one(machine: &mut Machine, command: Command) -> Outcome {
     let mut outcomes = apply(machine, &[command]);
@@ -34,15 +28,13 @@ fn machine() -> Machine {
 fn the_size_of_a_page_is_limited() {
     let mut machine = machine();
     let keys = MAX_PAGE as u64 + 1;
-    let commands: Vec<Command> = (0..keys)
-        .map(|number| Command::Do {
-            session: SessionId(1),
-            sequence: number,
-            acknowledged: number,
-            operation: put(&format!("{number:05}"), ""),
-        })
-        .collect();
-    apply(&mut machine, &commands);
+    for number in 0..keys {
+        let operation = put(&format!("{number:05}"), "");
+        apply_one(
+            &mut machine,
+            Command::Do { session: SessionId(1), sequence: number, acknowledged: number, operation },
+        );
+    }
     let all = Query::Range { start: bytes(""), end: None, limit: u32::MAX };
     let Found::Page(page) = machine.read(&all).unwrap() else { panic!("expected a page") };
     assert_eq!((page.entries.len(), page.next), (MAX_PAGE, Some(bytes("01024"))));

@@ -1,14 +1,21 @@
-//! Tests of the public interface: the state machine, the answers of the service, the client, and whole clusters with
-//! faults.
+//! Tests of the public interface: the state machine, the answers of the service, the client, and whole clusters.
 
+mod cluster;
 mod custom;
-mod faults;
 mod machine;
 mod nodes;
 mod scripted;
 mod service;
 
-use paxos_kv::{Command, Operation, Query, SessionId};
+use paxos_kv::{Batch, Command, Machine, Operation, Outcome, Query, SessionId, State};
+use paxos_messages::multi::Entry;
+
+/// Applies these commands as one batch, and returns their outcomes.
+fn apply<S: State>(machine: &mut Machine<S>, commands: &[Command]) -> Vec<Outcome> {
+    let mut outcomes = Vec::new();
+    machine.apply(machine.applied(), &Entry::Command(Batch::of(commands)), |outcome| outcomes.push(outcome));
+    outcomes
+}
 
 /// The bytes of a text.
 fn bytes(text: &str) -> paxos_messages::Bytes {

@@ -1,24 +1,20 @@
-//! Tests of the client with real nodes. When nodes stop and restart, the client history must be linearizable.
+//! Tests of the client with real nodes.
 
 use std::{
     collections::BTreeMap,
-    future::Future,
     io::{Read, Write},
     net::{Shutdown, SocketAddr, TcpListener, TcpStream},
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst},
     },
     thread,
     time::{Duration, Instant},
 };
 
-use paxos_judge::{Action, Call, End, Verdict, judge};
 use paxos_kv::{
-    Ask, Batch, Command, Found, MAX_KEY, MAX_SESSIONS, Operation, Options, Outcome, Output, Query, Reply, Request,
-    Service,
+    Ask, Batch, Command, MAX_KEY, MAX_SESSIONS, Options, Outcome, Output, Query, Reply, Request, Service,
     client::{Client, Config, Error},
-    history::{answered, operation},
 };
 use paxos_messages::{Bytes, Timed, Timeouts, multi::Record};
 use paxos_multi::Replica;
@@ -158,10 +154,6 @@ impl ProxyState {
     }
 }
 
-fn run<T>(future: impl Future<Output = T>) -> T {
-    Builder::new_current_thread().enable_all().build().unwrap().block_on(future)
-}
-
 /// Waits until a node leads, and returns it.
 async fn leader(client: &Client) -> NodeId {
     let deadline = Instant::now() + Duration::from_secs(60);
@@ -176,123 +168,113 @@ async fn leader(client: &Client) -> NodeId {
     panic!("no node leads");
 }
 
-#[test]
-fn a_client_can_use_all_operations() {
+#[tokio::test]
+async fn a_client_can_use_all_operations() {
     let cluster = Cluster::start(Options::default());
-    run(async {
-        let client = cluster.client();
-        assert_eq!(client.put(bytes("k"), bytes("a")).await, Ok(false));
-        assert_eq!(client.put(bytes("k"), bytes("b")).await, Ok(true));
-        assert_eq!(client.get(bytes("k")).await, Ok(Some(bytes("b"))));
-        assert_eq!(client.compare_and_swap(bytes("k"), Some(bytes("a")), bytes("c")).await, Ok(false));
-        assert_eq!(client.compare_and_swap(bytes("k"), Some(bytes("b")), bytes("c")).await, Ok(true));
-        assert_eq!(client.append(bytes("k"), bytes("d")).await, Ok(2));
-        assert_eq!(client.compare_and_swap(bytes("l"), None, bytes("e")).await, Ok(true));
-        let page = client.range(bytes("k"), None, 9).await.unwrap();
-        assert_eq!(page.entries, [(bytes("k"), bytes("cd")), (bytes("l"), bytes("e"))]);
-        assert_eq!(client.delete(bytes("l")).await, Ok(true));
-        assert_eq!(client.get(bytes("l")).await, Ok(None));
-        client.read_stale(Query::Get { key: bytes("k") }).await.unwrap();
-        let unknown = client.ask_node::<Accounts>(NodeId(2), &"ann".into()).await;
-        assert_eq!(unknown, Err(Error::Failed(paxos_kv::Failure::Unreadable)), "the store has no accounts");
-        let long = Bytes::from(vec![0; MAX_KEY + 1]);
-        assert_eq!(client.get(long.clone()).await, Err(Error::Failed(paxos_kv::Failure::KeyTooLong)));
-        assert_eq!(client.delete(long).await, Err(Error::Failed(paxos_kv::Failure::KeyTooLong)));
-    });
+    let client = cluster.client();
+    assert_eq!(client.put(bytes("k"), bytes("a")).await, Ok(false));
+    assert_eq!(client.put(bytes("k"), bytes("b")).await, Ok(true));
+    assert_eq!(client.get(bytes("k")).await, Ok(Some(bytes("b"))));
+    assert_eq!(client.compare_and_swap(bytes("k"), Some(bytes("a")), bytes("c")).await, Ok(false));
+    assert_eq!(client.compare_and_swap(bytes("k"), Some(bytes("b")), bytes("c")).await, Ok(true));
+    assert_eq!(client.append(bytes("k"), bytes("d")).await, Ok(2));
+    assert_eq!(client.compare_and_swap(bytes("l"), None, bytes("e")).await, Ok(true));
+    let page = client.range(bytes("k"), None, 9).await.unwrap();
+    assert_eq!(page.entries, [(bytes("k"), bytes("cd")), (bytes("l"), bytes("e"))]);
+    assert_eq!(client.delete(bytes("l")).await, Ok(true));
+    assert_eq!(client.get(bytes("l")).await, Ok(None));
+    client.read_stale(Query::Get { key: bytes("k") }).await.unwrap();
+    let unknown = client.ask_node::<Accounts>(NodeId(2), &"ann".into()).await;
+    assert_eq!(unknown, Err(Error::Failed(paxos_kv::Failure::Unreadable)), "the store has no accounts");
+    let long = Bytes::from(vec![0; MAX_KEY + 1]);
+    assert_eq!(client.get(long.clone()).await, Err(Error::Failed(paxos_kv::Failure::KeyTooLong)));
+    assert_eq!(client.delete(long).await, Err(Error::Failed(paxos_kv::Failure::KeyTooLong)));
 }
 
-#[test]
-fn thousands_of_operations_share_a_session() {
+#[tokio::test]
+async fn thousands_of_operations_share_a_session() {
     let cluster = Cluster::start(Options::default());
-    run(async {
-        let client = cluster.client();
-        let mut tasks = JoinSet::new();
-        // These are more operations than fit into the window of a session.
-        for number in 0..3_000_u64 {
-            let client = client.clone();
-            tasks.spawn(async move { client.append(bytes(&(number % 3).to_string()), bytes("x")).await.unwrap() });
-        }
-        let mut lengths = tasks.join_all().await;
-        lengths.sort_unstable();
-        let expected: Vec<u64> = (0..3_000).map(|number| number / 3 + 1).collect();
-        assert_eq!(lengths, expected, "each append is executed once");
-    });
+    let client = cluster.client();
+    let mut tasks = JoinSet::new();
+    // These are more operations than fit into the window of a session.
+    for number in 0..3_000_u64 {
+        let client = client.clone();
+        tasks.spawn(async move { client.append(bytes(&(number % 3).to_string()), bytes("x")).await.unwrap() });
+    }
+    let mut lengths = tasks.join_all().await;
+    lengths.sort_unstable();
+    let expected: Vec<u64> = (0..3_000).map(|number| number / 3 + 1).collect();
+    assert_eq!(lengths, expected, "each append is executed once");
 }
 
-#[test]
-fn without_a_quorum_a_client_reports_the_right_outcome() {
+#[tokio::test]
+async fn without_a_quorum_a_client_reports_the_right_outcome() {
     let mut cluster = Cluster::start(Options::default());
-    run(async {
-        let client = cluster.client();
-        client.put(bytes("k"), bytes("a")).await.unwrap();
-        let hasty = Config { deadline: Duration::from_millis(1_500), ..cluster.config() };
-        let (known, without_session) = (Client::new(hasty.clone()), Client::new(hasty));
-        while known.put(bytes("known"), bytes("")).await.is_err() {} // until it has a session
-        let leads = leader(&client).await;
-        let others: Vec<NodeId> = [1, 2, 3].map(NodeId).into_iter().filter(|node| *node != leads).collect();
-        others.iter().for_each(|node| cluster.stop_node(*node));
+    let client = cluster.client();
+    client.put(bytes("k"), bytes("a")).await.unwrap();
+    let hasty = Config { deadline: Duration::from_millis(1_500), ..cluster.config() };
+    let (known, without_session) = (Client::new(hasty.clone()), Client::new(hasty));
+    while known.put(bytes("known"), bytes("")).await.is_err() {} // until it has a session
+    let leads = leader(&client).await;
+    let others: Vec<NodeId> = [1, 2, 3].map(NodeId).into_iter().filter(|node| *node != leads).collect();
+    others.iter().for_each(|node| cluster.stop_node(*node));
 
-        // A client without a session cannot open one now, so its write is not executed.
-        assert!(matches!(without_session.put(bytes("k"), bytes("b")).await, Err(Error::NotDone(_))));
-        assert!(matches!(without_session.get(bytes("k")).await, Err(Error::NotDone(_))));
-        // The leader proposes the write unless it has noticed the lost quorum. In both cases, the error must be right.
-        let error = known.put(bytes("k"), bytes("c")).await.unwrap_err();
-        others.iter().for_each(|node| cluster.start_node(*node));
-        let value = client.get(bytes("k")).await.unwrap();
-        match error {
-            Error::NotDone(_) => assert_eq!(value, Some(bytes("a"))),
-            Error::Unknown(_) => assert!([Some(bytes("a")), Some(bytes("c"))].contains(&value)),
-            Error::Failed(failure) => panic!("{failure}"),
-        }
-    });
+    // A client without a session cannot open one now, so its write is not executed.
+    assert!(matches!(without_session.put(bytes("k"), bytes("b")).await, Err(Error::NotDone(_))));
+    assert!(matches!(without_session.get(bytes("k")).await, Err(Error::NotDone(_))));
+    // The leader proposes the write unless it has noticed the lost quorum. In both cases, the error must be right.
+    let error = known.put(bytes("k"), bytes("c")).await.unwrap_err();
+    others.iter().for_each(|node| cluster.start_node(*node));
+    let value = client.get(bytes("k")).await.unwrap();
+    match error {
+        Error::NotDone(_) => assert_eq!(value, Some(bytes("a"))),
+        Error::Unknown(_) => assert!([Some(bytes("a")), Some(bytes("c"))].contains(&value)),
+        Error::Failed(failure) => panic!("{failure}"),
+    }
 }
 
-#[test]
-fn a_session_that_has_expired_is_replaced() {
+#[tokio::test]
+async fn a_session_that_has_expired_is_replaced() {
     let cluster = Cluster::start(Options::default());
-    run(async {
-        let client = cluster.client();
-        assert_eq!(client.append(bytes("k"), bytes("x")).await, Ok(1));
-        // Other clients open so many sessions that the session of this client expires.
-        let mut opened = 0;
-        while opened < MAX_SESSIONS {
-            let others = cluster.connect(cluster.addresses[&leader(&client).await]).await;
-            let asked: Vec<_> = (0..512).map(|_| others.ask(&Ask::Execute(Command::Open { nonce: 0 }))).collect();
-            for answer in asked {
-                // Any other answer comes from a node that no longer leads. Then the loop asks the new leader.
-                opened += usize::from(matches!(answer.await, Ok(Reply::Done(Outcome::Opened(_)))));
-            }
+    let client = cluster.client();
+    assert_eq!(client.append(bytes("k"), bytes("x")).await, Ok(1));
+    // Other clients open so many sessions that the session of this client expires.
+    let mut opened = 0;
+    while opened < MAX_SESSIONS {
+        let others = cluster.connect(cluster.addresses[&leader(&client).await]).await;
+        let asked: Vec<_> = (0..512).map(|_| others.ask(&Ask::Execute(Command::Open { nonce: 0 }))).collect();
+        for answer in asked {
+            // Any other answer comes from a node that no longer leads. Then the loop asks the new leader.
+            opened += usize::from(matches!(answer.await, Ok(Reply::Done(Outcome::Opened(_)))));
         }
-        // If a slow node did not answer the first attempt, the client cannot know whether the append was executed. It
-        // was not, because the session had expired.
-        let mut appended = client.append(bytes("k"), bytes("y")).await;
-        while matches!(appended, Err(Error::Unknown(_))) {
-            appended = client.append(bytes("k"), bytes("y")).await;
-        }
-        assert_eq!(appended, Ok(2));
-        assert_eq!(client.get(bytes("k")).await, Ok(Some(bytes("xy"))));
-    });
+    }
+    // If a slow node did not answer the first attempt, the client cannot know whether the append was executed. It
+    // was not, because the session had expired.
+    let mut appended = client.append(bytes("k"), bytes("y")).await;
+    while matches!(appended, Err(Error::Unknown(_))) {
+        appended = client.append(bytes("k"), bytes("y")).await;
+    }
+    assert_eq!(appended, Ok(2));
+    assert_eq!(client.get(bytes("k")).await, Ok(Some(bytes("xy"))));
 }
 
-#[test]
-fn a_client_that_reads_no_answers_does_not_disturb_the_others() {
+#[tokio::test]
+async fn a_client_that_reads_no_answers_does_not_disturb_the_others() {
     let cluster = Cluster::start(Options::default());
-    run(async {
-        let client = cluster.client();
-        for nth in 0..32 {
-            client.put(bytes(&format!("page {nth:02}")), vec![0; 16 << 10]).await.unwrap();
-        }
-        let proxy = Proxy::to(cluster.addresses[&leader(&client).await]);
-        let silent = cluster.connect(proxy.address).await;
-        proxy.state.is_stopped.store(true, SeqCst);
-        // All answers together have half a gigabyte, which is more than the limits for one client and for all clients.
-        let page = Ask::Read(Query::Range { start: bytes("page"), end: None, limit: u32::MAX });
-        let _waiting: Vec<_> = (0..1_000).map(|_| silent.ask(&page)).collect();
-        for nth in 0..200 {
-            assert_eq!(client.append(bytes("log"), bytes("x")).await, Ok(nth + 1));
-            assert!(client.range(bytes("page"), None, 99).await.unwrap().entries.len() > 16);
-        }
-    });
+    let client = cluster.client();
+    for nth in 0..32 {
+        client.put(bytes(&format!("page {nth:02}")), vec![0; 16 << 10]).await.unwrap();
+    }
+    let proxy = Proxy::to(cluster.addresses[&leader(&client).await]);
+    let silent = cluster.connect(proxy.address).await;
+    proxy.state.is_stopped.store(true, SeqCst);
+    // All answers together have half a gigabyte, which is more than the limits for one client and for all clients.
+    let page = Ask::Read(Query::Range { start: bytes("page"), end: None, limit: u32::MAX });
+    let _waiting: Vec<_> = (0..1_000).map(|_| silent.ask(&page)).collect();
+    for nth in 0..200 {
+        assert_eq!(client.append(bytes("log"), bytes("x")).await, Ok(nth + 1));
+        assert!(client.range(bytes("page"), None, 99).await.unwrap().entries.len() > 16);
+    }
 }
 
 /// A client that reaches each node through a proxy, with the time limit `attempt` for one node.
@@ -302,17 +284,15 @@ fn client_with_proxies(cluster: &Cluster, attempt: Duration) -> (Client, BTreeMa
     (Client::new(Config { nodes, attempt, ..cluster.config() }), proxies)
 }
 
-#[test]
-fn a_client_replaces_a_connection_without_answers() {
+#[tokio::test]
+async fn a_client_replaces_a_connection_without_answers() {
     let cluster = Cluster::start(Options::default());
     let (client, proxies) = client_with_proxies(&cluster, Duration::from_millis(200));
-    run(async {
-        assert_eq!(client.append(bytes("k"), bytes("x")).await, Ok(1));
-        for length in 2..5 {
-            proxies.values().for_each(Proxy::forget_all);
-            assert_eq!(client.append(bytes("k"), bytes("x")).await, Ok(length));
-        }
-    });
+    assert_eq!(client.append(bytes("k"), bytes("x")).await, Ok(1));
+    for length in 2..5 {
+        proxies.values().for_each(Proxy::forget_all);
+        assert_eq!(client.append(bytes("k"), bytes("x")).await, Ok(length));
+    }
 }
 
 #[test]
@@ -320,139 +300,77 @@ fn a_client_can_be_used_on_several_runtimes() {
     let cluster = Cluster::start(Options::default());
     let client = cluster.client();
     for length in 1..4 {
-        assert_eq!(run(client.append(bytes("k"), bytes("x"))), Ok(length));
+        let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+        assert_eq!(runtime.block_on(client.append(bytes("k"), bytes("x"))), Ok(length));
     }
 }
 
 /// Sends 1,000 reads at once with a new client, and returns the number of connections to each node.
-fn connections_for_many(client: &Client, proxies: &BTreeMap<NodeId, Proxy>) -> BTreeMap<NodeId, usize> {
-    run(async {
-        let mut tasks = JoinSet::new();
-        for _ in 0..1_000 {
-            let client = client.clone();
-            tasks.spawn(async move { client.get(bytes("k")).await });
-        }
-        tasks.join_all().await.into_iter().for_each(|answer| assert_eq!(answer, Ok(None)));
-    });
+async fn connections_for_many(cluster: &Cluster) -> BTreeMap<NodeId, usize> {
+    let (client, proxies) = client_with_proxies(cluster, Duration::from_secs(20));
+    let mut tasks = JoinSet::new();
+    for _ in 0..1_000 {
+        let client = client.clone();
+        tasks.spawn(async move { client.get(bytes("k")).await });
+    }
+    tasks.join_all().await.into_iter().for_each(|answer| assert_eq!(answer, Ok(None)));
     proxies.iter().map(|(id, proxy)| (*id, proxy.state.accepted.load(SeqCst))).collect()
 }
 
-#[test]
-fn concurrent_callers_share_one_connection_to_a_node() {
+#[tokio::test]
+async fn concurrent_callers_share_one_connection_to_a_node() {
     let cluster = Cluster::start(Options::default());
-    let (client, proxies) = client_with_proxies(&cluster, Duration::from_secs(20));
-    let made = connections_for_many(&client, &proxies);
+    let made = connections_for_many(&cluster).await;
     assert!(made.values().all(|made| *made <= 1), "{made:?}");
 }
 
-#[test]
-fn concurrent_callers_share_an_attempt_to_connect() {
+#[tokio::test]
+async fn concurrent_callers_share_an_attempt_to_connect() {
     let mut cluster = Cluster::start(Options::default());
-    run(async {
-        let watcher = cluster.client();
-        watcher.put(bytes("begin"), bytes("")).await.unwrap();
-        cluster.stop_node(NodeId(1));
-        watcher.put(bytes("without it"), bytes("")).await.unwrap();
-    });
-    let (client, proxies) = client_with_proxies(&cluster, Duration::from_secs(20));
-    let made = connections_for_many(&client, &proxies);
+    let watcher = cluster.client();
+    watcher.put(bytes("begin"), bytes("")).await.unwrap();
+    cluster.stop_node(NodeId(1));
+    watcher.put(bytes("without it"), bytes("")).await.unwrap();
+    let made = connections_for_many(&cluster).await;
     // The client may try n1 again if another node names n1 as the leader, but not once for each caller.
     assert!((1..500).contains(&made[&NodeId(1)]), "{made:?}");
 }
 
-#[test]
-fn a_client_detects_a_wrong_address() {
+#[tokio::test]
+async fn a_client_detects_a_wrong_address() {
     let cluster = Cluster::start(Options::default());
     let mut nodes = cluster.addresses.clone();
     nodes.insert(NodeId(1), nodes[&NodeId(2)]);
-    run(async {
-        let client = Client::new(Config { nodes, ..cluster.config() });
-        let Err(Error::NotDone(why)) = client.status(NodeId(1)).await else { panic!("n2 was accepted as n1") };
-        assert!(why.contains("n1: ") && why.contains("found n2"), "{why}");
-        client.status(NodeId(2)).await.unwrap();
-    });
+    let client = Client::new(Config { nodes, ..cluster.config() });
+    let Err(Error::NotDone(why)) = client.status(NodeId(1)).await else { panic!("n2 was accepted as n1") };
+    assert!(why.contains("n1: ") && why.contains("found n2"), "{why}");
+    client.status(NodeId(2)).await.unwrap();
 }
 
-/// The client history must be linearizable while the leader stops and restarts three times. Each client uses its own
-/// key and shared keys. The nodes make snapshots so often that a restarted node may receive a snapshot instead of log
-/// entries.
-#[test]
-fn the_client_history_is_linearizable_while_leaders_restart() {
-    let options = Options { compact_after: 4_000, ..Options::default() };
-    let mut cluster = Cluster::start(options);
-    let history: Arc<Mutex<Vec<Call>>> = Arc::default();
-    let begin = Instant::now();
-    let now = move || u64::try_from(begin.elapsed().as_nanos()).unwrap();
-    run(async {
-        let watcher = cluster.client();
-        watcher.put(bytes("begin"), bytes("")).await.unwrap();
-        let mut clients = JoinSet::new();
-        let (stop, stopped) = tokio::sync::watch::channel(false);
-        for id in 0..4_u64 {
-            let (client, history, stopped) = (cluster.client(), Arc::clone(&history), stopped.clone());
-            clients.spawn(async move {
-                let mut number = 0;
-                while !*stopped.borrow() {
-                    number += 1;
-                    // Each shared key is used only for a while, so that its history is easy to check.
-                    let key = if number % 3 == 0 { format!("own{id}") } else { format!("shared{}", number / 40) };
-                    let text = format!("{id}.{number};");
-                    let action = match number % 4 {
-                        0 => Action::get(),
-                        1 => Action::put(text),
-                        _ => Action::append(text),
-                    };
-                    let invoke = now();
-                    let done = match operation(&key, &action) {
-                        Operation::Read(Query::Get { key }) => {
-                            client.get(key).await.map(|value| Outcome::Found(Found::Value(value)))
-                        }
-                        write => client.execute(write).await,
-                    };
-                    let (action, end) = match done {
-                        Ok(outcome) => (answered(&action, &outcome).unwrap(), End::Returned(now())),
-                        Err(Error::Unknown(_)) => (action, End::Unknown),
-                        Err(Error::NotDone(_) | Error::Failed(_)) => (action, End::Failed(now())),
-                    };
-                    history.lock().unwrap().push(Call { client: id, key, action, invoke, end });
-                    if end == End::Unknown {
-                        return;
-                    }
-                }
-            });
-        }
-        for _ in 0..3 {
-            let before = history.lock().unwrap().len();
-            while history.lock().unwrap().len() < before + 20 {
-                assert!(begin.elapsed() < Duration::from_secs(60), "the clients make no progress");
-                tokio::time::sleep(Duration::from_millis(5)).await;
+/// No append may be lost or repeated while the leader stops and restarts three times. The nodes make snapshots so often
+/// that they restart from one. The tests of `paxos demo` check the history of many clients.
+#[tokio::test]
+async fn leaders_restart_from_their_snapshots() {
+    let mut cluster = Cluster::start(Options { compact_after: 200, ..Options::default() });
+    let client = cluster.client();
+    for round in 0..3 {
+        let leads = leader(&client).await;
+        for nth in 1..=20 {
+            if nth == 15 {
+                cluster.stop_node(leads);
             }
-            let leads = leader(&watcher).await;
-            cluster.stop_node(leads);
-            let another = leader(&watcher).await;
-            assert_ne!(another, leads);
-            watcher.put(bytes("while it is away"), bytes("")).await.unwrap();
-            cluster.start_node(leads);
+            assert_eq!(client.append(bytes("k"), bytes("x")).await, Ok(20 * round + nth));
         }
-        stop.send(true).unwrap();
-        clients.join_all().await;
-
-        // All nodes must reach the same state.
-        let mut states = Vec::new();
-        while states.len() < 3 || states.iter().any(|state| *state != states[0]) {
-            assert!(begin.elapsed() < Duration::from_secs(60), "the nodes do not agree: {states:?}");
-            tokio::time::sleep(Duration::from_millis(10)).await;
-            states.clear();
-            for node in [1, 2, 3].map(NodeId) {
-                let status = watcher.status(node).await;
-                states.extend(status.map(|status| (status.applied, status.digest)));
-            }
+        cluster.start_node(leads);
+    }
+    // All nodes must reach the same state.
+    let (begin, mut states) = (Instant::now(), Vec::new());
+    while states.len() < 3 || states.iter().any(|state| *state != states[0]) {
+        assert!(begin.elapsed() < Duration::from_secs(60), "the nodes do not agree: {states:?}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+        states.clear();
+        for node in [1, 2, 3].map(NodeId) {
+            states.extend(client.status(node).await.map(|status| (status.applied, status.digest)));
         }
-    });
-    let history = history.lock().unwrap();
-    match judge(&history).unwrap() {
-        Verdict::Linearizable { calls, .. } => assert!(30 < calls, "{calls} calls"),
-        Verdict::NotLinearizable(why) => panic!("{why}"),
-        Verdict::Undecided { key } => panic!("the check of {key} is undecided"),
     }
 }
