@@ -27,13 +27,8 @@ impl Directory {
         create_directory(path).map_err(|error| io_error("create", path, error))?;
         let lock_path = path.join("lock");
         // Do not truncate the file. It shows whether the directory was used: see `mark_as_used`.
-        let lock = private_file()
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .open(&lock_path)
-            .map_err(|error| io_error("open", &lock_path, error))?;
+        let lock = private_file().read(true).write(true).create(true).truncate(false).open(&lock_path);
+        let lock = lock.map_err(|error| io_error("open", &lock_path, error))?;
         match lock.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => return Err(WalError::InUse { directory: PathBuf::from(path) }),
@@ -48,14 +43,9 @@ impl Directory {
     pub(crate) fn open_log(&self) -> Result<Option<File>, WalError> {
         match File::options().read(true).write(true).open(&self.log) {
             Ok(file) => Ok(Some(file)),
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                if self.was_used()? {
-                    Err(WalError::Missing { file: self.log.clone() })
-                } else {
-                    Ok(None)
-                }
-            }
-            Err(error) => Err(io_error("open", &self.log, error)),
+            Err(error) if error.kind() != ErrorKind::NotFound => Err(io_error("open", &self.log, error)),
+            Err(_) if self.was_used()? => Err(WalError::Missing { file: self.log.clone() }),
+            Err(_) => Ok(None),
         }
     }
 

@@ -5,7 +5,6 @@ use std::future::pending;
 use paxos_process::{EffectsOf, EventOf};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional},
-    runtime::{Builder, Runtime},
     sync::watch,
 };
 
@@ -72,10 +71,6 @@ fn listener_with(own: Own, bytes: usize, change: impl FnOnce(&mut IdleListener))
     (Arc::new(listener), inbox)
 }
 
-fn runtime() -> Runtime {
-    Builder::new_current_thread().enable_io().enable_time().build().unwrap()
-}
-
 /// Accepts connections at a free port until the runtime ends.
 async fn listen(listener: &Arc<IdleListener>) -> SocketAddr {
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -114,19 +109,17 @@ async fn answer_to(listener: &Arc<IdleListener>, bytes: &[u8]) -> String {
     String::from_utf8_lossy(&answer).into_owned()
 }
 
-#[test]
-fn a_client_that_sends_nothing_is_disconnected() {
+#[tokio::test]
+async fn a_client_that_sends_nothing_is_disconnected() {
     let idle = Duration::from_millis(20);
     let (listener, inbox) = listener_with(own(1, None), 1000, |listener| listener.limits.idle = idle);
-    runtime().block_on(async {
-        let mut request = Outbound::new(Seal::none());
-        request.push(&(5_u64, 7_u8)).unwrap();
-        for bytes in [&[][..], request.unwritten()] {
-            let reason = answer_to(&listener, &[&hello_of_client(), bytes].concat()).await;
-            assert!(reason.contains("sent nothing for 20ms"), "{reason:?}");
-        }
-        until("the clients are disconnected", || listener.clients.available_permits() == Places::MOST.clients).await;
-    });
+    let mut request = Outbound::new(Seal::none());
+    request.push(&(5_u64, 7_u8)).unwrap();
+    for bytes in [&[][..], request.unwritten()] {
+        let reason = answer_to(&listener, &[&hello_of_client(), bytes].concat()).await;
+        assert!(reason.contains("sent nothing for 20ms"), "{reason:?}");
+    }
+    until("the clients are disconnected", || listener.clients.available_permits() == Places::MOST.clients).await;
     let inputs = inputs(&inbox);
     let [
         Input::Connected { .. },
@@ -142,124 +135,111 @@ fn a_client_that_sends_nothing_is_disconnected() {
     assert_eq!((listener.unfinished.lock().unwrap().len(), listener.own.stats.counts().clients), (0, 0));
 }
 
-#[test]
-fn a_request_without_room_is_refused_and_not_executed() {
+#[tokio::test]
+async fn a_request_without_room_is_refused_and_not_executed() {
     let (listener, inbox) = listener(own(1, None), 1000);
-    runtime().block_on(async {
-        let client = connect(listen(&listener).await, None).await.unwrap();
-        let _waiting: Vec<_> = (0..100).map(|request| client.ask(&request)).collect();
-        until("the requests arrive", || listener.postbox.waiting() == 100).await;
-        let refused = client.ask(&200).await;
-        assert!(matches!(refused, Err(ClientError::Busy)), "{refused:?}");
-    });
+    let client = connect(listen(&listener).await, None).await.unwrap();
+    let _waiting: Vec<_> = (0..100).map(|request| client.ask(&request)).collect();
+    until("the requests arrive", || listener.postbox.waiting() == 100).await;
+    let refused = client.ask(&200).await;
+    assert!(matches!(refused, Err(ClientError::Busy)), "{refused:?}");
     let requests = |input: &IdleInput| if let Input::Requests { requests, .. } = input { requests.len() } else { 0 };
     assert_eq!(inputs(&inbox).iter().map(requests).sum::<usize>(), 100);
 }
 
-#[test]
-fn a_connection_is_closed_with_its_last_handle() {
+#[tokio::test]
+async fn a_connection_is_closed_with_its_last_handle() {
     let (listener, inbox) = listener(own(1, None), 1000);
-    runtime().block_on(async {
-        let client = connect(listen(&listener).await, None).await.unwrap();
-        let last = client.clone();
-        drop(client);
-        let answer = last.ask(&1);
-        until("the request arrives", || listener.postbox.waiting() == 1).await;
-        drop(last);
-        assert!(answer.await.unwrap_err().is_unknown(), "the request was sent, and its answer is lost");
-        until("the client is disconnected", || listener.clients.available_permits() == Places::MOST.clients).await;
-    });
+    let client = connect(listen(&listener).await, None).await.unwrap();
+    let last = client.clone();
+    drop(client);
+    let answer = last.ask(&1);
+    until("the request arrives", || listener.postbox.waiting() == 1).await;
+    drop(last);
+    assert!(answer.await.unwrap_err().is_unknown(), "the request was sent, and its answer is lost");
+    until("the client is disconnected", || listener.clients.available_permits() == Places::MOST.clients).await;
     let [Input::Connected { .. }, Input::Requests { .. }, Input::Disconnected { .. }] = &inputs(&inbox)[..] else {
         panic!()
     };
 }
 
-#[test]
-fn a_client_that_does_not_read_is_disconnected() {
+#[tokio::test]
+async fn a_client_that_does_not_read_is_disconnected() {
     let limits = TimeLimits { idle: 10 * PATIENCE, stalled: Duration::from_millis(20) };
     let (listener, inbox) = listener_with(own(1, None), 1000, |listener| listener.limits = limits);
-    runtime().block_on(async {
-        let mut client = TcpStream::connect(listen(&listener).await).await.unwrap();
-        client.write_all(&hello_of_client()).await.unwrap();
-        let mut clients = Vec::new();
-        until("the client connects", || {
-            clients.extend(inputs(&inbox));
-            !clients.is_empty()
-        })
-        .await;
-        let [Input::Connected { answers, .. }] = &clients[..] else { panic!("{} inputs", clients.len()) };
-        // More than the buffers of the system can hold. It does not matter that the client has sent no requests.
-        for _ in 0..16 {
-            let many = (0..100_000).map(|id| Answer::Reply(id, 0)).collect();
-            assert!(answers.send(AnswerBatch { answers: many, room: Vec::new() }).is_ok());
-        }
-        until("the client is disconnected", || listener.clients.available_permits() == Places::MOST.clients).await;
-    });
+    let mut client = TcpStream::connect(listen(&listener).await).await.unwrap();
+    client.write_all(&hello_of_client()).await.unwrap();
+    let mut clients = Vec::new();
+    until("the client connects", || {
+        clients.extend(inputs(&inbox));
+        !clients.is_empty()
+    })
+    .await;
+    let [Input::Connected { answers, .. }] = &clients[..] else { panic!("{} inputs", clients.len()) };
+    // More than the buffers of the system can hold. It does not matter that the client has sent no requests.
+    for _ in 0..16 {
+        let many = (0..100_000).map(|id| Answer::Reply(id, 0)).collect();
+        assert!(answers.send(AnswerBatch { answers: many, room: Vec::new() }).is_ok());
+    }
+    until("the client is disconnected", || listener.clients.available_permits() == Places::MOST.clients).await;
 }
 
-#[test]
-fn many_unfinished_handshakes_cause_few_log_lines_and_a_client_can_still_connect() {
+#[tokio::test]
+async fn many_unfinished_handshakes_cause_few_log_lines_and_a_client_can_still_connect() {
     let key = Key::from_bytes([1; 32]);
     let (listener, inbox) = listener(own(1, Some(&key)), 1000);
-    runtime().block_on(async {
-        let address = listen(&listener).await;
-        let mut silent = Vec::new();
-        for _ in 0..4 * Places::MOST.unfinished {
-            silent.push(TcpStream::connect(address).await.unwrap());
-            let mut loud = TcpStream::connect(address).await.unwrap();
-            loud.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
-            loud.read_to_end(&mut Vec::new()).await.unwrap();
-        }
-        assert_eq!(connect(address, Some(&key)).await.unwrap().node(), NodeId(1));
-        assert!(listener.unfinished.lock().unwrap().len() <= Places::MOST.unfinished);
-    });
+    let address = listen(&listener).await;
+    let mut silent = Vec::new();
+    for _ in 0..4 * Places::MOST.unfinished {
+        silent.push(TcpStream::connect(address).await.unwrap());
+        let mut loud = TcpStream::connect(address).await.unwrap();
+        loud.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
+        loud.read_to_end(&mut Vec::new()).await.unwrap();
+    }
+    assert_eq!(connect(address, Some(&key)).await.unwrap().node(), NodeId(1));
+    assert!(listener.unfinished.lock().unwrap().len() <= Places::MOST.unfinished);
     assert_eq!(listener.log_limit.next(Instant::now()), None, "the refusals have used up the log lines of this minute");
     assert!(4 * Places::MOST.unfinished as u64 <= listener.own.stats.counts().strangers_refused);
     assert!(inputs(&inbox).iter().all(|input| matches!(input, Input::Connected { .. } | Input::Disconnected { .. })));
 }
 
-#[test]
-fn a_peer_receives_heartbeats() {
+#[tokio::test]
+async fn a_peer_receives_heartbeats() {
     let key = Key::from_bytes([1; 32]);
     let (listener, _inbox) = listener(own(1, Some(&key)), 1000);
-    runtime().block_on(async {
-        let mut channel = Channel::new(TcpStream::connect(listen(&listener).await).await.unwrap());
-        let Identity { node: id, membership, protocol, .. } = own(2, None).identity;
-        let role = Role::Peer { id, to: NodeId(1), membership, protocol };
-        channel.call(&Caller::new("test", Some(&key), role, None).unwrap()).await.unwrap();
-        let mut heartbeats = 0;
-        while heartbeats < 5 {
-            while let Some(payload) = channel.inbound.payload().unwrap() {
-                assert_eq!(payload, [0; 0], "a heartbeat is an empty frame");
-                heartbeats += 1;
-            }
-            let read = channel.inbound.read_from(&mut channel.stream);
-            timeout(PATIENCE, read).await.expect("a heartbeat arrives").unwrap();
+    let mut channel = Channel::new(TcpStream::connect(listen(&listener).await).await.unwrap());
+    let Identity { node: id, membership, protocol, .. } = own(2, None).identity;
+    let role = Role::Peer { id, to: NodeId(1), membership, protocol };
+    channel.call(&Caller::new("test", Some(&key), role, None).unwrap()).await.unwrap();
+    let mut heartbeats = 0;
+    while heartbeats < 5 {
+        while let Some(payload) = channel.inbound.payload().unwrap() {
+            assert_eq!(payload, [0; 0], "a heartbeat is an empty frame");
+            heartbeats += 1;
         }
-    });
+        let read = channel.inbound.read_from(&mut channel.stream);
+        timeout(PATIENCE, read).await.expect("a heartbeat arrives").unwrap();
+    }
 }
 
-#[test]
-fn only_a_caller_with_the_key_learns_the_name_and_the_members_of_the_cluster() {
+#[tokio::test]
+async fn only_a_caller_with_the_key_learns_the_name_and_the_members_of_the_cluster() {
     let (key, another) = (Key::from_bytes([1; 32]), Key::from_bytes([2; 32]));
     let (listener, _inbox) = listener(own(1, Some(&key)), 1000);
-    runtime().block_on(async {
-        let peers =
-            [(NodeId(2), NodeId(1), "{n2}"), (NodeId(2), NodeId(3), "{n1,n2} 2 of 2"), (NodeId(9), NodeId(1), "")]
-                .map(|(id, to, membership)| Role::Peer { id, to, membership: membership.into(), protocol: "".into() });
-        for role in peers.into_iter().chain([Role::Client]) {
-            for cluster in ["test", "other"] {
-                let caller = Caller::new(cluster, Some(&another), role.clone(), None).unwrap();
-                let answer = answer_to(&listener, &[caller.hello(), &framed(&[0_u8; 32]).unwrap()].concat()).await;
-                assert!(answer.contains("the caller does not have the cluster key"), "{answer:?}");
-                assert!(!answer.contains("test") && !answer.contains("{n1,n2}"), "{answer:?}");
-            }
+    let peers = [(NodeId(2), NodeId(1), "{n2}"), (NodeId(2), NodeId(3), "{n1,n2} 2 of 2"), (NodeId(9), NodeId(1), "")]
+        .map(|(id, to, membership)| Role::Peer { id, to, membership: membership.into(), protocol: "".into() });
+    for role in peers.into_iter().chain([Role::Client]) {
+        for cluster in ["test", "other"] {
+            let caller = Caller::new(cluster, Some(&another), role.clone(), None).unwrap();
+            let answer = answer_to(&listener, &[caller.hello(), &framed(&[0_u8; 32]).unwrap()].concat()).await;
+            assert!(answer.contains("the caller does not have the cluster key"), "{answer:?}");
+            assert!(!answer.contains("test") && !answer.contains("{n1,n2}"), "{answer:?}");
         }
-        let mut channel = Channel::new(TcpStream::connect(listen(&listener).await).await.unwrap());
-        let caller = Caller::new("other", Some(&key), Role::Client, None).unwrap();
-        let Err(ReadError::Wrong(reason)) = channel.call(&caller).await else { panic!("it is accepted") };
-        assert!(reason.contains("this node belongs to cluster \"test\""), "{reason}");
-    });
+    }
+    let mut channel = Channel::new(TcpStream::connect(listen(&listener).await).await.unwrap());
+    let caller = Caller::new("other", Some(&key), Role::Client, None).unwrap();
+    let Err(ReadError::Wrong(reason)) = channel.call(&caller).await else { panic!("it is accepted") };
+    assert!(reason.contains("this node belongs to cluster \"test\""), "{reason}");
 }
 
 /// The link of a node to n1.
@@ -296,50 +276,45 @@ async fn forward(listener: TcpListener, to: SocketAddr, whole: watch::Receiver<b
     }
 }
 
-#[test]
-fn a_link_detects_a_broken_connection_and_connects_again() {
+#[tokio::test]
+async fn a_link_detects_a_broken_connection_and_connects_again() {
     let key = Key::from_bytes([1; 32]);
     let (listener, inbox) = listener(own(1, Some(&key)), 1 << 20);
-    runtime().block_on(async {
-        let node = listen(&listener).await;
-        let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (address, own) = (proxy.local_addr().unwrap(), own(2, Some(&key)));
-        let (cut, whole) = watch::channel(true);
-        tokio::spawn(forward(proxy, node, whole));
-        let stats = own.stats.clone();
-        let connected = || stats.counts().peers[&NodeId(1)].connected;
-        let mut arrives = run(link(own, address.into(), Duration::from_millis(300)), &inbox);
-        until("the link connects", || arrives(1) && connected()).await;
-        cut.send(false).unwrap();
-        until("the link detects that the connection is broken", || !connected()).await;
-        cut.send(true).unwrap();
-        until("the link connects again", || arrives(2) && connected()).await;
-    });
+    let node = listen(&listener).await;
+    let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (address, own) = (proxy.local_addr().unwrap(), own(2, Some(&key)));
+    let (cut, whole) = watch::channel(true);
+    tokio::spawn(forward(proxy, node, whole));
+    let stats = own.stats.clone();
+    let connected = || stats.counts().peers[&NodeId(1)].connected;
+    let mut arrives = run(link(own, address.into(), Duration::from_millis(300)), &inbox);
+    until("the link connects", || arrives(1) && connected()).await;
+    cut.send(false).unwrap();
+    until("the link detects that the connection is broken", || !connected()).await;
+    cut.send(true).unwrap();
+    until("the link connects again", || arrives(2) && connected()).await;
 }
 
-#[test]
-fn a_link_tries_each_address_of_a_name_and_finds_a_peer_that_has_moved() {
+#[tokio::test]
+async fn a_link_tries_each_address_of_a_name_and_finds_a_peer_that_has_moved() {
     let key = Key::generate().unwrap();
     let (listener, inbox) = listener(own(1, Some(&key)), 1 << 20);
-    runtime().block_on(async {
-        let nowhere = "127.0.0.1:1".parse().unwrap();
-        let sockets =
-            [TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap()];
-        let addresses = sockets.each_ref().map(|socket| socket.local_addr().unwrap());
-        let name = Address::of_name(&[nowhere, addresses[0]]);
-        let mut arrives = run(link(own(2, Some(&key)), name.clone(), PATIENCE), &inbox);
-        for (message, socket) in (1_u8..).zip(sockets) {
-            let (stream, from) = socket.accept().await.unwrap();
-            let receiving = tokio::spawn(Arc::clone(&listener).receive(stream, from));
-            until("the message arrives", || arrives(message)).await;
-            name.moves_to(&addresses[1..]);
-            receiving.abort();
-        }
-    });
+    let nowhere = "127.0.0.1:1".parse().unwrap();
+    let sockets = [TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap()];
+    let addresses = sockets.each_ref().map(|socket| socket.local_addr().unwrap());
+    let name = Address::of_name(&[nowhere, addresses[0]]);
+    let mut arrives = run(link(own(2, Some(&key)), name.clone(), PATIENCE), &inbox);
+    for (message, socket) in (1_u8..).zip(sockets) {
+        let (stream, from) = socket.accept().await.unwrap();
+        let receiving = tokio::spawn(Arc::clone(&listener).receive(stream, from));
+        until("the message arrives", || arrives(message)).await;
+        name.moves_to(&addresses[1..]);
+        receiving.abort();
+    }
 }
 
-#[test]
-fn a_peer_with_other_data_is_refused_with_and_without_a_key() {
+#[tokio::test]
+async fn a_peer_with_other_data_is_refused_with_and_without_a_key() {
     let new_data = |node| {
         let directory = tempfile::tempdir().unwrap();
         let known = KnownNodes::open(&directory, NodeId(node), Origin::NewCluster).unwrap();
@@ -348,21 +323,19 @@ fn a_peer_with_other_data_is_refused_with_and_without_a_key() {
     for key in [None, Some(Key::generate().unwrap())] {
         let (first, second, other) = (new_data(1), new_data(2), new_data(2));
         let (listener, _inbox) = listener(Own { known: Some(first.1), ..own(1, key.as_ref()) }, 1000);
-        runtime().block_on(async {
-            let address: Address = listen(&listener).await.into();
-            let connect = async |known: Option<&KnownNodes>| {
-                let own = Own { known: known.cloned(), ..own(2, key.as_ref()) };
-                match link(own, address.clone(), PATIENCE).connect().await {
-                    Ok(_) => String::new(),
-                    Err(ReadError::Wrong(reason)) => reason,
-                    Err(error) => panic!("{error}"),
-                }
-            };
-            assert_eq!(connect(Some(&second.1)).await, "");
-            assert_eq!(connect(Some(&second.1)).await, "");
-            let refused = connect(Some(&other.1)).await;
-            assert!(refused.contains("n2 has other data than before"), "{refused}");
-            assert_eq!(connect(None).await, "", "the previous version has no data IDs");
-        });
+        let address: Address = listen(&listener).await.into();
+        let connect = async |known: Option<&KnownNodes>| {
+            let own = Own { known: known.cloned(), ..own(2, key.as_ref()) };
+            match link(own, address.clone(), PATIENCE).connect().await {
+                Ok(_) => String::new(),
+                Err(ReadError::Wrong(reason)) => reason,
+                Err(error) => panic!("{error}"),
+            }
+        };
+        assert_eq!(connect(Some(&second.1)).await, "");
+        assert_eq!(connect(Some(&second.1)).await, "");
+        let refused = connect(Some(&other.1)).await;
+        assert!(refused.contains("n2 has other data than before"), "{refused}");
+        assert_eq!(connect(None).await, "", "the previous version has no data IDs");
     }
 }

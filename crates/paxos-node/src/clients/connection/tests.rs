@@ -32,40 +32,38 @@ async fn answer(node: &mut TcpStream, id: u64, output: u32) {
     node.write_all(out.unwritten()).await.unwrap();
 }
 
-#[test]
-fn a_request_whose_caller_has_stopped_waiting_no_longer_counts() {
-    runtime().block_on(async {
-        let (connection, mut node) = connected().await;
-        for _ in 0..=IN_FLIGHT {
-            drop(connection.ask(&0));
+#[tokio::test]
+async fn a_request_whose_caller_has_stopped_waiting_no_longer_counts() {
+    let (connection, mut node) = connected().await;
+    for _ in 0..=IN_FLIGHT {
+        drop(connection.ask(&0));
+    }
+    let mut asked: Vec<_> = (0..IN_FLIGHT).map(|_| connection.ask(&0)).collect();
+    let full = timeout(PATIENCE, connection.ask(&0)).await.unwrap();
+    assert!(matches!(full, Err(ClientError::Busy)), "{full:?}");
+    // It makes no difference whether the future of the answer was already polled.
+    let mut polled = Box::pin(asked.pop().unwrap());
+    select! {
+        biased;
+        answer = &mut polled => panic!("{answer:?}"),
+        () = yield_now() => drop(polled),
+    }
+    let last = connection.ask(&0);
+    answer(&mut node, 0, 5).await; // the caller of this request has stopped waiting
+    answer(&mut node, 2 * IN_FLIGHT as u64 + 1, 6).await;
+    assert_eq!(timeout(PATIENCE, last).await.unwrap().unwrap(), 6);
+    // An answered request no longer counts, even if its caller has not read the answer.
+    let _filled = connection.ask(&0);
+    assert_eq!(connection.shared.places.available_permits(), 0);
+    answer(&mut node, IN_FLIGHT as u64 + 1, 7).await;
+    let is_free = async {
+        while connection.shared.places.available_permits() == 0 {
+            yield_now().await;
         }
-        let mut asked: Vec<_> = (0..IN_FLIGHT).map(|_| connection.ask(&0)).collect();
-        let full = timeout(PATIENCE, connection.ask(&0)).await.unwrap();
-        assert!(matches!(full, Err(ClientError::Busy)), "{full:?}");
-        // It makes no difference whether the future of the answer was already polled.
-        let mut polled = Box::pin(asked.pop().unwrap());
-        select! {
-            biased;
-            answer = &mut polled => panic!("{answer:?}"),
-            () = yield_now() => drop(polled),
-        }
-        let last = connection.ask(&0);
-        answer(&mut node, 0, 5).await; // the caller of this request has stopped waiting
-        answer(&mut node, 2 * IN_FLIGHT as u64 + 1, 6).await;
-        assert_eq!(timeout(PATIENCE, last).await.unwrap().unwrap(), 6);
-        // An answered request no longer counts, even if its caller has not read the answer.
-        let _filled = connection.ask(&0);
-        assert_eq!(connection.shared.places.available_permits(), 0);
-        answer(&mut node, IN_FLIGHT as u64 + 1, 7).await;
-        let is_free = async {
-            while connection.shared.places.available_permits() == 0 {
-                yield_now().await;
-            }
-        };
-        timeout(PATIENCE, is_free).await.unwrap();
-        drop((asked, _filled));
-        assert_eq!(connection.shared.places.available_permits(), IN_FLIGHT);
-    });
+    };
+    timeout(PATIENCE, is_free).await.unwrap();
+    drop((asked, _filled));
+    assert_eq!(connection.shared.places.available_permits(), IN_FLIGHT);
 }
 
 #[test]
@@ -88,22 +86,20 @@ fn a_connection_ends_with_its_runtime() {
     }
 }
 
-#[test]
-fn the_number_of_reads_shows_whether_the_node_answers() {
-    runtime().block_on(async {
-        let (connection, mut node) = connected().await;
-        let first = connection.ask(&0);
-        let mut request = [0; 1];
-        node.read_exact(&mut request).await.unwrap(); // so the task has run
-        assert_eq!(connection.heard(), 0);
-        answer(&mut node, 0, 5).await;
-        assert_eq!(timeout(PATIENCE, first).await.unwrap().unwrap(), 5);
-        let reads = connection.heard();
-        assert!(0 < reads);
-        drop(connection.ask(&0));
-        node.read_exact(&mut request).await.unwrap();
-        assert_eq!(connection.heard(), reads, "a request is no answer");
-        let (other, _) = connected().await;
-        assert!(connection.is_same(&connection.clone()) && !connection.is_same(&other));
-    });
+#[tokio::test]
+async fn the_number_of_reads_shows_whether_the_node_answers() {
+    let (connection, mut node) = connected().await;
+    let first = connection.ask(&0);
+    let mut request = [0; 1];
+    node.read_exact(&mut request).await.unwrap(); // so the task has run
+    assert_eq!(connection.heard(), 0);
+    answer(&mut node, 0, 5).await;
+    assert_eq!(timeout(PATIENCE, first).await.unwrap().unwrap(), 5);
+    let reads = connection.heard();
+    assert!(0 < reads);
+    drop(connection.ask(&0));
+    node.read_exact(&mut request).await.unwrap();
+    assert_eq!(connection.heard(), reads, "a request is no answer");
+    let (other, _) = connected().await;
+    assert!(connection.is_same(&connection.clone()) && !connection.is_same(&other));
 }

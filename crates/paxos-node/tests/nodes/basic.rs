@@ -1,4 +1,4 @@
-//! Tests with real nodes, sockets and disks in one process, including invalid connections and a disk that fails.
+//! Nodes of Basic Paxos, with invalid connections and a disk that fails.
 
 use std::{
     collections::BTreeMap,
@@ -10,24 +10,16 @@ use std::{
 use paxos_basic::Replica;
 use paxos_codec::MAX_PAYLOAD;
 use paxos_messages::single::{Output, Record, Request, Timer};
-use paxos_node::{
-    AskError, Client, ClientError, Config, Disk, Identity, Key, MAX_REQUEST, Matching, Node, NodeError, Store,
-    free_addresses,
-};
+use paxos_node::{AskError, Client, ClientError, Config, Faulty, Key, MAX_REQUEST, Matching, Node, NodeError, Store};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
-use tempfile::TempDir;
+
+use crate::{MEMBERSHIP, PATIENCE, PROTOCOL, Places, frame, identity};
 
 type Value = String;
 type Basic = Replica<Value>;
 type Answers = Matching<Basic>;
 type Asker = Client<Request<Value>, Output<Value>>;
-
-const MEMBERSHIP: &str = "{n1,n2,n3} 2 of 3";
-const PROTOCOL: &str = "basic-paxos/1";
-
-/// Far longer than any test here needs. A test that reaches this limit has failed.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 fn deadline() -> Instant {
     Instant::now() + PATIENCE
@@ -35,8 +27,7 @@ fn deadline() -> Instant {
 
 /// A cluster of three nodes, with their addresses and disks. The nodes stop when it is dropped.
 struct Cluster {
-    addresses: BTreeMap<NodeId, SocketAddr>,
-    disks: TempDir,
+    places: Places,
     nodes: BTreeMap<NodeId, Node<Basic, Answers>>,
     key: Option<Key>,
 }
@@ -47,33 +38,30 @@ impl Cluster {
     }
 
     fn start_with(key: Option<Key>) -> Self {
-        let addresses = free_addresses(NodeSet::first(3)).unwrap();
-        let mut cluster = Self { addresses, disks: tempfile::tempdir().unwrap(), nodes: BTreeMap::new(), key };
+        let mut cluster = Self { places: Places::new(), nodes: BTreeMap::new(), key };
         cluster.start_nodes([1, 2, 3]);
         cluster
     }
 
     fn config(&self, id: NodeId) -> Config<Basic, Answers> {
-        let mut peers = self.addresses.clone();
-        let listen = peers.remove(&id).unwrap();
-        Config {
-            identity: identity(id),
-            listen,
-            peers,
-            // Some retries must wait for a long time. Otherwise, a node with a slow disk would never finish a ballot.
-            durations: Box::new(|Timer::Retry| Duration::from_millis(50)..=Duration::from_secs(2)),
-            answers: Matching::new(|_, _| true),
-            key: self.key.clone(),
-            seed: id.0.into(),
-            delay: Duration::ZERO,
-        }
+        // Some retries must wait for a long time. Otherwise, a node with a slow disk would never finish a ballot.
+        let durations = Box::new(|Timer::Retry| Duration::from_millis(50)..=Duration::from_secs(2));
+        Config { key: self.key.clone(), ..self.places.config(id, durations, Matching::new(|_, _| true)) }
+    }
+
+    /// Stops n1, and starts it again with these records, on a disk on which every sync fails.
+    fn with_failing_disk(&mut self, records: Vec<Record<Value>>) -> Node<Basic, Answers> {
+        self.stop_nodes([1]);
+        let (store, _) = Store::open(self.places.disk(NodeId(1)), identity(NodeId(1))).unwrap();
+        let disk = Faulty::new(store, "fsync:1".parse().unwrap());
+        Node::start(self.config(NodeId(1)), replica(NodeId(1)), records, disk, ()).unwrap()
     }
 
     fn start_nodes<const N: usize>(&mut self, ids: [u8; N]) {
         for id in ids.map(NodeId) {
-            let (store, recovered) = Store::open(self.disks.path().join(id.to_string()), identity(id)).unwrap();
+            let (store, recovered) = Store::open(self.places.disk(id), identity(id)).unwrap();
             let node = Node::start(self.config(id), replica(id), recovered, store, ()).unwrap();
-            assert_eq!(node.address(), self.addresses[&id]);
+            assert_eq!(node.address(), self.places.addresses[&id]);
             self.nodes.insert(id, node);
         }
     }
@@ -87,7 +75,7 @@ impl Cluster {
     }
 
     fn client(&self, id: NodeId) -> Asker {
-        Client::connect(self.addresses[&id], "test", self.key.as_ref(), deadline()).unwrap()
+        Client::connect(self.places.addresses[&id], "test", self.key.as_ref(), deadline()).unwrap()
     }
 
     fn ask(&self, id: NodeId, request: Request<Value>) -> Output<Value> {
@@ -102,10 +90,6 @@ impl Drop for Cluster {
             let _ = node.join();
         }
     }
-}
-
-fn identity(id: NodeId) -> Identity {
-    Identity { node: id, cluster: "test".into(), membership: MEMBERSHIP.into(), protocol: PROTOCOL.into() }
 }
 
 fn replica(id: NodeId) -> Basic {
@@ -126,13 +110,6 @@ fn refuses(address: SocketAddr, bytes: &[u8], why: &str) {
     assert!(answer.contains(why), "{why:?} in {answer:?}");
 }
 
-/// Returns `value` as a frame. The tests build each handshake message from a tuple, because its type is private.
-fn frame<T: serde::Serialize>(value: &T) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    paxos_codec::encode_frame(value, &mut bytes).unwrap();
-    bytes
-}
-
 const NONCE: [u8; 32] = [7; 32];
 
 /// The hello of a peer in version 7. The 0 in it is the role of the caller: a peer.
@@ -143,7 +120,7 @@ fn hello(cluster: &str, keyed: bool, peer: u8, to: u8, membership: &str) -> Vec<
 #[test]
 fn a_node_refuses_invalid_connections_with_the_reason() {
     let cluster = Cluster::start();
-    let address = cluster.addresses[&NodeId(1)];
+    let address = cluster.places.addresses[&NodeId(1)];
     // If the machine stalls while the nodes connect, this node can also refuse a peer. So only the refusals after its
     // first answer count.
     cluster.ask(NodeId(1), Request::Learn);
@@ -162,7 +139,7 @@ fn a_node_refuses_invalid_connections_with_the_reason() {
     refuses(address, &frame(&"x".repeat(1024)), "the limit is 1024"); // too long before the end of the handshake
     refuses(address, &[peer(2), frame(&u32::MAX)].concat(), ""); // not a message
     let other_protocol = (7_u16, "test", false, NONCE, 0_u32, 2_u8, 1_u8, MEMBERSHIP, "words/1");
-    refuses(address, &frame(&other_protocol), "n2 uses the protocol \"words/1\", but this node uses \"basic-paxos/1\"");
+    refuses(address, &frame(&other_protocol), "n2 uses the protocol \"words/1\", but this node uses \"paxos/1\"");
 
     let mut oversize = frame(&0_u8)[..16].to_vec();
     oversize[4..8].copy_from_slice(&u32::MAX.to_le_bytes());
@@ -179,7 +156,7 @@ fn a_cluster_with_a_key_refuses_clients_and_peers_without_it() {
     let cluster = Cluster::start_with(Some(key.clone()));
     let chosen = cluster.ask(NodeId(1), Request::Propose("blue".into()));
     assert_eq!(chosen, Output::Learned("blue".into()));
-    let address = cluster.addresses[&NodeId(1)];
+    let address = cluster.places.addresses[&NodeId(1)];
     let refused = |key: Option<&Key>| match Asker::connect(address, "test", key, deadline()) {
         Err(ClientError::Refused(reason)) => reason,
         other => panic!("the node accepts the client: {:?}", other.map(drop)),
@@ -237,43 +214,20 @@ fn a_request_that_is_too_long_is_refused_and_ends_no_node() {
     assert!(cluster.ask(NodeId(3), Request::Learn) == Output::Learned(value(0)));
 }
 
-/// A disk on which every sync fails.
-struct Broken;
-
-impl Disk<Record<Value>> for Broken {
-    type Error = &'static str;
-
-    fn append(&mut self, _: &Record<Value>) -> Result<(), &'static str> {
-        Ok(())
-    }
-    fn sync(&mut self) -> Result<(), &'static str> {
-        Err("input/output error")
-    }
-    fn is_long(&self) -> bool {
-        false
-    }
-    fn checkpoint(&mut self, _: Vec<Record<Value>>) -> Result<(), &'static str> {
-        Ok(())
-    }
-}
-
 #[test]
 fn a_failed_sync_ends_the_node_and_its_connections() {
     let mut cluster = Cluster::start();
-    cluster.stop_nodes([1]);
-    let node = Node::start(cluster.config(NodeId(1)), replica(NodeId(1)), vec![], Broken, ()).unwrap();
+    let node = cluster.with_failing_disk(vec![]);
     let lost = cluster.client(NodeId(1)).ask(&Request::Propose("blue".into()), deadline());
     assert!(matches!(lost, Err(ClientError::Lost(_))), "{lost:?}");
     let Err(NodeError::Disk(error)) = node.join() else { panic!("the node continues") };
-    assert_eq!(error.to_string(), "input/output error");
+    assert!(error.to_string().contains("input/output error"), "{error}");
 }
 
 #[test]
 fn a_broken_invariant_ends_the_node_with_its_reason() {
-    let cluster = Cluster::start();
-    let config = Config { listen: ([127, 0, 0, 1], 0).into(), ..cluster.config(NodeId(1)) };
-    let foreign = vec![Record::Round(paxos_messages::Ballot { round: 1, node: NodeId(2) })];
-    let node = Node::start(config, replica(NodeId(1)), foreign, Broken, ()).unwrap();
+    let mut cluster = Cluster::start();
+    let node = cluster.with_failing_disk(vec![Record::Round(paxos_messages::Ballot { round: 1, node: NodeId(2) })]);
     let Err(NodeError::Panicked(reason)) = node.join() else { panic!("the node uses the records of another node") };
     assert!(reason.contains("a ballot of another node"), "{reason}");
 }
