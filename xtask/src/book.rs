@@ -7,21 +7,14 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 
-use crate::page;
+use crate::{execute, page};
 
 pub(crate) fn run(root: &Path) -> Result<()> {
-    let mdbook = match find(root) {
-        Some(mdbook) => mdbook,
-        None => install(root)?,
-    };
-    let status = Command::new(&mdbook)
-        .args(["build", "docs"])
-        .current_dir(root)
-        .status()
-        .with_context(|| format!("{} did not start", mdbook.display()))?;
-    ensure!(status.success(), "the book does not build: mdbook says why, above");
+    let mdbook = find(root).map_or_else(|| install(root), Ok)?;
+    execute(Command::new(mdbook).args(["build", "docs"]).current_dir(root))
+        .context("the book does not build: mdbook says why, above")?;
     add_page(root)?;
     println!("The book is in docs/book/index.html.");
     Ok(())
@@ -42,13 +35,18 @@ fn add_page(root: &Path) -> Result<()> {
 /// Finds an installed mdbook of version [`VERSION`]. The configuration of the book may not work with other versions, so
 /// an mdbook of another version on the `PATH` is ignored.
 fn find(root: &Path) -> Option<PathBuf> {
-    let on_path = PathBuf::from("mdbook");
-    [installed(root), on_path].into_iter().find(|mdbook| version(mdbook).as_deref() == Some(VERSION))
+    let installed = root.join(TOOLS).join("bin").join(format!("mdbook{}", std::env::consts::EXE_SUFFIX));
+    [installed, PathBuf::from("mdbook")].into_iter().find(|mdbook| {
+        let answer = Command::new(mdbook).arg("--version").output();
+        let answer = answer.ok().and_then(|answer| String::from_utf8(answer.stdout).ok()).unwrap_or_default();
+        answer.trim().rsplit([' ', 'v']).next() == Some(VERSION)
+    })
 }
 
 fn install(root: &Path) -> Result<PathBuf> {
     println!("mdbook {VERSION} is not here yet: installing it into {TOOLS}, which takes a few minutes, once.");
-    let status = Command::new(crate::ci::cargo())
+    let mut install = Command::new(crate::ci::cargo());
+    install
         .args(["install", "mdbook", "--version", VERSION, "--locked", "--root", TOOLS])
         // The book is small, so a program without optimisation is fast enough. A build of the book needs only the
         // feature `search`. The other features are for `mdbook serve`.
@@ -58,45 +56,12 @@ fn install(root: &Path) -> Result<PathBuf> {
         // again.
         .args(["--target-dir", "target"])
         .env("CARGO_PROFILE_DEV_DEBUG", "false")
-        .current_dir(root)
-        .status()
-        .context("cargo install did not start")?;
-    ensure!(
-        status.success(),
-        "mdbook {VERSION} could not be installed (it is downloaded from crates.io); \
-         put mdbook {VERSION} on the PATH and run this again"
-    );
-    let mdbook = installed(root);
-    ensure!(version(&mdbook).as_deref() == Some(VERSION), "{} is not mdbook {VERSION}", mdbook.display());
-    Ok(mdbook)
-}
-
-fn installed(root: &Path) -> PathBuf {
-    root.join(TOOLS).join("bin").join(format!("mdbook{}", std::env::consts::EXE_SUFFIX))
-}
-
-/// The version that the program reports. `None` if there is no such program, or if it is not mdbook.
-fn version(mdbook: &Path) -> Option<String> {
-    let output = Command::new(mdbook).arg("--version").output().ok()?;
-    parse_version(&String::from_utf8(output.stdout).ok()?)
-}
-
-fn parse_version(answer: &str) -> Option<String> {
-    let version = answer.trim().strip_prefix("mdbook ")?;
-    Some(version.trim_start_matches('v').to_owned())
+        .current_dir(root);
+    let advice =
+        format!("mdbook {VERSION} could not be installed from crates.io; put it on the PATH and run this again");
+    execute(&mut install).context(advice)?;
+    find(root).with_context(|| format!("the program in {TOOLS} is not mdbook {VERSION}"))
 }
 
 const VERSION: &str = "0.5.4";
 const TOOLS: &str = "target/tools";
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_version_is_read_with_and_without_its_v() {
-        assert_eq!(parse_version("mdbook v0.5.4\n").as_deref(), Some("0.5.4"));
-        assert_eq!(parse_version("mdbook 0.5.4").as_deref(), Some("0.5.4"));
-        assert_eq!(parse_version("something else"), None);
-    }
-}

@@ -9,7 +9,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
+
+use crate::execute;
 
 pub(crate) fn run(root: &Path) -> Result<()> {
     let mut times: Vec<(String, Duration)> = Vec::new();
@@ -18,9 +20,9 @@ pub(crate) fn run(root: &Path) -> Result<()> {
         println!("\n=== {typed}");
         let start = Instant::now();
         let mut command = Command::new(cargo());
-        let status = command.args(arguments.split(' ')).envs(*variable).current_dir(root).status();
-        let (status, time) = (status.with_context(|| format!("`{typed}` did not start"))?, start.elapsed());
-        ensure!(status.success(), "`{typed}` failed after {time:.1?}");
+        let result = execute(command.args(arguments.split(' ')).envs(*variable).current_dir(root));
+        let time = start.elapsed();
+        result.with_context(|| format!("`{typed}` failed after {time:.1?}"))?;
         println!("=== passed in {time:.1?}");
         times.push((typed, time));
     }

@@ -17,7 +17,9 @@ mod page;
 mod wasm;
 
 use std::path::Path;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
+
+use anyhow::{Context as _, Result, ensure};
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -45,19 +47,16 @@ fn main() -> ExitCode {
     }
 }
 
+/// Runs a program to its end. It is an error if the program fails.
+fn execute(command: &mut Command) -> Result<()> {
+    let status = command.status().with_context(|| format!("{} did not start", command.get_program().display()))?;
+    ensure!(status.success(), "{command:?} failed");
+    Ok(())
+}
+
 /// The root of the workspace. Every command works on the whole workspace, whatever the current directory is.
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask/ is a folder of the workspace")
 }
 
-const USAGE: &str = "\
-Usage: cargo xtask <chore>
-
-Chores:
-  tidy    check what no compiler checks: arrows between crates, purity, file lengths, the book's links
-  book    build the book into docs/book, installing mdbook into target/tools if it is not there
-  page    check the page of `paxos play`, also in a browser: needs node and chromium
-  ci      everything that has to pass: format, lints, docs, tests, the book, the longer searches
-
-  --help  print this
-";
+const USAGE: &str = include_str!("usage.txt");

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::{one_file, wasm};
+use crate::{ci::cargo, execute, one_file, wasm};
 
 pub(crate) fn run(root: &Path) -> Result<()> {
     for (program, package) in [("node", "nodejs"), ("npm", "npm"), ("chromium", "chromium")] {
@@ -17,20 +17,16 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     }
     let tools = root.join("target/tools/page");
     std::fs::create_dir_all(&tools).context("cannot create target/tools/page")?;
-    let tools_folder = tools.to_str().context("the path of the workspace is not text")?;
-    run_in(
-        root,
-        "npm",
-        &["install", "--silent", "--no-audit", "--no-fund", "--prefix", tools_folder, TYPESCRIPT, ESLINT],
-    )?;
+    let mut npm = Command::new("npm");
+    execute(npm.args(["install", "--silent", "--no-audit", "--no-fund", TYPESCRIPT, ESLINT, "--prefix"]).arg(&tools))?;
+
     let page = root.join("laboratory/paxos-play");
-    let tool = |name: &str| format!("{tools_folder}/node_modules/.bin/{name}");
-    run_in(&page, &tool("tsc"), &["--project", "tsconfig.json"])?;
+    let tool = |name: &str| Command::new(tools.join("node_modules/.bin").join(name));
+    execute(tool("tsc").args(["--project", "tsconfig.json"]).current_dir(&page))?;
     let sources = ["laboratory/paxos-play/page", "laboratory/paxos-play/tests", "docs/theme"];
-    run_in(root, &tool("eslint"), &[&["--config", "laboratory/paxos-play/eslint.config.mjs"], &sources[..]].concat())?;
-    let cargo = crate::ci::cargo();
-    let cargo = cargo.to_str().context("the path of cargo is not text")?;
-    run_in(root, cargo, &["build", "--workspace", "--bin", "paxos-play"])?;
+    let config = ["--config", "laboratory/paxos-play/eslint.config.mjs"];
+    execute(tool("eslint").args(config).args(sources).current_dir(root))?;
+    execute(Command::new(cargo()).args(["build", "--workspace", "--bin", "paxos-play"]).current_dir(root))?;
     // The tests use the program and the file that were just built.
     let mut tests = Command::new("node");
     tests.args(["--test", "tests/page.mjs"]).env("PLAY", root.join("target/debug/paxos-play")).current_dir(&page);
@@ -38,8 +34,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
         Some(file) => _ = tests.env("PAGE", file),
         None => println!("{NO_TARGET} The tests leave it out."),
     }
-    ensure!(tests.status().context("node did not start")?.success(), "the page does not work: see the messages above");
-    Ok(())
+    execute(&mut tests).context("the page does not work: see the messages above")
 }
 
 /// Builds the page as one file. Returns its path, or `None` if this machine cannot compile to WebAssembly. With
@@ -62,13 +57,6 @@ const MOST_BYTES: usize = 2_200_000;
 /// Why there is no file.
 pub(crate) const NO_TARGET: &str =
     "The page was not built as one file, because this machine has no Rust target for WebAssembly.";
-
-fn run_in(folder: &Path, program: &str, arguments: &[&str]) -> Result<()> {
-    let status = Command::new(program).args(arguments).current_dir(folder).status();
-    let status = status.with_context(|| format!("{program} did not start"))?;
-    ensure!(status.success(), "`{program} {}` failed", arguments.join(" "));
-    Ok(())
-}
 
 const TYPESCRIPT: &str = "typescript@5.9.3";
 const ESLINT: &str = "eslint@9.39.1";

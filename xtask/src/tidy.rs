@@ -18,6 +18,9 @@ mod length;
 mod words;
 mod workspace;
 
+#[cfg(test)]
+mod tests;
+
 use std::fmt;
 use std::path::Path;
 

@@ -5,14 +5,14 @@ use std::{
     process::Command,
 };
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 
-use crate::ci::cargo;
+use crate::{ci::cargo, execute};
 
 /// Compiles the crate `paxos-page`. Returns the path of the WebAssembly. Returns `None` if there is no standard library
 /// for WebAssembly, neither from rustup nor from Debian.
 pub(crate) fn build(root: &Path) -> Result<Option<PathBuf>> {
-    let has_target = has_target() || run(Command::new("rustup").args(["target", "add", TARGET]));
+    let has_target = has_target() || execute(Command::new("rustup").args(["target", "add", TARGET])).is_ok();
     let mut build = if has_target {
         Command::new(cargo())
     } else if let Some(system) = debian(&root.join("target/tools/rust-web"))?
@@ -25,10 +25,8 @@ pub(crate) fn build(root: &Path) -> Result<Option<PathBuf>> {
     build.args(["build", "--package", "paxos-page", "--profile", "page", "--target", TARGET]);
     // The page uses no random numbers.
     build.args(["--target-dir", "target/wasm"]).env("RUSTFLAGS", "--cfg getrandom_backend=\"unsupported\"");
-    ensure!(
-        run(build.current_dir(root)),
-        "the engine of the page does not compile to WebAssembly: see the messages above"
-    );
+    let failed = "the engine of the page does not compile to WebAssembly: see the messages above";
+    execute(build.current_dir(root)).context(failed)?;
     Ok(Some(root.join("target/wasm").join(TARGET).join("page/paxos_page.wasm")))
 }
 
@@ -46,19 +44,30 @@ fn debian(folder: &Path) -> Result<Option<PathBuf>> {
     }
     std::fs::create_dir_all(packages.join("partial")).context("cannot create the folder for the packages")?;
     println!("rustup has no target for WebAssembly: unpacking Debian's Rust compiler into {}.", folder.display());
-    run(Command::new("apt-get").args(["update", "-qq"]));
+    _ = execute(Command::new("apt-get").args(["update", "-qq"]));
     let archives = format!("Dir::Cache::archives={}", packages.display());
-    let fetched = run(Command::new("apt-get")
-        .args(["install", "--download-only", "--yes", "-qq", "--reinstall", "--no-install-recommends", "-o", &archives])
-        .args(["rustc-web", "cargo-web", "rust-web-src", "lld-19"]));
-    if !fetched {
+    let fetched = execute(
+        Command::new("apt-get")
+            .args([
+                "install",
+                "--download-only",
+                "--yes",
+                "-qq",
+                "--reinstall",
+                "--no-install-recommends",
+                "-o",
+                &archives,
+            ])
+            .args(["rustc-web", "cargo-web", "rust-web-src", "lld-19"]),
+    );
+    if fetched.is_err() {
         return Ok(None);
     }
     let unpacked = folder.join("unpacked");
     for package in std::fs::read_dir(&packages)? {
         let package = package?.path();
         if package.extension().is_some_and(|extension| extension == "deb") {
-            ensure!(run(Command::new("dpkg").arg("-x").args([&package, &unpacked])), "cannot unpack {package:?}");
+            execute(Command::new("dpkg").arg("-x").args([&package, &unpacked]))?;
         }
     }
     std::fs::rename(unpacked, &system)?; // only a complete system has this name
@@ -89,10 +98,6 @@ fn of_debian(system: &Path) -> Result<Option<Command>> {
         .env("__CARGO_TESTS_ONLY_SRC_ROOT", sources.context("the package has no sources of the standard library")?)
         .args(["-Zbuild-std=std,panic_abort"]);
     Ok(Some(cargo))
-}
-
-fn run(command: &mut Command) -> bool {
-    command.status().is_ok_and(|status| status.success())
 }
 
 const TARGET: &str = "wasm32-unknown-unknown";

@@ -4,7 +4,6 @@
 //! `xtask/no-std` shows it without such a target. This crate defines a panic handler. A program has exactly one, and
 //! std defines one too. So if any dependency links std, rustc stops with E0152, duplicate lang item.
 
-use std::ffi::OsString;
 use std::process::{Command, Output};
 use std::sync::LazyLock;
 
@@ -35,11 +34,8 @@ fn a_crate_with_std_does_not_build() {
 }
 
 fn check(features: &str) -> Output {
-    cargo()
-        .args(["check", "--manifest-path", MANIFEST, "--features", features, "--target-dir", TARGET])
-        .args(NETWORK.iter())
-        .output()
-        .expect("cargo starts")
+    let check = ["check", "--manifest-path", MANIFEST, "--features", features, "--target-dir", TARGET];
+    Command::new(env!("CARGO")).args(check).args(NETWORK.iter()).output().expect("cargo starts")
 }
 
 /// The options for cargo's network access. The crate needs only packages that were already downloaded for the
@@ -47,8 +43,8 @@ fn check(features: &str) -> Output {
 /// file of the crate once, before the tests read it in parallel.
 static NETWORK: LazyLock<Vec<&str>> = LazyLock::new(|| {
     let fetched = |network: &[&str]| {
-        let output = cargo().args(["fetch", "--manifest-path", MANIFEST]).args(network).output().expect("cargo starts");
-        output.status.success()
+        let output = Command::new(env!("CARGO")).args(["fetch", "--manifest-path", MANIFEST]).args(network).output();
+        output.expect("cargo starts").status.success()
     };
     if fetched(&["--offline"]) {
         return vec!["--offline"];
@@ -56,10 +52,6 @@ static NETWORK: LazyLock<Vec<&str>> = LazyLock::new(|| {
     fetched(&[]);
     vec![]
 });
-
-fn cargo() -> Command {
-    Command::new(std::env::var_os("CARGO").unwrap_or_else(|| OsString::from("cargo")))
-}
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/no-std/Cargo.toml");
 const TARGET: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/no-std");

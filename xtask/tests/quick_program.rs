@@ -8,15 +8,10 @@ use std::{env, fs};
 
 /// The names of all crates in the build of a program, each on a line.
 fn crates_of(program: &str) -> String {
-    let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     // One target, so that the list is the same on every system.
     let tree = ["tree", "--package", program, "--edges", "normal,build", "--target", "x86_64-unknown-linux-gnu"];
-    let output = Command::new(cargo)
-        .args(tree)
-        .args(["--prefix", "none", "--format", "{p}", "--locked"])
-        .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))
-        .output()
-        .expect("cargo starts");
+    let format = ["--prefix", "none", "--format", "{p}", "--locked"];
+    let output = Command::new(env!("CARGO")).args(tree).args(format).output().expect("cargo starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let text = String::from_utf8(output.stdout).expect("names are text");
     let used: BTreeSet<&str> = text.lines().filter_map(|line| line.split_whitespace().next()).collect();

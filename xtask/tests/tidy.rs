@@ -1,12 +1,27 @@
-//! `cargo xtask tidy` must succeed for this workspace.
+//! `cargo xtask tidy` must succeed for this workspace. `cargo xtask` must print its usage for `--help`, and also when the
+//! arguments are wrong.
 //!
-//! The unit tests beside each check show on made-up workspaces that the check can fail.
+//! The unit tests show on made-up workspaces that each check can fail.
 
-use std::process::Command;
+use std::process::{Command, Output};
+
+/// The exit code, stdout and stderr.
+fn xtask(arguments: &[&str]) -> (Option<i32>, String, String) {
+    let Output { status, stdout, stderr } = Command::new(env!("CARGO_BIN_EXE_xtask")).args(arguments).output().unwrap();
+    (status.code(), String::from_utf8(stdout).unwrap(), String::from_utf8(stderr).unwrap())
+}
 
 #[test]
 fn the_workspace_is_tidy() {
-    let output = Command::new(env!("CARGO_BIN_EXE_xtask")).arg("tidy").output().expect("xtask starts");
-    let (said, complained) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "{said}{complained}");
+    let (code, said, complained) = xtask(&["tidy"]);
+    assert_eq!(code, Some(0), "{said}{complained}");
+}
+
+#[test]
+fn the_usage_is_printed_for_help_and_for_an_unknown_command() {
+    let usage = include_str!("../src/usage.txt");
+    assert_eq!(xtask(&["--help"]), (Some(0), usage.into(), String::new()));
+    for arguments in [&[][..], &["sweep"], &["tidy", "now"]] {
+        assert_eq!(xtask(arguments), (Some(2), String::new(), usage.into()), "{arguments:?}");
+    }
 }

@@ -14,17 +14,3 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
         .map(|file| Failure::new(&file.path, "bincode is named in paxos-codec only: call paxos-codec instead"))
         .collect()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::super::workspace::made_up::file;
-    use super::*;
-
-    #[test]
-    fn only_the_codec_names_bincode() {
-        assert_eq!(check(&[file("crates/paxos-codec/src/lib.rs", "use bincode::config;")]), []);
-        assert_eq!(check(&[file("Cargo.toml", "bincode = \"2\""), file("Cargo.lock", "bincode")]), []);
-        assert_eq!(check(&[file("crates/paxos-wal/Cargo.toml", "bincode.workspace = true")]).len(), 1);
-        assert_eq!(check(&[file("crates/paxos-node/src/lib.rs", "bincode::encode(&record)")]).len(), 1);
-    }
-}

@@ -36,34 +36,3 @@ fn is_ground(krate: &Crate) -> bool {
 
 /// The whole program contains both floors. It is in `crates/`, because users install it from there.
 const WHOLE: &str = "paxos-cli";
-
-#[cfg(test)]
-mod tests {
-    use super::super::workspace::made_up::a_crate;
-    use super::*;
-
-    fn above(name: &str) -> Crate {
-        Crate { folder: format!("laboratory/{name}"), is_default: false, ..a_crate(name, &[]) }
-    }
-
-    #[test]
-    fn an_arrow_to_the_laboratory_fails_also_for_a_test() {
-        let crates = |user: &str, for_tests| {
-            let mut user = a_crate(user, &["paxos-mutants"]);
-            user.dependencies[0].for_tests = for_tests;
-            [user, above("paxos-mutants")]
-        };
-        for for_tests in [false, true] {
-            assert!(arrows(&crates("paxos-kv", for_tests))[0].repair.contains("may not depend on paxos-mutants"));
-            assert_eq!(arrows(&crates("paxos-cli", for_tests)), []);
-        }
-    }
-
-    #[test]
-    fn default_members_are_the_ground_floor() {
-        assert_eq!(defaults(&[a_crate("paxos-kv", &[]), above("paxos-mutants")]), []);
-        let forgotten = Crate { is_default: false, ..a_crate("paxos-kv", &[]) };
-        let too_many = Crate { is_default: true, ..above("paxos-mutants") };
-        assert_eq!(defaults(&[forgotten, too_many]).len(), 2);
-    }
-}

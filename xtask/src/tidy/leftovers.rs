@@ -24,27 +24,3 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
 
 const MACROS: &[&str] = &["todo!", "dbg!", "unimplemented!"];
 const NOTES: &[&str] = &["TODO", "FIXME", "XXX"];
-
-#[cfg(test)]
-mod tests {
-    use super::super::workspace::made_up::file;
-    use super::*;
-
-    #[test]
-    fn each_leftover_fails_once_and_names_its_line() {
-        let check = |text: &str| check(&[file("crates/paxos-sim/src/lib.rs", text)]);
-        for leftover in ["todo!()", "let a = dbg!(b);", "/// unimplemented!(\"b\")", "a(); // TODO: b", "/* XXX */"] {
-            let failures = check(&format!("fn a() {{\n{leftover}\n}}\n"));
-            assert_eq!(failures.len(), 1, "{leftover}");
-            assert_eq!(failures[0].file, "crates/paxos-sim/src/lib.rs:2");
-        }
-        for fine in ["let todo = 1;", "\"XXX\"", "// TODOS of others", "mytodo!()"] {
-            assert_eq!(check(fine), [], "{fine}");
-        }
-    }
-
-    #[test]
-    fn only_rust_is_read_and_not_xtask() {
-        assert_eq!(check(&[file("xtask/src/main.rs", "todo!()"), file("notes.md", "// TODO")]), []);
-    }
-}

@@ -48,29 +48,3 @@ const LIMIT: usize = 400;
 /// Students open the roles first, so these files must be shorter.
 const ROLE_LIMIT: usize = 250;
 const ROLES: &[&str] = &["crates/paxos-proposer/", "crates/paxos-acceptor/", "crates/paxos-learner/"];
-
-#[cfg(test)]
-mod tests {
-    use super::super::workspace::made_up::file;
-    use super::*;
-
-    #[test]
-    fn a_file_fails_one_line_above_its_limit() {
-        let fails = |path: &str, lines: usize| !check(&[file(path, &"fn a() {}\n".repeat(lines))]).is_empty();
-        for (path, limit) in [("crates/paxos-sim/src/world.rs", 400), ("crates/paxos-acceptor/src/single.rs", 250)] {
-            assert!(!fails(path, limit), "{path}");
-            assert!(fails(path, limit + 1), "{path}");
-        }
-        assert!(!fails("crates/paxos-acceptor/src/single/tests.rs", 1000));
-        assert!(!fails("crates/paxos-sim/tests/scripts.rs", 1000));
-        assert!(!fails("docs/src/book.md", 1000));
-    }
-
-    #[test]
-    fn an_inline_test_module_is_not_counted() {
-        let module = "#[cfg(test)]\nmod tests {\n    fn a() {\n    }\n}\n";
-        assert_eq!(lines_without_tests(&format!("fn a() {{}}\n{module}fn b() {{}}\n")).count(), 2);
-        assert_eq!(lines_without_tests("#[cfg(test)]\nmod tests;\n").count(), 2);
-        assert_eq!(lines_without_tests("#[cfg(test)]\nfn only_for_tests() {\n}\n").count(), 3);
-    }
-}

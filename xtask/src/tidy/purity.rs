@@ -16,9 +16,7 @@ use super::workspace::{Crate, TextFile, find};
 pub(crate) fn dependencies(crates: &[Crate]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for krate in crates.iter().filter(|krate| is_pure(&krate.name)) {
-        for dependency in
-            krate.dependencies.iter().filter(|dependency| !dependency.in_workspace && !dependency.for_tests)
-        {
+        for dependency in krate.dependencies.iter().filter(|used| !used.in_workspace && !used.for_tests) {
             let repair = match (dependency.name.as_str(), dependency.optional) {
                 ("serde", true) => continue,
                 ("serde", false) => "serde must be optional in a pure crate: add `optional = true`".to_owned(),
@@ -41,7 +39,7 @@ pub(crate) fn built_without_std(files: &[TextFile]) -> Vec<Failure> {
 }
 
 /// The lines with which `paxos-protocols` exports all other pure crates.
-fn exports() -> impl Iterator<Item = String> {
+pub(super) fn exports() -> impl Iterator<Item = String> {
     ALL_PURE.split_whitespace().map(|name| format!("pub use paxos_{name} as {name};"))
 }
 
@@ -66,52 +64,4 @@ pub(crate) fn lints(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
         }
     }
     failures
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::workspace::Dependency;
-    use super::super::workspace::made_up::{a_crate, file};
-    use super::*;
-
-    fn external(name: &str, optional: bool) -> Dependency {
-        Dependency { name: name.to_owned(), in_workspace: false, optional, for_tests: false }
-    }
-
-    #[test]
-    fn only_a_pure_crate_has_no_dependency_but_optional_serde() {
-        let with = |name: &str, dependency: &str, optional| {
-            let mut krate = a_crate(name, &["paxos-process"]);
-            krate.dependencies.push(external(dependency, optional));
-            dependencies(&[krate])
-        };
-        assert_eq!(with("paxos-messages", "serde", true), []);
-        assert!(with("paxos-messages", "serde", false)[0].repair.contains("optional"));
-        assert!(with("paxos-messages", "rand", true)[0].repair.contains("remove rand"));
-        assert_eq!(with("paxos-node", "tokio", false), []);
-    }
-
-    #[test]
-    fn a_pure_crate_that_is_not_built_without_std_fails() {
-        let all: Vec<String> = exports().collect();
-        let check =
-            |lines: &[String]| built_without_std(&[file("crates/paxos-protocols/src/lib.rs", &lines.join("\n"))]);
-        assert_eq!(check(&all), []);
-        assert_eq!(check(&all[1..]).len(), 1);
-        assert_eq!(built_without_std(&[]).len(), all.len());
-    }
-
-    #[test]
-    fn a_crate_without_the_lints_of_the_workspace_fails() {
-        let crates = [a_crate("paxos-sim", &[])];
-        let root = file("Cargo.toml", "[workspace.lints.rust]\nunsafe_code = \"forbid\"\n");
-        let check = |root: &TextFile, text: &str| {
-            lints(&crates, &[file(&root.path, &root.text), file("crates/paxos-sim/Cargo.toml", text)])
-        };
-        assert_eq!(check(&root, "[lints]\nworkspace = true\n"), []);
-        assert_eq!(check(&root, "[package]\nname = \"paxos-sim\"\n").len(), 1);
-        assert_eq!(check(&root, "[lints]\n[dependencies]\nworkspace = true\n").len(), 1);
-        let lenient = file("Cargo.toml", "[workspace.lints.rust]\nunsafe_code = \"warn\"\n");
-        assert_eq!(check(&lenient, "[lints]\nworkspace = true\n").len(), 1);
-    }
 }

@@ -17,22 +17,3 @@ pub(crate) fn code_and_comment(line: &str) -> (&str, &str) {
     let start = ["//", "/*"].iter().filter_map(|mark| line.find(mark)).min();
     line.split_at(start.unwrap_or(line.len()))
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_word_is_whole() {
-        assert!(names("`paxos` is the facade", "paxos"));
-        assert!(names("paxos-sim and paxos", "paxos"));
-        assert!(!names("paxos-sim, multipaxos, paxos_basic", "paxos"));
-    }
-
-    #[test]
-    fn a_comment_begins_at_its_first_mark() {
-        assert_eq!(code_and_comment("let a = 1; // why"), ("let a = 1; ", "// why"));
-        assert_eq!(code_and_comment("/* a // b */"), ("", "/* a // b */"));
-        assert_eq!(code_and_comment("let a = 1;"), ("let a = 1;", ""));
-    }
-}

@@ -1,0 +1,137 @@
+//! Shows on made-up workspaces that each check can fail, and what it accepts.
+
+use super::workspace::made_up::{a_crate, file};
+use super::workspace::{Crate, Dependency};
+use super::*;
+
+/// There must be one failure for each of these texts, which contains it.
+#[track_caller]
+fn expect(failures: Vec<Failure>, texts: &[&str]) {
+    let fit = failures.iter().zip(texts).all(|(failure, text)| failure.to_string().contains(text));
+    assert!(fit && failures.len() == texts.len(), "{failures:?} instead of {texts:?}");
+}
+
+#[test]
+fn a_crate_that_is_missing_in_architecture_md_fails() {
+    let check = |text| architecture::check(&[a_crate("paxos", &[])], &[file("ARCHITECTURE.md", text)]);
+    expect(check("paxos-sim and `paxos`"), &[]);
+    expect(check("paxos-sim, multipaxos, paxos_basic"), &["name the crate paxos "]);
+}
+
+#[test]
+fn a_missing_chapter_and_a_long_path_fail() {
+    let summary = "# Summary\n\n# Path\n\n- [Long](a/long.md)\n- [Later]()\n\n# Manual\n\n- [Other](./other.md)\n";
+    let book = |words| {
+        let text = "a ".repeat(words);
+        [file("docs/src/SUMMARY.md", summary), file("docs/src/a/long.md", &text), file("docs/src/other.md", &text)]
+    };
+    expect(book_links::chapters(&book(1)[..2]), &["links to ./other.md"]);
+    expect(book_links::chapters(&[]), &["has no summary"]);
+    expect(book_links::path(&book(25_000)), &[]);
+    expect(book_links::path(&book(25_001)), &["has 25001 words"]);
+}
+
+#[test]
+fn a_passage_that_is_not_there_fails() {
+    let code = "// ANCHOR: vote\nfn vote() {}\n// ANCHOR_END: vote\n// ANCHOR: open\n";
+    let check = |chapter| book_links::includes(&[file("docs/src/all.md", chapter), file("crates/a.rs", code)]);
+    expect(check("{{#include ../../crates/a.rs}} {{#include ../../crates/a.rs:vote}}"), &[]);
+    expect(check("{{#rustdoc_include ../../crates/a.rs:1:3}} \\{{#include anything.rs}} {{#title Roles}}"), &[]);
+    expect(check("{{#include ../../crates/gone.rs}}"), &["there is no crates/gone.rs"]);
+    expect(check("{{#include ../../crates/a.rs:open}}"), &["ANCHOR_END: open"]);
+    expect(check("{{#include ../../crates/a.rs:vot}}"), &["ANCHOR: vot`", "ANCHOR_END: vot`"]);
+}
+
+#[test]
+fn only_the_codec_names_bincode() {
+    let paths = ["crates/paxos-codec/src/lib.rs", "Cargo.toml", "Cargo.lock", "wal/Cargo.toml", "node/src/lib.rs"];
+    expect(byte_format::check(&paths.map(|path| file(path, "bincode"))), &paths[3..]);
+}
+
+#[test]
+fn a_circle_fails_and_names_its_files() {
+    let check = |modules: &[(&str, &str)]| {
+        let files = modules.iter().map(|(path, text)| file(&format!("crates/sim/src/{path}.rs"), text));
+        circles::check(&[a_crate("sim", &[])], &files.collect::<Vec<_>>())
+    };
+    for modules in [
+        &[("a", "use crate::b::B;"), ("b", "fn b() -> crate::a::A {}")][..],
+        &[("a", "use super::b::{self, B};"), ("b", "use std::fmt;\nuse crate::{\n    a::A,\n};")],
+        &[("lib", "pub use a::{A, x::X as Y};"), ("a", "use crate::b;"), ("a/x", ""), ("b", "use crate::Y;")],
+        &[("a", "use crate::c;"), ("b", "use crate::a::x;"), ("a/x", ""), ("c/y", "use crate::b;"), ("c", "")],
+    ] {
+        ["src/a.rs", "src/b.rs"].iter().for_each(|name| expect(check(modules), &[name]));
+    }
+    expect(check(&[("a", "use crate::b::B;"), ("b", "use crate::c::C;"), ("c", "")]), &[]);
+    // A parent and its children are one module.
+    expect(check(&[("lib", "pub use a::A;"), ("a", "use crate::B;\nuse self::x::X;"), ("a/x", "use super::A;")]), &[]);
+    // Comments and tests may name every module.
+    let tested = "// crate::a\n#[cfg(test)]\nmod tests {\n    use crate::a;\n}";
+    expect(check(&[("a", "use crate::b;"), ("b", tested), ("b/tests", "use crate::a;")]), &[]);
+}
+
+#[test]
+fn the_ground_floor_is_built_by_default_and_without_the_laboratory() {
+    let above = |is_default| Crate { folder: "laboratory/mutants".into(), is_default, ..a_crate("mutants", &[]) };
+    for for_tests in [false, true] {
+        let mut crates = [a_crate("paxos-kv", &["mutants"]), a_crate("paxos-cli", &["mutants"]), above(false)];
+        crates[0].dependencies[0].for_tests = for_tests;
+        expect(floors::arrows(&crates), &["paxos-kv is on the ground floor and may not depend on mutants"]);
+    }
+    let ground = |is_default| Crate { is_default, ..a_crate("paxos-kv", &[]) };
+    expect(floors::defaults(&[ground(true), above(false)]), &[]);
+    expect(floors::defaults(&[ground(false), above(true)]), &["add it to", "take it out of"]);
+}
+
+#[test]
+fn each_leftover_fails_once_and_names_its_line() {
+    let check = |path, line| leftovers::check(&[file(path, &format!("fn a() {{\n{line}\n}}\n"))]);
+    for line in ["todo!()", "let a = dbg!(b);", "/// unimplemented!(\"b\")", "a(); // TODO: b", "/* XXX // a */"] {
+        expect(check("lib.rs", line), &["lib.rs:2: "]);
+        expect([check("xtask/src/main.rs", line), check("notes.md", line)].concat(), &[]);
+    }
+    expect(check("lib.rs", "let todo = \"XXX\"; mytodo!() // TODOS of others"), &[]);
+}
+
+#[test]
+fn a_file_fails_one_line_above_its_limit_and_tests_do_not_count() {
+    let check = |path, begin, lines| length::check(&[file(path, &format!("{begin}{}", "fn a() {}\n".repeat(lines)))]);
+    for (path, limit) in [("crates/paxos-sim/src/world.rs", 400), ("crates/paxos-acceptor/src/single.rs", 250)] {
+        expect(check(path, "#[cfg(test)]\nmod tests {\n    fn a() {\n    }\n}\n", limit), &[]);
+        expect(check(path, "#[cfg(test)]\nmod tests;\n", limit - 1), &[path]);
+        expect(check(path, "#[cfg(test)]\nfn only_for_tests() {\n}\n", limit - 2), &[path]);
+    }
+    expect(["src/single/tests.rs", "tests/scripts.rs", "book.md"].map(|path| check(path, "", 1000)).concat(), &[]);
+}
+
+#[test]
+fn a_pure_crate_is_built_without_std_and_has_no_dependency_but_optional_serde() {
+    let with = |name, dependency: &str, optional| {
+        let mut krate = a_crate(name, &["paxos-process"]);
+        krate.dependencies.push(Dependency {
+            name: dependency.into(),
+            in_workspace: false,
+            optional,
+            for_tests: false,
+        });
+        purity::dependencies(&[krate])
+    };
+    expect(with("paxos-messages", "serde", true), &[]);
+    expect(with("paxos-messages", "serde", false), &["must be optional"]);
+    expect(with("paxos-messages", "rand", true), &["remove rand"]);
+    expect(with("paxos-node", "tokio", false), &[]);
+    let others = purity::exports().skip(1).collect::<Vec<_>>().join("\n");
+    expect(purity::built_without_std(&[file("crates/paxos-protocols/src/lib.rs", &others)]), &["paxos_process"]);
+}
+
+#[test]
+fn a_crate_without_the_lints_of_the_workspace_fails() {
+    let check = |level, manifest| {
+        let root = file("Cargo.toml", &format!("[workspace.lints.rust]\nunsafe_code = \"{level}\"\n"));
+        purity::lints(&[a_crate("sim", &[])], &[root, file("crates/sim/Cargo.toml", manifest)])
+    };
+    expect(check("forbid", "[lints]\nworkspace = true\n"), &[]);
+    expect(check("forbid", "[package]\nname = \"sim\"\n"), &["takes the workspace's lints"]);
+    expect(check("forbid", "[lints]\n[dependencies]\nworkspace = true\n"), &["takes the workspace's lints"]);
+    expect(check("warn", "[lints]\nworkspace = true\n"), &["forbids unsafe code"]);
+}
