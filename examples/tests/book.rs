@@ -11,10 +11,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-mod output;
-
-use output::{examples, output_of};
-
 const SCRIPTS: [&str; 9] = [
     "docs/scripts",
     "crates/paxos-basic/tests/scripts",
@@ -33,11 +29,9 @@ const WORDS: [&str; 8] = ["elect ", "propose ", "decide ", "learn ", "lost ", "d
 #[test]
 fn the_book_shows_the_real_output_of_runs() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    // The book shows no run of `article_sketch`, which takes the longest.
-    let examples = examples().map(|(name, _)| name).filter(|name| *name != "article_sketch");
-    let mut runs: Vec<String> = examples.map(output_of).collect();
     let scripts = SCRIPTS.iter().flat_map(|folder| files(&root.join(folder), "script"));
-    runs.extend(scripts.map(|script| fs::read_to_string(script).expect("a script")));
+    let runs = scripts.chain(files(&root.join("examples/tests/output"), "txt"));
+    let runs: Vec<String> = runs.map(|run| fs::read_to_string(run).expect("a run")).collect();
 
     let (mut seen, mut missing) = (0, Vec::new());
     for chapter in files(&root.join("docs/src"), "md") {

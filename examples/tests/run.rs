@@ -1,20 +1,26 @@
-//! Every example must run to its end and print its results. The examples check their own claims with assertions.
+//! Every example must run to its end, and print what its file in `output` contains. The examples check their own claims
+//! with assertions. `UPDATE_GOLDEN=1 cargo test -p examples` writes the files again. Check the difference.
 
-use std::{collections::BTreeSet, thread};
-
-mod output;
-
-use output::{cargo, examples, output_of};
+use std::{
+    collections::BTreeSet,
+    env::{self, consts::EXE_SUFFIX, current_exe},
+    fs,
+    path::Path,
+    process::Command,
+    thread,
+};
 
 #[test]
 fn every_example_prints_its_results() {
+    let examples = include_str!("../Cargo.toml").split("[[example]]").skip(1);
     thread::scope(|scope| {
-        for (name, texts) in examples() {
+        for name in examples.map(|example| example.split('"').nth(1).expect("a name")) {
             scope.spawn(move || {
-                let output = output_of(name);
-                for text in texts {
-                    assert!(output.contains(text), "{name} does not print {text:?}, but:\n{output}");
+                let (output, file) = (output_of(name), format!("tests/output/{name}.txt"));
+                if env::var_os("UPDATE_GOLDEN").is_some() {
+                    fs::write(&file, &output).expect("the file can be written");
                 }
+                assert!(fs::read_to_string(&file).is_ok_and(|known| known == output), "{file} differs from:\n{output}");
             });
         }
     });
@@ -29,4 +35,39 @@ fn a_program_with_one_role_depends_on_three_crates() {
     let tree = cargo(&["tree", "--package", "import_one_role", "--prefix", "none", "--target", "all"]);
     let names: BTreeSet<_> = tree.lines().filter_map(|line| line.split_whitespace().next()).collect();
     assert_eq!(names, BTreeSet::from(["import_one_role", "paxos-acceptor", "paxos-messages", "paxos-process"]));
+}
+
+/// The output of the example `name`.
+///
+/// Usually, `cargo test` has just built this example, and the finished program runs. `cargo run` would build half of
+/// the workspace again, because the examples alone need fewer features. So `cargo run` is used only if a source file
+/// has changed since the build, for example because only these tests were built.
+fn output_of(name: &str) -> String {
+    let tests = current_exe().expect("this test is a file");
+    let built = tests.parent().expect("target/…/deps").with_file_name("examples").join(format!("{name}{EXE_SUFFIX}"));
+    if is_new(&built) {
+        return run(&mut Command::new(built));
+    }
+    cargo(&["run", "--quiet", "--package", "examples", "--example", name])
+}
+
+/// The output of cargo. Cargo holds no lock while it runs tests, so a test can start cargo again.
+fn cargo(arguments: &[&str]) -> String {
+    run(Command::new(env!("CARGO")).args(arguments))
+}
+
+fn run(command: &mut Command) -> String {
+    let output = command.output().expect("the program can be started");
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{command:?} failed:\n{text}{}", String::from_utf8_lossy(&output.stderr));
+    text.into_owned()
+}
+
+/// Whether the program is at least as new as all of its source files. Cargo lists these files in a file beside the
+/// program.
+fn is_new(built: &Path) -> bool {
+    let changed = |file: &Path| fs::metadata(file).and_then(|file| file.modified()).ok();
+    let sources = fs::read_to_string(built.with_extension("d")).unwrap_or_default();
+    let (Some(when), Some((_, sources))) = (changed(built), sources.split_once(": ")) else { return false };
+    sources.split_whitespace().all(|source| changed(source.as_ref()).is_some_and(|changed| changed <= when))
 }
