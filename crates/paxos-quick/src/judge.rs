@@ -15,26 +15,9 @@ use serde_json::json;
 
 use crate::output::{UNDECIDED, invalid, tell};
 
-const EXAMPLES: &str = "\
-Examples:
-  cargo paxos kv load --cluster here --history h.ndjson && cargo paxos judge h.ndjson
-  cargo paxos sim multi --seed 1 --runs 100 --trace t.ndjson && cargo paxos judge t.ndjson
-  cargo paxos trace here/n1.run here/n2.run here/n3.run --to tla -o t.ndjson && cargo paxos judge t.ndjson
-
-The first line of the file shows its format:
-  paxos-history/1  a client history, which must be linearizable
-  paxos-trace/1    a trace of the nodes, in which Lamport's specification of Paxos must allow each line
-
-A history is linearizable if the clients got the answers that a single store would give if it executed one operation \
-at a time.
-
-Exit code: 0 the history is linearizable, or the trace is allowed; 1 it is not: the output shows the answer or the \
-line that is wrong; 2 invalid arguments, or the file has neither format or is empty; 3 undecided: the history is too \
-hard to check; 4 the command could not finish.";
-
 /// Check a client history, or a trace of what the nodes did
 #[derive(Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = include_str!("judge.txt"))]
 pub(crate) struct Judge {
     /// File to check, in the format paxos-history/1 or paxos-trace/1
     file: PathBuf,

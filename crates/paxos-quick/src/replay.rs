@@ -16,35 +16,9 @@ use crate::{
     worlds::{InWorld, Kind, enter},
 };
 
-const EXAMPLES: &str = "\
-Examples:
-  cargo paxos run laboratory/paxos-mutants/scripts/M2.script     a counterexample
-  cargo paxos run laboratory/paxos-mutants/scripts/M2.script --correct
-                                                             the same choices, but no rule is broken
-  cargo paxos run crates/paxos-basic/tests/scripts/one_proposer.script
-  cargo paxos run crates/paxos-multi/tests/scripts/stable_leader.script
-  cargo paxos run docs/scripts/phases.script --no-diagram > told.script
-                                                             add the effects of each command
-
-A script is plain text. It begins with a head, such as:
-  protocol basic
-  nodes 3
-The protocol is basic, fast, multi, raft or kv. After the head, each line has one command, such as:
-  request n1 propose a
-  deliver n1 n2 Prepare
-Other commands are drop, duplicate, sync n1, crash n2, restart n2, fire n1 Retry, and stabilize. A comment begins with \
-` # `.
-
-A script with `protocol store` is about one node and its disk. Its commands are prepare 1, accept 1 a, compact, fail, \
-stop, power-cut, damage 0, and restart. For a mutant of a key-value store, the client history is checked too.
-
-Exit code: 0 all invariants held; 1 an invariant was violated, or the violation that the script expects did not \
-happen; 2 invalid arguments, or the file is not a script; 4 the command failed: a command of the script cannot be \
-executed.";
-
 /// Replay a script, and draw the run as a space-time diagram
 #[derive(Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = include_str!("replay.txt"))]
 pub struct Run {
     /// Script to replay
     pub file: PathBuf,
@@ -126,11 +100,8 @@ impl Run {
         };
         let code = ExitCode::from(u8::from(!replayed.violated.is_empty()));
         if self.json {
-            let violated: Vec<_> = replayed
-                .violated
-                .iter()
-                .map(|(invariant, line)| json!({"invariant": invariant.name(), "line": line}))
-                .collect();
+            let as_json = |(invariant, line): &(Invariant, _)| json!({"invariant": invariant.name(), "line": line});
+            let violated: Vec<_> = replayed.violated.iter().map(as_json).collect();
             say(json!({"script": replayed.text, "diagram": diagram.text(), "violated": violated}));
             return Ok(code);
         }

@@ -26,7 +26,7 @@ mod log;
 ///
 /// Do not start a node again that has lost its data: it could vote again, and another value could be chosen.
 #[derive(clap::Args)]
-#[command(after_help = EXAMPLES, mut_args(for_one_decision))]
+#[command(after_help = include_str!("basic.txt"), mut_args(for_one_decision))]
 pub(crate) struct Basic {
     #[command(flatten)]
     common: Common,
@@ -48,20 +48,6 @@ fn for_one_decision(option: Arg) -> Arg {
         _ => option.env(None::<&str>),
     }
 }
-
-const EXAMPLES: &str = "Examples:
-  To start a cluster of three nodes on one machine, set this in each of three terminals:
-    PEERS=1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003
-  Then start one of these nodes in each terminal:
-    cargo paxos node basic --id 1 --peers $PEERS --data basic1
-    cargo paxos node basic --id 2 --peers $PEERS --data basic2
-    cargo paxos node basic --id 3 --peers $PEERS --data basic3
-  In a fourth terminal, propose a value:
-    cargo paxos propose --to 127.0.0.1:7001 blue
-    cargo paxos learn --from 127.0.0.1:7003
-  For Fast Paxos, add --fast to each node, and use other directories for --data.
-
-Exit code: 0 stopped on request; 2 invalid arguments; 4 the node failed.";
 
 impl Basic {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {

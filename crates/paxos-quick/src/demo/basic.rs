@@ -23,10 +23,7 @@ use paxos_server::{
 use paxos_text::{lines, read};
 use serde_json::Value;
 
-use super::{
-    Directory, Interrupted, ended, is_started,
-    screen::{self, Screen},
-};
+use super::{Directory, Interrupted, ended, is_started, screen::Screen};
 use crate::output::invalid;
 
 mod cluster;
@@ -43,7 +40,7 @@ use tally::{Progress, Tally, Verdict};
 ///
 /// Then the command checks that exactly one value was chosen, and that all nodes know it, also after the restart.
 #[derive(clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = include_str!("basic.txt"))]
 pub(crate) struct Basic {
     /// Values to propose, one for each client; - reads one per line from stdin [default: blue green]
     #[arg(value_name = "VALUES")]
@@ -64,16 +61,6 @@ pub(crate) struct Basic {
     #[arg(long, short)]
     quiet: bool,
 }
-
-const EXAMPLES: &str = "Examples:
-  cargo paxos demo basic
-  cargo paxos demo basic red yellow blue
-  printf 'red\\nyellow\\n' | cargo paxos demo basic -
-  cargo paxos demo basic --json | jq .chosen
-  cargo paxos demo basic --keep
-
-Exit code: 0 all checks passed; 1 a check failed; 2 invalid arguments; 4 the command could not finish; \
-130 interrupted.";
 
 impl Basic {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
@@ -112,7 +99,7 @@ impl Basic {
         {
             screen.line(&format!("Kept in {}: the data of the nodes", kept.display()))?;
         }
-        Ok(if verdict.held() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+        Ok(ExitCode::from(verdict.checks.code()))
     }
 
     /// The values that the clients propose.

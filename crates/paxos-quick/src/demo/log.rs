@@ -87,7 +87,7 @@ impl Log {
                 screen.line(&format!("To run this cluster again: {paxos} cluster --data {}", quoted(&kept)))?;
             }
         }
-        Ok(ExitCode::from(verdict.code()))
+        Ok(ExitCode::from(verdict.checks.code()))
     }
 
     /// The commands of the user.

@@ -10,6 +10,8 @@ use paxos_process::NodeId;
 use paxos_server::logging::colours;
 use serde_json::Value;
 
+use crate::checks::Checks;
+
 /// Standard output, or no output.
 pub(super) struct Screen {
     quiet: bool,
@@ -62,8 +64,15 @@ impl Screen {
         }
     }
 
+    /// Prints the verdict, with `more` after its word, and the result of each check.
+    pub(super) fn verdict(&mut self, checks: &Checks, more: &str) -> anyhow::Result<()> {
+        let title = self.styled(BOLD, &format!("Verdict: {}{more}", checks.word()));
+        self.line(&format!("\n{title}"))?;
+        checks.lines().try_for_each(|check| self.line(&check))
+    }
+
     /// The text in this style, if the screen uses colours.
-    pub(super) fn styled(&self, style: &str, text: &str) -> String {
+    fn styled(&self, style: &str, text: &str) -> String {
         if self.coloured { format!("\x1b[{style}m{text}\x1b[0m") } else { text.to_owned() }
     }
 }
@@ -79,5 +88,5 @@ fn colour(phase: &str) -> &'static str {
     }
 }
 
-pub(super) const BOLD: &str = "1";
+const BOLD: &str = "1";
 const DIM: &str = "2";

@@ -1,41 +1,28 @@
 //! `paxos kv load`: runs many clients at the same time, and measures their latency.
 
 use std::{
-    fs::File,
     hash::{BuildHasher, RandomState},
-    io::{BufWriter, Write},
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::{self, ExitCode},
     sync::atomic::Ordering,
     thread,
     time::{Duration, Instant},
 };
 
-use anyhow::Context;
-use paxos_judge::{Kind, write_history};
+use paxos_judge::Kind;
 use paxos_server::{IS_OPTIMISED, args::seconds};
 use serde_json::json;
 
 use super::Target;
 use crate::{
     load::{EVERY_KIND, Load, Mix, Plan, Seen, Work},
-    output::say,
+    output::{save_history, say},
     progress::{stop_on_interrupt, styled_bar},
 };
 
 /// Let many clients write and read at the same time, and measure the latency
 #[derive(clap::Args)]
-#[command(after_help = "Examples:
-  cargo paxos kv load --cluster here
-  cargo paxos kv load --cluster here --clients 64 --seconds 5 --puts --value-size 256
-  cargo paxos kv load --cluster here --keys 16 --reads 50 --history h.ndjson
-  cargo paxos kv judge h.ndjson
-
-The results depend on this machine, and on what else runs on it at the same time. Ctrl-C ends the load immediately, \
-and operations without an answer have an unknown outcome. A second Ctrl-C ends the program.
-
-Exit code: 0 every operation was answered; 1 some operations were not answered; 2 invalid arguments; 4 the command \
-could not finish.")]
+#[command(after_help = include_str!("load.txt"))]
 pub(super) struct LoadCommand {
     /// Number of clients. Each client runs one operation after the other
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u64).range(1..=4096))]
@@ -79,8 +66,9 @@ impl LoadCommand {
         };
         let stop = stop_on_interrupt()?;
         // Create the file before the load, so that the user sees an error now and not at the end.
-        let history = self.history.as_deref().map(create).transpose();
-        let history = history.map_err(|error| self.target.failed(format_args!("{error:#}"), false))?;
+        if let Some(Err(error)) = self.history.as_deref().map(|file| save_history(&[], file)) {
+            return Err(self.target.failed(format_args!("{error:#}"), false).into());
+        }
         let bar = styled_bar("{bar:30} {pos}/{len} s, {msg}", self.seconds, self.target.json());
         let load = Load::start(plan)?;
         let end = Instant::now() + Duration::from_secs(self.seconds);
@@ -100,8 +88,8 @@ impl LoadCommand {
         let seen = load.join()?;
         bar.finish_and_clear();
         self.print(&seen);
-        if let (Some(mut out), Some(file)) = (history, &self.history) {
-            write_history(&seen.history, &mut out).and_then(|()| out.flush()).with_context(|| cannot_write(file))?;
+        if let Some(file) = &self.history {
+            save_history(&seen.history, file)?;
         }
         Ok(ExitCode::from(u8::from(seen.failed + seen.unknown > 0)))
     }
@@ -150,14 +138,6 @@ impl LoadCommand {
                  cargo build --release -p paxos-cli\nand use target/release/paxos for the cluster and for the load.");
         }
     }
-}
-
-fn create(file: &Path) -> anyhow::Result<BufWriter<File>> {
-    Ok(BufWriter::new(File::create(file).with_context(|| cannot_write(file))?))
-}
-
-fn cannot_write(file: &Path) -> String {
-    format!("cannot write {}", file.display())
 }
 
 /// The number of clients that share a connection, unless the user sets another one.

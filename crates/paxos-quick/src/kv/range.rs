@@ -33,13 +33,7 @@ use crate::load::runtime;
 /// be missing or have either value, even if a later change of another key is already visible. All other keys are
 /// printed exactly once.
 #[derive(clap::Args)]
-#[command(after_help = "Examples:
-  cargo paxos kv range --cluster here
-  cargo paxos kv range --cluster here a b --limit 10 --json
-  cargo paxos kv range --cluster here | cut -f 2
-
-Exit code: 0 done, also if there are no such keys; 2 invalid arguments; 4 the command failed: no answer, or the output \
-is incomplete.")]
+#[command(after_help = include_str!("range.txt"))]
 pub(super) struct RangeCommand {
     /// Start of the range (included)
     #[arg(default_value = "")]

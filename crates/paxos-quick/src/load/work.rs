@@ -102,13 +102,13 @@ fn value(rest: &str) -> String {
     }
 }
 
-/// The operations that the clients share. First come the given operations in their order: the next free client takes
-/// the next one. Then come generated operations, until the clients are stopped.
+/// The operations that the clients share: the next free client takes the next one. They are given in their order, or
+/// generated until the clients are stopped.
 pub struct Work(Mutex<Queue>);
 
-struct Queue {
-    given: VecDeque<Step>,
-    generated: Option<Generated>,
+enum Queue {
+    Given(VecDeque<Step>),
+    Generated(Generated),
 }
 
 /// The generated operations. They use a few keys, which all clients share. Each write has a different value.
@@ -147,16 +147,13 @@ struct Generated {
 impl Work {
     /// Only the given operations.
     pub fn given(steps: Vec<Step>) -> Self {
-        Self(Mutex::new(Queue { given: steps.into(), generated: None }))
+        Self(Mutex::new(Queue::Given(steps.into())))
     }
 
     /// An endless sequence of generated operations.
     pub fn generated(mix: Mix) -> Self {
         let generator = Generator::new(mix.value_size, mix.retire);
-        Self(Mutex::new(Queue {
-            given: VecDeque::new(),
-            generated: Some(Generated { mix, generator, next: 0, unknown: 0 }),
-        }))
+        Self(Mutex::new(Queue::Generated(Generated { mix, generator, next: 0, unknown: 0 })))
     }
 
     fn lock(&self) -> MutexGuard<'_, Queue> {
@@ -165,13 +162,15 @@ impl Work {
 
     /// The next operation, if there is one.
     pub fn next(&self) -> Option<Step> {
-        let mut queue = self.lock();
-        queue.given.pop_front().or_else(|| queue.generated.as_mut().map(Generated::next))
+        match &mut *self.lock() {
+            Queue::Given(steps) => steps.pop_front(),
+            Queue::Generated(generated) => Some(generated.next()),
+        }
     }
 
     /// Counts an operation with an unknown outcome.
     pub(super) fn is_unknown(&self) {
-        if let Some(generated) = &mut self.lock().generated {
+        if let Queue::Generated(generated) = &mut *self.lock() {
             generated.unknown += 1;
             if generated.unknown.is_multiple_of(UNKNOWN) {
                 generated.generator.rename_keys();

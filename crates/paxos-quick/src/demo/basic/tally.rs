@@ -13,7 +13,7 @@ use paxos_process::NodeId;
 use paxos_server::{Decree, args::node_id};
 use serde_json::{Value, json};
 
-use super::{NODES, Screen, screen::BOLD};
+use super::{NODES, Screen};
 use crate::checks::Checks;
 
 /// The events for which the demonstration waits.
@@ -167,26 +167,16 @@ impl Tally {
 pub(super) struct Verdict {
     chosen: Option<Decree>,
     proposed: Vec<Decree>,
-    checks: Checks,
+    pub(super) checks: Checks,
     messages: BTreeMap<String, u64>,
     ballots: Vec<String>,
     took: Duration,
 }
 
 impl Verdict {
-    /// Whether all checks passed.
-    pub(super) fn held(&self) -> bool {
-        self.checks.code() == 0
-    }
-
     pub(super) fn show(&self, screen: &mut Screen) -> anyhow::Result<()> {
         let chosen = self.chosen.as_ref().map(Decree::to_string);
-        let title = format!("Verdict: {}; chosen: {:?}", self.checks.word(), chosen.unwrap_or_default());
-        let title = screen.styled(BOLD, &title);
-        screen.line(&format!("\n{title}"))?;
-        for check in self.checks.lines() {
-            screen.line(&check)?;
-        }
+        screen.verdict(&self.checks, &format!("; chosen: {:?}", chosen.unwrap_or_default()))?;
         let phases: Vec<_> =
             Phase::ALL.iter().map(|phase| format!("{phase} {}", self.messages[phase.name()])).collect();
         screen.line(&format!("  Messages by phase: {}. Ballots: {}.", phases.join(", "), self.ballots.join(" ")))?;

@@ -70,17 +70,14 @@ impl Story {
             self.run_for(&load, CALM)?;
         }
         load.stop();
-        self.watch_work("the clients to finish", || load.done(), |_| load.is_over().then_some(()))?;
+        self.finish("the clients to finish", &load)?;
         let clients = load.clients();
         seen.add(load.join()?);
         self.bar.finish_and_clear();
-        self.screen.line(&format!(
-            "  {} operations, {:.0} per second; p50 {:.1} ms, p99 {:.1} ms",
-            seen.answered,
-            seen.rate(),
-            seen.percentile(50.0).as_secs_f64() * 1e3,
-            seen.percentile(99.0).as_secs_f64() * 1e3
-        ))?;
+        let [p50, p99] = [50.0, 99.0].map(|percent| seen.percentile(percent).as_secs_f64() * 1e3);
+        let (answered, rate) = (seen.answered, seen.rate());
+        self.screen
+            .line(&format!("  {answered} operations, {rate:.0} per second; p50 {p50:.1} ms, p99 {p99:.1} ms"))?;
         self.restart(seen, clients, given, killed)
     }
 
@@ -205,14 +202,7 @@ impl Story {
         self.bar.set_style(style("  {bar:30} {pos}/{len} commands"));
         self.bar.set_length(steps.len() as u64);
         let load = self.load(clients, before, Work::given(steps))?;
-        self.watch_work(
-            "the clients",
-            || load.done(),
-            |story| {
-                story.bar.set_position(load.done());
-                load.is_over().then_some(())
-            },
-        )?;
+        self.finish("the clients", &load)?;
         let clients = load.clients();
         Ok((load.join()?, clients))
     }
@@ -235,20 +225,19 @@ impl Story {
     /// Waits until `enough` returns a result. If the demonstration cannot continue, this is an error: a timeout,
     /// Ctrl-C, or a node that ends by itself.
     fn watch<T>(&mut self, what: &str, enough: impl FnMut(&Self) -> Option<T>) -> anyhow::Result<T> {
-        self.watch_work(what, || 0, enough)
+        self.wait(|| 0, enough)?.with_context(|| no_progress(what))
     }
 
-    /// Like [`watch`](Self::watch), for longer work: the timeout starts again whenever there is progress.
-    fn watch_work<T>(
-        &mut self,
-        what: &str,
-        progress: impl Fn() -> u64,
-        enough: impl FnMut(&Self) -> Option<T>,
-    ) -> anyhow::Result<T> {
-        self.wait(progress, enough)?.with_context(|| format!("no progress in {PATIENCE:?} while waiting for {what}"))
+    /// Waits until the clients have ended. They may take long, if they make progress.
+    fn finish(&mut self, what: &str, load: &Load) -> anyhow::Result<()> {
+        let is_over = |story: &Self| {
+            story.bar.set_position(load.done());
+            load.is_over().then_some(())
+        };
+        self.wait(|| load.done(), is_over)?.with_context(|| no_progress(what))
     }
 
-    /// Like [`watch_work`](Self::watch_work), but a timeout returns `None`.
+    /// Like [`watch`](Self::watch), but the timeout starts again whenever there is `progress`, and returns `None`.
     fn wait<T>(
         &mut self,
         progress: impl Fn() -> u64,
@@ -273,6 +262,10 @@ impl Story {
             }
         }
     }
+}
+
+fn no_progress(what: &str) -> String {
+    format!("no progress in {PATIENCE:?} while waiting for {what}")
 }
 
 /// A timeout that starts again whenever there is progress.

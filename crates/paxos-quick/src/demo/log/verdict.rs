@@ -11,7 +11,7 @@ use paxos_kv::{Failure, MAX_KEY, MAX_STORE, MAX_VALUE};
 use paxos_process::NodeId;
 use serde_json::{Value, json};
 
-use super::super::screen::{BOLD, Screen};
+use super::super::screen::Screen;
 use crate::{checks::Checks, load::Seen};
 
 /// The facts about a run.
@@ -52,7 +52,7 @@ pub(super) struct Kill {
 
 /// The results of all checks.
 pub(super) struct Verdict {
-    checks: Checks,
+    pub(super) checks: Checks,
     /// For each limit of the store, the number of operations that were refused because of it.
     refused: BTreeMap<Failure, u64>,
     /// For each kill, the longest time without an acknowledged write.
@@ -89,16 +89,8 @@ impl Verdict {
         Self { checks, refused, windows }
     }
 
-    pub(super) fn code(&self) -> u8 {
-        self.checks.code()
-    }
-
     pub(super) fn show(&self, facts: &Facts, screen: &mut Screen) -> anyhow::Result<()> {
-        let word = screen.styled(BOLD, &format!("Verdict: {}", self.checks.word()));
-        screen.line(&format!("\n{word}"))?;
-        for check in self.checks.lines() {
-            screen.line(&check)?;
-        }
+        screen.verdict(&self.checks, "")?;
         for (failure, times) in &self.refused {
             let commands = if *times == 1 { "command" } else { "commands" };
             screen.line(&format!("  {times} {commands} refused: {failure}"))?;
@@ -107,12 +99,9 @@ impl Verdict {
             screen.line(why)?;
         }
         for (kill, window) in facts.kills.iter().zip(&self.windows) {
+            let (Kill { victim, leader, ballot, .. }, ms) = (kill, window.as_secs_f64() * 1e3);
             screen.line(&format!(
-                "  {} was killed, {} leads in {}: {:.0} ms without an acknowledged write",
-                kill.victim,
-                kill.leader,
-                kill.ballot,
-                window.as_secs_f64() * 1e3
+                "  {victim} was killed, {leader} leads in {ballot}: {ms:.0} ms without an acknowledged write"
             ))?;
         }
         let seen = &facts.seen;
