@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::support::{Guard, ends_with, eventually, nothing_is_left, paxos, processes_of, run};
 
-/// Sends lines to a node of its own cluster, and compares its answers. A line without an expected answer must get none.
+/// Sends the requests of `maelstrom.txt` to a node of its own cluster, and compares its answers.
 #[test]
 fn each_request_has_the_answer_of_the_workload() {
     let directory = tempfile::tempdir().unwrap();
@@ -26,30 +26,11 @@ fn each_request_has_the_answer_of_the_workload() {
         assert_eq!((&line["src"], &line["dest"]), (&"n0".into(), &"c1".into()));
         line["body"].clone()
     };
-    let error = |code: u8| json!({ "type": "error", "code": code });
-    let init = json!({ "type": "init", "msg_id": 3, "node_id": "n0", "node_ids": ["n0"] });
-    let value = json!({ "a": null, "b": [1] });
-    let cas = json!({ "type": "cas", "msg_id": 11, "key": 7, "from": value, "to": 2 });
-    for (request, expected) in [
-        (json!({ "type": "write", "msg_id": 1, "key": 7, "value": 1 }), error(11)), // the node has no name yet
-        (json!({ "type": "init", "msg_id": 2, "node_ids": ["n0"] }), error(12)),
-        (init.clone(), json!({ "type": "init_ok" })),
-        (init, json!({ "type": "init_ok" })),
-        (json!({ "type": "read", "msg_id": 4, "key": 7 }), error(20)),
-        (json!({ "type": "cas", "msg_id": 5, "key": 7, "from": 1, "to": 2 }), error(20)),
-        (json!({ "type": "write", "msg_id": 6, "key": 7, "value": value }), json!({ "type": "write_ok" })),
-        (json!({ "type": "read", "msg_id": 7, "key": 7 }), json!({ "type": "read_ok", "value": value })),
-        (json!({ "type": "read", "msg_id": 8, "key": "7" }), error(20)), // the key "7" is not the key 7
-        (json!({ "type": "cas", "msg_id": 9, "key": 7, "from": 1, "to": 2 }), error(22)),
-        (json!({ "type": "echo_ok", "msg_id": 10, "in_reply_to": 9 }), Value::Null),
-        (cas.clone(), json!({ "type": "cas_ok" })),
-        (cas, json!({ "type": "cas_ok" })), // a repeated line is executed only once
-        (json!({ "type": "txn", "msg_id": 12 }), error(10)),
-        (json!({ "type": "write", "msg_id": 13, "key": 7 }), error(12)),
-        (json!({ "type": "write", "key": 1, "value": 2 }), Value::Null),
-    ] {
+    for line in include_str!("maelstrom.txt").lines().filter(|line| line.starts_with('{')) {
+        let mut parts = line.split(" => ").map(|part| serde_json::from_str::<Value>(part).expect("JSON"));
+        let request = parts.next().expect("a request");
         say(&request);
-        if expected != Value::Null {
+        if let Some(expected) = parts.next() {
             let mut answer = hear(&node);
             assert_eq!(answer["in_reply_to"], request["msg_id"], "{answer}");
             let fields = answer.as_object_mut().expect("an object");

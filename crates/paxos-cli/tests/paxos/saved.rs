@@ -3,7 +3,8 @@
 
 use std::{fs, path::Path};
 
-use crate::support::{ends_with, paxos, run, succeeds};
+use crate::local::transcript::follow;
+use crate::support::{paxos, run, succeeds};
 
 const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/v1/");
 
@@ -96,28 +97,6 @@ fn a_file_gives_the_same_result_however_it_is_saved() {
 }
 
 #[test]
-fn a_schedule_without_faults_is_refused() {
-    let place = tempfile::tempdir().unwrap();
-    let file = place.path().join("faults");
-    fs::write(&file, "\n# 500ms crash-leader\n").unwrap();
-    let bench = "bench compare --protocols multi --scenario crash --quick --seeds 1 --faults";
-    ends_with(paxos(bench).arg(&file), 2, &["has no faults"]);
-}
-
-/// A drawing that is longer than Mermaid allows must come with a warning, because Mermaid shows only an error for it.
-#[test]
 fn a_drawing_that_is_too_long_for_mermaid_has_a_warning() {
-    let place = tempfile::tempdir().unwrap();
-    let file = place.path().join("long.script");
-    let drawn = |requests: usize| {
-        let requests: String =
-            (0..requests).map(|number| format!("request n1 propose {number}\nstabilize\n")).collect();
-        fs::write(&file, format!("protocol multi\nnodes 3\n\nfire n1 Election\nstabilize\n{requests}")).unwrap();
-        let (code, stdout, stderr) = run(paxos("trace --to mermaid").arg(&file));
-        assert_eq!(code, 0, "{stderr}");
-        let says_so = [&stdout, &stderr].map(|text| text.contains("maxTextSize"));
-        (50_000 < stdout.chars().count(), says_so)
-    };
-    assert_eq!(drawn(1), (false, [false, false]));
-    assert_eq!(drawn(200), (true, [true, true]));
+    follow("mermaid");
 }

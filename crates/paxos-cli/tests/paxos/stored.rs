@@ -9,10 +9,7 @@ use std::{
 use paxos_node::free_addresses;
 use paxos_process::NodeSet;
 
-use crate::{
-    local::Local,
-    support::{paxos, run},
-};
+use crate::local::{Local, transcript::follow_in};
 
 const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored");
 
@@ -50,30 +47,15 @@ fn a_stored_cluster_has_all_its_keys() {
             let mut cluster = Local::not_started();
             copy(&version.join(protocol), &cluster.directory());
             cluster.start_again();
-            let get = |key: &str| {
-                let (code, stdout, stderr) = cluster.kv(&format!("get {key} --deadline 30s"));
-                assert!(code < 2, "{protocol}: {stderr}");
-                (code == 0).then(|| stdout.trim_end().to_owned())
-            };
-            let held = ["colour", "lock", "empty", "gone"].map(get);
-            let [colour, lock, empty] = ["blue ü, green", "mine", ""].map(|value| Some(value.to_owned()));
-            assert_eq!(held, [colour, lock, empty, None], "{protocol}");
+            println!("{}: {protocol}", version.display());
+            cluster.follow("stored_cluster", &[]);
         }
     }
 }
 
 #[test]
 fn stored_runs_traces_and_histories_can_be_read() {
-    let says = |arguments: &str, files: &[PathBuf], words: &str| {
-        let (code, stdout, stderr) = run(paxos(arguments).args(files));
-        assert!(code == 0 && (stdout + &stderr).contains(words), "{arguments} {files:?}: {stderr}");
-    };
     for version in versions() {
-        let file = |name: &str| version.join(name);
-        says("trace", &[file("world.run")], "held: every invariant, in 36 choices");
-        let nodes = [1, 2, 3].map(|node| file(&format!("runs/n{node}.run")));
-        says("trace", &nodes, "held: every invariant, in 160 choices");
-        says("judge", &[file("trace.ndjson")], "allowed: ");
-        says("judge", &[file("history.ndjson")], "linearizable: 226 calls on 4 keys");
+        follow_in(tempfile::tempdir().unwrap().path(), "stored", &[("STORED", version.to_str().unwrap())]);
     }
 }

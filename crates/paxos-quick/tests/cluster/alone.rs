@@ -4,7 +4,8 @@ use std::{fs, process::Command};
 
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, ends_with, eventually, founding, json_of, paxos, run, succeeds, with};
+use crate::local::transcript::follow_in;
+use crate::support::{Cluster, eventually, founding, json_of, paxos, run, succeeds, with};
 
 /// Starts the only node of a new store. `wrap` changes its command.
 fn alone(wrap: impl FnOnce(Command) -> Command) -> Cluster {
@@ -92,25 +93,12 @@ fn options_can_have_spaces_and_variables_can_be_empty() {
     for node in ["1", "n1", "N1"] {
         ok(&alone, &format!("transfer {node}"));
     }
-    let mut node = paxos("node --id 1 --data x --peers 1=127.0.0.1:1,2=127.0.0.1:1");
-    ends_with(&mut node, 2, &["n1 and n2 have the same address"]);
-    let mut node = paxos("node --id 1 --data x --peers 1=127.0.0.1:1");
-    ends_with(node.env("PAXOS_LOG_FORMAT", "loud"), 2, &["invalid PAXOS_LOG_FORMAT"]);
 }
 
 #[test]
 fn a_value_comes_back_byte_for_byte() {
     let alone = alone(|command| command);
-    let file = alone.data(1).with_extension("value");
-    let every_byte: Vec<u8> = (0..=u8::MAX).collect();
-    for value in [&b""[..], b"\n", b"a line\n", b"no newline", &every_byte] {
-        fs::write(&file, value).unwrap();
-        succeeds(alone.kv("put file -").stdin(fs::File::open(&file).unwrap()));
-        let get = alone.kv("get file --raw").output().unwrap();
-        assert!(get.status.success());
-        assert_eq!(get.stdout, value);
-    }
-    assert_eq!(run(&mut alone.kv("get nothing --raw")).0, 1);
+    follow_in(tempfile::tempdir().unwrap().path(), "bytes", &[("TO", &alone.addresses[0])]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::{fs, net::TcpListener};
 use serde_json::{Value, json};
 
 use crate::{
-    local::Local,
+    local::{Local, transcript::follow},
     support::{answered, ends_with, eventually, paxos, run},
 };
 
@@ -72,23 +72,9 @@ fn the_command_line_overrides_the_environment() {
         assert_eq!(answered(get.envs(environment.iter().copied())), "blue\n");
     }
     local.stop();
-    for (arguments, environment, why) in [
-        ("--cluster a --to 127.0.0.1:1", &[][..], "--cluster cannot be used with --to"),
-        ("--cluster a --key b", &[], "--cluster cannot be used with --to or --key"),
-        ("", &[("PAXOS_DIR", "a"), ("PAXOS_TO", "127.0.0.1:1")], "PAXOS_DIR and PAXOS_TO are both set"),
-    ] {
-        let mut get = paxos(&format!("kv get colour {arguments}"));
-        ends_with(get.envs(environment.iter().copied()), 2, &[why]);
-    }
 }
 
 #[test]
-fn failures_are_also_reported_as_json() {
-    let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
-    for command in ["put colour blue", "get colour", "cas colour blue --absent", "load --seconds 1", "transfer 1"] {
-        let stdout = ends_with(&mut paxos(&format!("kv {command} --json --deadline 200ms --to {free}")), 4, &[]);
-        let failure: Value = serde_json::from_str(&stdout).unwrap();
-        assert_eq!(failure["outcome"], "not done", "{command}");
-        assert!(failure["error"].as_str().unwrap().contains(&free), "{command}: {stdout}");
-    }
+fn a_client_without_nodes_says_why() {
+    follow("without_nodes");
 }

@@ -6,9 +6,8 @@ use std::{
     process::{Command, Stdio},
 };
 
-use serde_json::{Value, json};
-
-use crate::support::{Guard, ends_with, eventually, json_of, nothing_is_left, paxos, processes_of, run, succeeds};
+use crate::local::transcript::follow;
+use crate::support::{Guard, eventually, nothing_is_left, paxos, processes_of};
 
 /// A demonstration whose temporary directories are in `place`.
 fn demo(place: &Path, arguments: &str) -> Command {
@@ -26,66 +25,12 @@ fn until(place: &Path, arguments: &str, words: &str) -> Guard {
 
 #[test]
 fn each_demonstration_shows_its_steps_and_passes_its_checks() {
-    for (arguments, steps) in [
-        ("--kills 2", &["is killed under load", "without an acknowledged write", "linearizable"][..]),
-        ("raft", &["with Raft", "is killed under load"]),
-        // With a second client, n1 may learn a value before it proposes one.
-        ("basic a --delay 20ms", &["1. ", "5. ", "elect ", "propose ", "decide ", "learn ", "n1 → n2  Prepare b1.1"]),
-    ] {
-        let place = tempfile::tempdir().unwrap();
-        let stdout = succeeds(&mut demo(place.path(), arguments));
-        for words in steps.iter().chain(&["Verdict: held"]) {
-            assert!(stdout.contains(words), "{words:?} in {stdout}");
-        }
-        assert!(!stdout.contains("  NO "), "{stdout}");
-        assert!(!stdout.contains('\x1b'), "no colours where there is no terminal");
-        nothing_is_left(place.path());
-    }
-}
-
-/// The values begin with the same 40 letters. The screen shows only these letters, but the checks must compare whole
-/// values.
-#[test]
-fn programs_read_json_and_values_come_from_stdin() {
-    let place = tempfile::tempdir().unwrap();
-    let proposed = ["red", "yellow", "blue"].map(|end| "x".repeat(40) + end);
-    let (values, kept) = (place.path().join("values"), place.path().join("kept"));
-    fs::write(&values, format!("{}\n{}\n\n{}\n", proposed[0], proposed[1], proposed[2])).unwrap();
-    let mut command = demo(place.path(), "basic - --delay 20ms --json --data");
-    let verdict = json_of(command.arg(&kept).stdin(fs::File::open(&values).unwrap()));
-    assert_eq!((&verdict["verdict"], &verdict["proposed"]), (&json!("held"), &json!(proposed)));
-    assert!(proposed.contains(&verdict["chosen"].as_str().unwrap().to_owned()), "{verdict}");
-    for node in ["n1", "n2", "n3"] {
-        assert!(kept.join(node).join("wal").is_file(), "the data of {node} is kept");
-    }
-    ends_with(demo(place.path(), "basic --quiet --data").arg(&kept), 4, &["is not empty"]);
+    follow("demo");
 }
 
 #[test]
-fn given_commands_can_have_any_usual_form_and_an_invalid_one_is_no_violation() {
-    let place = tempfile::tempdir().unwrap();
-    let (file, kept) = (place.path().join("commands"), place.path().join("kept"));
-    let usual =
-        "\u{feff}\tput colour \"light blue\"\r\n\r\n# one more\r\n  append colour ish   # sky\r\nput\tsize\t5\n";
-    let long = "k".repeat(5_000);
-    fs::write(&file, format!("{usual}append log 1;\nappend log 1;\nappend log-000 abc\nput {long} x\n")).unwrap();
-    // One client executes the commands in order. With two clients, the append could come first.
-    let mut command = demo(place.path(), "- --json --kills 0 --clients 1 --data");
-    let verdict = json_of(command.arg(&kept).stdin(fs::File::open(&file).unwrap()));
-    assert_eq!(
-        (&verdict["verdict"], &verdict["not_done"], &verdict["fail_over_ms"]),
-        (&json!("held"), &json!(0), &json!([]))
-    );
-    let refused = json!([{ "why": "the key is too long: expected at most 1024 bytes", "commands": 1 }]);
-    assert_eq!(verdict["refused"], refused);
-    let is_sent = |check: &Value| check["check"].as_str().unwrap().contains("(7 of 7)");
-    assert!(verdict["checks"].as_array().unwrap().iter().any(is_sent), "{verdict}");
-    let history = fs::read_to_string(kept.join("history.ndjson")).unwrap();
-    for value in ["light blueish", "5", "1;1;"] {
-        assert!(history.contains(&format!("\"result\":\"{value}\"")), "{value:?} is read after the restart");
-    }
-    fs::write(&file, "put colour blue\n\npot colour blue\n").unwrap();
-    ends_with(demo(place.path(), "").arg(&file), 2, &["commands: line 3: ", "unknown command"]);
+fn values_and_commands_come_from_files_and_stdin() {
+    follow("demo_input");
 }
 
 #[test]
@@ -159,19 +104,8 @@ fn a_killed_demonstration_leaves_no_process() {
 /// A long message delay, so that the test can end the program in the middle of the run.
 const SLOW: &str = "basic --delay 1s";
 
-/// `script` runs a command on a terminal. It prints what the command has written there.
 #[cfg(target_os = "linux")]
 #[test]
 fn a_dumb_terminal_gets_no_colours() {
-    let command = format!("{} demo basic --delay 1ms", crate::PROGRAM);
-    let is_coloured = |environment: &[(&str, &str)]| {
-        let mut script = Command::new("script");
-        script.args(["-qec", &command, "/dev/null"]).env_remove("NO_COLOR").envs(environment.iter().copied());
-        let (code, stdout, stderr) = run(&mut script);
-        assert!(code == 0 && stdout.contains("n1"), "{code}: {stdout}{stderr}");
-        stdout.contains('\u{1b}')
-    };
-    assert!(is_coloured(&[("TERM", "xterm")]));
-    assert!(!is_coloured(&[("TERM", "xterm"), ("NO_COLOR", "1")]));
-    assert!(!is_coloured(&[("TERM", "dumb")]));
+    follow("colours");
 }

@@ -1,20 +1,15 @@
 //! Tests of a node whose disk fails or is lost.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, path::Path};
 
-use crate::support::{Guard, ends_with, eventually, paxos};
-
-/// The command of n1, with its data in `place`.
-fn node(place: &Path, options: &str) -> Command {
-    let mut command = paxos(&format!("node --id 1 {options} --data"));
-    command.arg(place.join("n1"));
-    command
-}
+use crate::local::transcript::follow_in;
+use crate::support::{Guard, eventually, paxos};
 
 /// Starts n1, waits until it logs these words, and kills it. Returns its log.
 fn log_until(words: &str, place: &Path, options: &str) -> String {
     let file = place.join("log");
-    let _node = Guard::spawn(node(place, options).stderr(fs::File::create(&file).unwrap()));
+    let mut node = paxos(&format!("node --id 1 {options} --data"));
+    let _node = Guard::spawn(node.arg(place.join("n1")).stderr(fs::File::create(&file).unwrap()));
     let log = || fs::read_to_string(&file).unwrap();
     eventually(words, || log().contains(words));
     log()
@@ -23,33 +18,15 @@ fn log_until(words: &str, place: &Path, options: &str) -> String {
 #[test]
 fn a_node_ends_when_its_disk_fails_and_can_start_again() {
     let place = tempfile::tempdir().unwrap();
-    let full = "no space left on device";
-    for (fault, why) in [("full", full), ("short", full), ("fsync", "input/output error")] {
-        let words = ["stable storage has failed", "wal", why, "injected by --disk-faults"];
-        let mut node = node(place.path(), &format!("--disk-faults {fault}:1,seed:3 {FOUNDER}"));
-        ends_with(&mut node, 4, &words);
-    }
+    follow_in(place.path(), "failing_disk", &[]);
     log_until("leads", place.path(), FOUNDER);
-    let mut node = node(place.path(), &format!("--disk-faults smoke:1 {FOUNDER}"));
-    ends_with(&mut node, 2, &["invalid fault \"smoke\""]);
 }
 
 /// For a service whose disk may not be mounted.
 #[test]
 fn a_node_that_expects_data_ends_without_it_and_writes_nothing() {
     let place = tempfile::tempdir().unwrap();
-    // Without the check, the node would stop at once, because stdin is closed.
-    let expecting = "--stop-with-stdin --expect-data --peers 1=127.0.0.1:0";
-    ends_with(&mut node(place.path(), expecting), 4, &["n1 finds no data in", "mount this disk"]);
-    ends_with(&mut node(place.path(), &format!("{expecting} --new-cluster")), 2, &["use only one of them"]);
-    let mut basic = paxos(&format!("node basic --id 1 {expecting} --data"));
-    ends_with(basic.arg(place.path().join("n1")), 4, &["n1 finds no data in"]);
-    let mut exported = node(place.path(), "--stop-with-stdin --peers 1=127.0.0.1:0");
-    ends_with(exported.env("PAXOS_EXPECT_DATA", "1"), 4, &["n1 finds no data in"]);
-    let config = place.path().join("node.toml");
-    fs::write(&config, "id = 1\nexpect-data = true\npeers = { 1 = \"127.0.0.1:0\" }\n").unwrap();
-    ends_with(paxos("node --stop-with-stdin --config").arg(&config), 4, &["n1 finds no data in"]);
-    assert!(!place.path().join("n1").exists());
+    follow_in(place.path(), "expected_data", &[]);
     log_until("leads", place.path(), FOUNDER);
     log_until("leads", place.path(), "--expect-data --peers 1=127.0.0.1:0");
 }

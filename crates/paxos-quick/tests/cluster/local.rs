@@ -1,5 +1,9 @@
 //! A cluster that `paxos cluster` runs, for tests.
 
+// The tests of `paxos-cli` include this file by its path, and with it the transcripts.
+#[path = "transcript.rs"]
+pub(crate) mod transcript;
+
 use std::{
     collections::BTreeMap,
     fs::File,
@@ -47,7 +51,7 @@ impl Local {
     fn run(&mut self, options: &str) {
         let mut command = paxos(&format!("cluster {options} --json --metrics --data"));
         let errors = File::create(self.place.path().join("errors")).unwrap();
-        let record = command.arg(self.directory()).arg("--record").arg(self.runs());
+        let record = command.arg(self.directory()).arg("--record").arg(self.path().join("runs"));
         self.supervisor = Some(Guard::spawn(record.stderr(errors)));
         self.pids.clear();
         self.until("three nodes are ready", |local, _| local.pids.len() == 3);
@@ -55,11 +59,6 @@ impl Local {
 
     pub(crate) fn directory(&self) -> PathBuf {
         self.place.path().join("cluster")
-    }
-
-    /// The directory in which the nodes record their runs.
-    pub(crate) fn runs(&self) -> PathBuf {
-        self.place.path().join("runs")
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -86,6 +85,11 @@ impl Local {
                 return event;
             }
         }
+    }
+
+    /// Runs the commands of a transcript. They find this cluster in the directory `cluster`, and its runs in `runs`.
+    pub(crate) fn follow(&self, name: &str, variables: &[(&str, &str)]) {
+        transcript::follow_in(self.path(), name, variables);
     }
 
     /// Sends a signal to a node.

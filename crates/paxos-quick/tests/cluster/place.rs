@@ -3,34 +3,15 @@
 use std::fs;
 
 use crate::{
-    local::Local,
-    support::{Guard, ends_with, nothing_is_left, paxos, processes_of},
+    local::{Local, transcript::follow_in},
+    support::{Guard, paxos, processes_of},
 };
 
 #[test]
 fn a_refused_command_leaves_nothing_behind() {
     let place = tempfile::tempdir().unwrap();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let port = taken.local_addr().unwrap().port();
-    let check = |arguments: &str, code: i32, why: &str| {
-        ends_with(paxos(arguments).current_dir(place.path()), code, &[why]);
-        nothing_is_left(place.path());
-    };
-    for data in ["here", "a/b"] {
-        check(&format!("cluster --data {data} --protocol cas --leases"), 2, "--leases works only with");
-        check(&format!("cluster --data {data} --protocol raft --thrifty"), 2, "--thrifty works only with");
-        check(&format!("cluster --data {data} --quorums flexible:1,1"), 2, "they share no node");
-        check(&format!("cluster --data {data} --nodes 1 --port {port}"), 4, "use another --port");
-        check(&format!("demo missing --data {data}"), 2, "missing");
-    }
-    let node = "node --id 2 --data here --peers 2=127.0.0.1:0";
-    check(&format!("{node} --protocol raft"), 4, "n2 finds no data in here");
-    check(&format!("{node} --new-cluster --record n2.run"), 4, "the members must be n1 to n1");
-    let first = "node --id 1 --data here --peers 1=127.0.0.1:0";
-    check(&format!("{first} --new-cluster --record runs/n1.run"), 4, "its directory does not exist");
-    let file = tempfile::NamedTempFile::new().unwrap();
-    check(&format!("cluster --data here --record {}", file.path().display()), 2, "--record needs a directory");
-    check(&format!("demo --data {}", file.path().parent().unwrap().display()), 4, "is not empty");
+    follow_in(place.path(), "refused", &[("TAKEN", &taken.local_addr().unwrap().port().to_string())]);
 }
 
 /// A new volume (ext4) contains the directory `lost+found`, and users start a cluster in its mount point. Names on

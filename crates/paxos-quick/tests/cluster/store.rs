@@ -6,37 +6,16 @@ use std::fs::{self, File};
 use serde_json::{Value, json};
 
 use crate::{
-    local::Local,
+    local::{Local, transcript::follow},
     support::{Guard, ends_with, eventually, paxos, run, succeeds},
 };
 
 #[test]
 fn every_operation_reports_its_outcome() {
     let mut local = Local::start();
-    let check = |arguments: &str, code: i32, words: &str| {
-        let (found, stdout, stderr) = local.kv(arguments);
-        assert_eq!(found, code, "{arguments}: {stdout}{stderr}");
-        assert!(format!("{stdout}{stderr}").contains(words), "{arguments}: {stdout}{stderr}");
-    };
-    check("get colour", 1, "absent");
-    check("put colour blue --json", 0, r#"{"done":true,"existed":false}"#);
-    check("get colour --json", 0, r#"{"key":"colour","value":"blue"}"#);
-    check("cas colour red --expect green", 1, "not swapped");
-    check("cas colour red --absent", 1, "the key has another value");
-    check("cas nothing red --expect green", 1, "the key has no value");
-    check("cas shape round --absent", 0, "swapped");
-    check("append shape er", 0, "7 bytes now");
-    check("range", 0, "colour\tblue\nshape\trounder\n");
-    check("range a d", 0, "colour\tblue");
-    check("range --limit 1 --json", 0, r#"[{"key":"colour","value":"blue"}]"#);
-    check("delete colour", 0, "deleted");
-    check("delete colour", 0, "the key had no value");
-    check(&format!("put {} v", "k".repeat(2_000)), 4, "at most 1024 bytes");
-    check("load --clients 4 --seconds 1 --json", 0, r#""unknown":0"#);
-    check("transfer 9", 2, "not a node of this cluster");
-    check("transfer 2 --deadline 20s", 0, "n2 leads");
+    local.follow("operations", &[]);
     eventually("the status names the new leader", || {
-        check("transfer 3 --deadline 20s", 0, "n3 leads"); // again, if another node has been elected since then
+        assert_eq!(local.ok("transfer 3"), "n3 leads"); // again, if another node has been elected since then
         local.kv("status").1.contains("n3 leads.")
     });
     local.all_equal();
@@ -51,18 +30,6 @@ fn every_operation_reports_its_outcome() {
     let (code, _, stderr) = local.kv("put colour red --deadline 2s");
     assert!((code == 3 && stderr.contains("unknown")) || (code == 4 && stderr.contains("not done")), "{stderr}");
     local.stop();
-
-    for (arguments, code, why) in [
-        ("get colour", 2, "--cluster DIR"),
-        ("status", 2, "--cluster DIR"),
-        ("transfer 2", 2, "--cluster DIR"),
-        ("load", 2, "--cluster DIR"),
-        ("get", 2, "KEY"),
-        ("cas a b --to 127.0.0.1:1", 2, "--expect"),
-        ("get colour --cluster nowhere", 4, "`cargo paxos cluster --data nowhere` creates one"),
-    ] {
-        ends_with(&mut paxos(&format!("kv {arguments}")), code, &[why]);
-    }
 }
 
 #[test]
@@ -109,30 +76,14 @@ fn the_spans_of_the_log_describe_each_step() {
 }
 
 #[test]
-fn a_node_with_a_json_log_reports_invalid_options_in_json() {
-    // The first error is found by `clap`, and the second one by the node.
-    for arguments in ["node --log-format json --heartbeat soon", "node --json --id 1"] {
-        let output = paxos(arguments).env("PAXOS_LOG_FORMAT", "text").output().unwrap(); // the option has priority
-        assert_eq!(output.status.code(), Some(2), "{arguments}");
-        let line: Value = serde_json::from_slice(&output.stderr).expect("one line of JSON");
-        assert_eq!(line["level"], "ERROR", "{line}");
-    }
+fn a_node_reports_invalid_options() {
+    follow("node_options");
 }
 
 #[test]
 fn the_history_of_a_load_is_complete_without_earlier_loads() {
     let mut local = Local::start();
-    let history = local.path().join("history.ndjson");
-    for _ in 0..2 {
-        let mut load = local.kv_command("load --clients 4 --keys 4 --reads 30 --seconds 1 --history");
-        succeeds(load.arg(&history));
-        assert!(succeeds(paxos("kv judge").arg(&history)).starts_with("linearizable"));
-    }
-    // If the file cannot be created, the command must end before it sends a request.
-    let keys = local.ok("range --json --limit 1000");
-    let mut load = local.kv_command("load --seconds 1 --history /nowhere/history");
-    assert_eq!(ends_with(&mut load, 4, &["cannot write /nowhere/history"]), "");
-    assert_eq!(local.ok("range --json --limit 1000"), keys);
+    local.follow("history", &[]);
     local.stop();
 }
 
