@@ -285,7 +285,7 @@ pub struct Lamport {
 /// Check that no committed entry is lost when Raft changes its members
 #[derive(Args)]
 #[command(after_help = "Examples:
-  cargo paxos check members                         3 nodes, 2 terms, 1 crash: nothing is lost
+  cargo paxos check members                         2 nodes, 2 terms, 1 crash: nothing is lost
   cargo paxos check members --without-the-rule      the shortest run that can lose an entry
 
 This command searches the real replicas of Raft, with joint consensus. The rule was added to Raft in 2015: a leader \

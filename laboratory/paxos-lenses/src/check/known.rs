@@ -4,12 +4,12 @@
 use std::{fs, path::Path, process::ExitCode, sync::atomic::Ordering};
 
 use anyhow::Context as _;
-use paxos_check::{Limits, Progress};
+use paxos_check::{Limits, Progress, Verdict};
 use paxos_models::{
     claims::{self, Claim},
     lamport,
 };
-use paxos_mutants::{Found, Mutant, Search};
+use paxos_mutants::{Mutant, shortest_run};
 use paxos_quick::{
     flags::check::{Claims, Lamport, Members},
     output::{UNDECIDED, called, grouped, say, tell},
@@ -48,15 +48,20 @@ pub(super) fn lamport(flags: &Lamport) -> ExitCode {
 }
 
 pub(super) fn members(flags: &Members) -> ExitCode {
-    let scenario = Mutant::J1.scenario().expect("the checker finds J1");
-    let search = Search { scenario, mutant: flags.without_the_rule.then_some(Mutant::J1), limits: Limits::default() };
-    let Found { violated, progress: Progress { states, depth, .. }, exhausted: holds } = search.run(&mut |_| {});
+    // Both searches have two elections, and each adds a no-op to the log. The change adds two entries, and the claim also
+    // has a command. J1 needs three nodes, but with them, the correct replicas have too many runs for a quick search.
+    let (servers, terms, length) = if flags.without_the_rule { (3, 2, 4) } else { (2, 2, 5) };
+    let (holds, shown, Progress { states, depth, .. }) = if flags.without_the_rule {
+        let (shown, progress) = shortest_run(Mutant::J1).expect("J1 has a scenario for the checker");
+        (shown.is_none(), shown, progress)
+    } else {
+        let claim = claims::named("raft-members-crash-short").expect("a claim has this name");
+        let found = claim.check(None, &Limits::default(), &mut |_| {}).expect("only a state file can fail");
+        (matches!(found.verdict, Verdict::Holds), None, found.progress)
+    };
     // The choices of a script come after the empty line that ends its header.
-    let choices = violated.iter().flat_map(|(_, shown)| shown.script.lines().skip_while(|line| !line.is_empty()));
-    let run: Vec<String> = choices.skip(1).map(str::to_owned).collect();
-    // Each election adds a no-op to the log, and the change adds two entries.
-    let terms = scenario.requests.iter().filter(|(_, request)| *request == "campaign").count();
-    let (servers, length) = (scenario.nodes, terms + 2);
+    let choices = shown.iter().flat_map(|shown| shown.script.lines().skip_while(|line| !line.is_empty()).skip(1));
+    let run: Vec<String> = choices.map(str::to_owned).collect();
     let fields = json!({
         "servers": servers, "terms": terms, "entries": length, "rule": !flags.without_the_rule,
         "states": states, "depth": depth, "holds": holds, "run": run,
@@ -68,7 +73,7 @@ pub(super) fn members(flags: &Members) -> ExitCode {
     let verdict = if holds {
         "holds: no committed entry is ever replaced"
     } else {
-        "lost: the last step commits entries that another leader can replace"
+        "lost: a leader commits entries that another leader can replace"
     };
     tell(flags.json, &fields, [&run[..], &[searched, verdict.to_owned()]].concat().join("\n"));
     ExitCode::from(u8::from(!holds))
