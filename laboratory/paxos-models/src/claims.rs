@@ -13,7 +13,7 @@ use paxos_quorums::Quorums;
 use paxos_sim::{Bounds, Disk, Loopback, Setting, World};
 
 pub use log::{instances, multi, raft};
-pub use members::{changeable, members};
+pub use members::{Unanswered, changeable, members};
 
 use crate::changed::{Change, Changed};
 

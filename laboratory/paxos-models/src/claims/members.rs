@@ -5,26 +5,54 @@ use paxos::{
     multi::{Options, Replica},
 };
 use paxos_messages::{
-    Slot,
-    multi::Request::{Campaign, Propose},
+    Phase, Slot,
+    multi::{
+        Effects, Event, Message,
+        Request::{Campaign, Propose},
+    },
 };
-use paxos_process::{NodeId, NodeSet};
+use paxos_process::{NodeId, NodeSet, Process as _};
 use paxos_quorums::Quorums;
 use paxos_sim::Bounds;
 
 use super::{Claim, Protocol::Changing, asks, majority, one_crash, short, short_crash};
+use crate::changed::{self, Changed};
 
-/// The claims about a change of members.
+/// The claims about a change of members. The requests come in the given order. In each search, some runs settle the change.
 #[must_use]
 pub fn members() -> Vec<Claim> {
-    let _ = (
-        asks(&[(1, Campaign), (1, Propose('X'))]),
-        one_crash(1, Bounds::<u8>::requests(vec![])),
-        short,
-        short_crash,
-        Changing,
-    );
-    vec![]
+    let in_order = |requests| Bounds { ahead: 1, ..asks(requests) };
+    let apart = in_order(&[(1, Campaign), (1, Propose('X')), (2, Propose('a'))]);
+    let crash = one_crash(3, in_order(&[(1, Campaign), (1, Propose('X'))]));
+    let one = in_order(&[(3, Campaign), (3, Propose('Y')), (3, Propose('a'))]);
+    let rivals = in_order(&[(3, Campaign), (3, Propose('Y')), (1, Campaign)]);
+    let claim = Claim::new;
+    vec![
+        claim("members-apart-short", short(majority(3)), Changing(1, apart), 68_046)
+            .about("n1 becomes n2, n3: 1 command *"),
+        claim("members-apart-crash-short", short_crash(majority(3)), Changing(1, crash), 1)
+            .about("n1 becomes n2, n3: 1 crash *"),
+        claim("members-short", short(majority(4)), Changing(3, one), 2)
+            .about("n1, n2, n3 become n3, n4: 1 command *")
+            .up_to(16),
+        claim("members-campaigns-short", short(majority(4)), Changing(3, rivals), 3)
+            .about("n1, n2, n3 become n3, n4: 2 nodes campaign *")
+            .up_to(14),
+    ]
+}
+
+/// All answers to heartbeats are lost. A change needs the heartbeats themselves, because they tell the new voters what to
+/// fetch. The leader still knows from the promises how far a node has learned.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Unanswered;
+
+impl changed::Change<Replica<char>> for Unanswered {
+    fn step(&mut self, log: &mut Replica<char>, event: Event<char>, out: &mut Effects<char>) {
+        log.step(event, out);
+        out.sends.retain(|sent| {
+            !matches!(sent.message, Message::Alive { .. } | Message::Refused { phase: Phase::Learn, .. })
+        });
+    }
 }
 
 /// Creates node `id` of a log that begins with the nodes 1 to `first`, and has a window of one slot. The command `X` makes
@@ -34,7 +62,7 @@ pub fn members() -> Vec<Claim> {
 ///
 /// If `first` is 0.
 #[must_use]
-pub fn changeable(id: NodeId, first: u8) -> Replica<char> {
+pub fn changeable(id: NodeId, first: u8) -> Changed<Replica<char>, Unanswered> {
     let read = |command: &char| {
         let voters: NodeSet = match command {
             'X' => [2, 3].map(NodeId).into_iter().collect(),
@@ -47,6 +75,6 @@ pub fn changeable(id: NodeId, first: u8) -> Replica<char> {
         Change::Settle(Slot(first @ 0..10)) => char::from(b'0' + *first as u8),
         _ => unreachable!("a replica proposes only to settle a change, and these logs are short"),
     };
-    Replica::new(id, majority(first), Options { window: 1, ..Options::default() })
-        .changeable(Commands::new(read, write))
+    let log = Replica::new(id, majority(first), Options { window: 1, ..Options::default() });
+    Changed(log.changeable(Commands::new(read, write)), Unanswered)
 }

@@ -3,8 +3,18 @@
 
 use std::fs;
 
-use paxos_check::Limits;
-use paxos_models::claims;
+use paxos::members::Changeable as _;
+use paxos_check::{Limits, Verdict, check};
+use paxos_messages::{
+    Slot,
+    multi::{Effects, Entry, Event, Output},
+};
+use paxos_models::{
+    changed::{Change, Changed},
+    claims::{self, Protocol, Unanswered},
+};
+use paxos_process::Process as _;
+use paxos_sim::{Invariant, World};
 
 use crate::is_full;
 
@@ -21,6 +31,33 @@ fn the_small_claims_hold_with_their_number_of_states() {
         let row = rows.iter().find(|row| row[6] == format!("`{}`", claim.name)).expect("a row of the book");
         let (depth, mebibytes) = (report.progress.depth, report.progress.bytes.div_ceil(1 << 20));
         assert_eq!((&row[3], &row[5]), (&depth.to_string(), &mebibytes.to_string()), "the book on {}", claim.what);
+    }
+}
+
+type Changing = Changed<paxos::multi::Replica<char>, Unanswered>;
+
+/// A node that has learned that the change is settled leaves a gap in its log. So a search stops at the first such run.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Alarm;
+
+impl Change<Changing> for Alarm {
+    fn step(&mut self, log: &mut Changing, event: Event<char>, out: &mut Effects<char>) {
+        log.step(event, out);
+        if log.0.configuration().is_some_and(|now| 0 < now.members.number && now.old.is_none()) {
+            out.emit(Output::Chosen { slot: Slot(99), value: Entry::Noop });
+        }
+    }
+}
+
+/// A search that never completes its change would say nothing about the last rules.
+#[test]
+fn each_claim_about_members_reaches_a_settled_change() {
+    for claim in claims::members().into_iter().filter(|claim| is_full() || claim.depth.is_none()) {
+        let Protocol::Changing(first, bounds) = &claim.protocol else { panic!("{} changes nothing", claim.name) };
+        let world = World::new(claim.setting, |id| Changed(claims::changeable(id, *first), Alarm));
+        let (invariants, depth) = (vec![Invariant::LogsArePrefixes], claim.depth.unwrap_or(usize::MAX));
+        let report = check(&world, bounds, &Limits { invariants, depth, ..Limits::default() }, |_| {});
+        assert!(matches!(report.verdict, Verdict::Violated { .. }), "{}", claim.name);
     }
 }
 
