@@ -38,8 +38,8 @@ fn the_checker_finds_each_shortest_run() {
 }
 
 /// The mutants with the longest searches, the longest one first. Each of the others takes a fraction of a second.
-const LONG: [Mutant; 8] =
-    [Mutant::G7, Mutant::G5, Mutant::B2, Mutant::L7, Mutant::B1, Mutant::R4, Mutant::M1, Mutant::M19];
+const LONG: [Mutant; 9] =
+    [Mutant::G7, Mutant::G5, Mutant::G4, Mutant::B2, Mutant::L7, Mutant::B1, Mutant::R4, Mutant::M1, Mutant::M19];
 
 /// With `PAXOS_FULL=1`, the correct replicas must survive hundreds of random runs. `the_kill_matrix` uses only one seed
 /// for each mutant.

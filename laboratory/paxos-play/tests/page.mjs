@@ -215,7 +215,7 @@ testPage("a student adds a node and removes the leader", "", async (page) => {
   await page.click("Begin");
   await shows("n4, spare");
   for (const [button, result] of [["Ask n1 to lead", "n1, voter, leads"], ["Ask the leader to add n4 as a learner", "n4, learner"],
-    ["Ask the leader to remove n1", "n1, old voter"]]) {
+    ["Ask the leader to remove n1", "n1, old voter"], ["Heartbeat timer fires: n1", "n1, removed"]]) {
     const before = await page.value("location.hash");
     await page.click(button);
     await page.until(`location.hash !== ${JSON.stringify(before)}`);

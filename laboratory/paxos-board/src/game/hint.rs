@@ -80,6 +80,11 @@ impl<P: Shown> Game<P> {
         {
             return self.decided(node, value);
         }
+        if self.seen.voters.configuration().is_some_and(|now| now.old.is_some()) && is_correct {
+            return "The change of members is not settled yet. Let the Heartbeat timer of the leader fire, so that it finds out \
+                    which nodes have the old slots. If no node leads, ask a voter to lead."
+                .to_owned();
+        }
         let up = |node: &NodeId| self.world.is_up(*node);
         let is_cut = |(from, to): &(NodeId, NodeId)| self.world.obstacle(&Choice::Heal(*from, *to)).is_none();
         let cut = self.world.network().iter().map(|sent| (sent.from, sent.to)).find(is_cut);

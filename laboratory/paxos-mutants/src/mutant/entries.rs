@@ -49,8 +49,8 @@ const ALONE: Asks = &[(1, "campaign"), (1, "propose members 1: n1")];
 const AWAY: Asks = &[(1, "campaign"), (1, "propose members 1: n3 n4"), (1, "propose a")];
 /// Node 1 removes itself, and proposes `a`.
 const LEAVES: Asks = &[(1, "campaign"), (1, "propose members 1: n2 n3"), (1, "propose a")];
-/// The requests of `AWAY` with a window of two slots, so `a` is in a slot of the old voters. Then node 3 starts an election.
-const OPEN: Asks = &[(1, "campaign"), (1, "propose members 1: n3 n4, window 2"), (1, "propose a"), (3, "campaign")];
+/// Node 1 makes n3 the only voter, and proposes `a` in a slot of the old voters. Then node 3 starts an election.
+const OPEN: Asks = &[(1, "campaign"), (1, "propose members 1: n3, window 2"), (1, "propose a"), (3, "campaign")];
 /// Node 1 proposes two changes for the same members, and then `a`.
 const BOTH: Asks = &[
     (1, "campaign"),
@@ -158,7 +158,7 @@ mutants! {
     G1 => World(changing(3, ALONE), OnlyChosenIsLearned),
     G2 => World(changing(4, AWAY), OnlyChosenIsLearned),
     G3 => Story(changing(5, OTHERS), Agreement),
-    G4 => Story(changing(4, OPEN), Agreement),
+    G4 => World(changing(3, OPEN), Agreement),
     G5 => World(changing(3, LEAVES), OnlyChosenIsLearned),
     G6 => Story(changing(4, AWAY), OnlyChosenIsLearned),
     G7 => World(changing(3, BOTH), OnlyChosenIsLearned),
