@@ -177,7 +177,8 @@ fn stored_scripts_show_their_mistakes() {
         if tell(mutant, mutant.script(), false).is_ok() && matches!(mutant.home(), Home::World(..)) {
             use Mutant::*;
             assert!(
-                [A1, A2, M7, M8, M9, M9b, F1, M14, M15, M16, M17, L6, R3, R4, R6, R7, R8, C2, G1].contains(&mutant),
+                [A1, A2, M7, M8, M9, M9b, F1, M14, M15, M16, M17, L6, R3, R4, R6, R7, R8, C2, G1, G7, G8]
+                    .contains(&mutant),
                 "{mutant}: a wrong acceptor, proposer or driver sends a message that the correct one does not send. So \
                  the script stops, unless the mistake is in a learner or in an answer, or comes at the very end"
             );

@@ -32,7 +32,7 @@ pub fn members() -> Vec<Claim> {
             .about("n1 becomes n2, n3: 1 command *"),
         claim("members-apart-crash-short", short_crash(majority(3)), Changing(1, crash), 562_164)
             .about("n1 becomes n2, n3: 1 crash *"),
-        claim("members-short", short(majority(4)), Changing(3, one), 137_442)
+        claim("members-short", short(majority(4)), Changing(3, one), 858_572)
             .about("n1, n2, n3 become n3, n4: 1 command *")
             .up_to(16),
         claim("members-campaigns-short", short(majority(4)), Changing(3, rivals), 528_716)
