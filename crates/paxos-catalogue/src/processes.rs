@@ -5,7 +5,7 @@ use paxos::{
     cas::{self, Edit},
     fast,
     instances::{self, OfBasic, OfFast},
-    members::{Changeable, Commands, Configuration},
+    members::{Changeable, Commands, Configuration, Report},
     messages::{
         Ballot, Slot,
         multi::{Message, Record, SnapshotPart},
@@ -94,6 +94,10 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
     fn configuration(&self) -> Option<&Configuration> {
         self.replica().configuration()
     }
+
+    fn report(&self) -> Option<Report> {
+        self.replica().report()
+    }
 }
 
 impl<S: State> Subject for Service<raft::Replica<Batch>, S> {}
@@ -124,6 +128,10 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
 
     fn configuration(&self) -> Option<&Configuration> {
         self.replica().configuration()
+    }
+
+    fn report(&self) -> Option<Report> {
+        self.replica().report()
     }
 }
 

@@ -4,7 +4,7 @@ use std::{fmt::Display, str::FromStr};
 
 use paxos::{
     cas::{self, Edit, RegisterOf},
-    members::Configuration,
+    members::{Configuration, Report},
     messages::{
         Ballot, Observed, Slot, Timed,
         multi::{self, SnapshotPart},
@@ -157,6 +157,11 @@ pub trait StoreNode:
 
     /// The newest members that this node uses. `None` if they cannot change.
     fn configuration(&self) -> Option<&Configuration> {
+        None
+    }
+
+    /// What this node knows about the members, as far as their changes are chosen. `None` if they cannot change.
+    fn report(&self) -> Option<Report> {
         None
     }
 

@@ -1,6 +1,6 @@
 //! The requests of clients and of the application to the service, and its answers and reports.
 
-use alloc::boxed::Box;
+use alloc::{boxed::Box, string::String};
 use core::fmt;
 
 use paxos_members::{Members, Objection, Report};
@@ -41,6 +41,8 @@ pub enum Ask {
     /// Propose these members. When the change is chosen, the answer is the same as to [`Members`](Self::Members). It shows
     /// whether the change has had an effect. Repeating the request is harmless.
     Change(Box<Members>),
+    /// Return how the log has begun. A node that joins must know this before it reads the log.
+    Founding,
 }
 
 /// The answer of a node to a client.
@@ -86,6 +88,13 @@ pub enum Reply {
     Members(Box<Report>),
     /// The members cannot change in this way, or not yet. The node has proposed nothing.
     Objection(Objection),
+    /// The answer to [`Ask::Founding`].
+    Founding {
+        /// The first members.
+        members: Box<Members>,
+        /// The protocol in the identity of each node, such as `paxos-log/1`.
+        protocol: String,
+    },
 }
 // ANCHOR_END: ask
 

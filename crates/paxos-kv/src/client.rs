@@ -15,6 +15,11 @@
 //! }
 //! ```
 //!
+//! # Other members
+//!
+//! The client asks for the members every second, and when a node names a leader that it does not know. So it finds new
+//! nodes, as long as one of the nodes that it knows is running. [`Client::change_members`] adds and removes nodes.
+//!
 //! # Repeated requests
 //!
 //! - A write keeps its number when it is repeated, also at another node. So it is executed at most once.
@@ -47,6 +52,7 @@ mod connections;
 mod custom;
 pub mod file;
 mod leader;
+mod members;
 mod session;
 
 use std::{
@@ -63,6 +69,7 @@ pub use paxos_node::{Address, Key};
 pub use paxos_process::NodeId;
 use tokio::time::Instant;
 
+pub use self::members::ChangeError;
 use self::{
     leader::{Answered, Leader},
     session::Session,
@@ -100,7 +107,7 @@ pub struct Client(Arc<Shared>);
 
 struct Shared {
     deadline: Duration,
-    leader: Leader,
+    leader: Arc<Leader>,
     session: Session,
 }
 
@@ -126,7 +133,7 @@ impl Client {
     #[must_use]
     pub fn at(nodes: BTreeMap<NodeId, Address>, config: Config) -> Self {
         let (deadline, session) = (config.deadline, Session::new());
-        Self(Arc::new(Shared { deadline, leader: Leader::new(&config, nodes), session }))
+        Self(Arc::new(Shared { deadline, leader: Arc::new(Leader::new(&config, nodes)), session }))
     }
 
     /// Returns the value of a key. The result includes every write that was answered before this call.
@@ -245,7 +252,7 @@ impl Client {
         loop {
             let place = session.place(leader, deadline).await?;
             let ask = Ask::Execute(place.command(operation.clone()));
-            let Answered { reply, may_be_done } = leader.ask(&ask, deadline).await?;
+            let Answered { reply, may_be_done, .. } = leader.ask(&ask, deadline).await?;
             match reply {
                 Reply::Done(Outcome::Failed(Failure::SessionExpired)) => {
                     place.has_expired();
@@ -269,7 +276,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// If `node` is not in the configuration, or if it does not answer in time.
+    /// If the client does not know `node`, or if it does not answer in time.
     pub async fn status(&self, node: NodeId) -> Result<Status, Error> {
         match self.0.leader.ask_node(node, &Ask::Status, Instant::now() + self.0.deadline).await? {
             Reply::Status(status) => Ok(status),

@@ -183,7 +183,9 @@ impl<R: Log, S: State> Service<R, S> {
             }
             Ask::ReadStale(query) => return self.read(token, &query, false, out),
             // The program around the service completes the answers to `Inspect` and `Recovery`.
-            Ask::Status | Ask::Inspect | Ask::Recovery | Ask::Progress => Some(Reply::Status(self.status())),
+            Ask::Status | Ask::Inspect | Ask::Recovery | Ask::Progress | Ask::Founding => {
+                Some(Reply::Status(self.status()))
+            }
             Ask::Members => Some(self.members()),
             Ask::Change(members) => self.change(token, *members),
             Ask::Transfer(_) => None, // `step` has passed it to the replica

@@ -41,6 +41,9 @@ pub fn drive<P: Process, D: Disk<P::Record>, A: Answers<P>>(
     loop {
         batch.iter().for_each(|event| around.observer.stepping(event));
         turn(process, batch.drain(..), &mut out, &mut around)?;
+        if around.observer.stepped(process) {
+            around.disk.raise_version()?;
+        }
         around.replace_log(process)?;
         std::mem::swap(&mut batch, &mut around.next);
         if around.disk.wants_snapshot() {

@@ -41,6 +41,16 @@ pub trait Disk<R> {
         false
     }
 
+    /// Makes sure that programs which cannot read changes of members refuse this log from now on. Further calls do
+    /// nothing, and so does the default.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`sync`](Self::sync).
+    fn raise_version(&mut self) -> Result<(), Self::Error> {
+        Ok(())
+    }
+
     /// The length of the log in bytes, including records that are not stable yet. Only used for statistics. The default
     /// is 0.
     fn len_bytes(&self) -> u64 {
@@ -117,6 +127,12 @@ pub trait Observer<P: Process> {
     /// The process will now handle this event.
     fn stepping(&mut self, event: &EventOf<P>) {
         let _ = event;
+    }
+    /// The process has handled a batch of events, and now has this state. Returns whether its members have ever changed.
+    /// The loop then calls [`Disk::raise_version`].
+    fn stepped(&mut self, process: &P) -> bool {
+        let _ = process;
+        false
     }
     /// A message is sent. The receivers can include the sender. Votes are reported after their sync.
     fn sending(&mut self, to: NodeSet, message: &P::Message) {

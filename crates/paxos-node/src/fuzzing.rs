@@ -42,8 +42,14 @@ where
     M: DeserializeOwned,
     Q: DeserializeOwned,
 {
-    let own =
-        Own { identity: own.clone(), key: key.cloned(), known: None, leases: Leases::default(), stats: Stats::new([]) };
+    let own = Own {
+        identity: own.clone(),
+        key: key.cloned(),
+        known: None,
+        leases: Leases::default(),
+        roster: None,
+        stats: Stats::new([]),
+    };
     received(async |heard| {
         let mut channel = Channel::new(join(Input { bytes, piece }, sink()));
         let role = channel.accept(&own, |hello| hello.check(&own.identity).cloned()).await?;

@@ -27,6 +27,7 @@
 //! - `listen` accepts the connections of peers and clients.
 //! - `link` has the handshake and the frames of all connections, and the messages for other nodes.
 //! - `leases` limits the leases of a leader by the settings of all nodes.
+//! - `roster` has the peers of a node whose cluster can change its members.
 //! - `store` is the log on disk. It also has a disk that fails on purpose.
 //! - `stats` counts events, and `metrics` publishes the counters, with the server in `http`.
 //! - `ports` selects free ports for a cluster on one machine.
@@ -152,8 +153,9 @@
 //!   port and knows the name of the cluster. So use a node without a key only on a network that you trust.
 //! - **No different rights.** All programs with the key are trusted equally: a client could pretend to be a peer. To
 //!   change the key, restart all nodes with the new one.
-//! - **No changes to the cluster.** Its members, quorums and protocol are part of the [`Identity`] of each node. A node
-//!   rejects stores and peers with other values.
+//! - **No changes to the identity.** The first members, their quorums and the protocol are part of the [`Identity`] of
+//!   each node. A node rejects stores and peers with other values. Only the process can change the members: the
+//!   application then tells the [`Roster`] of the node.
 //! - **No guaranteed delivery.** A message is dropped and counted when a queue is full, and it can be lost when a
 //!   connection breaks. Only the process sends messages again.
 //! - **No check for progress.** The crate knows only the name of the protocol, so it cannot detect that the protocol
@@ -177,6 +179,8 @@ mod listen;
 mod link;
 
 mod leases;
+
+mod roster;
 
 mod store;
 
@@ -207,5 +211,6 @@ pub use node::{Config, Handle, Node, NodeError, Peers};
 pub use paxos_process::QUIET;
 pub use paxos_wal::{WalError, create_directory, dangling_link, private_file, sync_directory};
 pub use ports::free_addresses;
+pub use roster::Roster;
 pub use stats::{Counts, Measured, PeerCounts, Stats};
 pub use store::{DiskFaults, Faulty, Identity, KnownNodes, Origin, Store, StoreError};

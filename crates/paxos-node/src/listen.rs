@@ -33,7 +33,7 @@ use tracing::{debug, info, warn};
 use crate::{
     Answers, Postbox,
     clients::{TimeLimits, serve},
-    link::{Channel, HEARTBEAT, Hello, Outbound, Own, ReadError, Role},
+    link::{Channel, Fields, HEARTBEAT, Hello, Outbound, Own, ReadError, Role},
 };
 
 mod log_limit;
@@ -177,8 +177,12 @@ where
     /// a client or an operator.
     fn admit(&self, hello: &Hello) -> Result<Admitted, ReadError> {
         let role = hello.check(&self.own.identity)?;
+        // A node that has joined the cluster says where this node can answer it.
+        let may_have_joined = self.own.roster.is_some() && hello.fields.as_ref().and_then(Fields::address).is_some();
         let place = match role {
-            Role::Peer { id, .. } if !self.peers.contains(*id) => {
+            Role::Peer { id, .. }
+                if *id == self.own.identity.node || !(self.peers.contains(*id) || may_have_joined) =>
+            {
                 return Err(ReadError::Wrong(format!("{id} is not a peer of {}", self.own.identity.node)));
             }
             Role::Peer { id, .. } => {
@@ -248,6 +252,7 @@ where
             end = receiving => end,
             end = heartbeats => end,
             _ = replaced => Ok(()),
+            () = self.own.parted(peer) => Ok(()),
         }
     }
 }

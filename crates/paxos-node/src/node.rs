@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use paxos_process::{NodeId, NodeSet, Process};
+use paxos_process::{NodeId, Process};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{runtime::Builder, sync::oneshot};
 
@@ -19,7 +19,7 @@ use tracing::{debug, warn};
 
 use crate::{
     Address, Answers, AskError, Clock, Disk, Durations, Identity, Key, KnownNodes, Leases, Local, Observer, Postbox,
-    Stats, clients, drive,
+    Roster, Stats, clients, drive,
     link::{Link, Own, Queues, SILENCE},
     listen::Listener,
     mailbox,
@@ -54,6 +54,7 @@ pub struct Peers {
     addresses: BTreeMap<NodeId, Address>,
     known: Option<KnownNodes>,
     leases: Option<Leases>,
+    roster: Option<Roster>,
 }
 
 impl Peers {
@@ -61,7 +62,14 @@ impl Peers {
     /// the same peer here.
     #[must_use]
     pub const fn at(addresses: BTreeMap<NodeId, Address>) -> Self {
-        Self { addresses, known: None, leases: None }
+        Self { addresses, known: None, leases: None, roster: None }
+    }
+
+    /// The peers of a cluster whose members can change. [`Config::peers`] is not used. The node accepts all nodes of its
+    /// cluster that were not removed. It stops when it [was removed](Roster::is_removed) itself.
+    #[must_use]
+    pub fn changing(roster: Roster) -> Self {
+        Self { roster: Some(roster), ..Self::default() }
     }
 
     /// Refuses a peer that has the data of another cluster. `known` stores the data ID of each node. If a peer shows
@@ -141,13 +149,13 @@ where
         let address = listener.local_addr()?;
         let runtime = Builder::new_current_thread().enable_io().enable_time().build()?;
         let (postbox, inbox) = mailbox(INBOX);
-        let Peers { addresses, known, leases } = peers;
-        let mut places: BTreeMap<_, Address> = config.peers.into_iter().map(|(id, at)| (id, at.into())).collect();
-        places.extend(addresses);
-        let peers: NodeSet = places.keys().copied().collect();
-        let stats = Stats::new(peers);
-        let (mut net, queues) = Queues::new(peers, stats.clone());
-        let id = config.identity.node;
+        let (Peers { addresses, known, leases, roster: changing }, id) = (peers, config.identity.node);
+        let places = config.peers.into_iter().map(|(id, at)| (id, at.into())).chain(addresses);
+        let roster = changing.clone().unwrap_or_else(|| Roster::new(id, places.collect()));
+        let (peers, stats) = (roster.peers(), Stats::new(roster.peers()));
+        // The first messages to a new member can wait in its queue before the roster has its address.
+        let receivers = if changing.is_some() { (0..NodeId::LIMIT).map(NodeId).collect() } else { peers };
+        let (mut net, queues) = Queues::new(receivers, stats.clone());
         if config.key.is_none() && address.ip().is_loopback() {
             debug!(node = %id, "no cluster key: connections are not authenticated");
         } else if config.key.is_none() {
@@ -160,23 +168,23 @@ where
             key: config.key,
             known: known.clone(),
             leases: leases.clone(),
+            roster: changing,
             stats: stats.clone(),
         };
         let incoming = Arc::new(Listener::new(own.clone(), peers, postbox.clone()));
-        let link = |(peer, queue)| {
-            let (own, address, delay) = (own.clone(), places[&peer].clone(), config.delay);
-            Link { own, peer, address, delay, silence: SILENCE, seed: config.seed }.run(queue)
-        };
-        let links: Vec<_> = queues.into_iter().map(link).collect();
+        let (delay, seed) = (config.delay, config.seed);
+        let link = move |peer, address| Link { own: own.clone(), peer, address, delay, silence: SILENCE, seed };
+        let links = Link::run_all(roster.clone(), queues.into_iter().collect(), link);
         let (driving_ends, ended) = oneshot::channel::<()>();
         let stopping = postbox.clone();
         let networking = thread::Builder::new().name(format!("{id} net")).spawn(move || {
             runtime.block_on(async {
                 let listener = tokio::net::TcpListener::from_std(listener).expect("the runtime supports sockets");
-                tokio::spawn(stop_if_lost(known, stopping));
+                tokio::spawn(stop_if_lost(known, stopping.clone()));
+                tokio::spawn(stop_if_removed(roster, id, stopping));
                 let connected = async {
                     leases.earlier_have_ended().await;
-                    links.into_iter().for_each(|link| drop(tokio::spawn(link)));
+                    tokio::spawn(links);
                     incoming.run(listener).await;
                 };
                 tokio::select! {
@@ -305,6 +313,11 @@ async fn stop_if_lost<P: Process, A: Answers<P>>(known: Option<KnownNodes>, node
         known.found_lost().await;
         node.stop();
     }
+}
+
+async fn stop_if_removed<P: Process, A: Answers<P>>(roster: Roster, id: NodeId, node: Postbox<P, A>) {
+    roster.gone(id).await;
+    node.stop();
 }
 
 /// The message of a panic.

@@ -135,6 +135,10 @@ impl<R, D: Disk<R>> Disk<R> for Measured<D> {
         self.disk.wants_snapshot()
     }
 
+    fn raise_version(&mut self) -> Result<(), D::Error> {
+        self.disk.raise_version()
+    }
+
     fn len_bytes(&self) -> u64 {
         self.disk.len_bytes()
     }

@@ -20,7 +20,7 @@ use crate::output::{called, invalid, quoted};
 /// members, their addresses and the cluster key, so that you can start the same cluster again.
 ///
 /// A node that fails is restarted, also after SIGKILL. A node that you stop with SIGTERM stays down. Ctrl-C stops all
-/// nodes, and no data is lost.
+/// nodes, and no data is lost. `paxos members` adds and removes nodes while the cluster runs.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Cluster {
@@ -144,13 +144,14 @@ impl Cluster {
     fn check_unchanged(&self, cluster: &LocalCluster) -> Result<(), String> {
         let (size, protocol, rule) = (cluster.members.len(), cluster.protocol, cluster.rule);
         let other = "or use another directory for --data";
-        let change = if self.nodes.is_some_and(|nodes| usize::from(nodes) != size) {
-            format!("has {size} nodes, and its members never change: leave out --nodes, {other}")
+        let first = cluster.quorums().map_or(size, |first| first.members().len());
+        let change = if self.nodes.is_some_and(|nodes| ![size, first].contains(&usize::from(nodes))) {
+            format!("has {size} nodes, and only `{} members` changes them: leave out --nodes, {other}", called())
         } else if self.protocol.is_some_and(|wanted| wanted != protocol) {
             let uses = format!("uses --protocol {}", protocol.name());
             format!("{uses}, and other protocols cannot read its data: leave out --protocol, {other}")
         } else if self.quorums.is_some_and(|wanted| wanted != rule) {
-            format!("has the quorum rule `{rule}`, which never changes: leave out --quorums, {other}")
+            format!("was created with the quorum rule `{rule}`: leave out --quorums, {other}")
         } else if self.port.is_some() {
             "already has its ports: leave out --port, or change the addresses in cluster.toml".to_owned()
         } else {
@@ -191,6 +192,13 @@ impl Cluster {
                 let text = format!("{node} is ready at {address}, process {pid}, {replayed}{counters}");
                 self.tell("ready", fields, &text);
             }
+            NodeEvent::Stopped(node) if cluster.removed().contains(*node) => {
+                self.tell(
+                    "removed",
+                    json!({ "node": node.to_string() }),
+                    &format!("{node} was removed, and has stopped"),
+                );
+            }
             NodeEvent::Stopped(node) => {
                 let text = format!("{node} was stopped on purpose, and stays down");
                 self.tell("stopped on purpose", json!({ "node": node.to_string() }), &text);
@@ -198,8 +206,9 @@ impl Cluster {
             NodeEvent::MustStayDown { node, why } => {
                 let text = format!(
                     "{node} has lost its data, and {} has no recovery rule for such a node. {node} stays down \
-                     permanently. The other nodes continue as long as they are a majority",
-                    cluster.protocol.title()
+                     permanently. The other nodes continue as long as they are a majority{}",
+                    cluster.protocol.title(),
+                    if cluster.protocol.has_leader() { ". `members replace` replaces it" } else { "" }
                 );
                 self.tell("stays away", json!({ "node": node.to_string(), "why": why }), &text);
             }

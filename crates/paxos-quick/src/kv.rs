@@ -39,7 +39,7 @@ pub(crate) use target::Target;
 /// Read and write a replicated key-value store
 ///
 /// Name the cluster with --cluster, the directory of `paxos cluster`, or with --to, the addresses of its nodes. With
-/// --to, name all nodes: the leader must be one of them, and any node can become the leader.
+/// --to, name several nodes: one of them must run, and tells the client the others.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Kv {

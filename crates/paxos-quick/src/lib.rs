@@ -16,7 +16,7 @@
 //! 1. `demo.rs` is the first command to try.
 //! 2. `replay.rs` runs scripts, in the simulated clusters of `worlds.rs`.
 //! 3. `cluster.rs` keeps a cluster of node processes running.
-//! 4. `kv.rs`, `client.rs` and `load.rs` are clients.
+//! 4. `kv.rs`, `client.rs` and `load.rs` are clients. `members.rs` adds and removes nodes.
 //! 5. `judge.rs` checks client histories and traces.
 //! 6. `flags.rs` has the flags of the laboratory's commands, and `help.rs` has the overview of all commands.
 
@@ -37,6 +37,7 @@ mod help;
 mod judge;
 mod kv;
 pub mod load;
+mod members;
 pub mod output;
 pub mod progress;
 pub mod replay;
@@ -59,6 +60,7 @@ enum Store {
     Cluster(cluster::Cluster),
     Node(Box<paxos_server::Node>),
     Kv(kv::Kv),
+    Members(members::Members),
     Propose(client::Propose),
     Learn(client::Learn),
     Judge(judge::Judge),
@@ -135,6 +137,7 @@ fn execute(command: Command, laboratory: &Laboratory, lab: RunLab) -> anyhow::Re
             command.run()
         }
         Command::Store(Store::Kv(command)) => command.run(),
+        Command::Store(Store::Members(command)) => command.run(),
         Command::Store(Store::Propose(command)) => command.run(),
         Command::Store(Store::Learn(command)) => command.run(),
         Command::Store(Store::Judge(command)) => command.run(),

@@ -110,7 +110,7 @@ impl Registers {
             Ask::Status | Ask::Inspect | Ask::Recovery | Ask::Progress => {
                 return out.emit(Output::Answer { token, reply: Reply::Status(self.status()) });
             }
-            Ask::Members | Ask::Change(_) => {
+            Ask::Members | Ask::Change(_) | Ask::Founding => {
                 return out
                     .emit(Output::Answer { token, reply: Reply::Objection(paxos_kv::members::Objection::Fixed) });
             }

@@ -23,8 +23,9 @@ pub(super) fn advised(error: StoreError, protocol: Protocol, directory: &Path) -
             } else {
                 format!(
                     "the node must stay down permanently, because {} has no recovery rule for a node that has lost its \
-                     votes. The other nodes continue as long as they are a majority",
-                    protocol.title()
+                     votes. The other nodes continue as long as they are a majority{}",
+                    protocol.title(),
+                    replacement(protocol, None)
                 )
             };
             anyhow::anyhow!("{error} {COPY} {without_copy}")
@@ -49,9 +50,10 @@ pub(super) const COPY: &str =
 pub(super) fn remembered(protocol: Protocol, node: NodeId) -> String {
     format!(
         "{node} was started with --new-cluster, but has lost its data. {} has no recovery rule for such a node, so it \
-         must stay down permanently. The other nodes continue as long as they are a majority. If the cluster is really \
+         must stay down permanently. The other nodes continue as long as they are a majority{}. If the cluster is really \
          new, the other nodes have data of an older one: start all nodes with empty directories",
-        protocol.title()
+        protocol.title(),
+        replacement(protocol, Some(node))
     )
 }
 
@@ -64,10 +66,18 @@ pub(super) fn forgotten(protocol: Protocol, node: NodeId, directory: &Path) -> S
          and {two}. If this is a new cluster, use --new-cluster and an empty directory. If the data is in \
          another directory, use that directory for --data. If it is on a disk that is not mounted, mount this disk. If \
          the data is lost, this node must stay down permanently. \
-         The other nodes continue as long as they are a majority",
+         The other nodes continue as long as they are a majority{}",
         directory.display(),
-        protocol.title()
+        protocol.title(),
+        replacement(protocol, Some(node))
     )
+}
+
+/// A further sentence for a node that must stay down, if the members of its protocol can change.
+fn replacement(protocol: Protocol, node: Option<NodeId>) -> String {
+    let node = node.map_or("ID".to_owned(), |node| node.0.to_string());
+    let advice = format!(". Replace it by a node with a new ID: `paxos members replace {node} NEW=HOST:PORT`");
+    if protocol.has_leader() { advice } else { String::new() }
 }
 
 #[cfg(test)]

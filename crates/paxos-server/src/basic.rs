@@ -124,6 +124,7 @@ impl Visitor<Decree> for OneDecision {
             store,
             known: known_nodes(data, id, if is_new { Origin::NewCluster } else { Origin::Earlier })?,
             leases: Leases::default(),
+            roster: None,
             durations: Box::new(move |Timer::Retry| retry.clone()),
             answers: Matching::new(answers),
             observer: log::Log::new(id, settings.log_format),

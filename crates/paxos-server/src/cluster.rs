@@ -74,6 +74,9 @@ pub fn run<M: StateMachine>(directory: &Path) -> anyhow::Result<()> {
                 on_stderr(format_args!("{node} has failed, and is started again: {why}"));
             }
             NodeEvent::MustStayDown { node, why } => on_stderr(format_args!("{node} must stay down: {why}")),
+            NodeEvent::Stopped(node) if nodes.supervisor.cluster.removed().contains(node) => {
+                on_stderr(format_args!("{node} was removed, and has stopped"));
+            }
             NodeEvent::Stopped(_) => {}
         }
     }

@@ -6,7 +6,7 @@
 use std::{thread, time::Duration};
 
 use paxos_catalogue::StoreNode;
-use paxos_kv::{Ask, Status};
+use paxos_kv::{Ask, Reply, Status};
 use paxos_node::Handle;
 use paxos_process::NodeId;
 use tokio::{
@@ -15,7 +15,11 @@ use tokio::{
 };
 use tracing::info;
 
-use crate::{ending::Haste, metrics::status, words::Answering};
+use crate::{
+    ending::Haste,
+    metrics::{answer, status},
+    words::Answering,
+};
 
 /// Stops `node`. If it may take its time, it first [hands over](hand_over) its leadership. It never waits longer than
 /// two `election` timeouts for this.
@@ -40,9 +44,13 @@ pub(super) fn stop<R: StoreNode>(node: NodeId, handle: &Handle<R, Answering>, el
 /// clients whose commands it has proposed, or when no other node can lead.
 async fn hand_over<R: StoreNode>(node: NodeId, handle: &Handle<R, Answering>, election: Duration) {
     let (mut asked, mut next) = (Vec::new(), Instant::now());
+    let voters = match answer(handle, Ask::Members).await {
+        Some(Reply::Members(report)) => Some(report.configuration.members.voters()),
+        _ => None,
+    };
     loop {
         let mut peers = handle.stats().counts().peers;
-        peers.retain(|_, peer| peer.connected);
+        peers.retain(|id, peer| peer.connected && voters.is_none_or(|voters| voters.contains(*id)));
         let status = status(handle).await;
         let leads = status.is_some_and(|status| status.leads);
         let is_over = |status: Status| asked.is_empty() || (status.leader.is_some() && status.under_way == 0);

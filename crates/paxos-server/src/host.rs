@@ -10,12 +10,12 @@ use anyhow::Context as _;
 use paxos_catalogue::Subject;
 use paxos_node::{
     Answers, Config, Durations, Faulty, Handle, Identity, KnownNodes, Leases, MetricsServer, Node, Observer, Peers,
-    Store,
+    Roster, Store,
 };
 use serde_json::json;
 use tracing::{info, warn};
 
-use crate::{LogFormat, cluster, ending::Stopping, lines, listening, settings::Settings};
+use crate::{LogFormat, cluster, ending::Stopping, following::say_removed, lines, listening, settings::Settings};
 
 /// A process, its data, and everything else that depends on its protocol.
 pub(super) struct Hosted<P: Subject, A, O> {
@@ -26,6 +26,8 @@ pub(super) struct Hosted<P: Subject, A, O> {
     pub(super) store: Store<P::Record>,
     pub(super) known: Option<KnownNodes>,
     pub(super) leases: Leases,
+    /// `None` if the members cannot change.
+    pub(super) roster: Option<Roster>,
     pub(super) durations: Durations<P::Timer>,
     pub(super) answers: A,
     pub(super) observer: O,
@@ -51,12 +53,13 @@ impl Settings {
         hosted: Hosted<P, A, impl Observer<P> + Send + 'static>,
         begun: impl FnOnce(Handle<P, A>) -> anyhow::Result<Option<MetricsServer>>,
     ) -> anyhow::Result<Option<String>> {
-        let Hosted { identity, process, records, store, known, leases, durations, answers, observer } = hosted;
+        let Hosted { identity, process, records, store, known, leases, roster, durations, answers, observer } = hosted;
         let (id, memory, count) = (self.id, store.path().to_owned(), records.len());
         let (seed, delay) = (RandomState::new().hash_one(id), self.flags.common.delay);
         let config =
             Config { identity, listen, peers: BTreeMap::new(), durations, answers, key: self.key.clone(), seed, delay };
-        let peers = Peers::at(self.peers.clone()).known(known.clone()).leases(leases);
+        let peers = roster.clone().map_or_else(|| Peers::at(self.peers.clone()), Peers::changing);
+        let peers = peers.known(known.clone()).leases(leases);
         let faults = self.flags.disk_faults.unwrap_or_default(); // by default, no fault ever happens
         if let Some(faults) = self.flags.disk_faults {
             warn!(target: "paxos::node", node = %id, ?faults, "disk faults are injected, as requested");
@@ -76,6 +79,10 @@ impl Settings {
         node.join()?;
         drop(metrics);
         info!(target: "paxos::node", node = %id, dropped = handle.dropped(), "stopped");
+        if roster.is_some_and(|roster| roster.is_removed()) {
+            say_removed(id, self.log_format);
+            return Ok(None);
+        }
         Ok(known.and_then(|known| known.lost()))
     }
 }

@@ -6,8 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_kv::{Ask, Reply, client::Config};
-use paxos_node::ClientError;
+use paxos_kv::{Ask, Reply, client::Config, members::Configuration};
+use paxos_node::{Address, ClientError};
 use paxos_process::NodeId;
 
 use crate::Inspection;
@@ -57,6 +57,30 @@ pub fn inspect(config: &Config, deadline: Instant) -> Inspected {
         _ => Err(ClientError::Misunderstood("unexpected answer".into())),
     };
     answers.map(|(node, answer)| (node, answer.and_then(inspection))).collect()
+}
+
+/// Asks all nodes for their state like [`inspect`], and for the members. Returns the newest members that a node knows, or
+/// `None` if none can tell. If they have changed, `config` and the result have the new nodes, and not the removed ones.
+pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Option<Configuration>) {
+    let mut inspected = inspect(config, deadline);
+    let running = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node);
+    let answers = ask_all(config, running, &Ask::Members, deadline).into_values();
+    let all = answers
+        .filter_map(|answer| if let Ok(Reply::Members(report)) = answer { Some(report.configuration) } else { None });
+    let newest = all.max_by_key(|now| (now.members.number, now.old.is_none()));
+    if let Some(now) = newest.as_ref().filter(|now| 0 < now.members.number) {
+        let until = deadline.min(Instant::now() + PATIENCE);
+        let new = now.nodes().iter().filter(|node| !config.nodes.contains_key(node)).filter_map(|node| {
+            let address: Address = now.members.addresses.get(&node)?.parse().ok()?;
+            Some((node, *address.resolve(until).ok()?.first()?))
+        });
+        let new = Config { nodes: new.collect(), ..config.clone() };
+        inspected.extend(inspect(&new, deadline));
+        config.nodes.extend(new.nodes);
+        config.nodes.retain(|node, _| !now.may_stop().contains(*node));
+        inspected.retain(|node, _| config.nodes.contains_key(node));
+    }
+    (inspected, newest)
 }
 
 /// Returns the node that reports that it leads. If several nodes do, this is the node with the highest ballot.

@@ -32,7 +32,8 @@
 //! 2. `paxos-catalogue`, a crate of its own, has the protocols of the store.
 //! 3. `host.rs` runs a process as a node, and `listening.rs` decides at which address it listens. `advice.rs` says what to
 //!    do if the node cannot start with its data. `paxos-node` finds out whether the node has lost them.
-//! 4. `words.rs` answers the requests of clients.
+//! 4. `words.rs` answers the requests of clients. `following.rs` connects the node to new members, and `roll.rs` stores
+//!    them. `joining.rs` finds out whether a node without data is a new member.
 //! 5. `watch.rs` writes the log, `record.rs` records the run, and `metrics.rs` serves the counters. `handover.rs` makes
 //!    another node the leader before this one stops.
 //! 6. `basic.rs` is the node of a single decision, and `decree.rs` has the values that it decides. It runs in the same way,
@@ -63,15 +64,18 @@ mod basic;
 pub mod cluster;
 mod decree;
 pub mod ending;
+mod following;
 mod handover;
 mod host;
 mod identity;
 pub mod inspect;
+mod joining;
 pub mod lines;
 mod listening;
 pub mod logging;
 mod metrics;
 mod record;
+mod roll;
 mod settings;
 mod watch;
 mod words;
@@ -79,6 +83,7 @@ mod words;
 use advice::{advised, forgotten, remembered};
 pub use decree::Decree;
 use ending::Stopping;
+use following::Following;
 use host::Hosted;
 pub use identity::identity;
 use identity::words_with;
@@ -89,6 +94,7 @@ pub use paxos_kv::{Ask as Asked, Reply as Replied};
 pub use paxos_kv::{Inspection, PeerConnection as Connection};
 pub use paxos_node::found;
 use record::Recording;
+pub use roll::update_members;
 use settings::{Flags, Settings};
 use watch::{Recovery, Watch};
 use words::Answering;
@@ -131,6 +137,8 @@ const EXAMPLES: &str = "Examples:
     cargo paxos kv put --to 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 colour blue
   To start a stopped node of `cargo paxos cluster --data here`, use its file:
     cargo paxos node --config here/cluster.toml --id 2
+  To start a fourth node, which `cargo paxos members add 4=127.0.0.1:7004` adds:
+    cargo paxos node --join --id 4 --peers $PEERS,4=127.0.0.1:7004 --data n4
   Options can come from the environment:
     PAXOS_ID=1 PAXOS_CONFIG=here/cluster.toml cargo paxos node --metrics 127.0.0.1:9001
   To use the same store with Raft, add this to each node:
@@ -151,7 +159,7 @@ beside the file, in n1, n2, …:
   2 = \"10.0.0.2:7001\"
   3 = \"10.0.0.3:7001\"
 
-Exit code: 0 stopped on request; 2 invalid arguments; 4 the node failed.";
+Exit code: 0 stopped on request, or removed from the cluster; 2 invalid arguments; 4 the node failed.";
 
 impl Node {
     /// Runs the node until it is stopped. Returns the exit code, which `--help` explains. Invalid options are not an
@@ -203,9 +211,13 @@ impl Node {
 impl Visitor<String> for Settings {
     type Output = anyhow::Result<ExitCode>;
 
-    fn store<R: StoreNode>(self, make: impl Make<R>) -> anyhow::Result<ExitCode> {
+    fn store<R: StoreNode>(mut self, make: impl Make<R>) -> anyhow::Result<ExitCode> {
+        let stopping = Stopping::listen(self.flags.common.stop_with_stdin)?;
+        if !self.join(&stopping)? {
+            return Ok(ExitCode::SUCCESS);
+        }
         let service = make(self.id, self.quorums);
-        self.run_with(service)
+        self.run_with(service, &stopping)
     }
 }
 
@@ -226,14 +238,14 @@ impl Settings {
     /// Runs a node with `service`, the initial state of a founding member. If a peer shows that the node has lost its
     /// data, starts the node again with the recovery rule of its protocol. If the protocol has no such rule, this is an
     /// error.
-    fn run_with<R: StoreNode>(self, service: R) -> anyhow::Result<ExitCode> {
+    fn run_with<R: StoreNode>(self, service: R, stopping: &Stopping) -> anyhow::Result<ExitCode> {
         // All this is checked before anything is written, so that a refused command leaves nothing behind.
         let needs_data = !self.flags.new_cluster && !self.protocol.recalls();
         anyhow::ensure!(!needs_data || !cluster::is_empty(&self.data), forgotten(self.protocol, self.id, &self.data));
         self.flags.common.record.iter().try_for_each(|file| record::check(file, &self.data, &self.quorums))?;
-        let (stopping, mut is_lost) = (Stopping::listen(self.flags.common.stop_with_stdin)?, false);
-        let Some(listen) = self.address(&stopping)? else { return Ok(ExitCode::SUCCESS) };
-        while let Some(why) = self.run_once(service.clone(), listen, is_lost, &stopping)? {
+        let mut is_lost = false;
+        let Some(listen) = self.address(stopping)? else { return Ok(ExitCode::SUCCESS) };
+        while let Some(why) = self.run_once(service.clone(), listen, is_lost, stopping)? {
             if !self.protocol.recalls() {
                 return Err(anyhow::anyhow!(why).context(remembered(self.protocol, self.id)));
             }
@@ -260,15 +272,20 @@ impl Settings {
         let words = words_with(self.protocol, self.machine.as_deref());
         let identity = identity(&words, self.id, &self.cluster, &self.quorums);
         let NodeData { store, records, origin, .. } = self.open::<R>(identity.clone(), is_lost)?;
+        let members = service.configuration().map(|first| Following::new(self, first));
+        let roster = members.as_ref().map(|members| members.roster.clone());
         let process = if origin == Origin::Lost { self.without_memory(service)? } else { service };
         let recovery = Recovery::default();
         records.iter().for_each(|record| recovery.see::<R>(record));
         if recovery.goes_on() {
             warn!(target: "paxos::node", node = %self.id, "still without votes, until all other nodes have answered");
         }
-        let answers = Answering::of(self.protocol, recovery.clone());
+        let mut answers = Answering::of(self.protocol, recovery.clone());
+        answers.members.clone_from(&members);
         let leases = self.leases()?;
-        let known = paxos_node::known_nodes(&self.data, self.id, origin)?;
+        // Peers may know a learner with an earlier disk. And a new learner cannot know which of its peers are new.
+        let known =
+            paxos_node::known_nodes(&self.data, self.id, if self.is_new_learner { Origin::Lost } else { origin })?;
         // `retry` is for CASPaxos. If another node interrupts the change of a register, the node waits for a random
         // time from one heartbeat to three before it tries again.
         let (heartbeat, election) = (self.heartbeat, self.election.clone());
@@ -281,7 +298,7 @@ impl Settings {
             let wait = shortest.wait(); // a follower can have a shorter election timeout, or no leases
             timer.length(&Timeouts { election: wait..=wait, ..timeouts.clone() })
         });
-        let watch = Watch::new(self.id, recovery.clone());
+        let watch = Watch::new(self.id, recovery.clone(), members);
         let observer = match &self.flags.common.record {
             Some(file) => {
                 let options = [("thrifty", self.flags.thrifty), ("leases", self.flags.leases)];
@@ -292,7 +309,7 @@ impl Settings {
             None => Recording::off(self.id, watch),
         };
         let answering = answers.clone();
-        let hosted = Hosted { identity, process, records, store, known, leases, durations, answers, observer };
+        let hosted = Hosted { identity, process, records, store, known, leases, roster, durations, answers, observer };
         self.host(listen, hosted, |handle| {
             answering.counts_of(handle.stats());
             let (id, election, stopped) = (self.id, *self.election.end(), handle.clone());
@@ -320,7 +337,8 @@ impl Settings {
         if self.expect_data {
             expect_data(&self.data, self.id).map_err(anyhow::Error::msg)?;
         }
-        let beginning = match (is_lost, self.flags.new_cluster) {
+        let may_be_new = if self.roll.is_some() { self.is_new_learner } else { self.flags.new_cluster };
+        let beginning = match (is_lost, may_be_new) {
             (true, _) => Beginning::Lost,
             (false, true) => Beginning::NewCluster,
             (false, false) => Beginning::Member,

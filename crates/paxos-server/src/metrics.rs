@@ -115,9 +115,12 @@ fn listen(address: SocketAddr, data: &Path, mut is_reserved: impl FnMut(u16) -> 
 
 /// The status of the store, or `None` if the process does not answer in time.
 pub(super) async fn status<R: StoreNode>(handle: &Handle<R, Answering>) -> Option<Status> {
-    let answer = handle.ask(Ask::Status).ok()?;
-    let Ok(Ok(Reply::Status(status))) = timeout(MOMENT, answer).await else { return None };
-    Some(status)
+    if let Reply::Status(status) = answer(handle, Ask::Status).await? { Some(status) } else { None }
+}
+
+/// The answer of the process, if it comes at once.
+pub(super) async fn answer<R: StoreNode>(handle: &Handle<R, Answering>, ask: Ask) -> Option<Reply> {
+    timeout(MOMENT, handle.ask(ask).ok()?).await.ok()?.ok()
 }
 
 fn write_status(status: &Status, text: &mut String) {

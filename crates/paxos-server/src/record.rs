@@ -107,6 +107,10 @@ where
         self.then.stepping(event);
     }
 
+    fn stepped(&mut self, process: &P) -> bool {
+        self.then.stepped(process)
+    }
+
     fn sending(&mut self, to: NodeSet, message: &P::Message) {
         self.then.sending(to, message);
     }

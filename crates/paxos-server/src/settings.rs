@@ -19,13 +19,16 @@ use paxos_node::{Address, DiskFaults, Key, KnownNodes, Leases};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
 use paxos_text::{MAX_TEXT, read_file};
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 
 use crate::{
     LogFormat, Protocol,
     args::{self, Member},
     cluster::{DESCRIPTION, OPTIONS},
-    ending, lines, logging,
+    ending,
+    following::say_removed,
+    lines, logging,
+    roll::{MEMBERS, Roll},
 };
 
 /// The options of a store. What is not given here is looked up in the file.
@@ -45,6 +48,10 @@ pub(super) struct Flags {
     /// have promised. With another protocol, it does not start
     #[arg(long)]
     pub(super) new_cluster: bool,
+    /// Start this node as one that `cargo paxos members` adds to a running cluster. --peers must name this node, and at
+    /// least one member. The option can stay after the first start: a node that loses its data later is recognised
+    #[arg(long, conflicts_with = "new_cluster")]
+    pub(super) join: bool,
     /// When this node leads, it asks only as many nodes for votes as it needs. It sends fewer messages, but it must
     /// wait for the slowest of these nodes. Only with Multi-Paxos
     #[arg(long)]
@@ -86,13 +93,13 @@ pub(super) struct Common {
     /// Number of this node, which must be in --peers
     #[arg(long, env = "PAXOS_ID", value_parser = args::node_id)]
     id: Option<NodeId>,
-    /// All nodes of the cluster, including this one: ID=HOST:PORT,ID=HOST:PORT,... Host names are resolved again for
+    /// The first nodes of the cluster, including this one: ID=HOST:PORT,ID=HOST:PORT,... Host names are resolved again for
     /// each connection
     #[arg(long, env = "PAXOS_PEERS", value_delimiter = ',', value_name = "ID=ADDR")]
     #[arg(value_parser = args::listed(Member::from_str))]
     peers: Vec<Option<Member>>,
     /// Data directory of this node. It is created if it does not exist. Each node has its own directory, and must
-    /// always use the same one, with the same members and quorums. Addresses can change
+    /// always use the same one, with the same first members and quorums. Addresses can change
     #[arg(long, env = "PAXOS_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
     /// End with an error if the data directory is empty, for example because its disk is not mounted. Use this option in
@@ -153,6 +160,11 @@ struct Written {
     #[serde(default)]
     leases: bool,
     machine: Option<String>,
+    /// [`Roll`] reads this option and the next one.
+    #[serde(rename = "first-members")]
+    _first_members: Option<IgnoredAny>,
+    #[serde(rename = "removed")]
+    _removed: Option<IgnoredAny>,
 }
 
 /// `1` or `"n1"`.
@@ -177,7 +189,12 @@ pub(super) struct Settings {
     pub(super) listen: Option<SocketAddr>,
     /// The other nodes.
     pub(super) peers: BTreeMap<NodeId, Address>,
+    /// The first members. A node that joins gets them from the leader, in [`join`](Self::join).
     pub(super) quorums: Quorums,
+    /// The later members, if they have changed.
+    pub(super) roll: Option<Roll>,
+    /// Whether the node has no data, and the leader has confirmed that it is a learner.
+    pub(super) is_new_learner: bool,
     pub(super) data: PathBuf,
     /// Whether an empty data directory is an error.
     pub(super) expect_data: bool,
@@ -193,8 +210,9 @@ pub(super) struct Settings {
 
 impl Flags {
     /// Reads missing options from the file, and checks all options. `machine` is the name of the state machine of this
-    /// program, if it is not the key-value store. The error is for the user.
-    fn settle(mut self, machine: Option<&str>) -> Result<Settings, String> {
+    /// program, if it is not the key-value store. The error is for the user. If the node was removed from its
+    /// cluster, reports this, and returns `None`.
+    fn settle(mut self, machine: Option<&str>) -> Result<Option<Settings>, String> {
         let common = &self.common;
         let written = self.config.as_deref().map(read).transpose()?.unwrap_or_default();
         if self.config.is_some() && written.machine.as_deref() != machine {
@@ -227,10 +245,17 @@ impl Flags {
         let rule = or_written(common.quorums, "quorums", written.quorums.as_deref(), str::parse)?;
         let members = peers.keys().copied().collect::<NodeSet>();
         let protocol = self.protocol.or(written.protocol).unwrap_or_default();
-        let quorums = rule.unwrap_or(protocol.quorums()).of(members).map_err(|error| error.to_string())?;
-        let own = peers.remove(&id).ok_or_else(|| format!("--peers must name this node too: {}=HOST:PORT", id.0))?;
         let default_data = self.config.is_some().then(|| PathBuf::from(id.to_string()));
         let data = common.data.clone().or_else(|| written.data.or(default_data).map(|data| beside.join(data)));
+        let roll = self.roll(data.as_deref())?;
+        if roll.as_ref().is_some_and(|roll| roll.removed.contains(id)) {
+            say_removed(id, log_format);
+            return Ok(None);
+        }
+        let rule = rule.filter(|_| !self.join).unwrap_or(protocol.quorums());
+        let quorums = roll.as_ref().map_or_else(|| rule.of(members), |roll| Ok(roll.first));
+        let quorums = quorums.map_err(|error| error.to_string())?;
+        let own = peers.remove(&id).ok_or_else(|| format!("--peers must name this node too: {}=HOST:PORT", id.0))?;
         let data = data.ok_or("no data directory given: use --data, PAXOS_DATA, or `data` in the --config file")?;
         let expect_data = common.expect_data || written.expect_data;
         if expect_data && self.new_cluster {
@@ -250,19 +275,8 @@ impl Flags {
                 election.end()
             ));
         }
-        if self.thrifty && protocol != Protocol::Multi {
-            return Err("--thrifty works only with --protocol multi: the other protocols always ask all nodes".into());
-        }
-        if self.leases && !protocol.has_leader() {
-            return Err("--leases works only with --protocol multi or raft: the other protocols have no leader".into());
-        }
-        if machine.is_some() && !protocol.has_log() {
-            return Err("--protocol cas works only with the key-value store: use a protocol with a log".into());
-        }
-        if machine.is_some() && common.record.is_some() {
-            return Err("--record works only with the key-value store".into());
-        }
-        Ok(Settings {
+        self.check(protocol, machine.is_some())?;
+        Ok(Some(Settings {
             protocol,
             machine: machine.map(str::to_owned),
             id,
@@ -270,6 +284,8 @@ impl Flags {
             listen: or_written(common.listen, "listen", written.listen.as_deref(), args::address)?,
             peers,
             quorums,
+            roll,
+            is_new_learner: false,
             data,
             expect_data,
             cluster: common.cluster.clone().or(written.cluster).unwrap_or_else(|| "paxos".into()),
@@ -280,6 +296,35 @@ impl Flags {
             log_format,
             checkpoint_past: self.checkpoint_past << 20,
             flags: self,
+        }))
+    }
+
+    /// Checks that the options fit the protocol, and the state machine.
+    fn check(&self, protocol: Protocol, is_custom: bool) -> Result<(), &'static str> {
+        if self.thrifty && protocol != Protocol::Multi {
+            Err("--thrifty works only with --protocol multi: the other protocols always ask all nodes")
+        } else if self.leases && !protocol.has_leader() {
+            Err("--leases works only with --protocol multi or raft: the other protocols have no leader")
+        } else if self.join && !protocol.has_leader() {
+            Err("--join works only with --protocol multi or raft: the members of the other protocols cannot change")
+        } else if is_custom && !protocol.has_log() {
+            Err("--protocol cas works only with the key-value store: use a protocol with a log")
+        } else if is_custom && self.common.record.is_some() {
+            Err("--record works only with the key-value store")
+        } else {
+            Ok(())
+        }
+    }
+
+    /// What the data directory and the file say about changed members. A node that was down during the first change finds
+    /// them only in the file.
+    fn roll(&self, data: Option<&Path>) -> Result<Option<Roll>, String> {
+        let read = |file: Option<PathBuf>| {
+            file.map_or(Ok(None), |file| Roll::read(&file)).map_err(|error| format!("{error:#}"))
+        };
+        Ok(match (read(data.map(|data| data.join(MEMBERS)))?, read(self.config.clone())?) {
+            (Some(stored), Some(given)) => Some(Roll { removed: stored.removed.union(given.removed), ..stored }),
+            (stored, given) => stored.or(given),
         })
     }
 
@@ -290,7 +335,7 @@ impl Flags {
         run: impl FnOnce(Settings) -> anyhow::Result<ExitCode>,
     ) -> anyhow::Result<ExitCode> {
         lines::set_json(self.common.log_format() == Ok(Some(LogFormat::Json))); // `settle` can fail
-        let settled = self.settle(machine);
+        let Some(settled) = self.settle(machine).transpose() else { return Ok(ExitCode::SUCCESS) };
         match settled.and_then(|settings| logging::start(settings.log_format).map(|()| settings)) {
             Ok(settings) => {
                 ending::at_a_panic();
@@ -405,7 +450,7 @@ mod tests {
         let mut cluster = LocalCluster::create(place.path(), protocol, protocol.quorums(), 3, None).unwrap();
         let used = |cluster: &LocalCluster| {
             let arguments = ["node", "--id=2", "--config", cluster.description().to_str().unwrap()].map(str::to_owned);
-            let settings = Program::parse_from(arguments).flags.settle(None).unwrap();
+            let settings = Program::parse_from(arguments).flags.settle(None).unwrap().unwrap();
             (settings.flags.leases, settings.flags.thrifty, settings.metrics)
         };
         assert_eq!(used(&cluster), (false, false, None), "a cluster of an earlier version has no such file");

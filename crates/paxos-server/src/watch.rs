@@ -24,6 +24,8 @@ use paxos_node::Observer;
 use paxos_process::{Event, NodeId, NodeSet};
 use tracing::{Level, Span, debug, debug_span, enabled, field::display, info, info_span, trace};
 
+use crate::following::Following;
+
 /// What a node still needs: its votes, if it has lost its data, and the rest of a snapshot. All clones of this value
 /// share one state.
 #[derive(Clone, Default)]
@@ -65,11 +67,13 @@ impl Recovery {
 pub(super) struct Watch {
     node: NodeId,
     recovery: Recovery,
+    /// `None` if the members cannot change.
+    members: Option<Following>,
 }
 
 impl Watch {
-    pub(super) const fn new(node: NodeId, recovery: Recovery) -> Self {
-        Self { node, recovery }
+    pub(super) const fn new(node: NodeId, recovery: Recovery, members: Option<Following>) -> Self {
+        Self { node, recovery, members }
     }
 
     /// The span of a message: its phase, its ballot and its slot.
@@ -95,6 +99,10 @@ impl<R: StoreNode> Observer<R> for Watch {
             | Event::Request(Request::Client { .. })
             | Event::Request(Request::Snapshot) => {}
         }
+    }
+
+    fn stepped(&mut self, process: &R) -> bool {
+        self.members.as_mut().is_some_and(|members| members.follow(process))
     }
 
     fn sending(&mut self, to: NodeSet, message: &R::Message) {

@@ -5,11 +5,11 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use paxos_kv::{Ask, Inspection, Output, PeerConnection, Reply, Request, Status};
+use paxos_kv::{Ask, Inspection, Output, PeerConnection, Reply, Request, Status, members::Objection};
 use paxos_node::{Answers, Counts, Stats};
 use paxos_process::Process;
 
-use crate::{Protocol, watch::Recovery};
+use crate::{Protocol, following::Following, watch::Recovery};
 
 /// Translates client requests into requests of the service, and outputs of the service into answers.
 #[derive(Clone, Default)]
@@ -19,9 +19,13 @@ pub(super) struct Answering {
     /// from the status.
     leaderless: bool,
     recovery: Recovery,
-    /// The open `Inspect`, `Recovery` and `Progress` requests, by their tokens. The store answers them with its status.
+    /// `None` if the members cannot change.
+    pub(super) members: Option<Following>,
+    /// The open requests that only this node can answer, by their tokens. The store answers them with its status.
     /// Then `answered` replaces the status with the answer that the client expects.
     about_node: BTreeMap<u64, Ask>,
+    /// The same for changes that this node refuses if it leads.
+    refused: BTreeMap<u64, Objection>,
 }
 
 impl Answering {
@@ -33,6 +37,10 @@ impl Answering {
     pub(super) fn counts_of(&self, stats: &Stats) {
         let _ = self.counts.set(stats.clone()); // a node has only one set of counters
     }
+
+    fn counts(&self) -> Counts {
+        self.counts.get().map(Stats::counts).unwrap_or_default()
+    }
 }
 
 impl<P: Process<Request = Request, Output = Output>> Answers<P> for Answering {
@@ -41,14 +49,26 @@ impl<P: Process<Request = Request, Output = Output>> Answers<P> for Answering {
 
     fn concerns_node(&self, ask: &Ask) -> bool {
         match ask {
-            Ask::Status | Ask::Inspect | Ask::Transfer(_) | Ask::Recovery | Ask::Progress | Ask::Members => true,
+            Ask::Status
+            | Ask::Inspect
+            | Ask::Transfer(_)
+            | Ask::Recovery
+            | Ask::Progress
+            | Ask::Members
+            | Ask::Founding => true,
             Ask::Execute(_) | Ask::Read(_) | Ask::ReadStale(_) | Ask::Change(_) => false,
         }
     }
 
     fn ask(&mut self, token: u64, ask: Ask) -> Request {
+        if matches!(&ask, Ask::Change(next) if next.number == 1)
+            && let Some(objection) = self.members.as_ref().and_then(|members| members.objection(&self.counts()))
+        {
+            self.refused.insert(token, objection);
+            return Request::Client { token, ask: Ask::Status };
+        }
         match ask {
-            Ask::Inspect | Ask::Recovery | Ask::Progress => {
+            Ask::Inspect | Ask::Recovery | Ask::Progress | Ask::Founding => {
                 self.about_node.insert(token, ask);
                 Request::Client { token, ask: Ask::Status }
             }
@@ -63,6 +83,12 @@ impl<P: Process<Request = Request, Output = Output>> Answers<P> for Answering {
 
     fn answered(&mut self, output: Output, tell: &mut dyn FnMut(u64, Reply)) {
         let Output::Answer { token, mut reply } = output else { return };
+        if let (Reply::Members(report), Some(members)) = (&mut reply, &self.members) {
+            members.complete(&mut report.configuration);
+        }
+        if let (Reply::Status(status), Some(objection)) = (&reply, self.refused.remove(&token)) {
+            reply = if status.leads { Reply::Objection(objection) } else { Reply::NotLeader { leader: status.leader } };
+        }
         if let Reply::Status(status) = &mut reply {
             if self.leaderless {
                 *status = Status { leaderless: true, leader: None, leads: false, ballot: None, ..*status };
@@ -73,10 +99,10 @@ impl<P: Process<Request = Request, Output = Output>> Answers<P> for Answering {
                     let (received, total) = self.recovery.progress();
                     reply = Reply::Progress { received, total };
                 }
-                Some(_) => {
-                    let counts = self.counts.get().map(Stats::counts).unwrap_or_default();
-                    reply = Reply::Inspected(Box::new(inspection(*status, &counts)));
+                Some(Ask::Founding) => {
+                    reply = self.members.as_ref().map_or(Reply::Objection(Objection::Fixed), Following::founding);
                 }
+                Some(_) => reply = Reply::Inspected(Box::new(inspection(*status, &self.counts()))),
                 None => {}
             }
         }
@@ -85,6 +111,7 @@ impl<P: Process<Request = Request, Output = Output>> Answers<P> for Answering {
 
     fn forget(&mut self, token: u64) {
         self.about_node.remove(&token);
+        self.refused.remove(&token);
     }
 }
 

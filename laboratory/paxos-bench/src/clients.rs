@@ -211,6 +211,7 @@ impl Clients {
             | Reply::Recovery { .. }
             | Reply::Progress { .. }
             | Reply::Members(_)
+            | Reply::Founding { .. }
             | Reply::Objection(_) => {}
             // The client has sent its request again since, and waits for the answer to that.
             Reply::NotLeader { .. } | Reply::Busy | Reply::Unknown if !asked.waits_for(token) => {}

@@ -9,11 +9,12 @@ use std::{
     collections::BTreeMap,
     format,
     string::{String, ToString},
-    sync::{Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
+use paxos_members::Configuration;
 use paxos_node::{Address, ClientError, Connection, Key};
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
 use tokio::{
     sync::Mutex as AsyncMutex,
     time::{Instant, timeout_at},
@@ -28,7 +29,8 @@ type Shared = Connection<Ask, Reply>;
 pub(super) struct Connections {
     cluster: String,
     key: Option<Key>,
-    nodes: BTreeMap<NodeId, Node>,
+    /// A removed node is `None`, so that an old answer does not add it again.
+    nodes: Mutex<BTreeMap<NodeId, Option<Arc<Node>>>>,
 }
 
 /// The address of one node, and the connection to it.
@@ -47,19 +49,61 @@ struct State {
     failures: u64,
     /// The reason for the last failed attempt.
     why: String,
+    /// Whether the node knows requests about members, if this was tested since it was connected.
+    knows_members: Option<bool>,
 }
 
 impl Connections {
     pub(super) fn new(config: &Config, nodes: BTreeMap<NodeId, Address>) -> Self {
-        let entry = |address| Node { address, state: Mutex::default(), connecting: AsyncMutex::new(()) };
-        let nodes = nodes.into_iter().map(|(node, address)| (node, entry(address))).collect();
+        let nodes = Mutex::new(nodes.into_iter().map(|(node, address)| (node, Some(Node::at(address)))).collect());
         Self { cluster: config.cluster.clone(), key: config.key.clone(), nodes }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Option<Arc<Node>>>> {
+        self.nodes.lock().expect("the lock is never poisoned")
+    }
+
+    fn entry(&self, node: NodeId) -> Result<Arc<Node>, ClientError> {
+        let unknown = || ClientError::Unsent("the node is not a member of the cluster".into());
+        self.lock().get(&node).cloned().flatten().ok_or_else(unknown)
+    }
+
+    /// The members, as far as this client knows them.
+    pub(super) fn nodes(&self) -> NodeSet {
+        self.lock().iter().filter(|(_, entry)| entry.is_some()).map(|(node, _)| *node).collect()
+    }
+
+    /// Adds the new members, and forgets the removed ones. Known nodes keep their addresses, because the caller may reach
+    /// them in another way than their peers do.
+    pub(super) fn follow(&self, now: &Configuration) {
+        let mut nodes = self.lock();
+        for (node, address) in now.members.addresses.iter().filter(|(node, _)| now.nodes().contains(**node)) {
+            if let Ok(address) = address.parse() {
+                nodes.entry(*node).or_insert_with(|| Some(Node::at(address)));
+            }
+        }
+        nodes.extend(now.may_stop().iter().map(|node| (node, None)));
+    }
+
+    /// Whether a node knows requests about members. An older version closes the connection at such a request. So the test
+    /// has a connection of its own, and does not disturb other callers.
+    pub(super) async fn knows_members(&self, node: NodeId, deadline: Instant) -> Result<bool, ClientError> {
+        let entry = self.entry(node)?;
+        if let Some(knows) = entry.lock().knows_members {
+            return Ok(knows);
+        }
+        let connection = self.connect(node, &entry.address, deadline).await?;
+        let knows = match timeout_at(deadline, connection.ask(&Ask::Members)).await {
+            Ok(Err(ClientError::Dismissed(_))) => false,
+            answer => answer.map_err(|_| ClientError::TimedOut)?.map(|_| true)?,
+        };
+        entry.lock().knows_members = Some(knows);
+        Ok(knows)
     }
 
     /// Returns the connection to a node. Connects if there is none, or if it is closed.
     pub(super) async fn get(&self, node: NodeId, deadline: Instant) -> Result<Shared, ClientError> {
-        let unknown = || ClientError::Unsent("the node is not a member of the cluster".into());
-        let entry = self.nodes.get(&node).ok_or_else(unknown)?;
+        let entry = self.entry(node)?;
         let failures = match &*entry.lock() {
             State { connection: Some(connection), .. } if !connection.is_over() => return Ok(connection.clone()),
             State { failures, .. } => *failures,
@@ -75,7 +119,7 @@ impl Connections {
         let connected = self.connect(node, &entry.address, deadline).await;
         let mut state = entry.lock();
         match &connected {
-            Ok(connection) => state.connection = Some(connection.clone()),
+            Ok(connection) => (state.connection, state.knows_members) = (Some(connection.clone()), None),
             Err(ClientError::TimedOut) => {} // no failure for other callers, which may have more time
             Err(error) => {
                 state.failures += 1;
@@ -96,7 +140,7 @@ impl Connections {
     /// Removes this connection, so that the next caller that needs the node makes a new one. Does nothing if another
     /// caller has already replaced the connection. Callers that wait for an answer on it continue to wait.
     pub(super) fn leave(&self, node: NodeId, connection: &Shared) {
-        if let Some(entry) = self.nodes.get(&node) {
+        if let Ok(entry) = self.entry(node) {
             let mut state = entry.lock();
             if state.connection.as_ref().is_some_and(|kept| kept.is_same(connection)) {
                 state.connection = None;
@@ -106,6 +150,10 @@ impl Connections {
 }
 
 impl Node {
+    fn at(address: Address) -> Arc<Self> {
+        Arc::new(Self { address, state: Mutex::default(), connecting: AsyncMutex::new(()) })
+    }
+
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("the lock is never poisoned")
     }

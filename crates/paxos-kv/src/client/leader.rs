@@ -5,14 +5,17 @@ use std::{
     format,
     hash::BuildHasher,
     string::{String, ToString},
-    sync::{Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard, Weak},
     time::Duration,
-    vec::Vec,
 };
 
+use paxos_members::Objection;
 use paxos_node::{Address, ClientError};
-use paxos_process::NodeId;
-use tokio::time::{Instant, sleep, timeout_at};
+use paxos_process::{NodeId, NodeSet};
+use tokio::{
+    task::JoinHandle,
+    time::{Instant, sleep, timeout_at},
+};
 
 use super::{Config, Error, connections::Connections};
 use crate::{Ask, Reply};
@@ -20,16 +23,19 @@ use crate::{Ask, Reply};
 /// The nodes, the connections to them, and the node to ask first.
 pub(super) struct Leader {
     connections: Connections,
-    nodes: Vec<NodeId>,
     /// The time limit for one node, before the client asks another one.
     patience: Duration,
     /// The node that gets the next request: the last known leader, or the next node in order.
     asked: Mutex<NodeId>,
+    /// The task that asks for the members. It ends with this value, or with the runtime of the caller that has started it.
+    following: Mutex<Option<JoinHandle<()>>>,
 }
 
 /// A final reply, after which the request is not repeated.
 pub(super) struct Answered {
     pub(super) reply: Reply,
+    /// The node that has replied.
+    pub(super) node: NodeId,
     /// Whether an earlier attempt may have executed the command.
     pub(super) may_be_done: bool,
 }
@@ -46,9 +52,24 @@ struct FailedAttempt {
 
 impl Leader {
     pub(super) fn new(config: &Config, addresses: BTreeMap<NodeId, Address>) -> Self {
-        let nodes: Vec<NodeId> = addresses.keys().copied().collect();
-        let asked = Mutex::new(*nodes.first().expect("a cluster has a node"));
-        Self { connections: Connections::new(config, addresses), nodes, patience: config.attempt, asked }
+        let (asked, following) =
+            (Mutex::new(*addresses.keys().next().expect("a cluster has a node")), Mutex::default());
+        Self { connections: Connections::new(config, addresses), patience: config.attempt, asked, following }
+    }
+
+    /// Asks for the members from time to time, also while no caller has a request. Otherwise all nodes that the client
+    /// knows could be gone at its next request.
+    async fn follow(leader: Weak<Self>) {
+        loop {
+            sleep(BETWEEN_LOOKS).await;
+            let Some(leader) = leader.upgrade() else { return };
+            let first = *leader.asked();
+            for node in [first].into_iter().chain(leader.connections.nodes().without(first)) {
+                if leader.attempt(node, &Ask::Members, Instant::now() + leader.patience).await.is_ok() {
+                    break;
+                }
+            }
+        }
     }
 
     fn asked(&self) -> MutexGuard<'_, NodeId> {
@@ -56,19 +77,27 @@ impl Leader {
     }
 
     /// Asks one node after the other, until there is a final reply or the deadline is reached.
-    pub(super) async fn ask(&self, ask: &Ask, deadline: Instant) -> Result<Answered, Error> {
+    pub(super) async fn ask(self: &Arc<Self>, ask: &Ask, deadline: Instant) -> Result<Answered, Error> {
+        if let Ok(mut task) = self.following.lock()
+            && task.as_ref().is_none_or(JoinHandle::is_finished)
+        {
+            *task = Some(tokio::spawn(Self::follow(Arc::downgrade(self))));
+        }
         let (mut may_be_done, mut pause, mut redirects) = (false, SHORTEST, 0);
         loop {
             let node = *self.asked();
             let failed = match self.attempt(node, ask, deadline).await {
-                Ok(reply) => return Ok(Answered { reply, may_be_done }),
+                Ok(reply) => return Ok(Answered { reply, node, may_be_done }),
                 Err(failed) => failed,
             };
             may_be_done |= failed.may_be_done && matches!(ask, Ask::Execute(_));
+            if failed.leader.is_some_and(|leader| !self.connections.nodes().contains(leader)) {
+                let _ = self.attempt(node, &Ask::Members, deadline).await; // without an answer, the next node is asked
+            }
             self.leave(node, &failed);
             // Ask a named leader without a pause. But two nodes can name each other, so the number of redirects is
             // limited.
-            if failed.leader.is_some_and(|leader| leader != node) && redirects < self.nodes.len() {
+            if failed.leader.is_some_and(|leader| leader != node) && redirects < self.connections.nodes().len() {
                 redirects += 1;
                 if Instant::now() < deadline {
                     continue;
@@ -91,8 +120,13 @@ impl Leader {
 
     async fn attempt(&self, node: NodeId, ask: &Ask, deadline: Instant) -> Result<Reply, FailedAttempt> {
         let deadline = deadline.min(Instant::now() + self.patience);
-        let connection =
-            self.connections.get(node, deadline).await.map_err(|error| FailedAttempt::of(&error, false))?;
+        let failure = |error| FailedAttempt::of(&error, false);
+        let connection = self.connections.get(node, deadline).await.map_err(failure)?;
+        if matches!(ask, Ask::Members | Ask::Change(_) | Ask::Founding)
+            && !self.connections.knows_members(node, deadline).await.map_err(failure)?
+        {
+            return Ok(Reply::Objection(Objection::Version(NodeSet::only(node))));
+        }
         let reads = connection.heard();
         let answer = match timeout_at(deadline, connection.ask(ask)).await {
             Ok(answer) => answer.map_err(|error| FailedAttempt::of(&error, error.is_unknown()))?,
@@ -103,6 +137,9 @@ impl Leader {
                 return Err(FailedAttempt::of(&ClientError::TimedOut, true));
             }
         };
+        if let Reply::Members(report) = &answer {
+            self.connections.follow(&report.configuration);
+        }
         let failed =
             |why: &str, may_be_done| FailedAttempt { why: why.into(), may_be_done, leader: None, is_busy: false };
         match answer {
@@ -117,6 +154,7 @@ impl Leader {
             | Reply::Recovery { .. }
             | Reply::Progress { .. }
             | Reply::Members(_)
+            | Reply::Founding { .. }
             | Reply::Objection(_) => Ok(answer),
         }
     }
@@ -126,9 +164,10 @@ impl Leader {
     fn leave(&self, node: NodeId, failed: &FailedAttempt) {
         let mut asked = self.asked();
         if *asked == node && !failed.is_busy {
-            let known = failed.leader.filter(|leader| self.nodes.contains(leader));
-            let next = self.nodes.iter().find(|next| node < **next).or(self.nodes.first());
-            *asked = known.or(next.copied()).unwrap_or(node);
+            let nodes = self.connections.nodes();
+            let known = failed.leader.filter(|leader| nodes.contains(*leader));
+            let next = nodes.iter().find(|next| node < *next).or(nodes.iter().next());
+            *asked = known.or(next).unwrap_or(node);
         }
     }
 }
@@ -150,6 +189,8 @@ fn jitter(pause: Duration) -> Duration {
     pause / 2 + (pause / 2).mul_f64(f64::from(share) / f64::from(u32::MAX))
 }
 
+/// The pause between two requests for the members.
+const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 /// The first pause between two attempts. Each further pause is twice as long.
 const SHORTEST: Duration = Duration::from_millis(4);
 /// The longest pause between two attempts.

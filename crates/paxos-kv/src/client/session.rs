@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeSet,
     hash::{BuildHasher, RandomState},
-    sync::{Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
 use tokio::{
@@ -51,7 +51,7 @@ impl Session {
 
     /// Returns a place for the next operation, as soon as the window of the session has room. The window has `WINDOW`
     /// operations, from the first unfinished one. Opens a session if there is none.
-    pub(super) async fn place(&self, leader: &Leader, deadline: Instant) -> Result<Place<'_>, Error> {
+    pub(super) async fn place(&self, leader: &Arc<Leader>, deadline: Instant) -> Result<Place<'_>, Error> {
         loop {
             // Register before the check. Otherwise this caller could miss an operation that ends in between.
             let over = self.over.notified();
@@ -70,7 +70,7 @@ impl Session {
         }
     }
 
-    async fn open(&self, leader: &Leader, deadline: Instant) -> Result<(), Error> {
+    async fn open(&self, leader: &Arc<Leader>, deadline: Instant) -> Result<(), Error> {
         let opening = timeout_at(deadline, self.opening.lock()).await;
         let _opening = opening.map_err(|_| Error::NotDone("the session was not opened in time".into()))?;
         if self.lock().open.is_some() {

@@ -1,6 +1,6 @@
 //! Both sides of the handshake in `hello.rs`, over any stream of bytes.
 
-use std::{io, time::Duration};
+use std::{future::pending, io, time::Duration};
 
 use paxos_codec::{EncodeError, FRAME_HEADER, MAX_PAYLOAD, decode, encode};
 use paxos_process::NodeId;
@@ -17,7 +17,7 @@ use super::{
     seal::{Nonce, Proof, Seal, Secret, Side},
 };
 use crate::{
-    Leases, Stats,
+    Leases, Roster, Stats,
     store::{Identity, KnownNodes},
 };
 
@@ -30,16 +30,31 @@ pub(crate) struct Own {
     /// The data IDs of the peers. `None` if they are not checked.
     pub(crate) known: Option<KnownNodes>,
     pub(crate) leases: Leases,
+    /// `None` if the members cannot change.
+    pub(crate) roster: Option<Roster>,
     pub(crate) stats: Stats,
 }
 
 impl Own {
-    /// Checks that a peer has the same data as before. Returns whether the peer has sent its data ID.
+    /// Checks that a peer was not removed, and has the same data as before. Returns whether it has sent its data ID.
     pub(crate) fn recognize(&self, peer: NodeId, fields: Option<&Fields>) -> Result<bool, String> {
-        let Some(known) = &self.known else { return Ok(false) };
-        let introduction = fields.map(Fields::introduction).transpose()?.flatten();
-        known.recognize(peer, introduction.as_ref())?;
-        Ok(introduction.is_some())
+        let (understands, mut has_id) = (fields.is_some_and(Fields::knows_changes), false);
+        self.roster.iter().try_for_each(|roster| roster.check(peer, understands))?;
+        if let Some(known) = &self.known {
+            let introduction = fields.map(Fields::introduction).transpose()?.flatten();
+            known.recognize(peer, introduction.as_ref())?;
+            has_id = introduction.is_some();
+        }
+        self.roster.iter().for_each(|roster| roster.met(peer, understands, fields.and_then(Fields::address)));
+        Ok(has_id)
+    }
+
+    /// Waits until the connections with `peer` must be closed, because the members have changed.
+    pub(crate) async fn parted(&self, peer: NodeId) {
+        match &self.roster {
+            Some(roster) => roster.parted(peer).await,
+            None => pending().await,
+        }
     }
 }
 
@@ -104,7 +119,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
         // For a peer, the fields contain the data ID of this node, and the one that this node has stored for the peer.
         let fields = hello.fields.as_ref().map(|_| {
             let introduction = hello.peer().and_then(|peer| Some(own.known.as_ref()?.introduction(peer)));
-            Fields::new(introduction.as_ref())
+            Fields::new(introduction.as_ref()).changing(own.roster.as_ref().map(|_| String::new()))
         });
         let node = own.identity.node;
         let Some(key) = &own.key else {

@@ -31,13 +31,14 @@
 //! list of *fields*, and the proofs cover them. The list begins with its length (u64). Each field has a number (u8), a
 //! length (u64) and its bytes. A node ignores fields that it does not know, so fields can be added without a new
 //! version. Field 1 has the data IDs of `known.rs`. Field 2 is empty, and means that the node knows messages that join
-//! several others. If a node of version 7 refuses version 8, the caller tries again
-//! with version 7.
+//! several others. Field 3 means that the node understands changes of members. In a hello, it has the address of the
+//! caller as text: see `roster.rs`. If a node of version 7 refuses version 8, the caller tries again with version 7.
 //!
 //! If a node has leases, its membership text ends with its shortest election timeout: see `leases.rs`.
 //!
 //! `seal.rs` computes the proofs. A refusal is not authenticated: an attacker who can change the traffic can end a
-//! connection, with or without a key. Such an attacker can also make two nodes use version 7, without data IDs.
+//! connection, with or without a key. Such an attacker can also make two nodes use version 7, without data IDs, or stop
+//! a node with the refusal for a removed one, until it is started again.
 
 use std::collections::BTreeMap;
 
@@ -51,6 +52,7 @@ use super::{
     seal::{Nonce, Proof},
 };
 use crate::{
+    Address,
     leases::without_leases,
     store::{Identity, Introduction},
 };
@@ -81,6 +83,23 @@ impl Fields {
             (INTRODUCTION, bytes)
         });
         Self(bytes.into_iter().chain([(JOINED, Vec::new())]).collect())
+    }
+
+    /// Adds that this node understands changes of members, if there is an `address`. It can be empty.
+    pub(crate) fn changing(mut self, address: Option<String>) -> Self {
+        self.0.extend(address.map(|address| (CHANGES, address.into_bytes())));
+        self
+    }
+
+    /// Whether the other node understands changes of members.
+    pub(crate) fn knows_changes(&self) -> bool {
+        self.0.contains_key(&CHANGES)
+    }
+
+    /// The address of the other node, if it has sent a valid one. Addresses are logged, so only visible text is valid.
+    pub(crate) fn address(&self) -> Option<Address> {
+        let bytes = self.0.get(&CHANGES).filter(|bytes| bytes.iter().all(u8::is_ascii_graphic))?;
+        str::from_utf8(bytes).ok()?.parse().ok()
     }
 
     /// Whether the other node knows messages that join several others.
@@ -245,6 +264,8 @@ const WITHOUT_FIELDS: u16 = 7;
 const INTRODUCTION: u8 = 1;
 /// The number of the field that says that a node knows joined messages.
 const JOINED: u8 = 2;
+/// The number of the field that says that a node understands changes of members.
+const CHANGES: u8 = 3;
 
 #[cfg(test)]
 mod tests {

@@ -30,7 +30,7 @@ pub(crate) use error::ReadError;
 pub(crate) use frames::framed;
 pub(crate) use frames::{Inbound, MAX_VALUES, Outbound};
 pub(crate) use handshake::{Caller, Channel, Own};
-pub(crate) use hello::{Admission, Hello, Role};
+pub(crate) use hello::{Admission, Fields, Hello, Role};
 pub(crate) use outbox::Queues;
 pub(crate) use outgoing::{HEARTBEAT, Link, SILENCE};
 pub(crate) use seal::Seal;

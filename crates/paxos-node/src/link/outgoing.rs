@@ -1,4 +1,4 @@
-//! Outgoing connections: one to each peer, kept open as long as the node runs.
+//! Outgoing connections: one to each peer, kept open until the node ends or the peer is removed.
 //!
 //! A link does not guarantee delivery. Messages are lost when the connection breaks. Paxos is safe even then, and a
 //! process sends its messages again when a timer fires.
@@ -14,7 +14,7 @@
 //! If the peer refuses a connection, one of the two nodes usually has wrong settings. Both nodes log the reason.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     convert::Infallible,
     io,
     net::SocketAddr,
@@ -22,7 +22,7 @@ use std::{
     time::Duration,
 };
 
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
 #[cfg(any(target_os = "android", target_os = "linux"))]
 use socket2::SockRef;
 use tokio::{
@@ -41,7 +41,7 @@ use super::{
     hello::{Fields, Role, is_older},
     outbox::Queue,
 };
-use crate::store::Identity;
+use crate::{Roster, store::Identity};
 
 /// The settings of one link.
 pub(crate) struct Link {
@@ -56,13 +56,44 @@ pub(crate) struct Link {
 }
 
 impl Link {
+    /// Runs a link to each peer of `roster`, also to those that are added later. `link` creates its settings.
+    pub(crate) async fn run_all(
+        roster: Roster,
+        mut queues: BTreeMap<NodeId, Arc<Queue>>,
+        link: impl Fn(NodeId, Address) -> Self,
+    ) -> Infallible {
+        let mut linked = NodeSet::EMPTY;
+        loop {
+            for peer in roster.more_than(linked).await {
+                linked.insert(peer);
+                let (Some(queue), Some(address)) = (queues.remove(&peer), roster.address(peer)) else { continue };
+                let (link, roster) = (link(peer, address), roster.clone());
+                let stats = link.own.stats.clone();
+                stats.lock().peers.entry(peer).or_default();
+                tokio::spawn(async move {
+                    select! {
+                        _ = link.run(Arc::clone(&queue)) => {}
+                        () = roster.gone(peer) => queue.connected(false),
+                    }
+                    stats.lock().peers.remove(&peer);
+                });
+            }
+        }
+    }
+
     /// Connects, sends the messages of `queue`, and connects again after each failure.
-    pub(crate) async fn run(self, queue: Arc<Queue>) -> Infallible {
+    pub(crate) async fn run(mut self, queue: Arc<Queue>) -> Infallible {
         let mut backoff = Backoff::new(self.seed ^ u64::from(self.peer.0));
-        let (id, peer, address) = (self.own.identity.node, self.peer, self.address.clone());
+        let (id, peer) = (self.own.identity.node, self.peer);
         let mut logged = Logged::default();
         loop {
-            match self.connect().await {
+            let roster = self.own.roster.as_ref();
+            self.address = roster.and_then(|roster| roster.address(peer)).unwrap_or(self.address);
+            let (address, connected) = (&self.address, self.connect().await);
+            if let (Some(roster), Err(ReadError::Wrong(reason))) = (roster, &connected) {
+                roster.refused(reason);
+            }
+            match connected {
                 Ok((channel, knows_joined)) => {
                     let since = Instant::now();
                     logged = Logged::default();
@@ -116,7 +147,9 @@ impl Link {
     async fn introduce(&self, address: SocketAddr) -> Result<(Channel<TcpStream>, bool), ReadError> {
         let known = self.own.known.as_ref();
         let introduction = known.map(|known| known.introduction(self.peer));
-        let (channel, fields) = match self.greet(address, Some(Fields::new(introduction.as_ref()))).await {
+        let own = self.own.roster.as_ref().and_then(|roster| roster.address(self.own.identity.node));
+        let fields = Fields::new(introduction.as_ref()).changing(own.map(|own| own.to_string()));
+        let (channel, fields) = match self.greet(address, Some(fields)).await {
             Err(ReadError::Wrong(reason)) if is_older(&reason) => self.greet(address, None).await?,
             other => other?,
         };
@@ -178,6 +211,7 @@ impl Link {
         select! {
             end = writing => end,
             end = self.receive_heartbeats(&mut reader, inbound) => end,
+            () = self.own.parted(self.peer) => Err(ReadError::Wrong("the members have changed".into())),
         }
     }
 

@@ -51,7 +51,8 @@ impl fmt::Display for StoreError {
                     "each protocol has its own data format; start the protocol that wrote this data, or use another \
                      directory"
                 } else if found.node == expected.node && found.cluster == expected.cluster {
-                    "the members and quorums of a cluster never change; start the node with the same ones as before"
+                    "the first members and quorums of a cluster never change; start the node with the same ones as before. A \
+                     running log with a leader can get other members: see `paxos members --help`"
                 } else {
                     "a node must never start with the data of another node; give each node its own directory"
                 })

@@ -154,6 +154,10 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Faulty<R> {
         self.store.wants_snapshot()
     }
 
+    fn raise_version(&mut self) -> Result<(), StoreError> {
+        self.store.raise_version()
+    }
+
     fn len_bytes(&self) -> u64 {
         self.store.len_bytes()
     }

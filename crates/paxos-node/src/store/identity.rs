@@ -14,8 +14,8 @@ pub struct Identity {
     pub node: NodeId,
     /// The name of its cluster.
     pub cluster: String,
-    /// The members of the cluster and their quorums, such as `{n1,n2,n3} 2 of 3`. Any text is possible, if it is the
-    /// same on all nodes and changes when the members or the quorums change. If a node used other quorums than before,
+    /// The first members of the cluster and their quorums, such as `{n1,n2,n3} 2 of 3`. Any text is possible, if it is the
+    /// same on all nodes and differs for other members or quorums. If a node used other quorums than before,
     /// or than its peers, two values could be chosen. Addresses are not included, because nodes can move.
     pub membership: String,
     /// The protocol and its version, such as `paxos-log/1`. Any text is possible, if it changes when the meaning of
@@ -55,6 +55,9 @@ pub(super) enum Entry<I, R> {
     Identity(I),
     /// A record of the process.
     Record(R),
+    /// The members have changed. An earlier version would count the votes of the first members. It cannot decode this
+    /// entry, so it refuses the log.
+    Changed,
 }
 
 /// The identity in the log of an old version. It does not contain the protocol, so the log could belong to any

@@ -29,6 +29,8 @@ pub struct Store<R> {
     /// A buffer for one encoded record at a time.
     buffer: Vec<u8>,
     checkpoint: Option<Checkpoint<R>>,
+    /// Whether the log contains [`Entry::Changed`].
+    has_changed: bool,
 }
 
 /// A checkpoint that is being written.
@@ -59,12 +61,14 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
     pub fn open(directory: impl AsRef<Path>, identity: Identity) -> Result<(Self, Vec<R>), StoreError> {
         let misplaced = || DecodeError::Malformed("misplaced record".into());
         let (mut first, mut records, mut wrong) = (None, Vec::new(), None);
+        let mut has_changed = false;
         let (wal, _) = Wal::open_with(directory, |bytes| {
             if first.is_none() {
                 first = Some(bytes.to_vec());
             } else if wrong.is_none() {
                 match decode(bytes) {
                     Ok(Entry::<Identity, R>::Record(record)) => records.push(record),
+                    Ok(Entry::Changed) => has_changed = true,
                     Ok(Entry::Identity(_)) => wrong = Some(misplaced()),
                     Err(error) => wrong = Some(error),
                 }
@@ -72,7 +76,7 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
         })?;
         let (replacement, wants_snapshot, warned) = (Replacement::new(LONG), false, 0);
         let (buffer, checkpoint) = (Vec::new(), None);
-        let mut store = Self { wal, identity, replacement, wants_snapshot, warned, buffer, checkpoint };
+        let mut store = Self { wal, identity, replacement, wants_snapshot, warned, buffer, checkpoint, has_changed };
         store.look();
         let Some(first) = first else {
             store.push(&Entry::<_, R>::Identity(store.identity.clone()))?;
@@ -89,7 +93,9 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
             (Ok(Entry::Identity(_)), Some(error)) => {
                 Err(StoreError::Unreadable { file, position: 1 + records.len(), error })
             }
-            (Ok(Entry::Record(_)), _) => Err(StoreError::Unreadable { file, position: 0, error: misplaced() }),
+            (Ok(Entry::Record(_) | Entry::Changed), _) => {
+                Err(StoreError::Unreadable { file, position: 0, error: misplaced() })
+            }
             (Err(_), _) if matches!(decode(&first), Ok(Entry::<Nameless, R>::Identity(_))) => {
                 Err(StoreError::Nameless { file })
             }
@@ -157,6 +163,11 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
         self.buffer.clear();
         encode(&Entry::<_, R>::Identity(&self.identity), &mut self.buffer)?;
         new.push(&self.buffer)?;
+        if self.has_changed {
+            self.buffer.clear();
+            encode(&Entry::<Identity, R>::Changed, &mut self.buffer)?;
+            new.push(&self.buffer)?;
+        }
         Ok(Checkpoint { new, left: records.into_iter(), since: VecDeque::new(), written: 0, piece, appended: 0 })
     }
 
@@ -198,6 +209,14 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
 
     fn wants_snapshot(&mut self) -> bool {
         mem::take(&mut self.wants_snapshot)
+    }
+
+    fn raise_version(&mut self) -> Result<(), StoreError> {
+        if mem::replace(&mut self.has_changed, true) {
+            return Ok(());
+        }
+        self.push(&Entry::<Identity, R>::Changed)?;
+        self.sync()
     }
 
     fn len_bytes(&self) -> u64 {

@@ -7,12 +7,15 @@ use paxos_node::ClientError;
 use paxos_process::NodeId;
 use paxos_server::{
     args,
-    inspect::{Inspected, TransferError, inspect, is_leaderless, leader, transfer},
+    inspect::{Inspected, TransferError, inspect_members, is_leaderless, leader, transfer},
 };
 use serde_json::{Value, json};
 
 use super::{Target, target::Named};
-use crate::output::{Reported, invalid, say, tell};
+use crate::{
+    members,
+    output::{Reported, invalid, say, tell},
+};
 
 mod behind;
 
@@ -69,9 +72,9 @@ pub(super) struct Transfer {
 
 impl StatusCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let named = self.target.find()?;
-        let (config, deadline) = (&named.config, self.target.deadline());
-        let mut inspected = inspect(config, deadline);
+        let (mut named, deadline) = (self.target.find()?, self.target.deadline());
+        let (mut inspected, members) = inspect_members(&mut named.config, deadline);
+        let config = &named.config;
         let behind = behind(config, &mut inspected, deadline);
         let leader = leader(&inspected);
         let warnings = warnings(&named, &inspected, deadline);
@@ -81,11 +84,13 @@ impl StatusCommand {
             let nodes: Vec<_> = known.chain(named.silent.iter().map(silent)).collect();
             say(json!({
                 "cluster": config.cluster, "leader": leader.map(|leader| leader.to_string()), "nodes": nodes,
+                "members": members.as_ref().map(members::to_json),
                 "behind": behind.iter().map(Behind::to_json).collect::<Vec<_>>(),
                 "warnings": warnings.iter().map(Warning::to_json).collect::<Vec<_>>(),
             }));
         } else {
             show(&named, &inspected, leader, &warnings);
+            members.iter().filter(|now| 0 < now.members.number).for_each(|now| say(members::summary(now)));
             behind.iter().for_each(|behind| say(format_args!("{behind}.")));
         }
         let serves = leader.is_some() || is_leaderless(&inspected);
@@ -142,8 +147,11 @@ fn to_json(node: NodeId, config: &Config, found: &Result<Inspection, ClientError
 
 impl Transfer {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let named = self.target.find()?;
-        let (config, deadline) = (&named.config, self.target.deadline());
+        let (mut named, deadline) = (self.target.find()?, self.target.deadline());
+        if !named.config.nodes.contains_key(&self.node) {
+            inspect_members(&mut named.config, deadline); // the node may have joined
+        }
+        let config = &named.config;
         if !config.nodes.contains_key(&self.node) {
             return Err(self.no_such_node(&named).into());
         }

@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     fmt::Display,
     net::SocketAddr,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::ExitCode,
     sync::mpsc,
     thread,
@@ -97,26 +97,36 @@ fn conflict(problem: &str) -> clap::Error {
 }
 
 /// A cluster, as far as it is known.
-pub(super) struct Named {
+pub(crate) struct Named {
     /// The name, the key and the known nodes of the cluster. A node at --to or at a host name is known if it has
     /// reported its number.
-    pub(super) config: Config,
+    pub(crate) config: Config,
     /// The addresses whose nodes have not reported their numbers, each with the reason. They come from --to, or are
     /// host names in `cluster.toml`.
-    pub(super) silent: BTreeMap<String, String>,
+    pub(crate) silent: BTreeMap<String, String>,
     /// Whether the cluster is given by --to.
     pub(super) by_address: bool,
     /// The directory of the cluster. `None` if the cluster is given by --to, or if `cluster.toml` contains host names.
-    pub(super) local: Option<LocalCluster>,
+    pub(crate) local: Option<LocalCluster>,
 }
 
 impl Target {
-    pub(super) const fn json(&self) -> bool {
+    pub(crate) const fn json(&self) -> bool {
         self.0.json
     }
 
-    pub(super) fn deadline(&self) -> Instant {
+    pub(crate) fn deadline(&self) -> Instant {
         Instant::now() + self.0.deadline
+    }
+
+    /// The value of --cluster.
+    pub(crate) fn directory(&self) -> Option<&Path> {
+        self.0.cluster.as_deref()
+    }
+
+    /// The value of --key.
+    pub(crate) fn key(&self) -> Option<&Path> {
+        self.0.key.as_deref()
     }
 
     /// Finds the cluster. Asks the nodes at --to, and at host names in `cluster.toml`, for their numbers.
@@ -124,7 +134,7 @@ impl Target {
     /// # Errors
     ///
     /// If no cluster is given, or its description cannot be read.
-    pub(super) fn find(&self) -> Result<Named, Reported> {
+    pub(crate) fn find(&self) -> Result<Named, Reported> {
         if self.0.to.iter().flatten().next().is_none() && self.0.cluster.is_none() {
             let problem = "no cluster given: use --cluster DIR (or PAXOS_DIR), or --to ADDR,ADDR,... (or PAXOS_TO)";
             return Err(invalid(problem));
@@ -157,7 +167,7 @@ impl Target {
     /// # Errors
     ///
     /// The same as for [`find`](Self::find), and if no node is known.
-    pub(super) fn config(&self) -> Result<Config, Reported> {
+    pub(crate) fn config(&self) -> Result<Config, Reported> {
         let Named { config, silent, .. } = self.find()?;
         if config.nodes.is_empty() {
             let why: Vec<_> = silent.iter().map(|(address, why)| format!("{address}: {why}")).collect();
@@ -167,7 +177,7 @@ impl Target {
     }
 
     /// Reports an error in the format that the user wants.
-    pub(super) fn failed(&self, error: impl Display, is_unknown: bool) -> Reported {
+    pub(crate) fn failed(&self, error: impl Display, is_unknown: bool) -> Reported {
         output::failed(error, is_unknown, self.json())
     }
 

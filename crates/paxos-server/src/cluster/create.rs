@@ -43,6 +43,12 @@ impl LocalCluster {
         }
     }
 
+    /// Whether a program runs this cluster now. It then starts the nodes that join on this machine.
+    pub fn is_running(&self) -> bool {
+        let lock = File::open(self.directory.join(LOCK));
+        lock.is_ok_and(|lock| matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock)))
+    }
+
     /// Creates a cluster of `nodes` nodes in `directory`, with new data directories. The nodes use free ports, or
     /// `port` and the next ones. All nodes are founding members.
     ///
@@ -82,7 +88,7 @@ impl LocalCluster {
         let name = format!("local-{}", &Key::generate()?.to_hex()[..8]);
         let (directory, options, record) = (directory.to_owned(), Vec::new(), None);
         let machine = machine.map(str::to_owned);
-        let cluster = Self { directory, name, protocol, machine, rule, key, members, options, record };
+        let cluster = Self { directory, name, protocol, machine, rule, key, members, roll: None, options, record };
         for &id in cluster.members.keys() {
             cluster.create_node(id)?;
         }
@@ -116,8 +122,9 @@ impl LocalCluster {
     ///
     /// # Errors
     ///
-    /// If no port is free, or `cluster.toml` cannot be written.
+    /// If no port is free, if `cluster.toml` cannot be written, or if the members have changed.
     pub fn move_to_free_ports(&mut self) -> anyhow::Result<()> {
+        anyhow::ensure!(self.roll.is_none(), "the members have changed: write the new ports into cluster.toml");
         let nodes = u8::try_from(self.members.len()).expect("a cluster has few members");
         self.members = addresses(nodes, None)?;
         self.describe()

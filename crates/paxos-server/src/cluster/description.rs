@@ -15,13 +15,13 @@ use std::{
     fmt::{Display, Write as _},
     fs::{self, File},
     io::{self, Write},
-    net::SocketAddr,
+    net::{SocketAddr, UdpSocket},
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
 use anyhow::{Context, anyhow, bail};
-use paxos_kv::client::Config;
+use paxos_kv::{client::Config, members::Configuration};
 use paxos_node::{Address, Identity, Key, private_file, sync_directory};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
@@ -33,6 +33,7 @@ use super::Nodes;
 use crate::{
     Protocol,
     args::{self, called},
+    roll::{Roll, update_members},
 };
 
 /// A cluster on this machine, and its directory.
@@ -46,11 +47,13 @@ pub struct LocalCluster {
     pub protocol: Protocol,
     /// The name of its [state machine](crate::StateMachine), if it is not the key-value store.
     pub machine: Option<String>,
-    /// The rule for its quorums.
+    /// The rule for the quorums of its first members.
     pub rule: Rule,
     pub(super) key: Key,
-    /// The nodes and their addresses.
+    /// The nodes and their addresses. Nodes that have joined from other machines are left out.
     pub members: BTreeMap<NodeId, SocketAddr>,
+    /// `None` if the members have never changed.
+    pub(super) roll: Option<Roll>,
     /// Additional options of `paxos node`, for every node. [`store_options`](Self::store_options) stores them.
     pub options: Vec<String>,
     /// The directory in which the nodes record their runs, if they do. This path is not stored in the directory of the
@@ -83,7 +86,12 @@ impl LocalCluster {
     /// If there is no cluster, or its files cannot be read or are invalid.
     pub fn open(directory: &Path) -> anyhow::Result<Self> {
         let (file, Description { cluster: name, protocol, machine, quorums, key, peers }) = read(directory)?;
-        let peers = peers.iter().map(|(id, address)| format!("{id}={address}").parse::<args::Peer>());
+        let roll = Roll::read(&file)?;
+        let has_joined =
+            |id: &str| roll.iter().any(|roll| args::node_id(id).is_ok_and(|id| !roll.first.members().contains(id)));
+        let is_here = |address: &str| args::address(address).is_ok_and(|at| UdpSocket::bind((at.ip(), 0)).is_ok());
+        let peers = peers.iter().filter(|(id, address)| !has_joined(id) || is_here(address));
+        let peers = peers.map(|(id, address)| format!("{id}={address}").parse::<args::Peer>());
         let members = peers.map(|peer| peer.map(|peer| (peer.id, peer.address))).collect::<Result<BTreeMap<_, _>, _>>();
         let members = members.and_then(|members| args::check_distinct(&members).map(|()| members));
         let members = members.map_err(|error| wrong(&file, error))?;
@@ -91,7 +99,21 @@ impl LocalCluster {
         let rule = quorums.map(|rule| rule.parse()).transpose();
         let rule = rule.with_context(|| format!("{}: invalid quorums", file.display()))?.unwrap_or(protocol.quorums());
         let (directory, options, record) = (directory.to_owned(), Vec::new(), None);
-        Ok(Self { directory, name, protocol, machine, rule, key, members, options, record })
+        Ok(Self { directory, name, protocol, machine, rule, key, members, roll, options, record })
+    }
+
+    /// A node has reported these members. Writes them to `cluster.toml`, and returns the new nodes on this machine.
+    pub(super) fn follow(&mut self, now: &Configuration) -> anyhow::Result<Vec<NodeId>> {
+        update_members(&self.description(), &self.quorums()?, now)?;
+        let Self { members, roll, .. } = Self::open(&self.directory)?;
+        let new = members.keys().copied().filter(|node| !self.members.contains_key(node)).collect();
+        (self.members, self.roll) = (members, roll);
+        Ok(new)
+    }
+
+    /// The nodes that were removed from the cluster.
+    pub fn removed(&self) -> NodeSet {
+        self.roll.as_ref().map_or(NodeSet::EMPTY, |roll| roll.removed)
     }
 
     /// Returns what a client needs to connect to the cluster in `directory`: a configuration with all nodes that have
@@ -149,7 +171,7 @@ impl LocalCluster {
         fs::write(&file, text).with_context(|| format!("cannot write {}", file.display()))
     }
 
-    /// Checks that the nodes have written their data with the members, quorums, protocol and name in `cluster.toml`.
+    /// Checks that the nodes have written their data with the first members, quorums, protocol and name in `cluster.toml`.
     /// All of these must stay the same. Addresses can change.
     ///
     /// # Errors
@@ -162,8 +184,9 @@ impl LocalCluster {
             let Some(found) = Identity::of_log(self.data(id)).filter(|found| *found != expected) else { continue };
             bail!(
                 "{file} was changed: it describes {expected}, but the data in {data} belongs to {found}. The name, \
-                 protocol, members and quorums of a cluster never change. Write the old ones into {file} again. To use \
-                 others, create a new cluster in another directory",
+                 protocol, first members and quorums of a cluster never change. Write the old ones into {file} again. \
+                 Then start the cluster, and use `{} members` to add or remove nodes of a log with a leader",
+                called(),
                 file = file.display(),
                 data = self.data(id).display(),
             );
@@ -184,13 +207,14 @@ impl LocalCluster {
         crate::identity(&crate::words_with(self.protocol, self.machine.as_deref()), id, &self.name, quorums)
     }
 
-    /// The quorums of the cluster.
+    /// The quorums of the first members.
     ///
     /// # Errors
     ///
     /// If the rule does not fit the members.
     pub fn quorums(&self) -> anyhow::Result<Quorums> {
-        Ok(self.rule.of(self.members.keys().copied().collect::<NodeSet>())?)
+        let first = self.roll.as_ref().map(|roll| roll.first.members());
+        Ok(self.rule.of(first.unwrap_or_else(|| self.members.keys().copied().collect()))?)
     }
 
     /// The data directory of a node.

@@ -1,4 +1,5 @@
-//! Starts nodes again when they fail. A node that the user has stopped stays down.
+//! Starts nodes again when they fail. A node that the user has stopped stays down. When the members change, starts the new
+//! nodes, and lets the removed ones end.
 
 use std::{
     collections::BTreeMap,
@@ -9,8 +10,10 @@ use std::{
 
 use anyhow::bail;
 use paxos_process::NodeId;
+use serde_json::Value;
 
 use super::{Event, Supervisor, must_stay_down};
+use crate::lines::on_stderr;
 
 /// A running cluster, whose nodes are started again when they fail.
 pub struct Restarter {
@@ -40,7 +43,7 @@ pub enum NodeEvent {
         /// The address at which the node serves its counters, if it does.
         metrics: Option<SocketAddr>,
     },
-    /// The user has stopped this node. It stays down.
+    /// The user has stopped this node, or has [removed](super::LocalCluster::removed) it. It stays down.
     Stopped(NodeId),
     /// A node has lost its data, and its protocol has no recovery rule for this. It stays down.
     MustStayDown {
@@ -92,7 +95,9 @@ impl Restarter {
             }
             let next = self.down.values().filter_map(|down| down.again).min();
             match self.supervisor.next_event(next.unwrap_or(now + IDLE))? {
-                None | Some(Event::Printed { .. }) => {}
+                None => {}
+                Some(Event::Printed { line, .. }) => self.follow(&line)?,
+                Some(Event::Ready { node, .. }) if self.supervisor.cluster.removed().contains(node) => {}
                 Some(Event::Ready { node, records, metrics }) => {
                     // If the node fails again later, the first pause is the shortest one.
                     self.down.remove(&node);
@@ -104,9 +109,21 @@ impl Restarter {
         }
     }
 
+    /// Handles a line in which a node reports other members. So it does not matter which program has changed them.
+    fn follow(&mut self, line: &Value) -> anyhow::Result<()> {
+        let Some(now) = line["members"].as_str().and_then(|text| text.parse().ok()) else { return Ok(()) };
+        match self.supervisor.cluster.follow(&now) {
+            Ok(new) => new.into_iter().try_for_each(|node| self.supervisor.start(node).map(drop))?,
+            Err(error) => on_stderr(format_args!("error: {error:#}")), // the running nodes do not need the file
+        }
+        self.down.retain(|node, _| !self.supervisor.cluster.removed().contains(*node));
+        Ok(())
+    }
+
     fn ended(&mut self, node: NodeId, status: ExitStatus) -> anyhow::Result<NodeEvent> {
         let why = || self.supervisor.cluster.last_words(node);
         let why = match status.code() {
+            _ if self.supervisor.cluster.removed().contains(node) => return Ok(NodeEvent::Stopped(node)),
             Some(0) => return Ok(NodeEvent::Stopped(node)),
             Some(2) => bail!("{node} does not start: {}", why()),
             Some(_) => why(),

@@ -86,6 +86,7 @@ impl History {
             | Reply::Recovery { .. }
             | Reply::Progress { .. }
             | Reply::Members(_)
+            | Reply::Founding { .. }
             | Reply::Objection(_) => return,
         };
         if let Some((invoke, ask)) = self.asked.remove(&operation) {

@@ -15,7 +15,7 @@ use paxos_server::{
 };
 use serde_json::{Value, json};
 
-use crate::kv::target::Named;
+use crate::{kv::target::Named, output::called};
 
 /// A warning about some nodes.
 pub(super) struct Warning {
@@ -106,10 +106,13 @@ fn wait_for_each_other(nodes: &BTreeSet<NodeId>) -> Warning {
 /// The warning about a node that has lost its data and does not start, because its protocol has no recovery rule.
 /// `None` if the node is down for another reason.
 fn is_gone(cluster: &LocalCluster, node: NodeId) -> Option<Warning> {
+    let advice = match cluster.protocol.has_leader() {
+        true => format!("Replace it by a node with a new ID: `{} members replace {} NEW`", called(), node.0),
+        false => "For a cluster with all nodes, create a new one, and write the keys there".into(),
+    };
     let text = format!(
         "{node} has lost its data and must stay down permanently, because {} has no recovery rule for such a node. The \
-         other nodes continue as long as they are a majority. For a cluster with all nodes, create a new one, and write \
-         the keys there",
+         other nodes continue as long as they are a majority. {advice}",
         cluster.protocol.title()
     );
     must_stay_down(&cluster.last_words(node)).then(|| Warning { is_alarm: false, nodes: [node].into(), text })

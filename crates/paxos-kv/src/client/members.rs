@@ -1,0 +1,140 @@
+//! Adds, replaces and removes nodes. `Goal` of `paxos-members` plans each change, and the leader checks it.
+
+use std::{
+    boxed::Box,
+    error, fmt, format,
+    string::{String, ToString},
+    time::Duration,
+};
+
+use paxos_members::{Goal, Members, Objection, Report};
+use paxos_messages::Bytes;
+use tokio::time::{Instant, sleep};
+
+use super::{Client, Error};
+use crate::{Ask, Query, Reply};
+
+/// Why a request about the members has no result.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ChangeError {
+    /// The members cannot change in this way. A new node may already be a learner.
+    Refused(Objection),
+    /// There was no answer in time. With [`Error::Unknown`], the members may have changed, or may still change.
+    Unanswered(Error),
+}
+
+impl Client {
+    /// Returns what the leader knows about the members.
+    ///
+    /// # Errors
+    ///
+    /// If no leader answers in time, or if its members cannot change.
+    pub async fn members(&self) -> Result<Report, ChangeError> {
+        match self.ask_leader(&Ask::Members).await? {
+            Reply::Members(report) => Ok(*report),
+            other => Err(ChangeError::of(other)),
+        }
+    }
+
+    /// Returns the first members of the log, and the protocol in the identity of its nodes.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`members`](Self::members).
+    pub async fn founding(&self) -> Result<(Members, String), ChangeError> {
+        match self.ask_leader(&Ask::Founding).await? {
+            Reply::Founding { members, protocol } => Ok((*members, protocol)),
+            other => Err(ChangeError::of(other)),
+        }
+    }
+
+    /// Changes the members until `goal` is reached and the removed voters may stop, but not for longer than `limit`. A
+    /// new node becomes a learner first. Start it then: it becomes a voter when it has caught up.
+    ///
+    /// `watch` gets each report of the leader, and the reason why the next change must wait. It is harmless to drop the
+    /// future, and to repeat the call: it continues where the last one has ended.
+    ///
+    /// # Errors
+    ///
+    /// If the goal is impossible or would cost the quorum, if no leader answers, or if the time is over.
+    pub async fn change_members(
+        &self,
+        goal: &Goal,
+        limit: Duration,
+        mut watch: impl FnMut(&Report, Option<&Objection>),
+    ) -> Result<Report, ChangeError> {
+        let (begin, mut may_be_done, mut doubted) = (Instant::now(), false, None);
+        loop {
+            let report = self.members().await.map_err(|error| match error {
+                ChangeError::Unanswered(Error::NotDone(why)) if may_be_done => Error::Unknown(why).into(),
+                error => error,
+            })?;
+            watch(&report, None);
+            let objection = match goal.next(&report.configuration) {
+                Ok(None) => return Ok(report),
+                Ok(Some(next)) => {
+                    let (change, deadline) = (Ask::Change(Box::new(next)), Instant::now() + self.0.deadline);
+                    let answer = self.0.leader.ask_node(report.node, &change, deadline).await;
+                    // In all other cases, the next report shows whether the change has had an effect.
+                    if let Ok(Reply::Objection(objection)) = answer { Some(objection) } else { None }
+                }
+                Err(objection) => Some(objection),
+            };
+            may_be_done |= objection.is_none();
+            // The leader can miss a running node for a moment, but not for long.
+            let is_doubt = matches!(objection, Some(Objection::NoQuorum(_) | Objection::Version(_)));
+            doubted = doubted.or(Some(Instant::now())).filter(|_| is_doubt);
+            let is_late = limit <= begin.elapsed();
+            let is_certain = doubted.is_some_and(|since| is_late || DOUBT <= since.elapsed());
+            match objection {
+                Some(objection) if is_certain || !objection.may_pass() => return Err(ChangeError::Refused(objection)),
+                _ if is_late => {
+                    let why = objection.unwrap_or(Objection::InProgress).to_string();
+                    return Err(Error::Unknown(format!("the time of {limit:?} is over: {why}")).into());
+                }
+                _ => watch(&report, objection.as_ref()),
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    /// Every node answers requests about the members. So a read finds the leader first.
+    async fn ask_leader(&self, ask: &Ask) -> Result<Reply, Error> {
+        let (leader, deadline) = (&self.0.leader, Instant::now() + self.0.deadline);
+        loop {
+            let node = leader.ask(&Ask::Read(Query::Get { key: Bytes::default() }), deadline).await?.node;
+            match leader.ask_node(node, ask, deadline).await {
+                Err(_) if Instant::now() + PAUSE < deadline => sleep(PAUSE).await,
+                answer => return answer,
+            }
+        }
+    }
+}
+
+impl ChangeError {
+    fn of(reply: Reply) -> Self {
+        if let Reply::Objection(objection) = reply { Self::Refused(objection) } else { Error::mismatch().into() }
+    }
+}
+
+impl From<Error> for ChangeError {
+    fn from(error: Error) -> Self {
+        Self::Unanswered(error)
+    }
+}
+
+impl fmt::Display for ChangeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Refused(objection) => write!(f, "refused: {objection}"),
+            Self::Unanswered(error) => error.fmt(f),
+        }
+    }
+}
+
+impl error::Error for ChangeError {}
+
+/// The pause between two steps of a change.
+const PAUSE: Duration = Duration::from_millis(50);
+/// How long the leader may miss nodes before a change is refused.
+const DOUBT: Duration = Duration::from_secs(3);

@@ -1,0 +1,188 @@
+//! Changes the members, and tells the user what happens.
+
+use std::{
+    fmt::Write as _,
+    process::ExitCode,
+    time::{Duration, Instant},
+};
+
+use paxos_kv::{
+    client::{ChangeError, Client, Error},
+    members::{Configuration, Goal, Objection, Report},
+};
+use paxos_node::free_addresses;
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Quorums;
+use paxos_server::{Protocol, cluster::LocalCluster, update_members};
+use serde_json::json;
+
+use super::{
+    How, New,
+    show::{NO_LEADER, names, summary, to_json},
+};
+use crate::{
+    kv::Target,
+    output::{self, Reported, called, invalid, on_stderr, quoted, say},
+};
+
+/// Reaches `goal`, with the node `new` as a member. With `is_member`, this node must be a member already.
+pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> anyhow::Result<ExitCode> {
+    let (target, config, runtime) = (&how.target, how.target.config()?, crate::load::runtime()?);
+    let (name, client) = (config.cluster.clone(), Client::new(config));
+    let asked = runtime.block_on(async { Ok((client.founding().await?, client.members().await?.configuration)) });
+    let ((first, protocol), before) = asked.map_err(|error| failed(&error, target))?;
+    let joins = match new {
+        Some((node, _)) if is_member && !before.members.nodes().contains(node) => {
+            return Err(failed(&ChangeError::Refused(Objection::Unknown(node)), target).into());
+        }
+        Some((node, Some(address))) => Some((node, address.to_string())),
+        Some((node, None)) => Some((node, address_of(node, &before, target)?)),
+        None => None,
+    };
+    let goal = Goal { joins, rule: how.quorums, ..goal };
+    let (first, last, told) = (first.quorums, before.clone(), None);
+    let mut steps = Steps { target, name, protocol, first, last, told };
+    let reached = runtime.block_on(client.change_members(&goal, how.wait, |report, waits| steps.see(report, waits)));
+    let now = &steps.last;
+    let is_stale = target.directory().is_some_and(|directory| {
+        let updated = update_members(&directory.join("cluster.toml"), &first, now);
+        updated
+            .map_err(|error| on_stderr(format_args!("warning: {error:#}. `{} members` tries again", called())))
+            .is_err()
+    });
+    if let Err(error) = reached {
+        let reported = failed(&error, target);
+        if let Some((node, _)) = goal.joins.filter(|(node, _)| now.members.learners.contains(*node)) {
+            on_stderr(format_args!(
+                "{node} stays a learner. To give up, use `{} members remove {}`.",
+                called(),
+                node.0
+            ));
+        }
+        return Err(reported.into());
+    }
+    let is_changed = *now != before;
+    if target.json() {
+        let mut fields = to_json(now);
+        (fields["changed"], fields["file_is_stale"]) = (is_changed.into(), is_stale.into());
+        say(fields);
+    } else {
+        say(format_args!("{}{}", if is_changed { "Done. " } else { "Nothing to do. " }, summary(now)));
+        goal.leaves.iter().for_each(|node| say(format_args!("{node} may be stopped. If it runs, it stops by itself.")));
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The address of a member, or a free one for a new node of a cluster on this machine.
+fn address_of(node: NodeId, now: &Configuration, target: &Target) -> anyhow::Result<String> {
+    if let Some(address) = now.members.addresses.get(&node) {
+        return Ok(address.clone());
+    }
+    let local = target.directory().and_then(|directory| LocalCluster::open(directory).ok());
+    if !local.is_some_and(|local| local.members.values().all(|address| address.ip().is_loopback())) {
+        return Err(invalid(format_args!("{node} needs an address: {}=HOST:PORT", node.0)).into());
+    }
+    // The port of a member is free while it is down. So there is one more candidate than there are members.
+    let free = free_addresses(now.nodes().with(node))?.into_values().map(|address| address.to_string());
+    let free = free.into_iter().find(|free| !now.members.addresses.values().any(|used| used == free));
+    free.ok_or_else(|| anyhow::anyhow!("no port is free"))
+}
+
+/// Reports an error, and what the user can do.
+fn failed(error: &ChangeError, target: &Target) -> Reported {
+    match error {
+        ChangeError::Refused(objection) => {
+            on_stderr(format_args!("error: {error}"));
+            if target.json() {
+                say(json!({ "error": objection.to_string(), "outcome": "refused" }));
+            }
+            Reported(ExitCode::from(1))
+        }
+        ChangeError::Unanswered(Error::Unknown(why)) => {
+            output::failed(format_args!("outcome unknown; repeating is harmless: {why}"), true, target.json())
+        }
+        ChangeError::Unanswered(error) => target.failed(format_args!("{error}. {NO_LEADER}"), false),
+    }
+}
+
+/// Tells the user about the steps of a change.
+struct Steps<'a> {
+    target: &'a Target,
+    /// The name of the cluster.
+    name: String,
+    /// The protocol in the identity of the nodes.
+    protocol: String,
+    first: Quorums,
+    /// The configuration that the user knows.
+    last: Configuration,
+    /// When the user was last told that a learner must catch up.
+    told: Option<Instant>,
+}
+
+impl Steps<'_> {
+    fn see(&mut self, report: &Report, waits: Option<&Objection>) {
+        let now = &report.configuration;
+        let before = std::mem::replace(&mut self.last, now.clone());
+        if before.members.number == 0 && 0 < now.members.number {
+            self.tell("This is the first change. There is no way back: older versions cannot open the data now.");
+        }
+        if let Some(directory) = self.target.directory().filter(|_| *now != before) {
+            let _ = update_members(&directory.join("cluster.toml"), &self.first, now); // the last call reports errors
+        }
+        for node in now.members.learners.difference(before.members.nodes()) {
+            self.tell(&format!("{node} is a learner. {}", self.start(node, now)));
+            self.told = Some(Instant::now());
+        }
+        if let Some(old) = now.old.filter(|_| before.members.number != now.members.number) {
+            let leaving = old.members().difference(now.members.voters());
+            let needed =
+                if leaving.is_empty() { String::new() } else { format!(" {} is still needed.", names(leaving)) };
+            self.tell(&format!("The voters change to {}.{needed}", names(now.members.voters())));
+        }
+        if let Some(&Objection::Behind(node)) = waits.filter(|_| self.told.is_none_or(|told| AGAIN <= told.elapsed())) {
+            let is_first = self.told.replace(Instant::now()).is_none();
+            self.tell(&match report.progress.get(&node).filter(|slot| 0 < slot.0) {
+                Some(_) => format!("Waiting for {node}, which lacks {} slots.", report.lag(node)),
+                None if is_first => format!("Waiting for {node}. {}", self.start(node, now)),
+                None => format!("Waiting for {node}, which has not started, or is receiving a snapshot."),
+            });
+        }
+    }
+
+    /// Says how a new node is started.
+    fn start(&self, node: NodeId, now: &Configuration) -> String {
+        let (words, machine) = self.protocol.split_once(' ').unwrap_or((&self.protocol, ""));
+        let program = if machine.is_empty() { called() } else { "YOUR-PROGRAM" };
+        let mut command = format!("{program} node --id {}", node.0);
+        if let Some(directory) = self.target.directory() {
+            if LocalCluster::open(directory).is_ok_and(|local| local.members.contains_key(&node) && local.is_running())
+            {
+                return "The running cluster starts it.".into();
+            }
+            let file = quoted(&directory.join("cluster.toml").display().to_string());
+            return format!(
+                "Start it on its machine, with a copy of this file and of the key:\n  {command} --config {file}"
+            );
+        }
+        let nodes: NodeSet = now.members.nodes();
+        let peers = now.members.addresses.iter().filter(|(node, _)| nodes.contains(**node));
+        let peers: Vec<_> = peers.map(|(node, address)| format!("{}={address}", node.0)).collect();
+        _ = write!(
+            command,
+            " --join --data {node} --cluster {} --peers {}",
+            quoted(&self.name),
+            quoted(&peers.join(","))
+        );
+        let protocol = Protocol::ALL.into_iter().find(|protocol| protocol.words() == words);
+        protocol.iter().for_each(|protocol| _ = write!(command, " --protocol {}", protocol.name()));
+        self.target.key().iter().for_each(|key| _ = write!(command, " --key {}", quoted(&key.display().to_string())));
+        format!("Start it on its machine, and add options of the other nodes such as --leases:\n  {command}")
+    }
+
+    fn tell(&self, text: &str) {
+        if self.target.json() { on_stderr(text) } else { say(text) }
+    }
+}
+
+/// The time between two lines about a learner that must catch up.
+const AGAIN: Duration = Duration::from_secs(5);

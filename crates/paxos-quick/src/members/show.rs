@@ -1,0 +1,175 @@
+//! Describes the members: their roles, how far each of them is, and how many of them may fail.
+
+use std::{fmt::Write as _, process::ExitCode};
+
+use paxos_kv::members::{Configuration, Objection};
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::{Quorums, Rule};
+use paxos_server::{
+    inspect::{Inspected, ask_all, inspect_members, leader},
+    update_members,
+};
+use serde_json::{Value, json};
+
+use crate::{
+    kv::Target,
+    output::{on_stderr, say},
+};
+
+/// Shows the members. This needs no leader, because the user needs it most when there is none.
+pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
+    let (mut config, deadline) = (target.config()?, target.deadline());
+    let (mut inspected, now) = inspect_members(&mut config, deadline);
+    let running: NodeSet = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
+    let Some(now) = now else {
+        let why = match inspected.values().flatten().next() {
+            None => format!("no node answers. {NO_LEADER}"),
+            Some(found) if found.status.leaderless => Objection::Fixed.to_string(),
+            Some(_) => Objection::Version(running).to_string(),
+        };
+        return Err(target.failed(why, false).into());
+    };
+    // Before the first change, `inspect_members` asks only the nodes that the user has named.
+    for (node, address) in now.members.addresses.iter().filter(|(node, _)| now.nodes().contains(**node)) {
+        config.nodes.extend(address.parse().ok().filter(|_| !inspected.contains_key(node)).map(|at| (*node, at)));
+    }
+    if inspected.len() < config.nodes.len() {
+        inspected = paxos_server::inspect::inspect(&config, deadline);
+    }
+    if let Some(directory) = target.directory().filter(|_| 0 < now.members.number)
+        && let Some(Ok(paxos_kv::Reply::Founding { members, .. })) =
+            ask_all(&config, running.intersection(now.nodes()).iter().take(1), &paxos_kv::Ask::Founding, deadline)
+                .into_values()
+                .next()
+        && let Err(error) = update_members(&directory.join("cluster.toml"), &members.quorums, &now)
+    {
+        on_stderr(format_args!("warning: {error:#}"));
+    }
+    print(&now, &inspected, target.json());
+    Ok(ExitCode::from(u8::from(leader(&inspected).is_none())))
+}
+
+fn print(now: &Configuration, inspected: &Inspected, is_json: bool) {
+    let applied = |node| Some(inspected.get(&node)?.as_ref().ok()?.status.applied.0);
+    let (leader, most) = (leader(inspected), now.nodes().iter().filter_map(applied).max().unwrap_or(0));
+    let address = |node| now.members.addresses.get(&node).map_or("?", String::as_str);
+    let behind = |node| applied(node).map(|applied| most - applied);
+    if is_json {
+        let node = |node: NodeId| json!({ "node": node.to_string(), "address": address(node), "role": role(node, now), "behind": behind(node) });
+        let mut fields = to_json(now);
+        fields["leader"] = leader.map(|leader| leader.to_string()).into();
+        fields["nodes"] = now.nodes().iter().map(node).collect();
+        return say(fields);
+    }
+    let width = now.nodes().iter().map(|node| address(node).len()).fold("address".len(), usize::max);
+    say(format_args!("node  {:width$}  role     state", "address"));
+    for node in now.nodes() {
+        let state = match behind(node) {
+            None => "does not answer".into(),
+            Some(_) if leader == Some(node) => "leads".into(),
+            Some(0) => "up to date".into(),
+            Some(slots) => format!("{slots} slots behind"),
+        };
+        say(format_args!("{:4}  {:width$}  {:7}  {state}", node.to_string(), address(node), role(node, now)));
+    }
+    say(summary(now));
+    let down: NodeSet = now.members.voters().iter().filter(|node| applied(*node).is_none()).collect();
+    if !down.is_empty() {
+        say(format_args!("Failed now: {}. Start a failed node, or use `members replace`.", names(down)));
+    }
+    if !now.may_stop().is_empty() {
+        say(format_args!("Removed, and may be stopped: {}.", names(now.may_stop())));
+    }
+    if leader.is_none() {
+        say(NO_LEADER);
+    }
+}
+
+fn role(node: NodeId, now: &Configuration) -> &'static str {
+    match (now.members.voters().contains(node), now.members.learners.contains(node)) {
+        (true, _) => "voter",
+        (false, true) => "learner",
+        (false, false) => "leaving",
+    }
+}
+
+/// The members in a few sentences.
+pub(crate) fn summary(now: &Configuration) -> String {
+    let (quorums, voters) = (now.members.quorums, now.members.voters());
+    let failures = match tolerated(&quorums) {
+        0 => "no failure".into(),
+        1 => "1 failure".into(),
+        count => format!("{count} failures"),
+    };
+    let mut text = format!("Voters: {}. They tolerate {failures}", names(voters));
+    match quorums.rule() {
+        Rule::Majority if voters.len() % 2 == 0 => {
+            _ = write!(text, ": an even number tolerates no more than one voter less.");
+        }
+        Rule::Majority => text.push('.'),
+        rule => _ = write!(text, ", with the quorums `{rule}`."),
+    }
+    if !now.members.learners.is_empty() {
+        _ = write!(text, " Learners: {}.", names(now.members.learners));
+    }
+    if let Some(old) = now.old {
+        _ = write!(text, " A change is in progress: the old voters {} are still needed.", names(old.members()));
+    }
+    text
+}
+
+/// The members as a JSON object.
+pub(crate) fn to_json(now: &Configuration) -> Value {
+    let list = |nodes: NodeSet| nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>();
+    let addresses = now.members.addresses.iter().filter(|(node, _)| now.nodes().contains(**node));
+    json!({
+        "changes": now.members.number, "voters": list(now.members.voters()), "learners": list(now.members.learners),
+        "leaving": list(now.nodes().difference(now.members.nodes())), "may_stop": list(now.may_stop()),
+        "quorums": now.members.quorums.rule().to_string(), "tolerates": tolerated(&now.members.quorums),
+        "addresses": addresses.map(|(node, address)| (node.to_string(), json!(address))).collect::<Value>(),
+    })
+}
+
+/// How many voters may fail, whichever they are, so that the others can still elect a leader and choose values.
+fn tolerated(quorums: &Quorums) -> usize {
+    let voters = quorums.members();
+    let stops = |failed: &NodeSet| {
+        let running = voters.difference(*failed);
+        !(quorums.is_phase1(running) && quorums.is_phase2(running))
+    };
+    let fewest = match quorums.rule() {
+        Rule::Grid(columns) => Some(usize::from(columns).min(voters.len() / usize::from(columns))),
+        Rule::Weighted(..) => voters.subsets().filter(stops).map(NodeSet::len).min(),
+        _ => (1..=voters.len()).find(|count| stops(&voters.iter().take(*count).collect())),
+    };
+    fewest.map_or(0, |fewest| fewest - 1)
+}
+
+pub(super) fn names(nodes: NodeSet) -> String {
+    nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>().join(" ")
+}
+
+/// What to do without a leader.
+pub(super) const NO_LEADER: &str = "There is no leader, so the members cannot change. If the majority is lost, start enough \
+    voters with their data again: they may have other addresses. If their data is gone, no command repairs the cluster. Read \
+    the keys from the remaining nodes, and write them to a new cluster: see \"Changing members\" in the manual.";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_worst_failures_count() {
+        for (rule, voters, expected) in [
+            ("majority", 1, 0),
+            ("majority", 4, 1),
+            ("majority", 5, 2),
+            ("flexible:4,2", 5, 1),
+            ("grid:3", 6, 1),
+            ("weighted:3,3:1,1,3", 3, 0),
+        ] {
+            let quorums = rule.parse::<Rule>().unwrap().of(NodeSet::first(voters)).unwrap();
+            assert_eq!(tolerated(&quorums), expected, "{rule} of {voters}");
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! What a running node does when the members change: it connects to the new ones, stores them, and reports them.
+
+use std::path::PathBuf;
+
+use paxos_catalogue::StoreNode;
+use paxos_kv::{
+    Reply,
+    members::{Configuration, Members, Objection},
+};
+use paxos_messages::Slot;
+use paxos_node::{Counts, Roster};
+use paxos_process::{NodeId, NodeSet};
+use serde_json::json;
+use tracing::{info, warn};
+
+use crate::{
+    LogFormat,
+    identity::words_with,
+    lines::on_stdout,
+    roll::{MEMBERS, update_members},
+    settings::Settings,
+};
+
+/// The members of a running node.
+#[derive(Clone)]
+pub(super) struct Following {
+    pub(super) roster: Roster,
+    node: NodeId,
+    first: Members,
+    protocol: String,
+    file: PathBuf,
+    log_format: LogFormat,
+    /// The newest configuration that the roster has.
+    used: Version,
+    /// The newest one that is known to be chosen.
+    chosen: Version,
+}
+
+/// The number and the slot of a change, and whether it is settled.
+type Version = (u64, Slot, bool);
+
+impl Following {
+    /// `first` is the configuration of a node without records.
+    pub(super) fn new(settings: &Settings, first: &Configuration) -> Self {
+        let (node, log_format, file) = (settings.id, settings.log_format, settings.data.join(MEMBERS));
+        let roster =
+            Roster::new(node, settings.peers.clone().into_iter().chain([(node, settings.own.clone())]).collect());
+        settings.roll.iter().for_each(|roll| roster.change(roll.peers.clone(), roll.removed));
+        let (protocol, used) = (words_with(settings.protocol, settings.machine.as_deref()), version(first));
+        Self { roster, node, first: first.members.clone(), protocol, file, log_format, used, chosen: used }
+    }
+
+    /// Call this after each batch of the process. Returns whether the members have ever changed.
+    pub(super) fn follow(&mut self, process: &impl StoreNode) -> bool {
+        let Some(used) = process.configuration() else { return false };
+        if version(used) != self.used {
+            self.used = version(used);
+            let members = used.members.addresses.iter().filter(|(node, _)| used.nodes().contains(**node));
+            self.roster.change(members.filter_map(|(node, at)| Some((*node, at.parse().ok()?))), NodeSet::EMPTY);
+        }
+        // Raft uses a configuration before it is chosen. Until then, the log may need the removed nodes.
+        if self.chosen != self.used
+            && let Some(now) = process.report().map(|report| report.configuration)
+            && version(&now) != self.chosen
+        {
+            self.chosen = version(&now);
+            self.roster.change([], now.may_stop());
+            info!(target: "paxos::node", node = %self.node, "{now}");
+            if let Err(error) = update_members(&self.file, &self.first.quorums, &now) {
+                warn!(target: "paxos::node", node = %self.node, "{error:#}"); // the log has them too
+            }
+            if self.log_format == LogFormat::Json {
+                on_stdout(json!({ "members": now.to_string() })); // for the supervisor
+            }
+        }
+        0 < used.members.number
+    }
+
+    /// Adds the addresses that the log does not have. So the first change stores the addresses of all nodes.
+    pub(super) fn complete(&self, now: &mut Configuration) {
+        for (node, address) in now.nodes().iter().filter_map(|node| Some((node, self.roster.address(node)?))) {
+            now.members.addresses.entry(node).or_insert_with(|| address.to_string());
+        }
+    }
+
+    /// The answer to `Ask::Founding`.
+    pub(super) fn founding(&self) -> Reply {
+        Reply::Founding { members: Box::new(self.first.clone()), protocol: self.protocol.clone() }
+    }
+
+    /// The objection to the first change, if nodes of an older version could get it, or could continue without it.
+    ///
+    /// A node that is down may have any version. It must not prevent the change, because it may be dead. So it is enough
+    /// that the updated nodes are a quorum. They refuse an older node when it returns.
+    pub(super) fn objection(&self, counts: &Counts) -> Option<Objection> {
+        let quorums = self.first.quorums;
+        let nodes =
+            |understands| quorums.members().iter().filter(move |node| self.roster.understands(*node) == understands);
+        let is_connected = |node: &NodeId| counts.peers.get(node).is_some_and(|peer| peer.connected);
+        let (old, updated): (NodeSet, NodeSet) =
+            (nodes(Some(false)).filter(is_connected).collect(), nodes(Some(true)).collect());
+        if !old.is_empty() {
+            return Some(Objection::Version(old));
+        }
+        let is_quorum = quorums.is_phase1(updated) && quorums.is_phase2(updated);
+        (!is_quorum).then(|| Objection::Version(quorums.members().difference(updated)))
+    }
+}
+
+/// Tells the user why this node ends.
+pub(super) fn say_removed(node: NodeId, format: LogFormat) {
+    on_stdout(match format {
+        LogFormat::Text => {
+            format!("{node} was removed from the cluster, and has stopped. Its data is no longer needed")
+        }
+        LogFormat::Json => json!({ "removed": node.to_string() }).to_string(),
+    });
+}
+
+const fn version(configuration: &Configuration) -> Version {
+    (configuration.members.number, configuration.since, configuration.old.is_none())
+}

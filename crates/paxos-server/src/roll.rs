@@ -1,0 +1,154 @@
+//! The members in a TOML file, after they have changed: in `cluster.toml`, and in `members.toml` of each data directory.
+//!
+//! The log decides who the members are. A file has only what a node needs before it can read the log: the first members,
+//! which are a part of its identity, and the addresses. Nodes are only added to a file, and then removed permanently. So
+//! the order of updates does not matter, and an outdated one does no harm.
+
+use std::{
+    collections::BTreeMap,
+    fmt::Write as _,
+    fs::{self, File},
+    io::{ErrorKind, Write as _},
+    path::Path,
+};
+
+use anyhow::{Context as _, ensure};
+use paxos_kv::members::Configuration;
+use paxos_node::{Address, sync_directory};
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::{Quorums, Rule};
+use paxos_text::{MAX_TEXT, read_file};
+use serde::Deserialize;
+
+use crate::args::{Member, node_id};
+
+/// What a file says about a cluster whose members have changed.
+#[derive(Clone)]
+pub(crate) struct Roll {
+    pub(crate) first: Quorums,
+    pub(crate) removed: NodeSet,
+    pub(crate) peers: BTreeMap<NodeId, Address>,
+}
+
+#[derive(Deserialize, PartialEq)]
+#[serde(rename_all = "kebab-case")]
+struct Written {
+    first_members: Option<Vec<NodeId>>,
+    quorums: Option<String>,
+    #[serde(default)]
+    removed: Vec<NodeId>,
+    #[serde(default)]
+    peers: BTreeMap<String, String>,
+}
+
+impl Roll {
+    /// Returns `None` if there is no such file, or if it does not say that the members have changed.
+    pub(crate) fn read(file: &Path) -> anyhow::Result<Option<Self>> {
+        let read = || {
+            let Written { first_members, quorums, removed, peers } = toml::from_str(&text_of(file)?)?;
+            let Some(first) = first_members else { return Ok(None) };
+            let first = quorums.map_or(Ok(Rule::Majority), |rule| rule.parse())?.of(first.into_iter().collect())?;
+            let peers = peers.iter().map(|(id, address)| format!("{id}={address}").parse::<Member>());
+            let peers = peers.map(|peer| peer.map(|peer| (peer.id, peer.address))).collect::<Result<_, _>>();
+            anyhow::Ok(Some(Self {
+                first,
+                removed: removed.into_iter().collect(),
+                peers: peers.map_err(anyhow::Error::msg)?,
+            }))
+        };
+        read().with_context(|| format!("cannot read the members in {}", file.display()))
+    }
+}
+
+/// Adds the new members of `now` to a file such as `cluster.toml`, and removes those that may stop. `first` are the first
+/// members. All other lines stay as they are, and so does the whole file before the first change. The file is replaced
+/// atomically.
+///
+/// # Errors
+///
+/// If the file cannot be read or written, or if its table `[peers]` does not have one line for each node.
+pub fn update_members(file: &Path, first: &Quorums, now: &Configuration) -> anyhow::Result<()> {
+    let update = || {
+        let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        // A command and the supervisor can update the file at the same time. Only Unix can lock a directory.
+        let _lock = File::open(directory).and_then(|lock| lock.lock().map(|()| lock));
+        let Some(text) = updated(&text_of(file)?, first, now)? else { return Ok(()) };
+        let new = file.with_extension("toml.new");
+        let mut written = File::create(&new)?;
+        fs::metadata(file).iter().try_for_each(|old| written.set_permissions(old.permissions()))?;
+        written.write_all(text.as_bytes())?;
+        written.sync_all()?;
+        fs::rename(new, file)?;
+        anyhow::Ok(sync_directory(directory)?)
+    };
+    update().with_context(|| format!("cannot write the new members to {}", file.display()))
+}
+
+/// The new text of a file, or `None` if it is up to date.
+fn updated(text: &str, first: &Quorums, now: &Configuration) -> anyhow::Result<Option<String>> {
+    let old: Written = toml::from_str(text)?;
+    let removed = now.may_stop().union(old.removed.iter().copied().collect());
+    let is_removed = |key: &str| node_id(key.trim().trim_matches('"')).is_ok_and(|node| removed.contains(node));
+    let (mut lines, mut has_table) = (String::new(), false);
+    for line in text.lines().chain(old.peers.is_empty().then_some("[peers]")) {
+        let key = line.split('=').next().unwrap_or_default();
+        if line.trim_start().starts_with('[') {
+            has_table = true;
+            lines = lines.trim_end().to_owned() + "\n";
+            if old.first_members.is_none() {
+                _ = writeln!(lines, "{FIRST}\nfirst-members = {:?}", numbers(first.members()));
+                lines += &old.quorums.as_ref().map_or(format!("quorums = \"{}\"\n", first.rule()), |_| String::new());
+            }
+            _ = writeln!(lines, "removed = {:?}\n", numbers(removed));
+        }
+        if key.trim() != "removed" && !is_removed(key) {
+            _ = writeln!(lines, "{line}");
+        }
+    }
+    let listed: NodeSet = old.peers.keys().filter_map(|id| node_id(id).ok()).collect();
+    for node in now.nodes().difference(listed).difference(removed) {
+        now.members.addresses.get(&node).into_iter().for_each(|at| _ = writeln!(lines, "{} = {at:?}", node.0));
+    }
+    let new =
+        toml::from_str::<Written>(&lines).ok().filter(|new| has_table && !new.peers.keys().any(|id| is_removed(id)));
+    ensure!(new.is_some() || now.members.number == 0, "it needs a table [peers] with one line for each node");
+    Ok((0 < now.members.number && new != Some(old)).then_some(lines))
+}
+
+fn numbers(nodes: NodeSet) -> Vec<u8> {
+    nodes.iter().map(|node| node.0).collect()
+}
+
+/// A file that does not exist is empty.
+fn text_of(file: &Path) -> std::io::Result<String> {
+    match read_file(file, MAX_TEXT) {
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(String::new()),
+        text => text,
+    }
+}
+
+/// The file in the data directory of a node.
+pub(crate) const MEMBERS: &str = "members.toml";
+const FIRST: &str = "# The members have changed: `paxos members` shows them. `first-members` and `quorums` describe the\n\
+                     # beginning of the log, and must stay as they are.";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_keeps_its_own_lines_and_an_outdated_update_does_nothing() {
+        let first = Quorums::majority(NodeSet::first(3)).unwrap();
+        let update = |text: &str, now: &str| updated(text, &first, &now.parse().unwrap());
+        let mine = "# mine\nheartbeat = \"5ms\"\n[peers]\n1 = \"mine:1\" # near\n2 = \"b:1\"\nn3 = \"c:1\"\n";
+        let learns = "members 1: n1 n2 n3, learners n4, n1 at a:1, n3 at c:1, n4 at d:1; since s1";
+        let replaced = "members 2: n1 n2 n4, n1 at a:1, n3 at c:1, n4 at d:1; since s9; removed n3";
+        assert_eq!(update(mine, "members 0: n1 n2 n3; since s0").unwrap(), None);
+        let text = update(&update(mine, learns).unwrap().unwrap(), replaced).unwrap().unwrap();
+        let added = "first-members = [1, 2, 3]\nquorums = \"majority\"\nremoved = [3]";
+        let peers = "[peers]\n1 = \"mine:1\" # near\n2 = \"b:1\"\n4 = \"d:1\"";
+        assert_eq!(text, format!("# mine\nheartbeat = \"5ms\"\n{FIRST}\n{added}\n\n{peers}\n"));
+        assert_eq!([learns, replaced].map(|now| update(&text, now).unwrap()), [None, None]);
+        assert!(update("peers = { 1 = \"a:1\" }", learns).is_err());
+    }
+}
