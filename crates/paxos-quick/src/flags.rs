@@ -51,7 +51,8 @@ impl Lens {
             Self::Merge(flags) => flags.files.iter().try_for_each(|file| is_there(file)),
             Self::Trace(flags) => flags.files.iter().try_for_each(|file| is_there(file)),
             Self::Fuzz(flags) => flags.input.iter().try_for_each(|file| is_there(file)),
-            Self::Mutants(_) | Self::Torture(_) | Self::Corrupt(_) => Ok(()),
+            Self::Torture(flags) => flags.check(),
+            Self::Mutants(_) | Self::Corrupt(_) => Ok(()),
         }
     }
 }

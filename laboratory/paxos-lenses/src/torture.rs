@@ -31,7 +31,8 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
     let mut directory = Directory::new(flags.keep.as_deref(), "--keep", "paxos-torture-", false)?;
     let named: BTreeSet<Fault> = flags.faults.iter().copied().flatten().collect();
     let by_name = !named.is_empty();
-    let usual = || Fault::value_variants().iter().copied().filter(|fault| *fault != Fault::Lie).collect();
+    let is_usual = |fault: &Fault| *fault != Fault::Lie && (*fault != Fault::Members || flags.may_change_members());
+    let usual = || Fault::value_variants().iter().copied().filter(is_usual).collect();
     let allowed = if by_name { named } else { usual() };
     let (nodes, time) = (NodeSet::first(flags.nodes), Duration::from_secs(flags.seconds));
     let plan = Plan::new(seed, nodes, time, &allowed, by_name);

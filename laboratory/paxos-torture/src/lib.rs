@@ -5,11 +5,12 @@
 //!
 //! 1. `plan.rs` selects the faults with a seed.
 //! 2. `network.rs` has the proxies between the nodes. You can also use them without the rest.
-//! 3. `nemesis.rs` injects the faults and checks how the processes end.
+//! 3. `nemesis.rs` injects the faults and checks how the processes end. `changes.rs` adds and removes nodes.
 //! 4. `run.rs` executes the run, and `verdict.rs` checks its results.
 //!
 //! The processes are those of `paxos cluster`, and the clients are those of `paxos kv load`.
 
+mod changes;
 pub mod maelstrom;
 mod nemesis;
 mod network;

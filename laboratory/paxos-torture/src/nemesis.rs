@@ -1,17 +1,19 @@
 //! Injects the planned faults, and checks how each process ends.
 //!
-//! A node may end only if this program kills it, if its disk fails and the node reports this, if its log is damaged, or
-//! if another program uses its port. Every other end is recorded as a violation.
+//! A node may end only if this program kills it, if its disk fails and the node reports this, if its log is damaged,
+//! if another program uses its port, or if it is removed. Every other end is recorded as a violation.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs, io,
+    net::SocketAddr,
     path::Path,
     process::ExitStatus,
     time::{Duration, Instant},
 };
 
 use anyhow::Context;
+use paxos_kv::members::Goal;
 use paxos_process::NodeId;
 use paxos_server::cluster::{Event, Supervisor, is_port_taken};
 use rand::RngExt;
@@ -41,6 +43,10 @@ pub(super) struct Nemesis {
     /// The node whose damaged data was replaced by an empty directory, and that does not vote yet. The number is the
     /// length of its log file, in bytes, when this happened.
     recovering: Option<(NodeId, usize)>,
+    first: Vec<NodeId>,
+    removed: Vec<NodeId>,
+    /// The change of members that is in progress.
+    pub(super) goal: Option<Goal>,
     pub(super) interrupts: u32,
     pub(super) record: Record,
 }
@@ -67,6 +73,9 @@ impl Nemesis {
     pub(super) fn new(supervisor: Supervisor, seed: u64, lie: bool) -> anyhow::Result<Self> {
         let network = Network::between(&supervisor.cluster.members, seed)?;
         Ok(Self {
+            first: supervisor.cluster.members.keys().copied().collect(),
+            removed: Vec::new(),
+            goal: None,
             supervisor,
             network,
             rng: ChaCha8Rng::seed_from_u64(seed),
@@ -102,14 +111,41 @@ impl Nemesis {
         self.down.remove(&node);
         self.ready.remove(&node);
         self.failing.remove(&node);
-        let peers = self.network.peers_of(node, self.supervisor.cluster.members[&node]);
+        // A first member keeps its first options, so it must find the later members by itself.
+        let has_joined = !self.first.contains(&node);
+        let peers = if has_joined { self.nodes() } else { self.first.clone() };
+        let peers = peers
+            .iter()
+            .map(|peer| format!("{}={}", peer.0, self.network.address(*peer)))
+            .collect::<Vec<_>>()
+            .join(",");
+        let listen = self.supervisor.cluster.members[&node].to_string();
         let checkpoint_past = if self.is_recorded() { NEVER } else { "1" };
-        let mut options = ["--peers", &peers, "--checkpoint-past", checkpoint_past].map(str::to_owned).to_vec();
+        let mut options =
+            ["--peers", &peers, "--listen", &listen, "--checkpoint-past", checkpoint_past].map(str::to_owned).to_vec();
+        options.extend(has_joined.then(|| "--join".into()));
         if let Some(faults) = faults.or_else(|| self.lie.then(|| "lie:1".into())) {
             self.failing.insert(node);
             options.extend(["--disk-faults".into(), faults]);
         }
         self.supervisor.start_with(node, &options).map(drop)
+    }
+
+    /// Starts a new node that listens at `address`. Returns the address at which the other nodes reach it.
+    pub(super) fn add(&mut self, node: NodeId, address: SocketAddr) -> anyhow::Result<SocketAddr> {
+        self.supervisor.cluster.members.insert(node, address);
+        self.network.add(node, &self.supervisor.cluster.members)?;
+        self.start(node, None).map(|()| self.network.address(node))
+    }
+
+    /// Kills a removed node permanently.
+    pub(super) fn remove(&mut self, node: NodeId) {
+        self.kill(node, Instant::now());
+        self.down.remove(&node);
+        self.supervisor.cluster.members.remove(&node);
+        self.recovering.take_if(|(recovering, _)| *recovering == node);
+        self.record.damaged -= u64::from(self.damaged.remove(&node).is_some()); // it never opens its log again
+        self.removed.push(node);
     }
 
     fn kill(&mut self, node: NodeId, until: Instant) {
@@ -129,7 +165,9 @@ impl Nemesis {
             What::Network(directions, faults) => self.network.inject(until, directions.clone(), *faults),
             What::KillAll => self.nodes().into_iter().for_each(|node| self.kill(node, until)),
             What::Node(victim, node_fault) => {
-                let victim = victim.or(leader).or_else(|| self.ready.first().copied());
+                let at =
+                    |place| self.ready.iter().copied().find(|node| self.network.place(*node) == place).unwrap_or(place);
+                let victim = victim.map(at).or(leader).or_else(|| self.ready.first().copied());
                 let Some(victim) = victim.filter(|victim| self.ready.contains(victim)) else { return Ok(None) };
                 if !self.inject_into(victim, *node_fault, until)? {
                     return Ok(None);
@@ -164,7 +202,10 @@ impl Nemesis {
                 // each other without end. If the protocol has no recovery rule, not even one node may return without
                 // its data.
                 let recalls = self.supervisor.cluster.protocol.recalls();
-                if !recalls || self.is_recorded() || self.recovering.is_some() || !self.damaged.is_empty() {
+                // A learner without data starts as a new node, and so does not report that it votes again.
+                let may_learn = self.goal.iter().flat_map(|goal| &goal.joins).any(|(new, _)| *new == node);
+                if !recalls || may_learn || self.is_recorded() || self.recovering.is_some() || !self.damaged.is_empty()
+                {
                     return Ok(false);
                 }
                 self.kill(node, until);
@@ -210,6 +251,10 @@ impl Nemesis {
         self.down.insert(node, Instant::now() + AGAIN);
         let words = self.supervisor.cluster.last_words(node);
         let failed = status.code() == Some(4);
+        if status.success() && self.goal.as_ref().is_some_and(|goal| goal.leaves == Some(node)) {
+            self.down.remove(&node);
+            return Ok(());
+        }
         if failed && is_port_taken(&words) {
             return Ok(()); // another program uses the port for a moment
         }
@@ -301,7 +346,7 @@ impl Nemesis {
     /// Reads what only the logs contain: the number of elected leaders, and all panics.
     pub(super) fn read_logs(&mut self) {
         let mut leaders = 0;
-        for node in self.nodes() {
+        for node in self.nodes().into_iter().chain(self.removed.clone()) {
             let log = self.logged(node);
             leaders += log.lines().filter(|line| line.contains(r#""message":"leads""#)).count();
             let panics = log.lines().filter(|line| line.contains("panicked at"));

@@ -1,8 +1,10 @@
-//! The network between the nodes: one proxy for each node and each of its peers. The proxies inject network faults.
+//! The network between the nodes: one proxy for each node. The proxies inject network faults.
 //!
-//! A node uses the addresses of the proxies as those of its peers. A connection from n1 to n2 carries messages to n2,
+//! The address of a node is that of its proxy, which reads the caller from the hello. Clients have no faults. A connection from n1 to n2 carries messages to n2,
 //! and only heartbeats back to n1. So a fault in the *direction* from n1 to n2 affects these messages, and also the
 //! heartbeats on the connection that n2 has opened to n1.
+//!
+//! Faults are planned for the first members. A node that joins later has the faults of one of them: its *place*.
 //!
 //! TCP hides lost packets. So the proxies inject only faults that a program can see in spite of TCP:
 //!
@@ -22,6 +24,7 @@ use std::{
 };
 
 use anyhow::Context;
+use paxos_codec::FRAME_HEADER;
 use paxos_process::NodeId;
 use rand::RngExt;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
@@ -31,7 +34,7 @@ use tokio::{
         TcpListener, TcpStream,
         tcp::{ReadHalf, WriteHalf},
     },
-    runtime::Builder,
+    runtime::{Builder, Handle},
     sync::{mpsc, oneshot, watch},
     time::{sleep, sleep_until},
 };
@@ -63,12 +66,15 @@ impl LinkFaults {
 
 /// The proxies between all nodes, on their own thread. They end when this value is dropped.
 pub struct Network {
-    /// The address at which a node reaches each of its peers.
-    proxies_at: BTreeMap<Direction, SocketAddr>,
+    proxies_at: BTreeMap<NodeId, SocketAddr>,
+    /// The first members.
+    places: Vec<NodeId>,
+    /// The faults between two places. There are none within one place.
     directions: BTreeMap<Direction, watch::Sender<LinkFaults>>,
     /// The current faults, and when each of them ends.
     current: Vec<(Instant, Vec<Direction>, LinkFaults)>,
     chance: Arc<Mutex<Chance>>,
+    runtime: Handle,
     /// The thread of the proxies ends when this is dropped.
     _running: oneshot::Sender<()>,
 }
@@ -80,7 +86,7 @@ struct Chance {
     resets: u64,
 }
 
-/// One proxy: the node to which it connects, and the faults in both directions.
+/// A proxy for one caller: the node to which it connects, and the faults in both directions.
 #[derive(Clone)]
 struct Proxy {
     target: SocketAddr,
@@ -97,37 +103,53 @@ impl Network {
     /// If there are no free ports, or the thread cannot be started.
     pub fn between(members: &BTreeMap<NodeId, SocketAddr>, seed: u64) -> anyhow::Result<Self> {
         let nodes: Vec<NodeId> = members.keys().copied().collect();
-        let directions = directions(&nodes, |_, _| true).into_iter();
+        let directions = directions(&nodes, |_, _| true).into_iter().chain(nodes.iter().map(|node| (*node, *node)));
         let directions: BTreeMap<_, _> = directions.map(|pair| (pair, watch::Sender::default())).collect();
         let chance = Arc::new(Mutex::new(Chance { rng: ChaCha8Rng::seed_from_u64(seed), lost: 0, resets: 0 }));
-        let (mut proxies_at, mut proxies) = (BTreeMap::new(), Vec::new());
-        for &(from, to) in directions.keys() {
-            let listener = listen_beside(|address| members.values().any(|member| *member == address));
-            let listener = listener.context("no port is free")?;
-            listener.set_nonblocking(true)?;
-            proxies_at.insert((from, to), listener.local_addr()?);
-            let (there, back) = (directions[&(from, to)].subscribe(), directions[&(to, from)].subscribe());
-            proxies.push((listener, Proxy { target: members[&to], there, back, chance: Arc::clone(&chance) }));
-        }
         let runtime = Builder::new_current_thread().enable_io().enable_time().build()?;
-        let (running, stopped) = oneshot::channel();
-        thread::Builder::new().name("network".into()).spawn(move || {
-            runtime.block_on(async {
-                for (listener, proxy) in proxies {
-                    let listener = TcpListener::from_std(listener).expect("a runtime with sockets");
-                    tokio::spawn(proxy.serve(listener));
-                }
-                let _ = stopped.await; // the result is always an error
-            });
-        })?;
-        Ok(Self { proxies_at, directions, current: Vec::new(), chance, _running: running })
+        let (handle, (running, stopped)) = (runtime.handle().clone(), oneshot::channel());
+        thread::Builder::new().name("network".into()).spawn(move || drop(runtime.block_on(stopped)))?;
+        let (proxies_at, current) = (BTreeMap::new(), Vec::new());
+        let mut network =
+            Self { proxies_at, places: nodes, directions, current, chance, runtime: handle, _running: running };
+        members.keys().try_for_each(|node| network.add(*node, members))?;
+        Ok(network)
     }
 
-    /// The value of --peers for `node`: its own address, and the addresses of its proxies.
-    pub fn peers_of(&self, node: NodeId, own: SocketAddr) -> String {
-        let others = self.proxies_at.iter().filter(|((from, _), _)| *from == node);
-        let others = others.map(|((_, to), address)| format!("{}={address}", to.0));
-        std::iter::once(format!("{}={own}", node.0)).chain(others).collect::<Vec<_>>().join(",")
+    /// Starts the proxy of `node`, which is one of `members`.
+    ///
+    /// # Errors
+    ///
+    /// If there is no free port.
+    pub fn add(&mut self, node: NodeId, members: &BTreeMap<NodeId, SocketAddr>) -> anyhow::Result<()> {
+        let listener = listen_beside(|address| members.values().any(|member| *member == address));
+        let listener = listener.context("no port is free")?;
+        listener.set_nonblocking(true)?;
+        self.proxies_at.insert(node, listener.local_addr()?);
+        let (target, to) = (members[&node], self.place(node));
+        let faults = |direction| self.directions[&direction].subscribe();
+        let proxy = |(there, back)| Proxy {
+            target,
+            there: faults(there),
+            back: faults(back),
+            chance: Arc::clone(&self.chance),
+        };
+        let peers = (0..NodeId::LIMIT).map(NodeId).map(|peer| (Some(peer), self.place(peer)));
+        let callers = peers.chain([(None, to)]).map(|(caller, from)| (caller, proxy(((from, to), (to, from)))));
+        let _runtime = self.runtime.enter();
+        tokio::spawn(serve(TcpListener::from_std(listener)?, Arc::new(callers.collect())));
+        Ok(())
+    }
+
+    /// The first member whose faults `node` has. With three first members, n4 and n7 have those of n1.
+    pub fn place(&self, node: NodeId) -> NodeId {
+        let shared = self.places[usize::from(node.0.saturating_sub(1)) % self.places.len()];
+        if self.places.contains(&node) { node } else { shared }
+    }
+
+    /// The address at which other nodes reach `node`.
+    pub fn address(&self, node: NodeId) -> SocketAddr {
+        self.proxies_at[&node]
     }
 
     /// Adds faults in these directions. [`end`](Self::end) ends them when it is called at the time `until` or later.
@@ -187,16 +209,35 @@ fn listen_beside(mut taken: impl FnMut(SocketAddr) -> bool) -> io::Result<std::n
     }
 }
 
-impl Proxy {
-    async fn serve(self, listener: TcpListener) {
-        loop {
-            match listener.accept().await {
-                Ok((caller, _)) => drop(tokio::spawn(self.clone().carry(caller))),
-                Err(_) => sleep(Duration::from_millis(10)).await, // too many files are open: try again later
+/// Accepts the connections to one node. `proxies` has the faults for each peer, and for clients.
+async fn serve(listener: TcpListener, proxies: Arc<BTreeMap<Option<NodeId>, Proxy>>) {
+    loop {
+        let Ok((stream, _)) = listener.accept().await else {
+            sleep(Duration::from_millis(10)).await; // too many files are open: try again later
+            continue;
+        };
+        let proxies = Arc::clone(&proxies);
+        tokio::spawn(async move {
+            let mut hello = [0; 1024]; // a caller writes it at once
+            let length = stream.peek(&mut hello).await.unwrap_or(0);
+            if let Some(proxy) = caller(&hello[..length]).and_then(|caller| proxies.get(&caller)) {
+                proxy.clone().carry(stream).await;
             }
-        }
+        });
     }
+}
 
+/// Reads the sender of a hello: a node, or `Some(None)` for a client. `hello.rs` of `paxos-node` has the format.
+fn caller(frame: &[u8]) -> Option<Option<NodeId>> {
+    let (name, rest) = frame.get(FRAME_HEADER + 2..)?.split_first_chunk()?;
+    match rest.get(usize::try_from(u64::from_le_bytes(*name)).ok()?..)?.get(1 + 32..)? {
+        [0, 0, 0, 0, node, ..] => Some(Some(NodeId(*node))),
+        [1 | 2, 0, 0, 0, ..] => Some(None),
+        _ => None,
+    }
+}
+
+impl Proxy {
     /// Carries one connection, until one side or a fault ends it.
     async fn carry(mut self, mut caller: TcpStream) {
         // A connection can open only if both directions work.
@@ -314,11 +355,14 @@ mod tests {
         let listeners = [A, B].map(|node| (node, TcpListener::bind("127.0.0.1:0").unwrap()));
         let members = listeners.iter().map(|(node, at)| (*node, at.local_addr().unwrap())).collect();
         let network = Network::between(&members, 1).unwrap();
-        let caller = TcpStream::connect(network.proxies_at[&(A, B)]).unwrap();
-        let (called, _) = listeners[1].1.accept().unwrap();
+        let mut caller = TcpStream::connect(network.address(B)).unwrap();
+        let hello = [&[0; FRAME_HEADER + 2 + 8 + 1 + 32 + 4][..], &[3]].concat(); // n3 has the place of n1
+        caller.write_all(&hello).unwrap();
+        let (mut called, _) = listeners[1].1.accept().unwrap();
         for end in [&caller, &called] {
             end.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
         }
+        hears(&mut called, &hello);
         (network, caller, called)
     }
 

@@ -68,8 +68,13 @@ impl Plan {
     /// user has named these kinds, and the plan uses all of them.
     pub fn new(seed: u64, nodes: NodeSet, time: Duration, allowed: &BTreeSet<Fault>, by_name: bool) -> Self {
         let mut random = Random { rng: ChaCha8Rng::seed_from_u64(seed), nodes: nodes.iter().collect() };
-        let faults = if by_name { allowed.clone() } else { random.some_of(allowed) };
+        let mut faults = allowed.clone();
+        // Changes of members have random numbers of their own, so they do not affect which other faults a seed selects.
+        let changes =
+            faults.take(&Fault::Members).filter(|_| by_name || ChaCha8Rng::seed_from_u64(!seed).random_ratio(2, 3));
+        let mut faults = if by_name { faults } else { random.some_of(&faults) };
         let kinds: Vec<Fault> = faults.iter().copied().filter(|fault| *fault != Fault::Lie).collect();
+        faults.extend(changes);
         let (mut planned, mut at) = (Vec::new(), CALM);
         while at < time && !kinds.is_empty() {
             let kind = random.one(&kinds);
@@ -149,7 +154,7 @@ impl Random {
                 let about = format!("{often} of 1000 syncs fail");
                 return ("failing disk", about, What::Node(victim, NodeFault::FailingDisk(often)));
             }
-            Fault::Lie => unreachable!("disks lie from the start, so this is not a planned fault"),
+            Fault::Lie | Fault::Members => unreachable!("these last for the whole run, so they are not planned"),
         };
         (kind, about, What::Network(directions, faults))
     }
@@ -233,6 +238,7 @@ mod tests {
         check(Fault::Pause, &["pause"]);
         check(Fault::Disk, &["damage at rest", "failing disk"]);
         check(Fault::Lie, &[]);
+        check(Fault::Members, &[]);
     }
 
     #[test]

@@ -22,11 +22,13 @@ use paxos_server::{
     inspect::{inspect, leader, same_state},
 };
 
-use crate::{nemesis::Nemesis, plan::Plan, verdict::Facts};
+use crate::{changes::Changes, nemesis::Nemesis, plan::Plan, verdict::Facts};
 
 /// A running test. When it is dropped, its processes end.
 pub struct Run {
     nemesis: Nemesis,
+    /// `None` if the plan changes no members.
+    changes: Option<Changes>,
     plan: Plan,
     clients: u64,
     bar: ProgressBar,
@@ -55,7 +57,8 @@ impl Run {
     ) -> anyhow::Result<Self> {
         let nemesis = Nemesis::new(Supervisor::new(cluster, events)?, plan.seed, plan.faults.contains(&Fault::Lie))?;
         let (tell, most_recorded, clock) = (Box::new(tell), u64::MAX, Instant::now());
-        Ok(Self { nemesis, plan, clients, bar, tell, most_recorded, clock })
+        let changes = plan.faults.contains(&Fault::Members).then(|| Changes::new(plan.seed, nemesis.nodes().len()));
+        Ok(Self { nemesis, changes, plan, clients, bar, tell, most_recorded, clock })
     }
 
     /// Executes the whole run, from the start of the nodes to the last check.
@@ -81,6 +84,9 @@ impl Run {
         let power = [Fault::Kill, Fault::Disk, Fault::Lie].iter().any(|fault| self.plan.faults.contains(fault));
         let healed = load.now();
         self.nemesis.heal(power)?;
+        if self.wait("the last change of members", |run| run.nemesis.goal.is_none())?.is_none() {
+            self.nemesis.record.wrong.push("the last change of members did not end".into());
+        }
         self.wait("the nodes to be ready again", |run| run.nemesis.is_whole())?;
         let whole = load.now();
         let decided = self.wait("a write to be acknowledged", |_| whole < load.acknowledged())?;
@@ -109,12 +115,17 @@ impl Run {
                     self.say("", &done);
                 }
             }
+            if let Some(changes) = &mut self.changes
+                && let Some(goal) = changes.begin(&mut self.nemesis, watcher.leader())?
+            {
+                self.say("members", &goal);
+                watcher.watch(self.config());
+            }
             if Duration::from_millis(250) < measured.elapsed() {
                 measured = Instant::now();
                 self.nemesis.measure_all();
             }
-            let soon = Instant::now() + TICK;
-            self.nemesis.next_event(soon)?;
+            self.tick()?;
             self.bar.set_position(begin.elapsed().as_secs());
             self.bar.set_message(format!("{} operations; {}", load.done(), self.nemesis.state()));
         }
@@ -196,10 +207,20 @@ impl Run {
             if interrupts.max(1) < self.nemesis.interrupts {
                 return Err(Interrupted.into());
             }
-            let soon = Instant::now() + TICK;
-            self.nemesis.next_event(soon)?;
+            self.tick()?;
             self.bar.tick();
         }
+    }
+
+    /// Handles the next event of the processes, or waits for a moment.
+    fn tick(&mut self) -> anyhow::Result<()> {
+        self.nemesis.next_event(Instant::now() + TICK)?;
+        if let Some(changes) = &mut self.changes
+            && let Some(voters) = changes.end(&mut self.nemesis)?
+        {
+            self.say("members", &voters);
+        }
+        Ok(())
     }
 
     fn say(&mut self, kind: &str, what: &str) {
@@ -217,16 +238,17 @@ fn bytes(files: &[PathBuf]) -> u64 {
 
 /// Asks the nodes for the leader again and again, on its own thread, until this value is dropped. A paused node delays
 /// each of these requests, and the run must not wait for them.
-struct Watcher(Arc<Mutex<Option<NodeId>>>);
+struct Watcher(Arc<Mutex<(Config, Option<NodeId>)>>);
 
 impl Watcher {
     fn start(config: Config) -> io::Result<Self> {
-        let watcher = Self(Arc::default());
+        let watcher = Self(Arc::new(Mutex::new((config, None))));
         let watched = Arc::downgrade(&watcher.0);
         thread::Builder::new().name("watcher".into()).spawn(move || {
             while let Some(seen) = watched.upgrade() {
+                let config = seen.lock().expect("no thread panics while it holds the lock").0.clone();
                 let found = leader(&inspect(&config, Instant::now() + Duration::from_millis(300)));
-                *seen.lock().expect("no thread panics while it holds the lock") = found;
+                seen.lock().expect("no thread panics while it holds the lock").1 = found;
                 thread::sleep(Duration::from_millis(50));
             }
         })?;
@@ -234,7 +256,12 @@ impl Watcher {
     }
 
     fn leader(&self) -> Option<NodeId> {
-        *self.0.lock().expect("no thread panics while it holds the lock")
+        self.0.lock().expect("no thread panics while it holds the lock").1
+    }
+
+    /// Asks these nodes from now on.
+    fn watch(&self, config: Config) {
+        self.0.lock().expect("no thread panics while it holds the lock").0 = config;
     }
 }
 

@@ -23,12 +23,16 @@ fn held(verdict: &Value, words: &str) -> bool {
 #[test]
 fn a_store_under_all_faults_loses_nothing() {
     let place = tempfile::tempdir().unwrap();
-    let faults = "delay,drop,cut,oneway,kill,pause,disk";
+    let faults = "delay,drop,cut,oneway,kill,pause,disk,members";
     let command = format!("--nodes 3 --seconds 5 --seed 1 --json --faults {faults} --history");
     let history = place.path().join("h.ndjson");
     let verdict = json_of(torture(place.path(), &command).arg(&history));
     assert_eq!(verdict["verdict"], "held");
     assert!(verdict["acknowledged_writes"].as_u64().unwrap() > 0, "{verdict}");
+    assert!(
+        2 <= verdict["counts"]["changes of members"].as_u64().unwrap(),
+        "a new node learns, and then votes: {verdict}"
+    );
     assert!(4 <= verdict["events"].as_array().unwrap().len(), "{verdict}");
     assert!(succeeds(paxos("kv judge").arg(&history)).starts_with("linearizable"));
     fs::remove_file(history).unwrap();

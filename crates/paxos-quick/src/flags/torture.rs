@@ -12,7 +12,8 @@ use paxos_server::{
 ///
 /// The command starts node processes with data on disk, a proxy on every link between two nodes, and clients that write
 /// and read all the time. The seed selects some of these faults: messages are delayed and lost, the network is
-/// partitioned, processes are killed and paused, disks fail, and stored data is damaged.
+/// partitioned, processes are killed and paused, disks fail, stored data is damaged, and nodes are added,
+/// replaced and removed.
 ///
 /// Then all faults end, and the command checks the run. The client history must be linearizable, and no acknowledged
 /// write may be lost. All nodes must have the same state. No node may have ended unexpectedly or used too much memory.
@@ -68,10 +69,28 @@ pub struct Torture {
     pub json: bool,
 }
 
+impl Torture {
+    /// Whether the members can change in this run. A recorded run has only the first nodes.
+    #[must_use]
+    pub const fn may_change_members(&self) -> bool {
+        self.protocol.has_leader() && self.trace.is_none()
+    }
+
+    pub(super) fn check(&self) -> Result<(), String> {
+        let is_valid = self.may_change_members() || !self.faults.contains(&Some(Fault::Members));
+        if is_valid {
+            Ok(())
+        } else {
+            Err("--faults members works only with multi and raft, and not with --trace".into())
+        }
+    }
+}
+
 const EXAMPLES: &str = "Examples:
   paxos torture                                   five nodes for one minute, with a random seed
   paxos torture --nodes 3 --seconds 10 --seed 7 --verbose
   paxos torture --faults kill,pause               only kill and pause nodes
+  paxos torture --faults members,kill,cut         also add, replace and remove nodes
   paxos torture --protocol raft --seconds 20      use Raft; or without a leader: basic or fast
   paxos torture --protocol cas --seconds 20       use registers, without a log
   paxos torture --faults lie,kill --seconds 3     no disk syncs: the verdict must be VIOLATED
@@ -102,4 +121,7 @@ pub enum Fault {
     Disk,
     /// Every disk reports a sync that it has not done. No protocol can tolerate this, so the verdict must be VIOLATED
     Lie,
+    /// Nodes are added, replaced and removed. Only with multi and raft, and not with --trace. A new node has the faults of
+    /// a first one: with five nodes, n6 and n11 have those of n1
+    Members,
 }

@@ -8,6 +8,8 @@ mod demo;
 mod disk;
 mod leases;
 mod local;
+#[cfg(unix)]
+mod members;
 mod place;
 mod registers;
 #[cfg(unix)]
