@@ -40,7 +40,7 @@ fn a_store_loses_nothing_when_all_its_nodes_are_killed(protocol: &str) {
     assert_eq!(fs::read_to_string(&description).unwrap(), described);
     local.stop();
     let uses = format!("uses --protocol {protocol}");
-    for (option, why) in [("--protocol cas", uses.as_str()), ("--nodes 5", "members never change")] {
+    for (option, why) in [("--protocol cas", uses.as_str()), ("--nodes 5", "members` changes them")] {
         ends_with(paxos(&format!("cluster {option} --data")).arg(local.directory()), 2, &[why]);
     }
 }
