@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use paxos_catalogue::StoreNode;
 use paxos_kv::{
     Reply,
-    members::{Configuration, Members, Objection},
+    members::{Configuration, Members, Objection, Report},
 };
 use paxos_messages::Slot;
 use paxos_node::{Counts, Roster};
@@ -76,8 +76,11 @@ impl Following {
         0 < used.members.number
     }
 
-    /// Adds the addresses that the log does not have. So the first change stores the addresses of all nodes.
-    pub(super) fn complete(&self, now: &mut Configuration) {
+    /// Adds the addresses that the log does not have. So the first change stores the addresses of all nodes. Also corrects
+    /// which nodes run: a closed connection shows the end of a node before the leader misses its answers.
+    pub(super) fn complete(&self, report: &mut Report, counts: &Counts) {
+        report.alive = report.alive.intersection(connected(counts).with(self.node));
+        let now = &mut report.configuration;
         for (node, address) in now.nodes().iter().filter_map(|node| Some((node, self.roster.address(node)?))) {
             now.members.addresses.entry(node).or_insert_with(|| address.to_string());
         }
@@ -94,11 +97,14 @@ impl Following {
     /// that the updated nodes are a quorum. They refuse an older node when it returns.
     pub(super) fn objection(&self, counts: &Counts) -> Option<Objection> {
         let quorums = self.first.quorums;
-        let nodes =
-            |understands| quorums.members().iter().filter(move |node| self.roster.understands(*node) == understands);
-        let is_connected = |node: &NodeId| counts.peers.get(node).is_some_and(|peer| peer.connected);
-        let (old, updated): (NodeSet, NodeSet) =
-            (nodes(Some(false)).filter(is_connected).collect(), nodes(Some(true)).collect());
+        let nodes = |understands| {
+            quorums
+                .members()
+                .iter()
+                .filter(|node| self.roster.understands(*node) == Some(understands))
+                .collect::<NodeSet>()
+        };
+        let (old, updated) = (nodes(false).intersection(connected(counts)), nodes(true));
         if !old.is_empty() {
             return Some(Objection::Version(old));
         }
@@ -115,6 +121,10 @@ pub(super) fn say_removed(node: NodeId, format: LogFormat) {
         }
         LogFormat::Json => json!({ "removed": node.to_string() }).to_string(),
     });
+}
+
+fn connected(counts: &Counts) -> NodeSet {
+    counts.peers.iter().filter(|(_, peer)| peer.connected).map(|(node, _)| *node).collect()
 }
 
 const fn version(configuration: &Configuration) -> Version {

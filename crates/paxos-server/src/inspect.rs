@@ -2,13 +2,15 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt, thread,
+    fmt,
+    net::SocketAddr,
+    thread,
     time::{Duration, Instant},
 };
 
 use paxos_kv::{Ask, Reply, client::Config, members::Configuration};
 use paxos_node::{Address, ClientError};
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
 
 use crate::Inspection;
 
@@ -69,18 +71,24 @@ pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Op
         .filter_map(|answer| if let Ok(Reply::Members(report)) = answer { Some(report.configuration) } else { None });
     let newest = all.max_by_key(|now| (now.members.number, now.old.is_none()));
     if let Some(now) = newest.as_ref().filter(|now| 0 < now.members.number) {
-        let until = deadline.min(Instant::now() + PATIENCE);
-        let new = now.nodes().iter().filter(|node| !config.nodes.contains_key(node)).filter_map(|node| {
-            let address: Address = now.members.addresses.get(&node)?.parse().ok()?;
-            Some((node, *address.resolve(until).ok()?.first()?))
-        });
-        let new = Config { nodes: new.collect(), ..config.clone() };
+        let new = Config { nodes: resolved(now, config.nodes.keys().copied().collect(), deadline), ..config.clone() };
         inspected.extend(inspect(&new, deadline));
         config.nodes.extend(new.nodes);
         config.nodes.retain(|node, _| !now.may_stop().contains(*node));
         inspected.retain(|node, _| config.nodes.contains_key(node));
     }
     (inspected, newest)
+}
+
+/// The addresses of the nodes of `now`, except those of the `known` ones. A name that cannot be resolved within a second is
+/// left out.
+pub fn resolved(now: &Configuration, known: NodeSet, deadline: Instant) -> BTreeMap<NodeId, SocketAddr> {
+    let until = deadline.min(Instant::now() + PATIENCE);
+    let resolve = |node| {
+        let address: Address = now.members.addresses.get(&node)?.parse().ok()?;
+        Some((node, *address.resolve(until).ok()?.first()?))
+    };
+    now.nodes().difference(known).iter().filter_map(resolve).collect()
 }
 
 /// Returns the node that reports that it leads. If several nodes do, this is the node with the highest ballot.

@@ -9,7 +9,7 @@ use anyhow::{Context as _, bail, ensure};
 use paxos_kv::{
     Operation, Query,
     client::{ChangeError, Client, Config, Error},
-    members::{Configuration, Objection},
+    members::{Objection, Report},
 };
 use paxos_node::{create_directory, expect_data};
 use paxos_quorums::Quorums;
@@ -35,12 +35,16 @@ impl Settings {
         if self.expect_data {
             expect_data(&self.data, self.id).map_err(anyhow::Error::msg)?;
         }
-        let Some((first, now)) = self.wait_for_leader(stopping)? else { return Ok(false) };
+        let Some((first, Report { configuration: now, progress, .. })) = self.wait_for_leader(stopping)? else {
+            return Ok(false);
+        };
         if now.may_stop().contains(self.id) {
             say_removed(self.id, self.log_format);
             return Ok(false);
         }
-        self.is_new_learner = now.members.learners.contains(self.id);
+        // If the leader believes that this node has some slots, it could make it a voter before it has them again.
+        let had_slots = progress.get(&self.id).is_some_and(|slot| 0 < slot.0);
+        self.is_new_learner = now.members.learners.contains(self.id) && !had_slots;
         ensure!(self.is_new_learner || self.protocol.recalls(), forgotten(self.protocol, self.id, &self.data));
         ensure!(0 < now.members.number, "{} is one of the first members: start it without --join", self.id);
         create_directory(&self.data).with_context(|| format!("cannot create {}", self.data.display()))?;
@@ -49,8 +53,8 @@ impl Settings {
         Ok(true)
     }
 
-    /// Returns the first members, and a configuration that names this node.
-    fn wait_for_leader(&self, stopping: &Stopping) -> anyhow::Result<Option<(Quorums, Configuration)>> {
+    /// Returns the first members, and a report of the leader that names this node.
+    fn wait_for_leader(&self, stopping: &Stopping) -> anyhow::Result<Option<(Quorums, Report)>> {
         let mut nodes = self.roll.as_ref().map(|roll| roll.peers.clone()).unwrap_or_default();
         nodes.extend(self.peers.clone());
         nodes.remove(&self.id);
@@ -78,7 +82,7 @@ impl Settings {
         Ok(None)
     }
 
-    async fn ask_leader(&self, client: &Client) -> Result<Option<(Quorums, String, Configuration)>, ChangeError> {
+    async fn ask_leader(&self, client: &Client) -> Result<Option<(Quorums, String, Report)>, ChangeError> {
         let now = client.members().await?.configuration;
         if !now.nodes().union(now.removed).contains(self.id) {
             return Ok(None);
@@ -90,7 +94,7 @@ impl Settings {
             Err(error) => return Err(error.into()),
         }
         let (first, protocol) = client.founding().await?;
-        Ok(Some((first.quorums, protocol, client.members().await?.configuration)))
+        Ok(Some((first.quorums, protocol, client.members().await?)))
     }
 }
 

@@ -18,18 +18,19 @@ use paxos_messages::Timeouts;
 use paxos_node::{Address, DiskFaults, Key, KnownNodes, Leases};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
-use paxos_text::{MAX_TEXT, read_file};
-use serde::{Deserialize, de::IgnoredAny};
 
 use crate::{
     LogFormat, Protocol,
     args::{self, Member},
-    cluster::{DESCRIPTION, OPTIONS},
     ending,
     following::say_removed,
     lines, logging,
     roll::{MEMBERS, Roll},
 };
+
+mod file;
+
+use file::{WrittenId, in_file, members, or_written, read};
 
 /// The options of a store. What is not given here is looked up in the file.
 #[derive(Default, clap::Args)]
@@ -134,45 +135,6 @@ pub(super) struct Common {
     /// Stop when stdin is closed, so that the node ends together with the program that started it
     #[arg(long)]
     pub(super) stop_with_stdin: bool,
-}
-
-/// The options of a file. Texts have the same form as on the command line.
-#[derive(Default, Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
-struct Written {
-    protocol: Option<Protocol>,
-    id: Option<WrittenId>,
-    #[serde(default)]
-    peers: BTreeMap<String, String>,
-    data: Option<PathBuf>,
-    #[serde(default)]
-    expect_data: bool,
-    listen: Option<String>,
-    quorums: Option<String>,
-    cluster: Option<String>,
-    key: Option<PathBuf>,
-    metrics: Option<String>,
-    heartbeat: Option<String>,
-    election: Option<String>,
-    log_format: Option<LogFormat>,
-    #[serde(default)]
-    thrifty: bool,
-    #[serde(default)]
-    leases: bool,
-    machine: Option<String>,
-    /// [`Roll`] reads this option and the next one.
-    #[serde(rename = "first-members")]
-    _first_members: Option<IgnoredAny>,
-    #[serde(rename = "removed")]
-    _removed: Option<IgnoredAny>,
-}
-
-/// `1` or `"n1"`.
-#[derive(Deserialize)]
-#[serde(untagged, expecting = "expected a number such as 1, or a name such as \"n1\"")]
-enum WrittenId {
-    Number(u8),
-    Name(String),
 }
 
 /// The complete settings of a node.
@@ -369,66 +331,12 @@ impl Settings {
     }
 }
 
-/// Returns the given option, or else the option in the file.
-fn or_written<T, E: std::fmt::Display>(
-    given: Option<T>,
-    name: &str,
-    written: Option<&str>,
-    read: impl Fn(&str) -> Result<T, E>,
-) -> Result<Option<T>, String> {
-    match (given, written) {
-        (None, Some(text)) => read(text).map(Some).map_err(|error| in_file(name, error)),
-        (given, _) => Ok(given),
-    }
-}
-
 /// The log format in `PAXOS_LOG_FORMAT`. It is read here and not by clap. With this variable and `--json`, clap would
 /// report a conflict.
 fn exported_format() -> Result<Option<LogFormat>, String> {
     let exported = env::var("PAXOS_LOG_FORMAT").ok().filter(|format| !format.is_empty());
     let read = |format: String| LogFormat::from_str(&format, true);
     exported.map(read).transpose().map_err(|_| "invalid PAXOS_LOG_FORMAT: expected text or json".into())
-}
-
-fn in_file(name: &str, error: impl std::fmt::Display) -> String {
-    format!("invalid `{name}` in the --config file: {error}")
-}
-
-/// All members of the cluster: those in the options, or else those in the file.
-fn members(given: &[Member], written: &BTreeMap<String, String>) -> Result<BTreeMap<NodeId, Address>, String> {
-    let in_table = || written.iter().map(|(id, address)| format!("{id}={address}").parse::<Member>());
-    let all: Result<Vec<Member>, String> = if given.is_empty() { in_table().collect() } else { Ok(given.to_vec()) };
-    let mut members = BTreeMap::new();
-    for Member { id, address } in all.map_err(|error| in_file("peers", error))? {
-        if members.insert(id, address).is_some() {
-            return Err(format!("--peers names {id} twice"));
-        }
-    }
-    args::check_distinct(&members)?;
-    if members.is_empty() {
-        return Err("no members given: use --peers, PAXOS_PEERS, or a table [peers] in the --config file".into());
-    }
-    Ok(members)
-}
-
-/// Reads a configuration file. If it describes a local cluster, the options of `paxos cluster` are in a second file.
-fn read(file: &Path) -> Result<Written, String> {
-    let text = read_file(file, MAX_TEXT).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
-    let written: Written = toml::from_str(&text)
-        .map_err(|error| format!("{} is not a valid configuration file: {error}", file.display()))?;
-    let options = file.with_file_name(OPTIONS);
-    if file.file_name() != Some(DESCRIPTION.as_ref()) || !options.exists() {
-        return Ok(written);
-    }
-    let options = read(&options)?;
-    Ok(Written {
-        thrifty: options.thrifty || written.thrifty,
-        leases: options.leases || written.leases,
-        metrics: options.metrics.or(written.metrics),
-        heartbeat: options.heartbeat.or(written.heartbeat),
-        election: options.election.or(written.election),
-        ..written
-    })
 }
 
 #[cfg(test)]

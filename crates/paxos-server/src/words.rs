@@ -84,7 +84,7 @@ impl<P: Process<Request = Request, Output = Output>> Answers<P> for Answering {
     fn answered(&mut self, output: Output, tell: &mut dyn FnMut(u64, Reply)) {
         let Output::Answer { token, mut reply } = output else { return };
         if let (Reply::Members(report), Some(members)) = (&mut reply, &self.members) {
-            members.complete(&mut report.configuration);
+            members.complete(report, &self.counts());
         }
         if let (Reply::Status(status), Some(objection)) = (&reply, self.refused.remove(&token)) {
             reply = if status.leads { Reply::Objection(objection) } else { Reply::NotLeader { leader: status.leader } };

@@ -16,11 +16,8 @@ use crate::{
 
 const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored");
 
-fn versions() -> Vec<PathBuf> {
-    let versions: Vec<PathBuf> = fs::read_dir(STORED).unwrap().map(|entry| entry.unwrap().path()).collect();
-    assert!(!versions.is_empty());
-    versions
-}
+/// Each version, and the protocols whose format is new in it.
+const VERSIONS: [(&str, &[&str]); 2] = [("v1", &["multi", "raft", "basic", "fast", "cas"]), ("v2", &["multi", "raft"])];
 
 /// Copies the directory of a cluster, and gives its nodes free ports of this machine.
 fn copy(from: &Path, to: &Path) {
@@ -45,10 +42,11 @@ fn copy(from: &Path, to: &Path) {
 
 #[test]
 fn a_stored_cluster_has_all_its_keys() {
-    for version in versions() {
-        for protocol in ["multi", "raft", "basic", "fast", "cas"] {
+    assert_eq!(fs::read_dir(STORED).unwrap().count(), VERSIONS.len(), "each folder is tested");
+    for (version, protocols) in VERSIONS {
+        for protocol in protocols {
             let mut cluster = Local::not_started();
-            copy(&version.join(protocol), &cluster.directory());
+            copy(&Path::new(STORED).join(version).join(protocol), &cluster.directory());
             cluster.start_again();
             let get = |key: &str| {
                 let (code, stdout, stderr) = cluster.kv(&format!("get {key} --deadline 30s"));
@@ -68,12 +66,10 @@ fn stored_runs_traces_and_histories_can_be_read() {
         let (code, stdout, stderr) = run(paxos(arguments).args(files));
         assert!(code == 0 && (stdout + &stderr).contains(words), "{arguments} {files:?}: {stderr}");
     };
-    for version in versions() {
-        let file = |name: &str| version.join(name);
-        says("trace", &[file("world.run")], "held: every invariant, in 36 choices");
-        let nodes = [1, 2, 3].map(|node| file(&format!("runs/n{node}.run")));
-        says("trace", &nodes, "held: every invariant, in 160 choices");
-        says("judge", &[file("trace.ndjson")], "allowed: ");
-        says("judge", &[file("history.ndjson")], "linearizable: 226 calls on 4 keys");
-    }
+    let file = |name: &str| Path::new(STORED).join("v1").join(name);
+    says("trace", &[file("world.run")], "held: every invariant, in 36 choices");
+    let nodes = [1, 2, 3].map(|node| file(&format!("runs/n{node}.run")));
+    says("trace", &nodes, "held: every invariant, in 160 choices");
+    says("judge", &[file("trace.ndjson")], "allowed: ");
+    says("judge", &[file("history.ndjson")], "linearizable: 226 calls on 4 keys");
 }

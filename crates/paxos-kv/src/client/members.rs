@@ -70,7 +70,9 @@ impl Client {
                 error => error,
             })?;
             watch(&report, None);
-            let objection = match goal.next(&report.configuration) {
+            // The leader checks the change too. But only its report includes which of its connections are closed.
+            let check = |next: Option<Members>| next.iter().try_for_each(|next| report.check(next)).map(|()| next);
+            let objection = match goal.next(&report.configuration).and_then(check) {
                 Ok(None) => return Ok(report),
                 Ok(Some(next)) => {
                     let (change, deadline) = (Ask::Change(Box::new(next)), Instant::now() + self.0.deadline);

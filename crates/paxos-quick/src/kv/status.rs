@@ -75,6 +75,7 @@ impl StatusCommand {
         let (mut named, deadline) = (self.target.find()?, self.target.deadline());
         let (mut inspected, members) = inspect_members(&mut named.config, deadline);
         let config = &named.config;
+        named.silent.retain(|silent, _| config.nodes.values().all(|known| known.to_string() != *silent));
         let behind = behind(config, &mut inspected, deadline);
         let leader = leader(&inspected);
         let warnings = warnings(&named, &inspected, deadline);

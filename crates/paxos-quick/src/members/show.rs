@@ -2,11 +2,14 @@
 
 use std::{fmt::Write as _, process::ExitCode};
 
-use paxos_kv::members::{Configuration, Objection};
+use paxos_kv::{
+    Ask, Reply,
+    members::{Configuration, Objection},
+};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
 use paxos_server::{
-    inspect::{Inspected, ask_all, inspect_members, leader},
+    inspect::{Inspected, ask, inspect, inspect_members, leader, resolved},
     update_members,
 };
 use serde_json::{Value, json};
@@ -30,17 +33,14 @@ pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
         return Err(target.failed(why, false).into());
     };
     // Before the first change, `inspect_members` asks only the nodes that the user has named.
-    for (node, address) in now.members.addresses.iter().filter(|(node, _)| now.nodes().contains(**node)) {
-        config.nodes.extend(address.parse().ok().filter(|_| !inspected.contains_key(node)).map(|at| (*node, at)));
+    if now.members.number == 0 && inspected.len() < now.nodes().len() {
+        config.nodes = resolved(&now, NodeSet::EMPTY, deadline).into_iter().chain(config.nodes).collect();
+        inspected = inspect(&config, deadline);
     }
-    if inspected.len() < config.nodes.len() {
-        inspected = paxos_server::inspect::inspect(&config, deadline);
-    }
+    // A command that was interrupted, or that had no --cluster, has not updated the file.
     if let Some(directory) = target.directory().filter(|_| 0 < now.members.number)
-        && let Some(Ok(paxos_kv::Reply::Founding { members, .. })) =
-            ask_all(&config, running.intersection(now.nodes()).iter().take(1), &paxos_kv::Ask::Founding, deadline)
-                .into_values()
-                .next()
+        && let Some(node) = running.iter().next()
+        && let Ok(Reply::Founding { members, .. }) = ask(&config, node, &Ask::Founding, deadline)
         && let Err(error) = update_members(&directory.join("cluster.toml"), &members.quorums, &now)
     {
         on_stderr(format_args!("warning: {error:#}"));
@@ -81,7 +81,7 @@ fn print(now: &Configuration, inspected: &Inspected, is_json: bool) {
         say(format_args!("Removed, and may be stopped: {}.", names(now.may_stop())));
     }
     if leader.is_none() {
-        say(NO_LEADER);
+        say(format_args!("No node leads. {NO_LEADER}"));
     }
 }
 
@@ -150,7 +150,7 @@ pub(super) fn names(nodes: NodeSet) -> String {
 }
 
 /// What to do without a leader.
-pub(super) const NO_LEADER: &str = "There is no leader, so the members cannot change. If the majority is lost, start enough \
+pub(super) const NO_LEADER: &str = "The members cannot change without a leader. If the majority is lost, start enough \
     voters with their data again: they may have other addresses. If their data is gone, no command repairs the cluster. Read \
     the keys from the remaining nodes, and write them to a new cluster: see \"Changing members\" in the manual.";
 

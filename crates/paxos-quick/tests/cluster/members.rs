@@ -102,7 +102,7 @@ fn the_first_change_replaces_a_dead_machine_by_a_node_that_needs_a_snapshot() {
             std::iter::from_fn(|| replace.line()).find_map(|line| Some(line.split_once("paxos node")?.1.to_owned()));
         let log = place.path().join("log");
         let fourth = || {
-            let mut command = paxos(&format!("node {}", printed.as_ref().unwrap()));
+            let mut command = paxos(&format!("node {}", printed.as_ref().unwrap().replace('\'', "")));
             Guard::spawn(command.current_dir(place.path()).stderr(fs::File::create(&log).unwrap()))
         };
         let logs = |words: &str| eventually(words, || fs::read_to_string(&log).unwrap().contains(words));

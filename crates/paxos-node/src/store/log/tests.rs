@@ -32,6 +32,18 @@ fn records_are_read_in_order_and_a_checkpoint_replaces_them() {
     assert_eq!(open(&directory).1, ["c"]);
 }
 
+/// Earlier versions refuse a log with the entry `Changed`, and only such a log.
+#[test]
+fn a_raised_version_outlasts_restarts_and_checkpoints() {
+    let directory = tempfile::tempdir().unwrap();
+    open(&directory).0.checkpoint(vec!["a".into()]).unwrap();
+    assert!(!open(&directory).0.has_changed);
+    open(&directory).0.raise_version().unwrap();
+    open(&directory).0.checkpoint(vec!["b".into()]).unwrap();
+    let (store, records) = open(&directory);
+    assert!(store.has_changed && records == ["b"]);
+}
+
 /// No record may be lost or repeated if the node appends records and restarts while a checkpoint is written.
 #[test]
 fn a_checkpoint_in_pieces_keeps_the_records_that_are_appended_meanwhile() {

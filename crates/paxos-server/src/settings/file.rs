@@ -1,0 +1,113 @@
+//! The options of a node in the file that --config names.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
+
+use paxos_node::Address;
+use paxos_process::NodeId;
+use paxos_text::{MAX_TEXT, read_file};
+use serde::{Deserialize, de::IgnoredAny};
+
+use crate::{
+    LogFormat, Protocol,
+    args::{self, Member},
+    cluster::{DESCRIPTION, OPTIONS},
+};
+
+/// The options of a file. Texts have the same form as on the command line.
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub(super) struct Written {
+    pub(super) protocol: Option<Protocol>,
+    pub(super) id: Option<WrittenId>,
+    #[serde(default)]
+    pub(super) peers: BTreeMap<String, String>,
+    pub(super) data: Option<PathBuf>,
+    #[serde(default)]
+    pub(super) expect_data: bool,
+    pub(super) listen: Option<String>,
+    pub(super) quorums: Option<String>,
+    pub(super) cluster: Option<String>,
+    pub(super) key: Option<PathBuf>,
+    pub(super) metrics: Option<String>,
+    pub(super) heartbeat: Option<String>,
+    pub(super) election: Option<String>,
+    pub(super) log_format: Option<LogFormat>,
+    #[serde(default)]
+    pub(super) thrifty: bool,
+    #[serde(default)]
+    pub(super) leases: bool,
+    pub(super) machine: Option<String>,
+    /// `roll.rs` reads this option and the next one.
+    #[serde(rename = "first-members")]
+    _first_members: Option<IgnoredAny>,
+    #[serde(rename = "removed")]
+    _removed: Option<IgnoredAny>,
+}
+
+/// `1` or `"n1"`.
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "expected a number such as 1, or a name such as \"n1\"")]
+pub(super) enum WrittenId {
+    Number(u8),
+    Name(String),
+}
+
+/// Returns the given option, or else the option in the file.
+pub(super) fn or_written<T, E: std::fmt::Display>(
+    given: Option<T>,
+    name: &str,
+    written: Option<&str>,
+    read: impl Fn(&str) -> Result<T, E>,
+) -> Result<Option<T>, String> {
+    match (given, written) {
+        (None, Some(text)) => read(text).map(Some).map_err(|error| in_file(name, error)),
+        (given, _) => Ok(given),
+    }
+}
+
+pub(super) fn in_file(name: &str, error: impl std::fmt::Display) -> String {
+    format!("invalid `{name}` in the --config file: {error}")
+}
+
+/// All members of the cluster: those in the options, or else those in the file.
+pub(super) fn members(
+    given: &[Member],
+    written: &BTreeMap<String, String>,
+) -> Result<BTreeMap<NodeId, Address>, String> {
+    let in_table = || written.iter().map(|(id, address)| format!("{id}={address}").parse::<Member>());
+    let all: Result<Vec<Member>, String> = if given.is_empty() { in_table().collect() } else { Ok(given.to_vec()) };
+    let mut members = BTreeMap::new();
+    for Member { id, address } in all.map_err(|error| in_file("peers", error))? {
+        if members.insert(id, address).is_some() {
+            return Err(format!("--peers names {id} twice"));
+        }
+    }
+    args::check_distinct(&members)?;
+    if members.is_empty() {
+        return Err("no members given: use --peers, PAXOS_PEERS, or a table [peers] in the --config file".into());
+    }
+    Ok(members)
+}
+
+/// Reads a configuration file. If it describes a local cluster, the options of `paxos cluster` are in a second file.
+pub(super) fn read(file: &Path) -> Result<Written, String> {
+    let text = read_file(file, MAX_TEXT).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
+    let written: Written = toml::from_str(&text)
+        .map_err(|error| format!("{} is not a valid configuration file: {error}", file.display()))?;
+    let options = file.with_file_name(OPTIONS);
+    if file.file_name() != Some(DESCRIPTION.as_ref()) || !options.exists() {
+        return Ok(written);
+    }
+    let options = read(&options)?;
+    Ok(Written {
+        thrifty: options.thrifty || written.thrifty,
+        leases: options.leases || written.leases,
+        metrics: options.metrics.or(written.metrics),
+        heartbeat: options.heartbeat.or(written.heartbeat),
+        election: options.election.or(written.election),
+        ..written
+    })
+}
