@@ -109,7 +109,8 @@ impl Leader {
                 return Err(if may_be_done { Error::Unknown(why) } else { Error::NotDone(why) });
             }
             sleep(jitter(pause)).await;
-            pause = (2 * pause).min(LONGEST);
+            // A busy node needs relief. But an election ends soon, and the last pause adds to the delay of the request.
+            pause = (pause + if failed.is_busy { pause } else { pause / 4 }).min(LONGEST);
         }
     }
 
@@ -191,7 +192,7 @@ fn jitter(pause: Duration) -> Duration {
 
 /// The pause between two requests for the members.
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
-/// The first pause between two attempts. Each further pause is twice as long.
+/// The first pause between two attempts. Each further pause is longer.
 const SHORTEST: Duration = Duration::from_millis(4);
 /// The longest pause between two attempts.
 const LONGEST: Duration = Duration::from_millis(250);

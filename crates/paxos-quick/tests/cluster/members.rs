@@ -7,8 +7,9 @@ use std::{
     thread,
 };
 
-use paxos_kv::client::blocking::Client;
+use paxos_kv::client::{Config, NodeId, blocking::Client};
 use serde_json::{Value, json};
+use tempfile::TempDir;
 
 use crate::{
     local::Local,
@@ -73,59 +74,77 @@ fn three_become_five_and_all_first_nodes_leave_while_a_client_writes() {
     }
 }
 
-/// The leader has never heard from n3, so it cannot know its version.
+/// A new node that is started with the command that `paxos members` has printed.
+struct Joiner {
+    address: String,
+    command: String,
+    place: TempDir,
+    running: Option<Guard>,
+}
+
+impl Joiner {
+    /// Runs `paxos members` to its end. `arguments` end with the ID of the new node.
+    fn of(cluster: &Cluster, arguments: &str) -> Self {
+        let address = Cluster::new().addresses.into_iter().find(|free| !cluster.addresses.contains(free)).unwrap();
+        let to = &cluster.addresses[0];
+        let mut members = Guard::spawn(&mut paxos(&format!("members {arguments}={address} --deadline 20s --to {to}")));
+        let printed = |line: String| Some(line.split_once("paxos node")?.1.replace('\'', ""));
+        let command = std::iter::from_fn(|| members.line()).find_map(printed).unwrap();
+        let mut joiner = Self { address, command, place: tempfile::tempdir().unwrap(), running: None };
+        joiner.start();
+        assert_eq!(members.exit_code(), Some(0));
+        joiner
+    }
+
+    fn start(&mut self) {
+        let (mut node, log) =
+            (paxos(&format!("node {}", self.command)), fs::File::create(self.place.path().join("log")));
+        self.running = Some(Guard::spawn(node.current_dir(&self.place).stderr(log.unwrap())));
+    }
+
+    fn logs(&self, words: &str) {
+        eventually(words, || fs::read_to_string(self.place.path().join("log")).unwrap().contains(words));
+    }
+
+    /// Starts the node again with the same options, but with an empty directory.
+    fn lose(&mut self, data: &str) {
+        self.running = None;
+        fs::remove_dir_all(self.place.path().join(data)).unwrap();
+        self.start();
+    }
+}
+
 #[test]
-fn the_first_change_replaces_a_dead_machine_by_a_node_that_needs_a_snapshot() {
+fn a_dead_machine_is_replaced_and_new_nodes_get_a_snapshot_or_lose_their_disk() {
     for protocol in ["multi", "raft"] {
         let mut cluster = Cluster::store(protocol);
         assert!([1, 2].into_iter().all(|node| cluster.start_as(node, founding)));
         answered(&mut cluster.kv("put colour blue"));
-        let client = Client::new(paxos_kv::client::Config::new(
-            [1, 2]
-                .map(|node| (paxos_process::NodeId(node), cluster.addresses[usize::from(node - 1)].parse().unwrap()))
-                .into(),
-            "paxos".into(),
-        ));
-        let (client, large) = (client.unwrap(), vec![7; 200_000]);
-        (0..LARGE).for_each(|_| eventually("a large write", || client.put("large", large.clone()).is_ok()));
         assert!(!cluster.data(1).join("members.toml").exists(), "nothing new is stored before the first change");
-
-        let (place, address) = (
-            tempfile::tempdir().unwrap(),
-            Cluster::new().addresses.into_iter().find(|free| !cluster.addresses.contains(free)).unwrap(),
-        );
-        let mut replace = Guard::spawn(&mut paxos(&format!(
-            "members replace 3 4={address} --deadline 20s --to {}",
-            cluster.addresses[0]
-        )));
-        let printed =
-            std::iter::from_fn(|| replace.line()).find_map(|line| Some(line.split_once("paxos node")?.1.to_owned()));
-        let log = place.path().join("log");
-        let fourth = || {
-            let mut command = paxos(&format!("node {}", printed.as_ref().unwrap().replace('\'', "")));
-            Guard::spawn(command.current_dir(place.path()).stderr(fs::File::create(&log).unwrap()))
-        };
-        let logs = |words: &str| eventually(words, || fs::read_to_string(&log).unwrap().contains(words));
-        let running = fourth();
-        assert_eq!(replace.exit_code(), Some(0));
-        logs("has installed a snapshot");
+        // The leader has never heard from n3, so it cannot know its version.
+        let mut fourth = Joiner::of(&cluster, "replace 3 4");
 
         // Only its peers can tell n3 that it was removed.
         assert!(cluster.start_as(3, founding));
         assert_eq!(cluster.node(3).exit_code(), Some(0));
         assert!(cluster.node(3).line().unwrap().starts_with("n3 was removed from the cluster"));
 
-        // n1 has its first options, and n4 is the only other node that runs.
+        // The log is compacted after 8 MiB.
+        let config = Config::new([(NodeId(4), fourth.address.parse().unwrap())].into(), "paxos".into());
+        let client = Client::new(config).unwrap();
+        (0..50).for_each(|_| eventually("a large write", || client.put("large", vec![7; 200_000]).is_ok()));
+        let fifth = Joiner::of(&cluster, "add --learner 5");
+        fifth.logs("has installed a snapshot");
+
+        // n1 has its first options, and n4 is the only other voter that runs.
         [1, 2].into_iter().for_each(|node| cluster.kill(node));
         assert!(cluster.start_as(1, with("--expect-data")));
-        assert_eq!(answered(&mut paxos(&format!("kv get colour --deadline 20s --to {address}"))), "blue\n");
+        assert_eq!(answered(&mut paxos(&format!("kv get colour --deadline 20s --to {}", fifth.address))), "blue\n");
         assert!(cluster.start(2));
 
-        // n4 has voted. So without its disk, it must not start as a new node, although it has the same options.
-        drop(running);
-        fs::remove_dir_all(place.path().join("n4")).unwrap();
-        let _running = fourth();
-        logs(if protocol == "multi" { "it votes again" } else { "members replace 4" });
+        // n4 has voted, so it must not start as a new node.
+        fourth.lose("n4");
+        fourth.logs(if protocol == "multi" { "it votes again" } else { "members replace 4" });
     }
 }
 
@@ -135,6 +154,3 @@ fn a_store_without_a_leader_refuses_with_the_reason() {
     let mut add = paxos("members add 4 --deadline 20s --cluster");
     ends_with(add.arg(cluster.directory()), 1, &["only the members of a log with a leader can change"]);
 }
-
-/// After this many large writes, a new node needs a snapshot.
-const LARGE: usize = 100;
