@@ -1,18 +1,12 @@
 //! Tests that this version can read all data that earlier versions have stored. The files are in `tests/stored`, with a
 //! folder for each version of the formats.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::Path};
 
 use paxos_node::free_addresses;
 use paxos_process::NodeSet;
 
-use crate::{
-    local::Local,
-    support::{paxos, run},
-};
+use crate::local::{Local, transcript::follow_in};
 
 const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored");
 
@@ -48,28 +42,13 @@ fn a_stored_cluster_has_all_its_keys() {
             let mut cluster = Local::not_started();
             copy(&Path::new(STORED).join(version).join(protocol), &cluster.directory());
             cluster.start_again();
-            let get = |key: &str| {
-                let (code, stdout, stderr) = cluster.kv(&format!("get {key} --deadline 30s"));
-                assert!(code < 2, "{protocol}: {stderr}");
-                (code == 0).then(|| stdout.trim_end().to_owned())
-            };
-            let held = ["colour", "lock", "empty", "gone"].map(get);
-            let [colour, lock, empty] = ["blue ü, green", "mine", ""].map(|value| Some(value.to_owned()));
-            assert_eq!(held, [colour, lock, empty, None], "{protocol}");
+            println!("{version}: {protocol}");
+            cluster.follow("stored_cluster", &[]);
         }
     }
 }
 
 #[test]
 fn stored_runs_traces_and_histories_can_be_read() {
-    let says = |arguments: &str, files: &[PathBuf], words: &str| {
-        let (code, stdout, stderr) = run(paxos(arguments).args(files));
-        assert!(code == 0 && (stdout + &stderr).contains(words), "{arguments} {files:?}: {stderr}");
-    };
-    let file = |name: &str| Path::new(STORED).join("v1").join(name);
-    says("trace", &[file("world.run")], "held: every invariant, in 36 choices");
-    let nodes = [1, 2, 3].map(|node| file(&format!("runs/n{node}.run")));
-    says("trace", &nodes, "held: every invariant, in 160 choices");
-    says("judge", &[file("trace.ndjson")], "allowed: ");
-    says("judge", &[file("history.ndjson")], "linearizable: 226 calls on 4 keys");
+    follow_in(tempfile::tempdir().unwrap().path(), "stored", &[("STORED", &format!("{STORED}/v1"))]);
 }
