@@ -221,12 +221,7 @@ impl<V: Value> Process for Acceptor<V> {
                 self.forget_below(from);
                 self.mute = false;
             }
-            Record::Round(_)
-            | Record::Chosen(..)
-            | Record::Learned(..)
-            | Record::Snapshot(_)
-            | Record::SnapshotAndMembers(..)
-            | Record::Settled(_) => {} // other roles
+            _ => {} // records of other roles
         }
         self.votes.forget_below(self.from);
         self.check_invariants();

@@ -206,7 +206,7 @@ impl<V: Value> Process for Learner<V> {
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Receive { from, message } if self.quorums.members().contains(from) => {
-                self.receive(from, message, out)
+                self.receive(from, message, out);
             }
             Event::Request(Request::Compact { upto, state }) => self.compact(upto, state),
             Event::Receive { .. } | Event::Start | Event::Timeout(_) | Event::Request(_) => {}

@@ -16,6 +16,7 @@
 //! snapshot.
 
 mod display;
+mod heartbeat;
 mod incoming;
 mod observed;
 mod patience;
@@ -25,6 +26,7 @@ mod snapshots;
 use paxos_process::{BulkId, NodeId};
 
 pub use self::{
+    heartbeat::Heartbeat,
     incoming::{Incoming, PART, PARTS, SnapshotPart},
     patience::Patience,
     proposals::Proposals,
@@ -189,22 +191,9 @@ pub enum Message<V> {
 }
 // ANCHOR_END: message
 
-/// Finds the messages that report how far a log is chosen, such as the heartbeats of a leader.
-pub trait Heartbeat {
-    /// If this message is such a report, returns the ballot of the leader, and the first slot that the sender does not
-    /// know to be chosen. `from` is the sender. In a protocol without a leader, the ballot is always the same.
-    fn sign_of_life(&self, from: NodeId) -> Option<(Ballot, Slot)>;
-}
-
 /// The earlier name of [`Heartbeat`].
 #[doc(hidden)]
 pub use Heartbeat as SignOfLife;
-
-impl<V> Heartbeat for Message<V> {
-    fn sign_of_life(&self, _: NodeId) -> Option<(Ballot, Slot)> {
-        if let Self::Heartbeat { ballot, chosen, .. } = self { Some((*ballot, *chosen)) } else { None }
-    }
-}
 
 /// Where a page of a [`Message::Promise`] ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -26,7 +26,7 @@
 //!
 //! # Parts
 //!
-//! - `replica.rs` passes each message to the role that needs it.
+//! - `replica.rs` passes each message to the role that needs it, and `timers.rs` handles the timers.
 //! - `leading.rs` starts and ends the leadership of a node.
 //! - The failure detector and the reads that are not in the log come from `paxos-leader`.
 //! - [`Recovery`] is the recovery of a node that has lost its disk.
@@ -100,6 +100,7 @@ mod proposals;
 mod recovery;
 mod snapshots;
 mod thrifty;
+mod timers;
 
 mod observed;
 

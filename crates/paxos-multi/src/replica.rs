@@ -270,53 +270,6 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    fn timeout(&mut self, timer: Timer, out: &mut Effects<V>) {
-        match timer {
-            Timer::Heartbeat => {
-                let ballot = self.proposer.leads();
-                self.proposer.again(|slot| self.learner.voters(slot, ballot), out);
-                self.reads.tick(out);
-                self.question(out);
-                let whom = self.whom_to_ask();
-                self.learner.fetch_again(whom, out);
-                out.set_timer(Timer::Heartbeat);
-            }
-            Timer::Suspicion => {
-                if self.detector.suspect() {
-                    self.campaign(out);
-                }
-                if let Some((ballot, candidate, from)) = self.unanswered.take() {
-                    self.receive(candidate, Message::Prepare { ballot, from }, out);
-                }
-            }
-            Timer::Lease(lease) => self.reads.end_lease(lease),
-            Timer::Election if self.proposer.leads().is_some() => {
-                let stuck = !self.serves && !self.progress.has_progressed(self.learner.came());
-                if !self.detector.has_quorum(out) || stuck {
-                    self.step_down(out);
-                }
-            }
-            Timer::Election if self.recall.is_some() => {
-                out.set_timer(Timer::Election);
-                self.proposer.stop();
-                self.ask_for_memory(out);
-            }
-            Timer::Election => {
-                let had = self.detector.leader();
-                self.proposer.stop();
-                let (alone, others) = (self.detector.on_election_timeout(out), self.others());
-                if !others.is_empty() && self.may_lead() {
-                    out.send(others, Message::Probe { round: self.detector.round() });
-                }
-                if alone {
-                    self.campaign(out);
-                } else if had.is_some() {
-                    out.emit(Output::Follows { leader: None });
-                }
-            }
-        }
-    }
-
     /// `step` and `replay` are the only functions that change a replica, and both end with this check. It covers what
     /// the parts of a node must agree on. Each part checks its own state.
     pub(crate) fn check_invariants(&self) {
@@ -362,7 +315,7 @@ impl<V: Value> Process for Replica<V> {
                 self.learner.replay(record);
             }
             Record::Chosen(..) | Record::Learned(..) | Record::Snapshot(_) | Record::Settled(_) => {
-                self.learner.replay(record)
+                self.learner.replay(record);
             }
             Record::SnapshotAndMembers(part, members) => self.install(None, part, &members, &mut Effects::new()),
             Record::Forgotten(life) => {

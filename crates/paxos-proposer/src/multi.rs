@@ -14,6 +14,7 @@
 mod election;
 
 mod lead;
+mod voters;
 
 use alloc::vec::Vec;
 
@@ -22,23 +23,16 @@ use paxos_messages::{
     multi::{Effects, Entry, Event, Message, Output, Record, Request, Timer},
 };
 use paxos_process::{NodeId, NodeSet, Process, Value};
-use paxos_quorums::{Joint, Quorums};
+use paxos_quorums::Quorums;
 
-use self::{election::Election, lead::Lead};
+use self::{election::Election, lead::Lead, voters::Voters};
 
 /// The proposer of a log: its current ballot, and the highest ballot that it has used.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Proposer<V> {
     id: NodeId,
-    /// The voters of the slots that are not known to be chosen.
-    quorums: Joint,
-    /// If there are two sets of voters, the first slot of the second one.
-    switch: Option<Slot>,
-    /// The nodes that get the proposals.
-    nodes: NodeSet,
-    /// False if the members can change, and this node does not vote in the first slot that is not known to be chosen.
-    may_propose: bool,
+    voters: Voters,
     /// The maximum number of slots in progress: proposed, but not known to this node to be chosen.
     window: u64,
     /// The highest ballot that this proposer has ever opened. It is recorded, so that no ballot is opened twice.
@@ -72,47 +66,15 @@ impl<V: Value> Proposer<V> {
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums, window: u64) -> Self {
         assert!(window > 0, "a window holds at least one slot");
-        let (nodes, quorums, chosen, stage) = (quorums.members(), Joint::only(quorums), Slot(0), Stage::Idle);
-        Self { id, quorums, switch: None, nodes, may_propose: true, window, opened: None, outbid: None, chosen, stage }
-    }
-
-    /// Call this when the members change. `quorums` are the voters of the first slot that is not known to be chosen, and
-    /// `next` those from a later slot on. `nodes` get the proposals.
-    ///
-    /// An election needs a quorum of both sets, and the leader fills the slots of the first set. It proposes only in
-    /// slots of the first set, and only if it belongs to this set and a quorum of this set has elected it. So after a
-    /// change, call [`open`](Self::open), and call this method again when the slots of the first set are chosen.
-    pub fn set_voters(&mut self, quorums: Quorums, next: Option<(Slot, Quorums)>, nodes: NodeSet) {
-        if let (true, Stage::Leading(lead)) = (quorums != self.quorums.first, &mut self.stage) {
-            lead.spared = NodeSet::EMPTY;
+        Self {
+            id,
+            voters: Voters::new(quorums),
+            window,
+            opened: None,
+            outbid: None,
+            chosen: Slot(0),
+            stage: Stage::Idle,
         }
-        self.quorums = Joint { first: quorums, next: next.map(|(_, next)| next) };
-        (self.switch, self.nodes) = (next.map(|(slot, _)| slot), nodes);
-        self.may_propose = quorums.members().contains(self.id);
-    }
-
-    /// The voters of the slots that are not known to be chosen.
-    #[must_use]
-    pub const fn voters(&self) -> Joint {
-        self.quorums
-    }
-
-    /// The first set of [`voters`](Self::voters) is known to vote in all slots below this one.
-    #[must_use]
-    pub fn known_voters(&self) -> Slot {
-        Slot(self.chosen.0.saturating_add(self.window)).min(self.switch.unwrap_or(Slot::END))
-    }
-
-    /// The nodes that get the proposals.
-    #[must_use]
-    pub const fn nodes(&self) -> NodeSet {
-        self.nodes
-    }
-
-    /// Whether this proposer may propose when it is elected: see [`set_voters`](Self::set_voters).
-    #[must_use]
-    pub const fn may_propose(&self) -> bool {
-        self.may_propose
     }
 
     /// The highest ballot that this proposer has ever opened.
@@ -131,17 +93,6 @@ impl<V: Value> Proposer<V> {
     #[must_use]
     pub const fn is_electing(&self) -> bool {
         matches!(self.stage, Stage::Electing(_))
-    }
-
-    /// The acceptors that have promised the current ballot. After the election, these are the acceptors that elected
-    /// this proposer.
-    #[must_use]
-    pub fn promised_by(&self) -> NodeSet {
-        match &self.stage {
-            Stage::Idle => NodeSet::EMPTY,
-            Stage::Electing(election) => election.complete(),
-            Stage::Leading(lead) => lead.elected_by,
-        }
     }
 
     /// The first slot for new commands. All values that may have been chosen in lower ballots are in slots below it.
@@ -175,7 +126,7 @@ impl<V: Value> Proposer<V> {
         self.opened = Some(ballot);
         self.stage = Stage::Electing(Election::new(self.chosen, needed));
         out.persist(Record::Round(ballot));
-        out.send_after_sync(self.quorums.members(), Message::Prepare { ballot, from: self.chosen });
+        out.send_after_sync(self.voters.quorums.members(), Message::Prepare { ballot, from: self.chosen });
     }
     // ANCHOR_END: open
 
@@ -183,7 +134,7 @@ impl<V: Value> Proposer<V> {
     /// slot on.
     pub fn ask_again(&self, out: &mut Effects<V>) {
         let (Stage::Electing(election), Some(ballot)) = (&self.stage, self.opened) else { return };
-        for acceptor in self.quorums.members().iter() {
+        for acceptor in self.voters.quorums.members().iter() {
             if let Some(from) = election.gap(acceptor) {
                 out.send_after_sync(NodeSet::only(acceptor), Message::Prepare { ballot, from });
             }
@@ -220,9 +171,9 @@ impl<V: Value> Proposer<V> {
             out.send(NodeSet::only(from), Message::Prepare { ballot, from: rest });
         }
         let elected_by = election.complete();
-        if self.quorums.is_phase1(elected_by) && election.needed.is_subset(elected_by) {
+        if self.voters.quorums.is_phase1(elected_by) && election.needed.is_subset(elected_by) {
             let (recovered, chosen) = election.outcome(elected_by);
-            self.stage = Stage::Leading(Lead::new(elected_by, recovered, chosen, self.switch));
+            self.stage = Stage::Leading(Lead::new(elected_by, recovered, chosen, self.voters.switch));
             self.learned(self.chosen, |_| None, out); // there are no proposals to compare yet
         }
     }
@@ -239,7 +190,7 @@ impl<V: Value> Proposer<V> {
     }
 
     fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
-        if !self.quorums.members().contains(from) {
+        if !self.voters.quorums.members().contains(from) {
             return; // only answers of members count
         }
         match message {

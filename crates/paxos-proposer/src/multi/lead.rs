@@ -243,13 +243,6 @@ impl<V: Value> Proposer<V> {
             lead.spared = nodes;
         }
     }
-
-    /// What all proposals have in common. `None` if no ballot was ever opened.
-    pub(super) fn terms(&self) -> Option<Terms> {
-        let is_elected = self.may_propose && self.quorums.first.is_phase1(self.promised_by());
-        let end = if is_elected { self.known_voters() } else { Slot(0) };
-        self.opened.map(|ballot| Terms { ballot, chosen: self.chosen, end, to: self.nodes })
-    }
 }
 
 /// The usual maximum number of proposals that are repeated at one heartbeat.
