@@ -36,13 +36,23 @@ pub enum Objection {
     NoQuorum(NodeSet),
     /// The leader does not know that these nodes run a version that can read changes. The driver finds this out.
     Version(NodeSet),
+    /// The old voters can choose values, but cannot elect a leader without these nodes, which do not answer.
+    NoElection(NodeSet),
 }
 
 impl Objection {
     /// Whether the objection can end without a step of the operator, so that it is worth asking again for some time.
     #[must_use]
     pub const fn may_pass(&self) -> bool {
-        matches!(self, Self::Outdated | Self::InProgress | Self::Behind(_) | Self::NoQuorum(_) | Self::Version(_))
+        matches!(
+            self,
+            Self::Outdated
+                | Self::InProgress
+                | Self::Behind(_)
+                | Self::NoQuorum(_)
+                | Self::Version(_)
+                | Self::NoElection(_)
+        )
     }
 }
 
@@ -58,7 +68,9 @@ impl fmt::Display for Objection {
             Self::Address(node, address) => {
                 write!(f, "{node} is already a member at {address}: a new node needs its own ID and its own address")
             }
-            Self::InvalidAddress(text) => write!(f, "invalid address {text:?}: expected HOST:PORT"),
+            Self::InvalidAddress(text) => {
+                write!(f, "invalid address {text:?}: expected the HOST:PORT at which other nodes reach the node")
+            }
             Self::LastVoter(node) => write!(f, "{node} is the last voter: add another one first"),
             Self::Quorums(why) => write!(f, "the quorums do not fit the new voters: {why}"),
             Self::Behind(node) => write!(f, "{node} has not caught up: check that it runs, and wait"),
@@ -66,6 +78,11 @@ impl fmt::Display for Objection {
                 f,
                 "the new voters would have no quorum, because {nodes} do not answer or are far behind: start or replace \
                  these nodes first"
+            ),
+            Self::NoElection(nodes) => write!(
+                f,
+                "a change needs an election, and with these quorums no leader is elected without {nodes}: start these nodes \
+                 first"
             ),
             Self::Version(nodes) => {
                 write!(f, "{nodes} may run a version that cannot change members: update and start these nodes first")

@@ -64,9 +64,14 @@ impl Report {
             return Err(Objection::Behind(node));
         }
         // A quorum is enough. If all voters had to answer, a dead one could never be replaced.
-        let has_quorum = members.quorums.is_phase1(ready) && members.quorums.is_phase2(ready);
-        if !has_quorum && members.quorums != now.members.quorums {
-            return Err(Objection::NoQuorum(members.voters().difference(ready)));
+        let (old, new) = (now.members.quorums, members.quorums);
+        if old != new && !(new.is_phase1(ready) && new.is_phase2(ready)) {
+            return Err(Objection::NoQuorum(new.members().difference(ready)));
+        }
+        // If old slots remain after the change, the leader fills them in a new ballot. A working leader only shows that
+        // the old voters have a phase-2 quorum.
+        if old != new && 1 < members.window && !old.is_phase1(self.alive) {
+            return Err(Objection::NoElection(old.members().difference(self.alive)));
         }
         Ok(())
     }

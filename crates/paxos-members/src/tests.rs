@@ -115,3 +115,15 @@ fn a_leader_refuses_what_would_stop_the_log() {
     assert_eq!(check("members 2: n1 n3", 9, 0), Err(Objection::NoQuorum(set(&[3]))));
     assert_eq!(check("members 2: n1 n2, window 2", 9, 0), Err(Objection::Window(1)));
 }
+
+/// n3 is dead. n1 alone can choose values, but an election needs all three.
+#[test]
+fn a_change_with_old_slots_needs_an_election_by_the_old_voters() {
+    for (window, expected) in [(64, Err(Objection::NoElection(set(&[3])))), (1, Ok(()))] {
+        let configuration =
+            configuration(&format!("members 0: n1 n2 n3, quorums flexible 3 1, window {window}; since s0"));
+        let report =
+            Report { node: NodeId(1), configuration, learned: Slot(0), progress: [].into(), alive: set(&[1, 2]) };
+        assert_eq!(report.check(&format!("members 1: n1 n2, window {window}").parse().unwrap()), expected);
+    }
+}

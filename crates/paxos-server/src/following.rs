@@ -8,7 +8,7 @@ use paxos_kv::{
     members::{Configuration, Members, Objection, Report},
 };
 use paxos_messages::Slot;
-use paxos_node::{Counts, Roster};
+use paxos_node::{Address, Counts, Roster};
 use paxos_process::{NodeId, NodeSet};
 use serde_json::json;
 use tracing::{info, warn};
@@ -91,12 +91,17 @@ impl Following {
         Reply::Founding { members: Box::new(self.first.clone()), protocol: self.protocol.clone() }
     }
 
-    /// The objection to the first change, if nodes of an older version could get it, or could continue without it.
+    /// The objection to a change that only a real node can have. Nodes must be able to use each address, because they read
+    /// them at each start. And nodes of an older version must neither get the first change nor continue without it.
     ///
     /// A node that is down may have any version. It must not prevent the change, because it may be dead. So it is enough
     /// that the updated nodes are a quorum. They refuse an older node when it returns.
-    pub(super) fn objection(&self, counts: &Counts) -> Option<Objection> {
-        let quorums = self.first.quorums;
+    pub(super) fn objection(&self, next: &Members, counts: &Counts) -> Option<Objection> {
+        let is_invalid = |at: &&String| at.parse::<Address>().ok().is_none_or(|at| at.is_unspecified());
+        if let Some(address) = next.addresses.values().find(is_invalid) {
+            return Some(Objection::InvalidAddress(address.clone()));
+        }
+        let quorums = (next.number == 1).then_some(self.first.quorums)?;
         let nodes = |understands| {
             quorums
                 .members()

@@ -44,7 +44,14 @@ impl Settings {
         }
         // If the leader believes that this node has some slots, it could make it a voter before it has them again.
         let had_slots = progress.get(&self.id).is_some_and(|slot| 0 < slot.0);
-        self.is_new_learner = now.members.learners.contains(self.id) && !had_slots;
+        self.is_new_learner = now.members.learners.contains(self.id);
+        // A recovery would need all voters, and a learner often waits to replace a dead one.
+        ensure!(
+            !(self.is_new_learner && had_slots),
+            "the learner {id} has lost its data: use `paxos members remove {}`, and add this node with a new ID",
+            self.id.0,
+            id = self.id
+        );
         ensure!(self.is_new_learner || self.protocol.recalls(), forgotten(self.protocol, self.id, &self.data));
         ensure!(0 < now.members.number, "{} is one of the first members: start it without --join", self.id);
         create_directory(&self.data).with_context(|| format!("cannot create {}", self.data.display()))?;

@@ -61,8 +61,8 @@ impl<P: Process<Request = Request, Output = Output>> Answers<P> for Answering {
     }
 
     fn ask(&mut self, token: u64, ask: Ask) -> Request {
-        if matches!(&ask, Ask::Change(next) if next.number == 1)
-            && let Some(objection) = self.members.as_ref().and_then(|members| members.objection(&self.counts()))
+        if let Ask::Change(next) = &ask
+            && let Some(objection) = self.members.as_ref().and_then(|members| members.objection(next, &self.counts()))
         {
             self.refused.insert(token, objection);
             return Request::Client { token, ask: Ask::Status };

@@ -84,7 +84,8 @@ impl Client {
             };
             may_be_done |= objection.is_none();
             // The leader can miss a running node for a moment, but not for long.
-            let is_doubt = matches!(objection, Some(Objection::NoQuorum(_) | Objection::Version(_)));
+            let is_doubt =
+                matches!(objection, Some(Objection::NoQuorum(_) | Objection::NoElection(_) | Objection::Version(_)));
             doubted = doubted.or(Some(Instant::now())).filter(|_| is_doubt);
             let is_late = limit <= begin.elapsed();
             let is_certain = doubted.is_some_and(|since| is_late || DOUBT <= since.elapsed());

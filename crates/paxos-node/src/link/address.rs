@@ -34,6 +34,12 @@ pub struct Address {
 type Done = Box<dyn FnOnce(io::Result<Vec<SocketAddr>>) + Send>;
 
 impl Address {
+    /// Whether the host is `0.0.0.0` or `[::]`. A node can listen at such an address, but other machines cannot use it.
+    #[must_use]
+    pub fn is_unspecified(&self) -> bool {
+        self.text.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_unspecified())
+    }
+
     /// The port of the node.
     #[must_use]
     pub fn port(&self) -> u16 {

@@ -39,12 +39,13 @@ impl Own {
     /// Checks that a peer was not removed, and has the same data as before. Returns whether it has sent its data ID.
     pub(crate) fn recognize(&self, peer: NodeId, fields: Option<&Fields>) -> Result<bool, String> {
         let (understands, mut has_id) = (fields.is_some_and(Fields::knows_changes), false);
-        self.roster.iter().try_for_each(|roster| roster.check(peer, understands))?;
         if let Some(known) = &self.known {
             let introduction = fields.map(Fields::introduction).transpose()?.flatten();
             known.recognize(peer, introduction.as_ref())?;
             has_id = introduction.is_some();
         }
+        // This comes second, because a removed node stops. A node of another cluster with the same name must not.
+        self.roster.iter().try_for_each(|roster| roster.check(peer, understands))?;
         self.roster.iter().for_each(|roster| roster.met(peer, understands, fields.and_then(Fields::address)));
         Ok(has_id)
     }

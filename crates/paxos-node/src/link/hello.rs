@@ -99,7 +99,7 @@ impl Fields {
     /// The address of the other node, if it has sent a valid one. Addresses are logged, so only visible text is valid.
     pub(crate) fn address(&self) -> Option<Address> {
         let bytes = self.0.get(&CHANGES).filter(|bytes| bytes.iter().all(u8::is_ascii_graphic))?;
-        str::from_utf8(bytes).ok()?.parse().ok()
+        str::from_utf8(bytes).ok()?.parse().ok().filter(|address: &Address| !address.is_unspecified())
     }
 
     /// Whether the other node knows messages that join several others.

@@ -136,6 +136,9 @@ fn a_dead_machine_is_replaced_and_new_nodes_get_a_snapshot_or_lose_their_disk() 
         let fifth = Joiner::of(&cluster, "add --learner 5");
         fifth.logs("has installed a snapshot");
 
+        let mut add = paxos(&format!("members add 6=0.0.0.0:7 --deadline 20s --to {}", fifth.address));
+        ends_with(&mut add, 1, &["invalid address"]);
+
         // n1 has its first options, and n4 is the only other voter that runs.
         [1, 2].into_iter().for_each(|node| cluster.kill(node));
         assert!(cluster.start_as(1, with("--expect-data")));

@@ -55,7 +55,7 @@ pub(super) fn members(flags: &Members) -> ExitCode {
         let (shown, progress) = shortest_run(Mutant::J1).expect("J1 has a scenario for the checker");
         (shown.is_none(), shown, progress)
     } else {
-        let claim = claims::named("raft-members-crash-short").expect("a claim has this name");
+        let claim = claims::named("raft-members-apart-short").expect("a claim has this name");
         let found = claim.check(None, &Limits::default(), &mut |_| {}).expect("only a state file can fail");
         (matches!(found.verdict, Verdict::Holds), None, found.progress)
     };

@@ -130,8 +130,10 @@ pub fn raft() -> Vec<Claim> {
     let one = asks(&[(1, Campaign), (1, Propose('a'))]);
     let two = asks(&[(1, Campaign), (1, Propose('a')), (1, Propose('b'))]);
     let campaigns = asks(&[(1, Campaign), (2, Campaign)]);
-    let [change, command] = ["members 1: n1 n2", "a"].map(|text| Propose(text.to_owned()));
-    let grows = Bounds { ahead: 1, ..asks(&[(1, Campaign), (1, change), (1, command), (2, Campaign)]) };
+    let changes = |members: &str| {
+        let [change, command] = [members, "a"].map(|text| Propose(text.to_owned()));
+        Joint(one_crash(2, Bounds { ahead: 1, ..asks(&[(1, Campaign), (1, change), (1, command), (2, Campaign)]) }))
+    };
     let claim = |name, setting, bounds, states| Claim::new(name, setting, Raft(bounds), states);
     vec![
         claim("raft-alone-crash-short", short_crash(majority(3)), one_crash(3, alone), 1_688)
@@ -140,7 +142,10 @@ pub fn raft() -> Vec<Claim> {
         claim("raft-crash-short", short_crash(majority(3)), one_crash(3, one), 20_636)
             .about("3-node Raft: 1 leader, 1 command, 1 crash *"),
         claim("raft-two-short", short(majority(3)), two, 118_852).about("3-node Raft: 1 leader, 2 commands *"),
-        Claim::new("raft-members-crash-short", short_crash(majority(2)), Joint(one_crash(2, grows)), 107_761)
+        Claim::new("raft-members-crash-short", short_crash(majority(2)), changes("members 1: n1 n2"), 107_761)
             .about("Raft: n1 adds n2, 1 command, both campaign, 1 crash *"),
+        // Here, the old and the new quorum share no node. So neither set is enough in the joint phase.
+        Claim::new("raft-members-apart-short", short_crash(majority(2)), changes("members 1: n2"), 1)
+            .about("Raft: n2 replaces n1, 1 command, both campaign, 1 crash *"),
     ]
 }
