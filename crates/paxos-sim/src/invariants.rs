@@ -6,7 +6,6 @@
 //!   protects. Its name says which rule was broken.
 
 mod history;
-mod slot_voters;
 mod voters;
 
 use std::{fmt, str::FromStr};
@@ -19,7 +18,7 @@ use history::{HistoryPart, slots};
 
 pub(crate) use history::Delivered;
 pub use history::History;
-pub use slot_voters::SlotVoters;
+pub(crate) use voters::Voters;
 
 // ANCHOR: invariant
 /// A property that all messages and outputs of a run must have.

@@ -71,6 +71,7 @@ mod random;
 #[cfg(feature = "random")]
 mod record;
 mod script;
+mod slot_voters;
 #[cfg(feature = "random")]
 mod trace;
 mod watch;
@@ -85,7 +86,7 @@ pub use bounds::{Bounds, Spent};
 pub use choice::{Choice, ChoiceOf};
 pub use diagram::Diagram;
 pub use golden::golden;
-pub use invariants::{History, Invariant, SlotVoters};
+pub use invariants::{History, Invariant};
 pub use minimise::{Smaller, minimise, minimise_within};
 #[cfg(feature = "random")]
 pub use paxos_run::Recorder;
@@ -93,6 +94,7 @@ pub use paxos_run::{Disk, Loopback, Scriptable, Setting};
 #[cfg(feature = "random")]
 pub use random::{Random, Tally};
 pub use script::{Command, Header, Links, Replayed, Script, ScriptError, Which, write_path};
+pub use slot_voters::SlotVoters;
 #[cfg(feature = "random")]
 pub use trace::Trace;
 pub use watch::{Happening, Packet, Watch};

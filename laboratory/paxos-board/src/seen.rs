@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, VecDeque};
 
 use paxos_messages::{Ballot, Fact, Phase, Slot};
 use paxos_process::{NodeId, NodeSet};
-use paxos_quorums::Quorums;
 use paxos_sim::{Disk, Happening, Packet, Scriptable, SlotVoters, Watch, World};
 use paxos_trace::SpaceTime;
 
@@ -40,7 +39,6 @@ pub(crate) struct Seen<P: Scriptable> {
     chains: BTreeMap<Packet<P::Message>, VecDeque<usize>>,
     /// Whether the message that arrives next is a copy, so that the message itself stays in flight.
     is_copy: bool,
-    quorums: Quorums,
     pub(crate) voters: SlotVoters,
     /// The first node that has proposed a value, and the position of the command.
     pub(crate) proposals: BTreeMap<Proposal<P::Decree>, (NodeId, usize)>,
@@ -117,7 +115,6 @@ impl<P: Scriptable> Seen<P> {
             cost_until_learned: None,
             chains: BTreeMap::new(),
             is_copy: false,
-            quorums: setting.quorums,
             voters,
             proposals: BTreeMap::new(),
             votes: BTreeMap::new(),
@@ -182,11 +179,8 @@ impl<P: Scriptable> Seen<P> {
     /// A sentence that names the voters of `slot`, after a space. Empty if all nodes are voters.
     pub(crate) fn voters_of(&self, slot: Slot) -> String {
         let voters = self.voters.of_slot(slot).members();
-        if voters == self.quorums.members() {
-            String::new()
-        } else {
-            format!(" Only votes of {} count in {slot}.", list(voters))
-        }
+        let are_all = voters.len() == self.nodes.len();
+        if are_all { String::new() } else { format!(" Only votes of {} count in {slot}.", list(voters)) }
     }
 
     fn node(&mut self, node: NodeId) -> &mut Known {
@@ -271,7 +265,7 @@ impl<P: Scriptable> Seen<P> {
                         was_chosen,
                         at: self.steps,
                     };
-                    self.attempts.proposes(made, *quorum, &self.quorums);
+                    self.attempts.proposes(made, *quorum, &self.voters.of_slot(*slot));
                 }
             }
             Fact::Voted { slot, vote } => self.voted(node, *slot, vote.ballot, vote.value.clone()),

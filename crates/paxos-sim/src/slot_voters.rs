@@ -7,8 +7,7 @@ use paxos_messages::{Ballot, Observed, Slot, Vote};
 use paxos_process::NodeSet;
 use paxos_quorums::Quorums;
 
-use super::voters::Voters;
-use crate::World;
+use crate::{World, invariants::Voters};
 
 /// Decides which votes choose a value, in the same way as the invariants.
 #[derive(Clone, Debug)]
