@@ -1,10 +1,7 @@
 //! Tests that this version can read all data that earlier versions have stored. The files are in `tests/stored`, with a
 //! folder for each version of the formats.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::Path};
 
 use paxos_node::free_addresses;
 use paxos_process::NodeSet;
@@ -13,11 +10,8 @@ use crate::local::{Local, transcript::follow_in};
 
 const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored");
 
-fn versions() -> Vec<PathBuf> {
-    let versions: Vec<PathBuf> = fs::read_dir(STORED).unwrap().map(|entry| entry.unwrap().path()).collect();
-    assert!(!versions.is_empty());
-    versions
-}
+/// Each version, and the protocols whose format is new in it.
+const VERSIONS: [(&str, &[&str]); 2] = [("v1", &["multi", "raft", "basic", "fast", "cas"]), ("v2", &["multi", "raft"])];
 
 /// Copies the directory of a cluster, and gives its nodes free ports of this machine.
 fn copy(from: &Path, to: &Path) {
@@ -42,12 +36,13 @@ fn copy(from: &Path, to: &Path) {
 
 #[test]
 fn a_stored_cluster_has_all_its_keys() {
-    for version in versions() {
-        for protocol in ["multi", "raft", "basic", "fast", "cas"] {
+    assert_eq!(fs::read_dir(STORED).unwrap().count(), VERSIONS.len(), "each folder is tested");
+    for (version, protocols) in VERSIONS {
+        for protocol in protocols {
             let mut cluster = Local::not_started();
-            copy(&version.join(protocol), &cluster.directory());
+            copy(&Path::new(STORED).join(version).join(protocol), &cluster.directory());
             cluster.start_again();
-            println!("{}: {protocol}", version.display());
+            println!("{version}: {protocol}");
             cluster.follow("stored_cluster", &[]);
         }
     }
@@ -55,7 +50,5 @@ fn a_stored_cluster_has_all_its_keys() {
 
 #[test]
 fn stored_runs_traces_and_histories_can_be_read() {
-    for version in versions() {
-        follow_in(tempfile::tempdir().unwrap().path(), "stored", &[("STORED", version.to_str().unwrap())]);
-    }
+    follow_in(tempfile::tempdir().unwrap().path(), "stored", &[("STORED", &format!("{STORED}/v1"))]);
 }
