@@ -27,7 +27,6 @@
 //! - `listen` accepts the connections of peers and clients.
 //! - `link` has the handshake and the frames of all connections, and the messages for other nodes.
 //! - `leases` limits the leases of a leader by the settings of all nodes.
-//! - `roster` has the peers of a node whose cluster can change its members.
 //! - `store` is the log on disk. It also has a disk that fails on purpose.
 //! - `stats` counts events, and `metrics` publishes the counters, with the server in `http`.
 //! - `ports` selects free ports for a cluster on one machine.
@@ -180,8 +179,6 @@ mod link;
 
 mod leases;
 
-mod roster;
-
 mod store;
 
 mod hex;
@@ -204,6 +201,7 @@ pub use environment::{Disk, Observer, Outbox};
 #[doc(hidden)]
 pub use fuzzing::{Heard, heard_by_client, heard_by_node};
 pub use leases::Leases;
+pub use link::Roster;
 pub use link::{Address, ClientError, Key, KeyError};
 pub use local::Local;
 pub use metrics::MetricsServer;
@@ -211,6 +209,5 @@ pub use node::{Config, Handle, Node, NodeError, Peers};
 pub use paxos_process::QUIET;
 pub use paxos_wal::{WalError, create_directory, dangling_link, private_file, sync_directory};
 pub use ports::free_addresses;
-pub use roster::Roster;
 pub use stats::{Counts, Measured, PeerCounts, Stats};
 pub use store::{DiskFaults, Faulty, Identity, KnownNodes, Origin, Store, StoreError};

@@ -41,6 +41,7 @@ mod members;
 pub mod output;
 pub mod progress;
 pub mod replay;
+mod voters;
 pub mod worlds;
 
 pub use flags::Lens;

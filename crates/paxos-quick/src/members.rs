@@ -14,8 +14,6 @@ use crate::kv::Target;
 mod change;
 mod show;
 
-pub(crate) use show::{summary, to_json};
-
 /// Show the members of a replicated store, and add, replace or remove nodes while clients work
 ///
 /// This works with Multi-Paxos and Raft. A new node first gets the log as a learner, and votes when it has caught up. Each

@@ -118,16 +118,6 @@ impl Following {
     }
 }
 
-/// Tells the user why this node ends.
-pub(super) fn say_removed(node: NodeId, format: LogFormat) {
-    on_stdout(match format {
-        LogFormat::Text => {
-            format!("{node} was removed from the cluster, and has stopped. Its data is no longer needed")
-        }
-        LogFormat::Json => json!({ "removed": node.to_string() }).to_string(),
-    });
-}
-
 fn connected(counts: &Counts) -> NodeSet {
     counts.peers.iter().filter(|(_, peer)| peer.connected).map(|(node, _)| *node).collect()
 }

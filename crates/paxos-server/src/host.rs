@@ -15,7 +15,7 @@ use paxos_node::{
 use serde_json::json;
 use tracing::{info, warn};
 
-use crate::{LogFormat, cluster, ending::Stopping, following::say_removed, lines, listening, settings::Settings};
+use crate::{LogFormat, cluster, ending::Stopping, lines, listening, logging::say_removed, settings::Settings};
 
 /// A process, its data, and everything else that depends on its protocol.
 pub(super) struct Hosted<P: Subject, A, O> {

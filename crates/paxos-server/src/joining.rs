@@ -19,8 +19,8 @@ use tracing::info;
 use crate::{
     advice::forgotten,
     ending::Stopping,
-    following::say_removed,
     identity::words_with,
+    logging::say_removed,
     roll::{MEMBERS, Roll, update_members},
     settings::Settings,
 };

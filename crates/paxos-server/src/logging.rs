@@ -87,6 +87,16 @@ pub fn is_screen(stream: &impl IsTerminal) -> bool {
     stream.is_terminal() && env::var_os("TERM").is_none_or(|name| name != "dumb")
 }
 
+/// Tells the user why this node ends.
+pub(super) fn say_removed(node: paxos_process::NodeId, format: LogFormat) {
+    crate::lines::on_stdout(match format {
+        LogFormat::Text => {
+            format!("{node} was removed from the cluster, and has stopped. Its data is no longer needed")
+        }
+        LogFormat::Json => serde_json::json!({ "removed": node.to_string() }).to_string(),
+    });
+}
+
 #[cfg(test)]
 mod tests {
     use tracing::Level;

@@ -22,9 +22,8 @@ use paxos_quorums::{Quorums, Rule};
 use crate::{
     LogFormat, Protocol,
     args::{self, Member},
-    ending,
-    following::say_removed,
-    lines, logging,
+    ending, lines, logging,
+    logging::say_removed,
     roll::{MEMBERS, Roll},
 };
 

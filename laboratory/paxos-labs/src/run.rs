@@ -10,7 +10,7 @@ use crate::{
     decide::Message,
     node::Node,
     notes::{self, Fault, listed, named},
-    search::Place,
+    search::{Place, without_header},
 };
 
 /// A run that shows a mistake.
@@ -148,11 +148,6 @@ pub(crate) fn written(header: &Header, about: &str, commands: &str) -> String {
     let fresh =
         || World::new(header.setting(), |id| Node::new(&Rules::CORRECT, id, header.quorums.members().len() as u8));
     write_path(header, about, fresh(), &[]) + commands
-}
-
-/// The lines of a script after its header.
-pub(crate) fn without_header(script: &str) -> &str {
-    script.split_once("\n\n").map_or("", |(_, lines)| lines)
 }
 
 /// The same choices with the correct protocol.

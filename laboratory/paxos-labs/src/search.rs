@@ -6,7 +6,7 @@ use paxos_check::{Limits, Progress, Report, Verdict, check};
 use paxos_process::{NodeId, NodeSet};
 use paxos_sim::{Bounds, ChoiceOf, Disk, Header, Invariant, Loopback, Script, World, write_path};
 
-use crate::{Rules, decide::Request, node::Node, run::without_header};
+use crate::{Rules, decide::Request, node::Node};
 
 /// A small cluster, and the events that can happen in it. `laboratory/paxos-mutants` searches the same ones.
 #[derive(Clone, Copy, Debug)]
@@ -107,4 +107,9 @@ pub(crate) fn replay(place: Place, rules: &'static Rules, text: &str, invariant:
     let replayed = script.replay(place.world(rules), &mut ()).ok()?;
     let is_broken = replayed.violated.iter().any(|(violated, _)| *violated == invariant);
     is_broken.then(|| Broken { place, invariant, commands: script.texts().1.join("\n") + "\n" })
+}
+
+/// The lines of a script after its header.
+pub(crate) fn without_header(script: &str) -> &str {
+    script.split_once("\n\n").map_or("", |(_, lines)| lines)
 }

@@ -14,10 +14,11 @@ use super::{
     frames::{Inbound, framed},
     hello::{Admission, Challenge, Fields, Greeting, Hello, Role},
     key::{Key, random},
+    roster::Roster,
     seal::{Nonce, Proof, Seal, Secret, Side},
 };
 use crate::{
-    Leases, Roster, Stats,
+    Leases, Stats,
     store::{Identity, KnownNodes},
 };
 

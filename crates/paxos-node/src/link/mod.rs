@@ -7,7 +7,7 @@
 //! 4. `outbox` has a queue of messages for each peer, and `outgoing` the connection that sends them. `backoff` has the
 //!    time between two attempts to connect.
 //!
-//! `error` has the errors of all of them.
+//! `roster` has the peers of a node whose cluster can change its members. `error` has the errors of all of them.
 
 mod address;
 mod backoff;
@@ -18,11 +18,13 @@ mod hello;
 mod key;
 mod outbox;
 mod outgoing;
+mod roster;
 mod seal;
 
 pub use address::Address;
 pub use error::ClientError;
 pub use key::{Key, KeyError};
+pub use roster::Roster;
 
 pub(crate) use address::{more_telling, shares};
 pub(crate) use error::ReadError;

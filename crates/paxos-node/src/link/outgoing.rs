@@ -40,8 +40,9 @@ use super::{
     handshake::{Caller, Channel, Own},
     hello::{Fields, Role, is_older},
     outbox::Queue,
+    roster::Roster,
 };
-use crate::{Roster, store::Identity};
+use crate::store::Identity;
 
 /// The settings of one link.
 pub(crate) struct Link {

@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 
 use super::{Target, target::Named};
 use crate::{
-    members,
     output::{Reported, invalid, say, tell},
+    voters,
 };
 
 mod behind;
@@ -85,13 +85,13 @@ impl StatusCommand {
             let nodes: Vec<_> = known.chain(named.silent.iter().map(silent)).collect();
             say(json!({
                 "cluster": config.cluster, "leader": leader.map(|leader| leader.to_string()), "nodes": nodes,
-                "members": members.as_ref().map(members::to_json),
+                "members": members.as_ref().map(voters::to_json),
                 "behind": behind.iter().map(Behind::to_json).collect::<Vec<_>>(),
                 "warnings": warnings.iter().map(Warning::to_json).collect::<Vec<_>>(),
             }));
         } else {
             show(&named, &inspected, leader, &warnings);
-            members.iter().filter(|now| 0 < now.members.number).for_each(|now| say(members::summary(now)));
+            members.iter().filter(|now| 0 < now.members.number).for_each(|now| say(voters::summary(now)));
             behind.iter().for_each(|behind| say(format_args!("{behind}.")));
         }
         let serves = leader.is_some() || is_leaderless(&inspected);

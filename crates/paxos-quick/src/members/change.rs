@@ -16,13 +16,11 @@ use paxos_quorums::Quorums;
 use paxos_server::{Protocol, cluster::LocalCluster, update_members};
 use serde_json::json;
 
-use super::{
-    How, New,
-    show::{NO_LEADER, names, summary, to_json},
-};
+use super::{How, New, show::NO_LEADER};
 use crate::{
     kv::Target,
     output::{self, Reported, called, invalid, on_stderr, quoted, say},
+    voters::{names, summary, to_json},
 };
 
 /// Reaches `goal`, with the node `new` as a member. With `is_member`, this node must be a member already.

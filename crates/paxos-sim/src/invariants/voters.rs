@@ -10,8 +10,6 @@ use paxos_messages::{Ballot, Slot, Vote};
 use paxos_process::{NodeSet, Value};
 use paxos_quorums::Quorums;
 
-use super::history::slots;
-
 /// The changes of members in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Voters<V> {
@@ -69,7 +67,8 @@ impl<V: Value> Voters<V> {
         let mut now = Configuration::first(self.first.as_ref().map_or(*all, |first| first.quorums), 1);
         self.switches.clear();
         for (slot, value, change) in &self.changes {
-            let mut there = slots(votes, (*slot, *slot), |(slot, ..)| *slot).iter();
+            let mut there =
+                votes[votes.partition_point(|(at, ..)| at < slot)..].iter().take_while(|(at, ..)| at == slot);
             let chosen = there.find(|(_, vote, nodes)| {
                 vote.value == *value && self.choose(*slot, vote.ballot, *nodes, all, gives_up_votes)
             });

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, time::Duration};
 use paxos_process::{NodeId, NodeSet};
 use tokio::{sync::watch, time::sleep};
 
-use crate::Address;
+use super::address::Address;
 
 /// The peers of a node, which can change while it runs. Clones share them. Pass it to [`Peers::changing`].
 ///
