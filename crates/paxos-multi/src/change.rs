@@ -143,6 +143,15 @@ impl<V: Value> Replica<V> {
     }
     // ANCHOR_END: settle
 
+    /// Whether the last leader that this node has answered is removed, so that this node need not wait for its lease. That
+    /// leader has ended its lease when it learned the change. If the change was chosen in a higher ballot instead, the
+    /// election of this ballot has waited for the lease.
+    pub(crate) fn has_removed_leader(&self) -> bool {
+        let is_removed =
+            self.followed.zip(self.configuration()).is_some_and(|(led, now)| now.removed.contains(led.node));
+        is_removed && !self.detector.has_just_started()
+    }
+
     /// [`Record::Settled`] relies on the last vote in each slot. But while a slot waits behind a gap, the acceptor can vote
     /// for another value in a higher ballot, which is never chosen. Then the chosen value gets a record of its own.
     pub(crate) fn record_overwritten(&self, before: Slot, out: &mut Effects<V>) {

@@ -29,7 +29,11 @@ impl<V: Value> Replica<V> {
     /// may have a lease. A node that has lost its disk opens its ballot in `recollect`, after all other nodes have
     /// answered.
     pub(crate) fn campaign(&mut self, out: &mut Effects<V>) {
-        if self.recall.is_none() && self.proposer.leads().is_none() && self.may_lead() && self.detector.may_campaign() {
+        if self.recall.is_none()
+            && self.proposer.leads().is_none()
+            && self.may_lead()
+            && (self.has_removed_leader() || self.detector.may_campaign())
+        {
             self.proposer.heard_of(self.acceptor.promised());
             self.open(NodeSet::EMPTY, out);
         }
@@ -40,7 +44,7 @@ impl<V: Value> Replica<V> {
     /// followers need not wait, and a change of members does not stop the log for the time of a lease.
     pub(crate) fn may_promise(&self, candidate: NodeId, ballot: Ballot) -> bool {
         let is_own_leader = self.followed.is_some_and(|led| led.node == candidate && led < ballot);
-        self.detector.may_vote() || is_own_leader && !self.detector.has_just_started()
+        self.detector.may_vote() || is_own_leader && !self.detector.has_just_started() || self.has_removed_leader()
     }
 
     fn open(&mut self, needed: NodeSet, out: &mut Effects<V>) {

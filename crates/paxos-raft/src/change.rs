@@ -105,6 +105,14 @@ impl<V: Value> Replica<V> {
     }
     // ANCHOR_END: change
 
+    /// Whether the leader of this node has reported that its own removal is chosen. It has stepped down in the same step, so
+    /// this node need not wait for its lease.
+    pub(crate) fn has_removed_leader(&self) -> bool {
+        let both = self.detector.leader().zip(self.members.as_ref());
+        let is_removed = both.is_some_and(|(leader, members)| members.at(self.chosen).may_stop().contains(leader));
+        is_removed && !self.detector.has_just_started()
+    }
+
     pub(crate) fn is_voter(&self, node: NodeId) -> bool {
         self.voters().members().contains(node)
     }

@@ -130,7 +130,7 @@ impl<V: Value> Replica<V> {
     // ANCHOR: routing
     fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         if let Message::RequestVote { term, last } = message
-            && !self.detector.may_vote()
+            && !(self.detector.may_vote() || self.has_removed_leader())
         {
             self.unanswered = self.unanswered.max(Some((term, from, last)));
             return;

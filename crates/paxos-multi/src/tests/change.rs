@@ -86,6 +86,15 @@ fn with_leases_only_the_last_leader_gets_a_promise_at_once() {
     }
 }
 
+#[test]
+fn with_leases_only_a_removed_leader_is_replaced_at_once() {
+    for (members, is_promised) in [("members 1: n2 n3", true), ("members 1: n1 n3 n4", false)] {
+        let mut n3 = Node::new(3, true);
+        n3.learns(0, members).hears(b(1, 1), 1).gets(2, Message::Prepare { ballot: b(2, 2), from: Slot(1) });
+        assert_eq!(n3.out.records.contains(&Record::Promised(b(2, 2))), is_promised, "{members}");
+    }
+}
+
 /// The new voters may not know about the change.
 #[test]
 fn an_old_voter_campaigns_until_the_change_is_settled() {
