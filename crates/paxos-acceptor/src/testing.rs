@@ -27,6 +27,13 @@ pub(crate) fn receive<A: Process>(acceptor: &mut A, message: A::Message) -> Answ
     (out.records, messages(out.sends_after_sync), messages(out.sends))
 }
 
+/// The acceptor that these records restore.
+pub(crate) fn restored<A: Process + Default>(records: impl IntoIterator<Item = A::Record>) -> A {
+    let mut acceptor = A::default();
+    records.into_iter().for_each(|record| acceptor.replay(record));
+    acceptor
+}
+
 /// Checks that an acceptor ignores these events in all of these states.
 pub(crate) fn check_ignored<A: Process + Clone + Debug + Eq>(states: &[A], events: &[EventOf<A>])
 where
@@ -52,9 +59,7 @@ pub(crate) fn check_restored<A: Process<Message: Clone, Record: Clone> + Default
             if turn == checkpoint_after {
                 records = acceptor.checkpoint();
             }
-            let mut again = A::default();
-            records.iter().for_each(|record| again.replay(record.clone()));
-            assert_eq!(acceptor, again, "{sequence}");
+            assert_eq!(acceptor, restored(records.clone()), "{sequence}");
         }
     }
 }

@@ -45,10 +45,6 @@ fn ask(world: &mut World<Replica>, id: NodeId, request: Request<char, Edit>) -> 
     make(world, id, &Choice::Request(id, request))
 }
 
-fn fire(world: &mut World<Replica>, id: NodeId) -> Vec<Answer> {
-    make(world, id, &Choice::Fire(id, Timer::Retry))
-}
-
 /// The value in the only answer.
 fn value(outputs: &[Answer]) -> Option<&str> {
     let [Output::Changed { register, .. }] = outputs else { panic!("expected one change: {outputs:?}") };

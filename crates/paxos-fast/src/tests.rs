@@ -1,7 +1,7 @@
 //! Tests that scripts cannot express: the size of quorums, and nodes of two versions. The tests of `paxos-models` measure
 //! the cost of a decision.
 
-use alloc::{vec, vec::Vec};
+use alloc::vec;
 
 use paxos_messages::{
     Ballot, Vote,
@@ -26,19 +26,8 @@ fn replica(id: u8) -> Replica<char> {
     Replica::new(NodeId(id), quorums(3))
 }
 
-fn receive(replica: &mut Replica<char>, from: u8, message: Message<char>) -> Effects<char> {
-    let mut out = Effects::new();
-    replica.step(Event::Receive { from: NodeId(from), message }, &mut out);
-    out
-}
-
-const fn fast_vote(value: char) -> Message<char> {
-    Message::Accepted { ballot: Ballot::FAST, value }
-}
-
-fn world(nodes: u8, disk: Disk) -> World<Replica<char>> {
-    let quorums = quorums(nodes);
-    World::new(Setting { quorums, disk, loopback: Loopback::AtOnce }, |id| Replica::new(id, quorums))
+fn world(quorums: Quorums, loopback: Loopback) -> World<Replica<char>> {
+    World::new(Setting { quorums, disk: Disk::AtOnce, loopback }, |id| Replica::new(id, quorums))
 }
 
 #[test]
@@ -46,7 +35,7 @@ fn only_a_fast_quorum_decides_without_a_timer() {
     for nodes in 1..=5 {
         let quorums = quorums(nodes);
         for up in quorums.members().subsets() {
-            let mut world = world(nodes, Disk::AtOnce);
+            let mut world = world(quorums, Loopback::AtOnce);
             for id in quorums.members().difference(up) {
                 world.apply(&Choice::Crash(id), &mut ());
             }
@@ -81,8 +70,7 @@ fn nodes_of_two_versions_decide_without_a_timer() {
             is_vote && packet.to != COORDINATOR && earlier >> (packet.from.0 - 1) & 1 == 1
         };
         for proposer in quorums.members().iter() {
-            let setting = Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::InFlight };
-            let mut world = World::new(setting, |id| Replica::new(id, quorums));
+            let mut world = world(quorums, Loopback::InFlight);
             world.apply(&Choice::Request(proposer, Request::Propose('a')), &mut ());
             while let Some(packet) = world.network().first() {
                 let choice = if is_lost(packet) { Choice::Drop(0) } else { Choice::Deliver(0) };
@@ -99,7 +87,9 @@ fn nodes_of_two_versions_decide_without_a_timer() {
 /// get this value.
 #[test]
 fn a_proposer_stops_when_its_node_learns_the_value() {
-    for messages in [vec![fast_vote('a'); 3], vec![Message::Learn { value: 'a' }]] {
+    for messages in
+        [vec![Message::Accepted { ballot: Ballot::FAST, value: 'a' }; 3], vec![Message::Learn { value: 'a' }]]
+    {
         let (mut node, mut out) = (replica(1), Effects::new());
         node.step(Event::Request(Request::Propose('a')), &mut Effects::new());
         for (from, message) in (1..).map(NodeId).zip(messages) {
@@ -114,14 +104,14 @@ fn a_proposer_stops_when_its_node_learns_the_value() {
 
 #[test]
 fn one_log_restores_all_roles() {
-    let mut original = replica(1);
-    let mut log = Vec::new();
-    log.append(&mut receive(&mut original, 2, Message::Accept { ballot: Ballot::FAST, value: 'a' }).records);
-    log.append(&mut receive(&mut original, 2, Message::Prepare { ballot: HIGHER }).records);
+    let (mut original, mut out) = (replica(1), Effects::new());
+    for message in [Message::Accept { ballot: Ballot::FAST, value: 'a' }, Message::Prepare { ballot: HIGHER }] {
+        original.step(Event::Receive { from: NodeId(2), message }, &mut out);
+    }
     let vote = Record::Accepted(Vote { ballot: Ballot::FAST, value: 'a' });
-    assert_eq!(log, [Record::Round(NEXT), vote, Record::Promised(HIGHER)]);
-    for records in [log, original.checkpoint()] {
-        let mut again = Replica::new(COORDINATOR, quorums(3));
+    assert_eq!(out.records, [Record::Round(NEXT), vote, Record::Promised(HIGHER)]);
+    for records in [out.records, original.checkpoint()] {
+        let mut again = replica(1);
         records.into_iter().for_each(|record| again.replay(record));
         assert_eq!((again.acceptor(), again.proposer().opened()), (original.acceptor(), Some(NEXT)));
         assert_eq!(again.checkpoint(), original.checkpoint());

@@ -14,12 +14,8 @@ const ME: NodeId = NodeId(1);
 const OTHER: NodeId = NodeId(2);
 const THIRD: NodeId = NodeId(3);
 
-fn members(n: u8) -> NodeSet {
-    NodeSet::first(n)
-}
-
 fn majority(n: u8) -> Quorums {
-    Quorums::majority(members(n)).unwrap()
+    Quorums::majority(NodeSet::first(n)).unwrap()
 }
 
 /// A quorum of willing nodes, including this one, starts exactly one election for each `Probe` or `PreVote`.
@@ -42,12 +38,11 @@ fn a_quorum_of_willing_nodes_starts_one_election() {
 
 #[test]
 fn a_node_that_is_a_quorum_asks_no_other_node() {
-    let mut out = Effects::new();
-    assert!(Detector::new(ME, majority(1)).on_election_timeout(&mut out));
-    let flexible = Quorums::flexible(members(3), 3, 1).unwrap();
-    assert!(!Detector::new(ME, flexible).on_election_timeout(&mut out), "the node cannot elect itself");
-    let flexible = Quorums::flexible(members(3), 1, 3).unwrap();
-    assert!(!Detector::new(ME, flexible).on_election_timeout(&mut out), "the node cannot choose a value alone");
+    let is_alone = |quorums| Detector::new(ME, quorums).on_election_timeout(&mut Effects::new());
+    let flexible = |phase1, phase2| Quorums::flexible(NodeSet::first(3), phase1, phase2).unwrap();
+    assert!(is_alone(majority(1)));
+    assert!(!is_alone(flexible(3, 1)), "the node cannot elect itself");
+    assert!(!is_alone(flexible(1, 3)), "the node cannot choose a value alone");
 }
 
 #[test]
@@ -111,7 +106,9 @@ fn a_vote_for_the_leader_restarts_the_timers() {
 /// At each check, a leader counts only the answers that have arrived since the check before.
 #[test]
 fn a_leader_counts_answers_since_its_last_check() {
-    for (quorums, needed) in [(majority(1), 0), (majority(4), 2), (Quorums::flexible(members(5), 4, 2).unwrap(), 1)] {
+    for (quorums, needed) in
+        [(majority(1), 0), (majority(4), 2), (Quorums::flexible(NodeSet::first(5), 4, 2).unwrap(), 1)]
+    {
         let (mut detector, mut out) = (Detector::new(ME, quorums), Effects::new());
         detector.elected(&mut out);
         for answers in 0..4 {

@@ -225,10 +225,7 @@ mod tests {
             for range in [0..length, length / 3..length / 2, length..length] {
                 let part = bytes.slice(range.clone());
                 assert_eq!((part.as_slice(), part.len()), (&text[range.clone()], range.len()));
-                assert_eq!(
-                    part.slice(0..range.len() / 2).as_slice(),
-                    &text[range.start..range.start + range.len() / 2]
-                );
+                assert_eq!(part.slice(0..range.len() / 2).as_slice(), &part.as_slice()[..range.len() / 2]);
                 let is_shared = core::ptr::eq(part.as_slice().as_ptr(), bytes.as_slice()[range.clone()].as_ptr());
                 assert!(is_shared || length < LARGE, "{range:?} of {length} bytes is a copy");
             }

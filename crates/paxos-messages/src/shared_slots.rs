@@ -233,12 +233,7 @@ mod tests {
                     1 => slots.insert(Slot(first), values[0]),
                     _ => slots.insert_all(Slot(first), &Arc::new(values)),
                 }
-                assert!(
-                    slots
-                        .iter()
-                        .map(|(slot, value)| (slot.0, *value))
-                        .eq(map.iter().map(|(slot, value)| (*slot, *value)))
-                );
+                assert!(slots.iter().eq(map.iter().map(|(slot, value)| (Slot(*slot), value))));
             }
             assert_eq!(slots.end().0, map.last_key_value().map_or(0, |(slot, _)| slot + 1));
             for slot in 0..8 {
@@ -258,12 +253,8 @@ mod tests {
         slots.insert_all(Slot(4), &values);
         slots.forget_below(Slot(5));
         assert!(core::ptr::eq(slots.get(Slot(6)).unwrap(), &raw const values[2]));
-        assert_eq!(
-            slots,
-            slots.iter().fold(SharedSlots::new(), |mut copy, (slot, value)| {
-                copy.insert(slot, *value);
-                copy
-            })
-        );
+        let mut copy = SharedSlots::new();
+        slots.iter().for_each(|(slot, value)| copy.insert(slot, *value));
+        assert_eq!(slots, copy);
     }
 }

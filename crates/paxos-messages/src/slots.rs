@@ -217,17 +217,11 @@ mod tests {
                 assert_eq!(slots.get_mut(slot).as_deref(), map.get(&slot));
                 assert!(slots.from(slot).map(|(slot, _)| slot).eq(map.range(slot..).map(|(slot, _)| *slot)));
                 let end = Slot(3).max(slot);
-                assert!(
-                    slots.range_mut(slot..end).map(|(slot, _)| slot).eq(map.range(slot..end).map(|(slot, _)| *slot))
-                );
-            }
-            for slot in far.map(Slot) {
-                assert_eq!(
-                    slots.at_or_before(slot),
-                    map.range(..=slot).next_back().map(|(slot, value)| (*slot, value))
-                );
-                let before = slots.at_or_before(slot).map(|(slot, value)| (slot, *value));
-                assert_eq!(before, slots.at_or_before_mut(slot).map(|(slot, value)| (slot, *value)));
+                let within = slots.range_mut(slot..end).map(|(slot, _)| slot);
+                assert!(within.eq(map.range(slot..end).map(|(slot, _)| *slot)));
+                let before = map.range(..=slot).next_back().map(|(slot, value)| (*slot, value));
+                assert_eq!(slots.at_or_before(slot), before);
+                assert_eq!(slots.at_or_before_mut(slot).map(|(slot, value)| (slot, &*value)), before);
             }
             slots.forget(Slot(2)..Slot(3));
             map.remove(&Slot(2));

@@ -45,26 +45,19 @@ struct Cluster {
 
 impl Cluster {
     fn new(quorums: Quorums) -> Self {
-        Self::with(quorums, Options { window: WINDOW, ..Options::default() })
+        Self::of(quorums, |id| Replica::new(id, quorums, Options { window: WINDOW, ..Options::default() }))
     }
 
-    fn with(quorums: Quorums, options: Options) -> Self {
-        Self::of(quorums, Disk::AtOnce, |id| Replica::new(id, quorums, options))
-    }
-
-    fn of(quorums: Quorums, disk: Disk, make: impl Fn(NodeId) -> Replica<u64>) -> Self {
-        let world = World::new(Setting { quorums, disk, loopback: Loopback::AtOnce }, make);
+    fn of(quorums: Quorums, make: impl Fn(NodeId) -> Replica<u64>) -> Self {
+        let world = World::new(Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::AtOnce }, make);
         Self { world, outputs: Vec::new(), round: 0, heard: BTreeMap::new() }
     }
 
     fn led_by(quorums: Quorums, leader: NodeId) -> Self {
-        Self::new(quorums).elect(leader)
-    }
-
-    fn elect(mut self, leader: NodeId) -> Self {
-        self.request(leader, Request::Campaign).settle();
-        assert!(self.node(leader).serves());
-        self
+        let mut cluster = Self::new(quorums);
+        cluster.request(leader, Request::Campaign).settle();
+        assert!(cluster.node(leader).serves());
+        cluster
     }
 
     fn node(&self, id: NodeId) -> &Replica<u64> {
@@ -119,33 +112,26 @@ impl Cluster {
     }
 
     /// Whether `command` is chosen within a fixed number of rounds. In each round, every node that accepts requests
-    /// proposes it.
+    /// proposes it. No invariant may be violated.
     fn makes_progress(&mut self, command: u64) -> bool {
-        for _ in 0..40 * self.nodes().count() {
+        let entry = Entry::Command(command);
+        let is_chosen = |output: &Output<u64>| matches!(output, Output::Chosen { value, .. } if *value == entry);
+        let is_made = (0..40 * self.nodes().count()).any(|_| {
             self.tick();
             for id in self.nodes() {
                 if self.node(id).serves() {
                     self.request(id, Request::Propose(command)).settle();
                 }
             }
-            if self.outputs.iter().any(|(_, output)| is_chosen(output, command)) {
-                return true;
-            }
-        }
-        false
+            self.outputs.iter().any(|(_, output)| is_chosen(output))
+        });
+        assert_eq!(self.world.violated(&Invariant::ALL), None);
+        is_made
     }
 
     fn ballots(&self) -> Vec<Option<Ballot>> {
         self.nodes().map(|id| self.node(id).leads()).collect()
     }
-
-    fn check_invariants(&self) {
-        assert_eq!(self.world.violated(&Invariant::ALL), None);
-    }
-}
-
-fn is_chosen(output: &Output<u64>, command: u64) -> bool {
-    matches!(output, Output::Chosen { value: Entry::Command(chosen), .. } if *chosen == command)
 }
 
 /// The linked pairs of `count` nodes. Each bit of `graph` is one pair.
@@ -169,7 +155,6 @@ fn in_every_pattern_of_links_a_quorum_connected_node_leads() {
         let mut cluster = Cluster::led_by(quorums, NodeId(1));
         cluster.world.set_links(works);
         assert_eq!(cluster.makes_progress(7), connected, "{links:?}");
-        cluster.check_invariants();
     }
     assert!(0 < possible && possible < 1 << 10, "{possible}");
 }
@@ -183,7 +168,6 @@ fn settled_leader(cluster: &mut Cluster, works: fn(NodeId, NodeId) -> bool) -> O
     let led = cluster.ballots();
     assert!((8..20).all(|command| cluster.makes_progress(command)));
     assert_eq!(cluster.ballots(), led, "no node replaces the leader");
-    cluster.check_invariants();
     assert_eq!(led.iter().flatten().count(), 1, "earlier leaders have stepped down");
     led.into_iter().flatten().next()
 }
@@ -213,7 +197,6 @@ fn constrained_election() {
     assert!(cluster.makes_progress(7));
     assert!(cluster.node(behind).serves());
     assert!(cluster.node(behind).learner().learned() > Slot(10), "the leader has learned the missed slots");
-    cluster.check_invariants();
 }
 
 /// *Chained*: the links are n1 – n2 – n3, and n3 leads. n1 receives no heartbeats, so it sends a `Probe` to n2. n2
@@ -234,15 +217,13 @@ fn chained() {
 /// both directions.
 #[test]
 fn two_nodes_with_links_in_both_directions_make_progress() {
-    let arrows: Vec<(NodeId, NodeId)> =
-        linked(3, 7).into_iter().flat_map(|(one, two)| [(one, two), (two, one)]).collect();
+    let arrows: Vec<_> = linked(3, 7).into_iter().flat_map(|(one, two)| [(one, two), (two, one)]).collect();
     for graph in 0..1 << 6 {
         let works = |from, to| (0..6).any(|bit| graph >> bit & 1 == 1 && arrows[bit] == (from, to));
         let possible = linked(3, 7).into_iter().any(|(one, two)| works(one, two) && works(two, one));
         let mut cluster = Cluster::led_by(majority(3), NodeId(1));
         cluster.world.set_links(works);
         assert_eq!(cluster.makes_progress(7), possible, "{graph:06b}");
-        cluster.check_invariants();
     }
 }
 
@@ -258,7 +239,6 @@ fn only_a_quorum_makes_progress() {
             (up + 1..=count).for_each(|down| cluster.apply(Choice::Crash(NodeId(down))));
             let enough = phase1.max(phase2) <= up;
             assert_eq!(cluster.makes_progress(7), enough, "{up} of {count} are up, quorums {phase1} and {phase2}");
-            cluster.check_invariants();
         }
     }
 }

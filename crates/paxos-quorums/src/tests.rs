@@ -6,17 +6,12 @@ use alloc::{format, string::ToString, vec::Vec};
 
 use crate::{NoRule, NodeId, NodeSet, QuorumError, Quorums, Rule, Weights};
 
-fn subsets(members: NodeSet) -> Vec<NodeSet> {
-    members.subsets().collect()
-}
-
 /// Whether every phase-1 quorum shares a node with every phase-2 quorum. Each phase must have at least one quorum.
 fn meets(quorums: &Quorums) -> bool {
-    let all = subsets(quorums.members());
-    assert!(quorums.is_phase1(quorums.members()) && quorums.is_phase2(quorums.members()));
-    all.iter()
-        .filter(|one| quorums.is_phase1(**one))
-        .all(|one| all.iter().filter(|two| quorums.is_phase2(**two)).all(|two| !one.intersection(*two).is_empty()))
+    let (all, is_phase2) = (quorums.members(), |two: &NodeSet| quorums.is_phase2(*two));
+    assert!(quorums.is_phase1(all) && quorums.is_phase2(all));
+    let meets_all = |one: NodeSet| all.subsets().filter(is_phase2).all(|two| !one.intersection(two).is_empty());
+    all.subsets().filter(|one| quorums.is_phase1(*one)).all(meets_all)
 }
 
 #[test]
@@ -32,18 +27,16 @@ fn majorities_share_a_node_in_odd_and_even_clusters() {
 #[test]
 fn quorums_by_count_must_share_a_node() {
     for nodes in 1..=6u8 {
-        for phase1 in 0..=nodes + 1 {
-            for phase2 in 0..=nodes + 1 {
-                let reach = (1..=nodes).contains(&phase1) && (1..=nodes).contains(&phase2);
-                match Quorums::flexible(NodeSet::first(nodes), phase1, phase2) {
-                    Ok(quorums) => assert!(reach && meets(&quorums), "{quorums}"),
-                    Err(QuorumError::OutOfReach { .. }) => assert!(!reach),
-                    Err(QuorumError::MayMiss { phase1: one, phase2: two, .. }) => {
-                        assert!(reach && one.intersection(two).is_empty(), "{one} {two}");
-                        assert_eq!((one.len(), two.len()), (phase1.into(), phase2.into()));
-                    }
-                    Err(other) => panic!("{other}"),
+        for (phase1, phase2) in (0..=nodes + 1).flat_map(|one| (0..=nodes + 1).map(move |two| (one, two))) {
+            let reach = (1..=nodes).contains(&phase1) && (1..=nodes).contains(&phase2);
+            match Quorums::flexible(NodeSet::first(nodes), phase1, phase2) {
+                Ok(quorums) => assert!(reach && meets(&quorums), "{quorums}"),
+                Err(QuorumError::OutOfReach { .. }) => assert!(!reach),
+                Err(QuorumError::MayMiss { phase1: one, phase2: two, .. }) => {
+                    assert!(reach && one.intersection(two).is_empty(), "{one} {two}");
+                    assert_eq!((one.len(), two.len()), (phase1.into(), phase2.into()));
                 }
+                Err(other) => panic!("{other}"),
             }
         }
     }
@@ -80,7 +73,8 @@ fn weights_are_accepted_only_if_quorums_share_a_node() {
             let weigh = |set: NodeSet| -> u8 {
                 members.iter().zip(&weights).filter(|(node, _)| set.contains(*node)).map(|(_, weight)| weight).sum()
             };
-            let (all, packed, total) = (subsets(members), Weights::of(weights.clone()).unwrap(), weigh(members));
+            let (all, packed, total) =
+                (Vec::from_iter(members.subsets()), Weights::of(weights.clone()).unwrap(), weigh(members));
             for (phase1, phase2) in (1..=total).flat_map(|one| (1..=total).map(move |two| (one, two))) {
                 // The weight of all members outside `one`: the highest weight of a set that shares no node with `one`.
                 let rest = |one: NodeSet| total - weigh(one);
@@ -120,9 +114,8 @@ fn weights_must_fit_the_members() {
         assert_eq!(weighted(&[2, 1, 1], phase1, phase2), Err(QuorumError::OutOfReach { phase1, phase2, total: 4 }));
     }
     let most = Quorums::weighted(NodeSet::first(16), Weights::of([15; 16]).unwrap(), 121, 120).unwrap();
-    assert!(
-        most.is_phase1(NodeSet::first(9)) && !most.is_phase1(NodeSet::first(8)) && most.is_phase2(NodeSet::first(8))
-    );
+    let (eight, nine) = (NodeSet::first(8), NodeSet::first(9));
+    assert!(most.is_phase1(nine) && !most.is_phase1(eight) && most.is_phase2(eight));
 }
 
 #[test]
@@ -135,7 +128,7 @@ fn a_classic_and_two_fast_quorums_share_a_node() {
     // Fast quorums are refused exactly if a classic quorum and two fast quorums share no node. This loop tries all
     // sizes and all sets.
     for nodes in 1..=5u8 {
-        let all = subsets(NodeSet::first(nodes));
+        let all = Vec::from_iter(NodeSet::first(nodes).subsets());
         let of = |size: u8| all.iter().filter(move |set| set.len() == usize::from(size));
         for (classic, fast) in (1..=nodes).flat_map(|classic| (1..=nodes).map(move |fast| (classic, fast))) {
             let share = |one: &NodeSet, two: &NodeSet| {
@@ -221,12 +214,9 @@ fn rules_can_be_parsed_from_their_text() {
     check("fast", Rule::Fast);
     check("fast:4,3", Rule::FastOf(4, 3));
     check("weighted:4,3:2,1,1,1", Rule::Weighted(4, 3, Weights::of([2, 1, 1, 1]).unwrap()));
-    for wrong in
-        ["", "half", "flexible", "flexible:3", "flexible:3,x", "flexible:3,2,1", "grid:", "majority:2", "fast:3"]
-    {
-        assert!(wrong.parse::<Rule>().is_err(), "{wrong:?}");
-    }
-    for wrong in ["weighted", "weighted:4", "weighted:4,3", "weighted:4,3:0,1", "weighted:4,3:16"] {
+    let counts = ["flexible", "flexible:3", "flexible:3,x", "flexible:3,2,1", "grid:", "majority:2", "fast:3"];
+    let weights = ["weighted", "weighted:4", "weighted:4,3", "weighted:4,3:0,1", "weighted:4,3:16"];
+    for wrong in ["", "half"].into_iter().chain(counts).chain(weights) {
         assert!(wrong.parse::<Rule>().is_err(), "{wrong:?}");
     }
     let most = format!("weighted 9 8:{}1", "1,".repeat(15));

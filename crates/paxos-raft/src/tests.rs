@@ -7,7 +7,7 @@ use alloc::{collections::BTreeSet, string::ToString, vec, vec::Vec};
 
 use paxos_messages::{
     Slot,
-    multi::{Entry, Output, PART, PARTS, Request, Timer},
+    multi::{Entry, PART, PARTS, Request, Timer},
 };
 use paxos_process::{NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
@@ -19,20 +19,15 @@ const LEADER: NodeId = NodeId(1);
 const OTHER: NodeId = NodeId(2);
 const THIRD: NodeId = NodeId(3);
 
-fn members(count: u8) -> NodeSet {
-    NodeSet::first(count)
-}
-
 fn majority(count: u8) -> Quorums {
-    Quorums::majority(members(count)).unwrap()
+    Quorums::majority(NodeSet::first(count)).unwrap()
 }
 
 /// A world in which all disks sync at once, and node 1 leads.
 fn led(quorums: Quorums, options: Options) -> World<Replica<u64>> {
     let setting = Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::AtOnce };
     let mut world = World::new(setting, |id| Replica::new(id, quorums, options));
-    world.apply(&Choice::Request(LEADER, Request::Campaign), &mut ());
-    settle(&mut world);
+    run(&mut world, LEADER, Request::Campaign);
     assert!(world.process(LEADER).serves());
     world
 }
@@ -42,15 +37,9 @@ fn settle(world: &mut World<Replica<u64>>) {
     assert_eq!(world.violated(&Invariant::ALL), None);
 }
 
-fn ask(world: &mut World<Replica<u64>>, id: NodeId, request: Request<u64>) -> Vec<Output<u64>> {
-    let mut outputs = Vec::new();
-    world.apply(&Choice::Request(id, request), &mut outputs);
-    outputs.into_iter().map(|(_, output)| output).collect()
-}
-
 /// Sends a request, and delivers all messages.
 fn run(world: &mut World<Replica<u64>>, id: NodeId, request: Request<u64>) {
-    ask(world, id, request);
+    world.apply(&Choice::Request(id, request), &mut ());
     settle(world);
 }
 
@@ -75,13 +64,9 @@ fn an_election_costs_the_same_for_every_log() {
         fire(&mut world, LEADER, Timer::Heartbeat);
         let mut election = 0;
         let mut watch = |happening: Happening<'_, Replica<u64>>| {
-            let between = |packet: &paxos_sim::Packet<_>| packet.from != packet.to;
-            if let Happening::Sent(packet) = happening
-                && between(packet)
-                && matches!(packet.message, Message::RequestVote { .. } | Message::Vote { .. })
-            {
-                election += 1;
-            }
+            let Happening::Sent(packet) = happening else { return };
+            let elects = matches!(packet.message, Message::RequestVote { .. } | Message::Vote { .. });
+            election += usize::from(elects && packet.from != packet.to);
         };
         world.apply(&Choice::Request(OTHER, Request::Campaign), &mut watch);
         world.stabilize(&mut watch);
@@ -91,8 +76,8 @@ fn an_election_costs_the_same_for_every_log() {
 
 #[test]
 fn only_a_quorum_makes_progress() {
-    let grid = Quorums::grid(members(4), 2).unwrap();
-    for quorums in [majority(3), majority(4), Quorums::flexible(members(5), 4, 2).unwrap(), grid] {
+    let grid = Quorums::grid(NodeSet::first(4), 2).unwrap();
+    for quorums in [majority(3), majority(4), Quorums::flexible(NodeSet::first(5), 4, 2).unwrap(), grid] {
         for up in quorums.members().subsets().filter(|up| up.contains(LEADER)) {
             let mut world = led(quorums, Options::default());
             isolate(&mut world, quorums.members().difference(up));
@@ -112,7 +97,7 @@ fn a_long_snapshot_arrives_in_parts() {
     fire(&mut world, LEADER, Timer::Heartbeat);
     let state: Vec<u8> = (0..PART * (2 * PARTS + 3) + 5).map(|at| (at / PART) as u8).collect();
     for id in [LEADER, OTHER] {
-        ask(&mut world, id, Request::Compact { upto: Slot(2), state: state.clone().into() });
+        run(&mut world, id, Request::Compact { upto: Slot(2), state: state.clone().into() });
     }
     isolate(&mut world, NodeSet::EMPTY);
     let (mut lost, mut rounds) = (BTreeSet::new(), 0);
@@ -121,12 +106,8 @@ fn a_long_snapshot_arrives_in_parts() {
         assert!(rounds < 50, "the transfer makes no progress: {:?}", world.process(THIRD).log().partial());
         world.apply(&Choice::Fire(LEADER, Timer::Heartbeat), &mut ());
         while let Some(packet) = world.network().first() {
-            let is_lost = match &packet.message {
-                Message::InstallSnapshot { part, .. } => {
-                    (part.offset / PART as u64).is_multiple_of(3) && lost.insert(part.offset)
-                }
-                _ => false,
-            };
+            let is_lost = matches!(&packet.message, Message::InstallSnapshot { part, .. }
+                if (part.offset / PART as u64).is_multiple_of(3) && lost.insert(part.offset));
             world.apply(&if is_lost { Choice::Drop(0) } else { Choice::Deliver(0) }, &mut ());
         }
     }
@@ -142,7 +123,7 @@ fn a_long_snapshot_arrives_in_parts() {
 /// A node with leases must take over at once, also from a leader without leases, which goes on sending heartbeats.
 #[test]
 fn a_node_with_leases_does_not_wait_when_the_leader_hands_over() {
-    for leased in [members(3), NodeSet::only(OTHER)] {
+    for leased in [NodeSet::first(3), NodeSet::only(OTHER)] {
         let (quorums, options) = (majority(3), Options::default());
         let setting = Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::AtOnce };
         let mut world = World::new(setting, |id| Replica::new(id, quorums, options).leased(leased.contains(id)));
@@ -159,7 +140,7 @@ fn a_node_with_leases_does_not_wait_when_the_leader_hands_over() {
 /// for n3, and they are connected only to n3. So there is no leader.
 #[test]
 fn a_node_with_a_short_log_cannot_lead() {
-    let all = members(5);
+    let all = NodeSet::first(5);
     let mut world = led(majority(5), Options::default());
     isolate(&mut world, NodeSet::only(THIRD));
     run(&mut world, LEADER, Request::Propose(1));

@@ -6,12 +6,10 @@
 
 use alloc::{vec, vec::Vec};
 
-use paxos_messages::multi::Until;
-
-use paxos_messages::Memory;
+use paxos_messages::{Memory, multi::Until};
 
 use super::*;
-use crate::testing::{SENDER, ballot, check_ignored, check_restored, receive};
+use crate::testing::{SENDER, ballot, check_ignored, check_restored, receive, restored};
 
 /// Three ballots are enough for all cases: a message can have a lower, an equal or a higher ballot than the promise and
 /// the vote of the acceptor.
@@ -40,10 +38,8 @@ fn states() -> Vec<Acceptor<char>> {
             one.iter().for_each(|vote| votes.insert(Slot(1), vote.clone()));
             two.iter().for_each(|vote| votes.insert(Slot(2), vote.clone()));
             let highest = votes.iter().map(|(_, vote)| vote.ballot).max();
-            for voted in [highest, promised] {
-                for mute in [false, true] {
-                    states.push(Acceptor { promised, voted, from: FROM, votes: votes.clone(), mute });
-                }
+            for (voted, mute) in [(highest, false), (highest, true), (promised, false), (promised, true)] {
+                states.push(Acceptor { promised, voted, from: FROM, votes: votes.clone(), mute });
             }
         }
     }
@@ -211,10 +207,7 @@ fn a_checkpoint_restores_every_state() {
     for state in states() {
         let Memory { promised, votes, .. } = state.memory();
         assert_eq!(state.promised(), promised);
-        for slot in (0..4).map(Slot) {
-            let vote = votes.iter().find(|(at, _)| *at == slot).map(|(_, vote)| vote);
-            assert_eq!(state.accepted(slot), vote, "{slot} of {state:?}");
-        }
+        assert!((0..4).map(Slot).filter_map(|slot| Some((slot, state.accepted(slot)?.clone()))).eq(votes), "{state:?}");
     }
     // The learner records which slots are chosen, so the test sets `from` itself. It leaves out states in which the
     // vote with the highest ballot was removed with its slot, because then the checkpoint contains only the promise.
@@ -253,15 +246,11 @@ fn an_acceptor_survives_a_wrong_proposer() {
 #[test]
 #[should_panic(expected = "PromisesOnlyGrow: promised b1.1")]
 fn an_acceptor_refuses_a_log_with_decreasing_promises() {
-    let mut acceptor = Acceptor::<char>::new();
-    acceptor.replay(Record::Promised(BALLOTS[1]));
-    acceptor.replay(Record::Promised(BALLOTS[0]));
+    restored::<Acceptor<char>>([Record::Promised(BALLOTS[1]), Record::Promised(BALLOTS[0])]);
 }
 
 #[test]
 #[should_panic(expected = "PromisesOnlyGrow: voted in b1.1")]
 fn an_acceptor_refuses_a_log_with_a_vote_below_its_promise() {
-    let mut acceptor = Acceptor::new();
-    acceptor.replay(Record::Promised(BALLOTS[1]));
-    acceptor.replay(Record::Accepted(Slot(5), vote(BALLOTS[0], 'a')));
+    restored::<Acceptor<char>>([Record::Promised(BALLOTS[1]), Record::Accepted(Slot(5), vote(BALLOTS[0], 'a'))]);
 }

@@ -4,7 +4,7 @@
 use alloc::{vec, vec::Vec};
 
 use super::*;
-use crate::testing::{SENDER, ballot, check_ignored, check_restored, receive};
+use crate::testing::{SENDER, ballot, check_ignored, check_restored, receive, restored};
 
 /// Four ballots are enough for all cases: a message can have a lower, an equal or a higher ballot than the promise and
 /// the vote of the acceptor.
@@ -16,9 +16,8 @@ fn states() -> Vec<Acceptor<char>> {
     for promised in BALLOTS {
         states.push(Acceptor { promised: Some(promised), accepted: None });
         for ballot in BALLOTS.into_iter().filter(|ballot| *ballot <= promised) {
-            for value in ['a', 'b'] {
-                states.push(Acceptor { promised: Some(promised), accepted: Some(Vote { ballot, value }) });
-            }
+            let voted = |value| Acceptor { promised: Some(promised), accepted: Some(Vote { ballot, value }) };
+            states.extend(['a', 'b'].map(voted));
         }
     }
     states
@@ -90,9 +89,7 @@ fn an_acceptor_ignores_messages_for_other_roles() {
 #[test]
 fn a_checkpoint_restores_every_state() {
     for state in states() {
-        let mut again = Acceptor::new();
-        state.checkpoint().into_iter().for_each(|record| again.replay(record));
-        assert_eq!(again, state);
+        assert_eq!(restored::<Acceptor<char>>(state.checkpoint()), state);
         let Memory { promised, votes, .. } = state.memory();
         assert_eq!((state.promised(), state.accepted()), (promised, votes.first().map(|(_, vote)| vote)));
     }
@@ -107,15 +104,12 @@ fn records_and_checkpoints_restore_the_state() {
 #[test]
 #[should_panic(expected = "PromisesOnlyGrow: promised b1.1")]
 fn an_acceptor_refuses_a_log_with_decreasing_promises() {
-    let mut acceptor = Acceptor::<char>::new();
-    acceptor.replay(Record::Promised(BALLOTS[1]));
-    acceptor.replay(Record::Promised(BALLOTS[0]));
+    restored::<Acceptor<char>>([Record::Promised(BALLOTS[1]), Record::Promised(BALLOTS[0])]);
 }
 
 #[test]
 #[should_panic(expected = "PromisesOnlyGrow: voted in b1.1")]
 fn an_acceptor_refuses_a_log_with_a_vote_below_its_promise() {
-    let mut acceptor = Acceptor::new();
-    acceptor.replay(Record::Promised(BALLOTS[1]));
-    acceptor.replay(Record::Accepted(Vote { ballot: BALLOTS[0], value: 'a' }));
+    let vote = Vote { ballot: BALLOTS[0], value: 'a' };
+    restored::<Acceptor<char>>([Record::Promised(BALLOTS[1]), Record::Accepted(vote)]);
 }

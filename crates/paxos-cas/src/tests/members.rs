@@ -6,10 +6,8 @@ use super::*;
 /// asked at the end. Each step adds or removes one node, and begins when all nodes have finished the last step.
 #[test]
 fn a_chosen_value_survives_every_change_of_acceptors() {
-    let node = NodeId;
     let grow = |from: u8, to: u8| (from..=to).map(NodeSet::first).collect::<Vec<_>>();
-    let shrink =
-        |from: u8, to: u8| (0..=from - to).map(|gone| (gone + 1..=from).map(node).collect()).collect::<Vec<_>>();
+    let shrink = |from: u8, to: u8| (0..=from - to).map(|gone| (gone + 1..=from).map(NodeId).collect()).collect();
     for steps in [grow(1, 5), grow(2, 5), grow(3, 5), shrink(5, 1), shrink(5, 3), shrink(4, 2)] {
         let (first, last): (NodeSet, NodeSet) = (steps[0], steps[steps.len() - 1]);
         for has in first.iter().map(|missing| if first.len() < 3 { first } else { first.without(missing) }) {
@@ -41,8 +39,7 @@ fn a_chosen_value_survives_every_change_of_acceptors() {
 /// node, and if the last change is finished. A late message about an earlier change must have no effect.
 #[test]
 fn acceptors_change_in_single_steps_of_majorities() {
-    let node = NodeId;
-    let nodes = |nodes: &[u8]| nodes.iter().copied().map(node).collect::<NodeSet>();
+    let nodes = |nodes: &[u8]| nodes.iter().copied().map(NodeId).collect::<NodeSet>();
     let five = NodeSet::first(5);
     let (flexible, grid) = (Quorums::flexible(five, 4, 2).unwrap(), Quorums::grid(NodeSet::first(4), 2).unwrap());
     for (quorums, members, refused) in [
@@ -104,7 +101,7 @@ fn a_deleted_value_does_not_return_while_acceptors_change() {
         }
         for id in (0..40).flat_map(|_| four) {
             if !world.timers(id).is_empty() {
-                fire(&mut world, id);
+                make(&mut world, id, &Choice::Fire(id, Timer::Retry));
             }
         }
         for down in four {
@@ -152,10 +149,7 @@ fn proposals_to_former_acceptors_come_too_late() {
     let mut step = |id, request| {
         let mut outputs = Vec::new();
         world.apply(&Choice::Request(id, request), &mut outputs);
-        let in_time = |packet: &Packet<Message<char, Register>>| match packet.message {
-            Message::Accept { ballot, .. } => ballot != late,
-            _ => true,
-        };
+        let in_time = |packet: &Packet<_>| !matches!(packet.message, Message::Accept { ballot, .. } if ballot == late);
         while let Some(next) = world.network().iter().position(in_time) {
             world.apply(&Choice::Deliver(next), &mut outputs);
         }

@@ -23,8 +23,7 @@ fn voters(votes: &Votes, value: char) -> NodeSet {
 fn reports(votes: &Votes, heard: NodeSet) -> Reports<char> {
     let mut reports = Reports::new();
     for id in heard {
-        let vote = votes[usize::from(id.0) - 1].map(|value| Vote { ballot: Ballot::FAST, value });
-        reports.add(id, vote);
+        reports.add(id, votes[usize::from(id.0) - 1].map(|value| Vote { ballot: Ballot::FAST, value }));
     }
     reports
 }
@@ -65,8 +64,7 @@ fn clusters() -> impl Iterator<Item = (Sizes, Quorums)> {
 #[test]
 fn every_classic_quorum_finds_the_chosen_value() {
     for (sizes, quorums) in clusters() {
-        let found = overturned(sizes, |reports| reports.safe(&quorums).copied());
-        assert_eq!(found, None, "{quorums}");
+        assert_eq!(overturned(sizes, |reports| reports.safe(&quorums).copied()), None, "{quorums}");
     }
 }
 
@@ -109,12 +107,9 @@ fn the_safe_value_was_reported() {
     for (Sizes { nodes, .. }, quorums) in clusters().filter(|(sizes, _)| sizes.nodes < 6) {
         for votes in all_votes(nodes, &VALUES[..2]) {
             for heard in quorums.members().subsets().filter(|heard| quorums.is_phase1(*heard)) {
-                let reports = reports(&votes, heard);
-                let is_reported = |value: char| !voters(&votes, value).intersection(heard).is_empty();
-                match reports.safe(&quorums) {
-                    Some(value) => assert!(is_reported(*value)),
-                    None => assert!(!is_reported('a') && !is_reported('b')),
-                }
+                let reported: Vec<char> = heard.iter().filter_map(|id| votes[usize::from(id.0) - 1]).collect();
+                let safe = reports(&votes, heard).safe(&quorums).copied();
+                assert!(safe.map_or(reported.is_empty(), |value| reported.contains(&value)), "{votes:?} {heard}");
             }
         }
     }

@@ -4,8 +4,10 @@ mod catching_up;
 
 use alloc::{collections::VecDeque, vec, vec::Vec};
 
+use chacha20::ChaCha8Rng;
 use paxos_messages::multi::{PART, PARTS, SnapshotPart};
 use paxos_process::{NodeId, Outgoing};
+use rand::{RngExt, SeedableRng};
 
 use super::*;
 use crate::testing::{BALLOTS, ballot, receive, step};
@@ -25,12 +27,22 @@ fn learner() -> Learner<u64> {
     Learner::new(quorums(), 0)
 }
 
+/// The proposal of command n for slot n.
+const fn accept(ballot: Ballot, slot: u64) -> Message<u64> {
+    Message::Accept { ballot, slot: Slot(slot), value: command(slot), chosen: Slot(0) }
+}
+
+/// The leader reports that command n is chosen in slot n, for each of these slots.
+fn learn(learner: &mut Learner<u64>, slots: impl IntoIterator<Item = u64>) {
+    for slot in slots {
+        receive(learner, LEADER, Message::Learn { slot: Slot(slot), value: command(slot) });
+    }
+}
+
 /// A learner that has learned this number of slots, with command n in slot n.
 fn knowing(slots: u64) -> Learner<u64> {
     let mut learner = learner();
-    for slot in 0..slots {
-        receive(&mut learner, LEADER, Message::Learn { slot: Slot(slot), value: command(slot) });
-    }
+    learn(&mut learner, 0..slots);
     assert_eq!(learner.learned(), Slot(slots));
     learner
 }
@@ -44,6 +56,13 @@ fn restored(records: impl IntoIterator<Item = Record<u64>>) -> Learner<u64> {
 
 fn values(learner: &Learner<u64>) -> Vec<Option<Entry<u64>>> {
     (0..learner.learned().0).map(|slot| learner.chosen(Slot(slot)).cloned()).collect()
+}
+
+/// The outputs with which a learner reports all that it knows.
+fn told(learner: &Learner<u64>) -> Vec<Output<u64>> {
+    let mut out = Effects::new();
+    learner.tell(&mut out);
+    out.outputs
 }
 
 fn part(upto: Slot, total: u64, offset: u64, part: &[u8]) -> SnapshotPart {
@@ -77,12 +96,9 @@ fn believable(received: &[&(NodeId, Message<u64>)], slot: Slot) -> Vec<Entry<u64
     });
     let is_chosen = |ballot: Ballot| {
         let vote = Message::Accepted { ballot, slot };
-        let voters: NodeSet =
-            received.iter().filter(|(from, message)| from.0 <= 3 && *message == vote).map(|(from, _)| *from).collect();
-        let marked = received.iter().any(|(_, message)| {
-            matches!(message, Message::Heartbeat { ballot: of, chosen, .. } if *of == ballot && slot < *chosen)
-        });
-        voters.len() >= 2 || marked
+        let voters = (1..=3).filter(|voter| received.contains(&&(NodeId(*voter), vote.clone()))).count();
+        let marked = (slot.0 + 1..=2).any(|mark| received.contains(&&(LEADER, heartbeat(ballot, Slot(mark)))));
+        voters >= 2 || marked
     };
     proposals.filter(|(ballot, _)| is_chosen(*ballot)).map(|(_, value)| value).collect()
 }
@@ -93,11 +109,9 @@ fn a_learner_learns_only_chosen_values_in_slot_order() {
     let (all, mut marks_not_believed, mut exact) = (messages.len(), 0, 0);
     for sequence in 0..all.pow(4) {
         let (mut learner, mut outputs) = (learner(), Vec::new());
-        let mut received = Vec::new();
-        for turn in 0..4_u32 {
-            received.push(&messages[sequence / all.pow(turn) % all]);
-            let (from, message) = received[received.len() - 1].clone();
-            outputs.extend(receive(&mut learner, from, message).outputs);
+        let received = [0, 1, 2, 3].map(|turn| &messages[sequence / all.pow(turn) % all]);
+        for (from, message) in received {
+            outputs.extend(receive(&mut learner, *from, message.clone()).outputs);
         }
         for (slot, output) in (0..).map(Slot).zip(&outputs) {
             let Output::Chosen { slot: of, value } = output else { panic!("{output:?}") };
@@ -105,23 +119,13 @@ fn a_learner_learns_only_chosen_values_in_slot_order() {
             assert!(believable(&received, slot).contains(value), "{slot} {value:?} after {received:?}");
         }
         assert_eq!(learner.learned().0, outputs.len() as u64);
-        let marks = received.iter().filter_map(|(_, message)| match message {
-            Message::Heartbeat { chosen, .. } => Some(*chosen),
-            _ => None,
-        });
-        assert_eq!(learner.is_behind(), marks.max() > Some(learner.learned()), "a marked value is missing");
+        let lacks = |it: &Message<u64>| matches!(it, Message::Heartbeat { chosen, .. } if learner.learned() < *chosen);
+        assert_eq!(learner.is_behind(), received.iter().any(|(_, it)| lacks(it)), "a marked value is missing");
         // With one ballot, the learner must learn all believable values. With two, a proposal in the higher ballot can
         // replace one in the lower ballot.
-        let is_in = |ballot: Ballot| {
-            received.iter().all(|(_, message)| match message {
-                Message::Accept { ballot: of, .. }
-                | Message::Accepted { ballot: of, .. }
-                | Message::Heartbeat { ballot: of, .. } => *of == ballot,
-                _ => false,
-            })
-        };
+        let is_one_ballot = messages.chunks(all / BALLOTS.len()).any(|of| received.iter().all(|it| of.contains(it)));
         let prefix = (0..2).map(Slot).take_while(|slot| !believable(&received, *slot).is_empty()).count();
-        if BALLOTS.into_iter().any(is_in) {
+        if is_one_ballot {
             assert_eq!(outputs.len(), prefix, "{received:?}");
             exact += usize::from(prefix > 0);
         }
@@ -135,14 +139,13 @@ fn a_learner_learns_only_chosen_values_in_slot_order() {
 #[test]
 fn the_mark_of_the_highest_ballot_counts() {
     let [low, high] = BALLOTS;
-    let proposal = Message::Accept { ballot: high, slot: Slot(0), value: command(7), chosen: Slot(0) };
     for messages in [
-        [heartbeat(high, Slot(1)), heartbeat(low, Slot(2)), proposal.clone()],
-        [heartbeat(low, Slot(1)), proposal, heartbeat(high, Slot(1))],
+        [heartbeat(high, Slot(1)), heartbeat(low, Slot(2)), accept(high, 0)],
+        [heartbeat(low, Slot(1)), accept(high, 0), heartbeat(high, Slot(1))],
     ] {
         let mut learner = learner();
         messages.into_iter().for_each(|message| _ = receive(&mut learner, LEADER, message));
-        assert_eq!(values(&learner), [Some(command(7))]);
+        assert_eq!(values(&learner), [Some(command(0))]);
     }
 }
 
@@ -151,11 +154,10 @@ fn the_mark_of_the_highest_ballot_counts() {
 fn a_value_after_a_gap_stays_chosen() {
     for ballot in BALLOTS {
         let mut learner = learner();
-        receive(&mut learner, LEADER, Message::Learn { slot: Slot(1), value: command(1) });
-        let value = command(1);
-        receive(&mut learner, LEADER, Message::Accept { ballot, slot: Slot(1), value, chosen: Slot(0) });
+        learn(&mut learner, [1]);
+        receive(&mut learner, LEADER, accept(ballot, 1));
         receive(&mut learner, LEADER, Message::Accepted { ballot, slot: Slot(1) });
-        receive(&mut learner, LEADER, Message::Learn { slot: Slot(0), value: command(0) });
+        learn(&mut learner, [0]);
         assert_eq!(values(&learner), [Some(command(0)), Some(command(1))]);
     }
 }
@@ -163,14 +165,13 @@ fn a_value_after_a_gap_stays_chosen() {
 #[test]
 fn a_learner_ignores_nodes_that_are_not_members() {
     let mut learner = learner();
-    let stranger = NodeId(9);
     for message in [
         Message::Learn { slot: Slot(0), value: command(1) },
         heartbeat(BALLOTS[1], Slot(5)),
         Message::Fetch { from: Slot(0), partial: None },
         Message::Snapshot(part(Slot(4), 0, 0, &[])),
     ] {
-        assert!(receive(&mut learner, stranger, message).is_empty());
+        assert!(receive(&mut learner, NodeId(9), message).is_empty());
     }
     assert_eq!(learner, self::learner());
 }
@@ -178,18 +179,7 @@ fn a_learner_ignores_nodes_that_are_not_members() {
 #[test]
 #[should_panic(expected = "Agreement: s0")]
 fn a_learner_stops_at_a_second_value_in_a_slot() {
-    let mut learner = knowing(1);
-    receive(&mut learner, LEADER, Message::Learn { slot: Slot(0), value: command(9) });
-}
-
-/// A random number generator that gives the same numbers for the same seed.
-struct Rng(u64);
-
-impl Rng {
-    fn below(&mut self, limit: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % limit
-    }
+    receive(&mut knowing(1), LEADER, Message::Learn { slot: Slot(0), value: command(9) });
 }
 
 /// The state after all slots below `upto`: five bytes that are all different.
@@ -202,40 +192,35 @@ fn state(upto: Slot) -> [u8; 5] {
 #[test]
 fn a_restarted_learner_knows_all_values_after_the_next_mark() {
     for seed in 0..500 {
-        let (mut rng, mut original, mut records) = (Rng(seed), learner(), Vec::new());
+        let (mut rng, mut original, mut records) = (ChaCha8Rng::seed_from_u64(seed), learner(), Vec::new());
         for turn in 0..40 {
-            let (slot, chosen) = (Slot(rng.below(8)), Slot(rng.below(8)));
+            let (slot, chosen) = (Slot(rng.random_range(0..8)), Slot(rng.random_range(0..8)));
             let value = command(slot.0);
             let mut out = Effects::new();
-            match rng.below(6) {
+            match rng.random_range(0..6) {
                 0 | 1 => {
                     // A replica does the same when its acceptor votes.
                     records.push(Record::Accepted(slot, Vote { ballot: BALLOTS[0], value: value.clone() }));
                     original.proposal(slot, BALLOTS[0], value, true);
                     original.commit_up_to(BALLOTS[0], chosen, &mut out);
                 }
-                2 => original.vote(NodeId(1 + rng.below(3) as u8), slot, BALLOTS[0], &mut out),
+                2 => original.vote(NodeId(rng.random_range(1..=3)), slot, BALLOTS[0], &mut out),
                 3 => out = receive(&mut original, LEADER, Message::Learn { slot, value }),
                 4 => out = receive(&mut original, LEADER, heartbeat(BALLOTS[0], chosen)),
                 _ => {
-                    let state = state(slot);
-                    let offset = rng.below(5) as usize;
-                    let cut = &state[offset..state.len().min(offset + 1 + rng.below(4) as usize)];
-                    let part = Message::Snapshot(part(slot, 5, offset as u64, cut));
-                    out = receive(&mut original, LEADER, part);
+                    let offset = rng.random_range(0..5_usize);
+                    let cut = &state(slot)[offset..(offset + rng.random_range(1..=4)).min(5)];
+                    out = receive(&mut original, LEADER, Message::Snapshot(part(slot, 5, offset as u64, cut)));
                 }
             }
             for output in &out.outputs {
-                if let Output::Installed { upto, state: whole } = output {
-                    assert_eq!(whole.as_slice(), state(*upto), "{seed} {turn}: the parts are in order");
-                }
+                let Output::Installed { upto, state: whole } = output else { continue };
+                assert_eq!(whole.as_slice(), state(*upto), "{seed} {turn}: the parts are in order");
             }
             records.append(&mut out.records);
-            if rng.below(10) == 0 {
-                let kept = records
-                    .iter()
-                    .filter(|record| matches!(record, Record::Accepted(slot, _) if original.learned() <= *slot));
-                records = original.checkpoint().into_iter().chain(kept.cloned()).collect();
+            if rng.random_range(0..10) == 0 {
+                records.retain(|record| matches!(record, Record::Accepted(slot, _) if original.learned() <= *slot));
+                records = [original.checkpoint(), records].concat();
             }
             let mut again = restored(records.iter().cloned());
             assert!(again.learned() <= original.learned(), "{seed} {turn}: the restarted learner knows more");
@@ -256,11 +241,8 @@ fn a_checkpoint_delivers_the_same_values() {
         let mut original = knowing(learned);
         step(&mut original, Event::Request(Request::Compact { upto: Slot(upto), state: b"state"[..].into() }));
         let again = restored(original.checkpoint());
-        let (mut one, mut two) = (Effects::new(), Effects::new());
-        original.tell(&mut one);
-        again.tell(&mut two);
-        assert_eq!(one.outputs, two.outputs);
-        let after = one.outputs.iter().filter(|output| matches!(output, Output::Chosen { .. })).count() as u64;
+        assert_eq!(told(&original), told(&again));
+        let after = told(&again).iter().filter(|output| matches!(output, Output::Chosen { .. })).count() as u64;
         assert_eq!(after, learned - upto, "the snapshot and the values after it");
     }
 }
@@ -276,8 +258,7 @@ fn a_learner_survives_a_wrong_member() {
         messages.push(Message::Accepted { ballot, slot });
         messages.push(Message::Heartbeat { ballot, round: u64::MAX, chosen: slot, everywhere: slot });
         messages.push(Message::Learn { slot, value: command(slot.0) });
-        messages.push(Message::Fetch { from: slot, partial: Some((slot, u64::MAX)) });
-        messages.push(Message::Fetch { from: slot, partial: None });
+        messages.extend([Some((slot, u64::MAX)), None].map(|partial| Message::Fetch { from: slot, partial }));
         for (total, offset) in [(0, 0), (1, 0), (1, 1), (1, u64::MAX), (u64::MAX, 0), (u64::MAX, u64::MAX)] {
             messages.push(Message::Snapshot(part(slot, total, offset, b"x")));
             messages.push(Message::Snapshot(part(slot, total, offset, b"")));
@@ -319,9 +300,8 @@ fn a_learner_records_a_mark_once() {
     let mut learner = learner();
     let mut hears = |message| receive(&mut learner, LEADER, message).records;
     let mark = |slot| Record::<u64>::Chosen(BALLOTS[0], Slot(slot));
-    let accept = |slot| Message::Accept { ballot: BALLOTS[0], slot: Slot(slot), value: command(slot), chosen: Slot(0) };
-    hears(accept(0));
-    hears(accept(1));
+    hears(accept(BALLOTS[0], 0));
+    hears(accept(BALLOTS[0], 1));
     assert!(!hears(heartbeat(BALLOTS[0], Slot(0))).contains(&mark(0)), "the mark confirms no slot");
     assert!(hears(heartbeat(BALLOTS[0], Slot(1))).contains(&mark(1)));
     assert!(!hears(heartbeat(BALLOTS[0], Slot(1))).contains(&mark(1)), "the mark is already recorded");

@@ -3,6 +3,7 @@
 use alloc::{vec, vec::Vec};
 
 use paxos_messages::Phase;
+use paxos_process::Outgoing;
 
 use super::*;
 use crate::testing::{BALLOTS, receive, step};
@@ -26,36 +27,21 @@ fn votes() -> Vec<(u8, Vote<char>)> {
 fn a_learner_learns_when_a_quorum_has_cast_the_same_vote() {
     // The test tries all sequences of three votes. The expected result counts the distinct members that have cast each
     // vote.
-    for one in votes() {
-        for two in votes() {
-            for three in votes() {
-                let sequence = [one.clone(), two.clone(), three.clone()];
-                let mut learner = learner();
-                let mut outputs = Vec::new();
-                for (from, Vote { ballot, value }) in sequence.clone() {
-                    let out = receive(&mut learner, NodeId(from), Message::Accepted { ballot, value });
-                    assert_eq!(out.records, [], "the learner of one decision has no records");
-                    assert_eq!(out.sends.len(), out.outputs.len(), "a value learned from votes is sent once");
-                    if let Some(sent) = out.sends.first() {
-                        assert_eq!(sent.to, NodeSet::first(3).without(ME));
-                        assert_eq!(sent.message, Message::Learn { value });
-                    }
-                    outputs.extend(out.outputs);
-                }
-                let chosen = (1..=3).find_map(|length| {
-                    let received = &sequence[..length];
-                    let (_, last) = &received[length - 1];
-                    let voters: NodeSet = received
-                        .iter()
-                        .filter(|(from, vote)| *from <= 3 && vote == last)
-                        .map(|(from, _)| NodeId(*from))
-                        .collect();
-                    (voters.len() >= 2).then_some(last.value)
-                });
-                assert_eq!(learner.learned().copied(), chosen, "{sequence:?}");
-                assert_eq!(outputs, chosen.map(Output::Learned).into_iter().collect::<Vec<_>>());
-            }
+    let votes = votes();
+    for number in 0..votes.len().pow(3) {
+        let sequence = [0, 1, 2].map(|turn| votes[number / votes.len().pow(turn) % votes.len()].clone());
+        let (mut learner, mut outputs) = (learner(), Vec::new());
+        for (from, Vote { ballot, value }) in sequence.clone() {
+            let out = receive(&mut learner, NodeId(from), Message::Accepted { ballot, value });
+            assert_eq!(out.records, [], "the learner of one decision has no records");
+            let report = Outgoing { to: NodeSet::first(3).without(ME), message: Message::Learn { value } };
+            assert_eq!(out.sends, vec![report; out.outputs.len()], "a value learned from votes is sent once");
+            outputs.extend(out.outputs);
         }
+        let voters = |vote: &Vote<char>| (1..=3).filter(|from| sequence.contains(&(*from, vote.clone()))).count();
+        let chosen = sequence.iter().find(|(_, vote)| 2 <= voters(vote)).map(|(_, vote)| vote.value);
+        assert_eq!(learner.learned().copied(), chosen, "{sequence:?}");
+        assert_eq!(outputs, chosen.map(Output::Learned).as_slice());
     }
 }
 
@@ -90,12 +76,10 @@ fn a_learner_does_not_forward_a_reported_value() {
 
 #[test]
 fn a_learner_answers_requests_when_it_knows_the_value() {
-    let mut learner = learner();
     for request in [Request::Learn, Request::Propose('b')] {
-        assert!(step(&mut learner, Event::Request(request)).is_empty());
-    }
-    receive(&mut learner, NodeId(2), Message::Learn { value: 'a' });
-    for request in [Request::Learn, Request::Propose('b')] {
+        let mut learner = learner();
+        assert!(step(&mut learner, Event::Request(request.clone())).is_empty());
+        receive(&mut learner, NodeId(2), Message::Learn { value: 'a' });
         assert_eq!(step(&mut learner, Event::Request(request)).outputs, [Output::Learned('a')]);
     }
 }
@@ -106,22 +90,19 @@ fn a_learner_ignores_other_senders_and_other_roles() {
     receive(&mut partial, NodeId(2), Message::Accepted { ballot: BALLOTS[0], value: 'a' });
     let mut done = learner();
     receive(&mut done, NodeId(2), Message::Learn { value: 'a' });
-    for before in [learner(), partial, done] {
-        let mut events = vec![Event::Start, Event::Timeout(Timer::Retry)];
-        for (from, message) in [
-            (9, Message::Learn { value: 'z' }),
-            (9, Message::Accepted { ballot: BALLOTS[0], value: 'a' }),
-            (2, Message::Prepare { ballot: BALLOTS[0] }),
-            (2, Message::Promise { ballot: BALLOTS[0], accepted: None }),
-            (2, Message::Accept { ballot: BALLOTS[0], value: 'z' }),
-            (2, Message::Refused { ballot: BALLOTS[0], promised: BALLOTS[1], phase: Phase::Decide }),
-        ] {
-            events.push(Event::Receive { from: NodeId(from), message });
-        }
-        for event in events {
+    let messages = [
+        (9, Message::Learn { value: 'z' }),
+        (9, Message::Accepted { ballot: BALLOTS[0], value: 'a' }),
+        (2, Message::Prepare { ballot: BALLOTS[0] }),
+        (2, Message::Promise { ballot: BALLOTS[0], accepted: None }),
+        (2, Message::Accept { ballot: BALLOTS[0], value: 'z' }),
+        (2, Message::Refused { ballot: BALLOTS[0], promised: BALLOTS[1], phase: Phase::Decide }),
+    ];
+    let received = messages.map(|(from, message)| Event::Receive { from: NodeId(from), message });
+    for event in received.into_iter().chain([Event::Start, Event::Timeout(Timer::Retry)]) {
+        for before in [&learner(), &partial, &done] {
             let mut after = before.clone();
-            assert!(step(&mut after, event).is_empty());
-            assert_eq!(after, before);
+            assert!(step(&mut after, event.clone()).is_empty() && after == *before, "{before:?} {event:?}");
         }
     }
 }

@@ -193,14 +193,12 @@ mod tests {
             let from = if has_snapshot { 10 } else { 7 };
             snapshots.add(Slot(20), state(20));
             assert_eq!(snapshots.floor(Slot(99)), Slot(from));
-            if goes_on {
-                snapshots.read_log(Slot(12));
+            for (read, newer) in [(12, 30), (15, 40)] {
+                if goes_on {
+                    snapshots.read_log(Slot(read));
+                }
+                snapshots.add(Slot(newer), state(newer));
             }
-            snapshots.add(Slot(30), state(30));
-            if goes_on {
-                snapshots.read_log(Slot(15));
-            }
-            snapshots.add(Slot(40), state(40));
             assert_eq!(snapshots.floor(Slot(99)), Slot(if goes_on { from } else { 99 }), "{has_snapshot}");
             snapshots.learned_by_all(Slot(39));
             assert_eq!(snapshots.floor(Slot(99)), Slot(if goes_on { from } else { 99 }), "a node lacks s39");

@@ -1,15 +1,13 @@
 //! Tests of messages for neighbouring slots. They must have the same effect as messages for single slots.
 
+use chacha20::ChaCha8Rng;
 use paxos_messages::multi::Proposals;
 use paxos_process::{Event, Process};
+use rand::{RngExt, SeedableRng};
 
 use super::*;
 
 type Effects = paxos_messages::multi::Effects<u64>;
-
-fn node(id: u8) -> Replica<u64> {
-    Replica::new(NodeId(id), majority(3), Options { window: 8, ..Options::default() })
-}
 
 /// The parts of a joined message, or the message itself.
 fn parts(message: &Message<u64>) -> Vec<Message<u64>> {
@@ -23,13 +21,9 @@ fn state(replica: &Replica<u64>, out: &Effects) -> impl PartialEq + core::fmt::D
     let learned = replica.learner().learned();
     let matters = |part: &Message<u64>| !matches!(part, Message::Accepted { slot, .. } if *slot < learned);
     let parts = |message| parts(message).into_iter().filter(matters);
-    let sends: Vec<_> = sends.flat_map(|sent| parts(&sent.message).map(|part| (sent.to, part))).collect();
+    let mut sends: Vec<_> = sends.flat_map(|sent| parts(&sent.message).map(|part| (sent.to, part))).collect();
     // One refusal of a ballot is enough.
-    let is_repeated = |one: &mut (NodeSet, Message<u64>), other: &mut (NodeSet, Message<u64>)| {
-        one == other && matches!(one.1, Message::Refused { .. })
-    };
-    let mut sends = sends;
-    sends.dedup_by(is_repeated);
+    sends.dedup_by(|one, other| one == other && matches!(one.1, Message::Refused { .. }));
     // The order in which a message reports chosen values and a new leader does not matter.
     let mut outputs = out.outputs.clone();
     outputs.sort_unstable();
@@ -39,17 +33,12 @@ fn state(replica: &Replica<u64>, out: &Effects) -> impl PartialEq + core::fmt::D
 /// One replica gets joined messages, and another one gets their parts. Both end in the same state, and do the same.
 #[test]
 fn a_joined_message_does_the_same_as_its_parts() {
+    let node = Replica::new(NodeId(1), majority(3), Options { window: WINDOW, ..Options::default() });
     let (mut joined, mut chosen) = (0, 0);
     for seed in 1..2_000 {
-        // Pseudorandom numbers: xorshift (Marsaglia, 2003).
-        let mut random = seed;
-        let mut below = |end: u64| {
-            random ^= random << 13;
-            random ^= random >> 7;
-            random ^= random << 17;
-            random % end
-        };
-        let (mut one, mut other) = (node(1), node(1));
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let mut below = |end: u64| rng.random_range(0..end);
+        let (mut one, mut other) = (node.clone(), node.clone());
         let mut last = None;
         for _ in 0..12 {
             let from = NodeId(below(3) as u8 + 1);

@@ -172,9 +172,8 @@ fn a_recovering_node_needs_an_answer_from_every_other_node() {
 /// node. Then it starts no election, because the election would only replace the leader.
 #[test]
 fn a_node_recovers_only_if_the_other_nodes_are_a_quorum() {
-    for (count, phase1, phase2, recovers) in
-        [(3, 3, 1, false), (3, 1, 3, false), (4, 4, 2, false), (4, 3, 2, true), (4, 2, 3, true)]
-    {
+    let cases = [(3, 3, 1, false), (3, 1, 3, false), (4, 4, 2, false), (4, 3, 2, true), (4, 2, 3, true)];
+    for (count, phase1, phase2, recovers) in cases {
         let (quorums, mut recall) = (Quorums::flexible(members(count), phase1, phase2).unwrap(), Recovery::new(7));
         members(count).without(ME).iter().for_each(|peer| recall.answer(peer, 7, None));
         assert_eq!(recall.highest(ME, &quorums).is_some(), recovers, "{quorums}");

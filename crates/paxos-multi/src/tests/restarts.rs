@@ -47,29 +47,20 @@ fn wrong_messages() -> Vec<Message<u64>> {
 /// requests.
 #[test]
 fn a_node_survives_a_wrong_member() {
-    let leader = || {
-        let mut cluster = Cluster::led_by(majority(3), NodeId(1));
-        cluster.request(NodeId(1), Request::Propose(1)).settle();
-        cluster.node(NodeId(1)).clone()
-    };
+    let mut cluster = Cluster::led_by(majority(3), NodeId(1));
+    cluster.request(NodeId(1), Request::Propose(1)).settle();
     let follower = Replica::new(NodeId(1), majority(3), OPTIONS);
     let lost = Replica::without_memory(NodeId(1), majority(3), OPTIONS, 7);
     let wrong_messages = wrong_messages();
-    for before in [follower, leader(), lost] {
+    for before in [follower, cluster.node(NodeId(1)).clone(), lost] {
         for (one, two) in wrong_messages.iter().flat_map(|one| wrong_messages.iter().map(move |two| (one, two))) {
             let (mut node, mut out) = (before.clone(), Effects::new());
-            let messages = [(2, one), (3, two), (2, one)];
-            let received =
-                messages.map(|(from, message)| Event::Receive { from: NodeId(from), message: message.clone() });
-            let own = [
-                Event::Timeout(Timer::Heartbeat),
-                Event::Timeout(Timer::Election),
-                Event::Request(Request::Propose(2)),
-                Event::Request(Request::Read(1)),
-            ];
-            for event in received.into_iter().chain(own) {
-                node.step(event, &mut out);
+            for (from, message) in [(2, one), (3, two), (2, one)] {
+                node.step(Event::Receive { from: NodeId(from), message: message.clone() }, &mut out);
             }
+            let timers = [Timer::Heartbeat, Timer::Election].map(Event::Timeout);
+            let requests = [Request::Propose(2), Request::Read(1)].map(Event::Request);
+            timers.into_iter().chain(requests).for_each(|event| node.step(event, &mut out));
             assert!(out.sends.len() + out.sends_after_sync.len() + out.records.len() < 150, "{one:?} {two:?}");
             assert!(node.checkpoint().len() < 10, "{one:?} {two:?}");
         }

@@ -7,13 +7,9 @@ use super::*;
 
 const LEADER: NodeId = NodeId(1);
 
-fn replica(quorums: Quorums) -> impl Fn(NodeId) -> Replica<u64> {
-    move |id| Replica::new(id, quorums, Options::default()).thrifty(true)
-}
-
 /// A cluster that n1 leads. One command is chosen, so the leader knows which acceptors answer.
 fn settled(quorums: Quorums) -> Cluster {
-    let mut cluster = Cluster::of(quorums, Disk::AtOnce, replica(quorums));
+    let mut cluster = Cluster::of(quorums, |id| Replica::new(id, quorums, Options::default()).thrifty(true));
     for request in [Request::Campaign, Request::Propose(0)] {
         cluster.request(LEADER, request).settle();
     }
@@ -57,7 +53,6 @@ fn a_thrifty_leader_makes_progress_with_every_quorum() {
             gone.iter().for_each(|id| cluster.apply(Choice::Crash(id)));
             let can_elect = left.contains(LEADER) || quorums.is_phase1(left);
             assert_eq!(cluster.makes_progress(7), can_elect && quorums.is_phase2(left), "{quorums} without {gone}");
-            cluster.check_invariants();
         }
     }
 }

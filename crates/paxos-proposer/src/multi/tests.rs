@@ -20,8 +20,11 @@ const fn command(value: char) -> Entry<char> {
 }
 
 fn receive_all(proposer: &mut Proposer<char>, from: u8, messages: Vec<Message<char>>) -> Vec<Message<char>> {
-    let outs = messages.into_iter().map(|message| receive(proposer, from, message));
-    outs.flat_map(|out| out.sends).map(|sent: Outgoing<_>| sent.message).collect()
+    messages.into_iter().flat_map(|message| receive(proposer, from, message).sends).map(|sent| sent.message).collect()
+}
+
+fn propose(proposer: &mut Proposer<char>) -> Effects<char> {
+    step(proposer, Event::Request(Request::Propose('m')))
 }
 
 /// The proposer learns that its own proposals are chosen in all slots below `slot`. Returns the messages that it sends.
@@ -43,12 +46,17 @@ fn electing(window: u64) -> Proposer<char> {
     proposer
 }
 
+/// A proposer in b2.2 that has the promise of node 1, which reports no vote.
+fn with_one_promise(window: u64) -> Proposer<char> {
+    let mut proposer = electing(window);
+    assert_eq!(receive_all(&mut proposer, 1, answer(&[], 0)), []);
+    proposer
+}
+
 /// A leader without values to recover.
 fn leading(window: u64) -> Proposer<char> {
-    let mut proposer = electing(window);
-    for from in [1, 3] {
-        assert_eq!(receive_all(&mut proposer, from, answer(&[], 0)), []);
-    }
+    let mut proposer = with_one_promise(window);
+    assert_eq!(receive_all(&mut proposer, 3, answer(&[], 0)), []);
     assert_eq!(proposer.leads(), Some(CURRENT));
     proposer
 }
@@ -56,6 +64,15 @@ fn leading(window: u64) -> Proposer<char> {
 /// One page of an answer. The acceptor knows no chosen slot.
 const fn page(from: Slot, until: Until, accepted: Option<Vote<Entry<char>>>) -> Message<char> {
     Message::Promise { ballot: CURRENT, from, until, chosen: Slot(0), accepted }
+}
+
+/// The slots and values of these messages, which must be proposals in the current ballot.
+fn proposals(sent: impl IntoIterator<Item = Message<char>>) -> Vec<(u64, Entry<char>)> {
+    let proposal = |message| match message {
+        Message::Accept { ballot: CURRENT, slot, value, .. } => (slot.0, value),
+        other => panic!("{other:?}"),
+    };
+    sent.into_iter().map(proposal).collect()
 }
 
 type Votes = Vec<(Slot, Vote<Entry<char>>)>;
@@ -82,10 +99,8 @@ fn reports() -> Vec<Option<Vote<Entry<char>>>> {
 
 /// All reports about slots 1 and 2. Slot 0 has no vote, and slot 1 can be a gap before a vote in slot 2.
 fn answers() -> Vec<Votes> {
-    let in_slot = |slot, vote: &Option<Vote<_>>| vote.clone().map(|vote| (Slot(slot), vote));
-    let reports = reports();
-    let pairs = reports.iter().flat_map(|one| reports.iter().map(move |two| [in_slot(1, one), in_slot(2, two)]));
-    pairs.map(|pair| pair.into_iter().flatten().collect()).collect()
+    let in_slot = |slot| reports().into_iter().map(move |vote| vote.map(|vote| (Slot(slot), vote)));
+    in_slot(1).flat_map(|one| in_slot(2).map(move |two| one.clone().into_iter().chain(two).collect())).collect()
 }
 
 #[test]
@@ -126,8 +141,7 @@ fn a_proposer_counts_only_complete_answers() {
     assert_eq!(pages.len(), 4);
     for order in 0..4_usize.pow(5) {
         let order: Vec<usize> = (0..5_u32).map(|digit| order / 4_usize.pow(digit) % 4).collect();
-        let mut proposer = electing(WINDOW);
-        receive_all(&mut proposer, 1, answer(&[], 0));
+        let mut proposer = with_one_promise(WINDOW);
         let mut sent = Vec::new();
         for (index, page) in order.iter().enumerate() {
             let whole = (0..4).all(|page| order[..=index].contains(&page));
@@ -139,17 +153,21 @@ fn a_proposer_counts_only_complete_answers() {
     }
 }
 
+/// Node 1 has answered up to slot 7, node 3 completely, and node 2 not at all. The proposer asks for the rest.
 #[test]
-fn a_proposer_asks_once_for_the_rest_of_an_answer() {
+fn a_proposer_asks_for_the_rest_of_an_answer() {
     let mut proposer = electing(WINDOW);
     let vote = Some(Vote { ballot: LOWER[0], value: command('a') });
     let first = page(Slot(0), Until::Ask(Slot(7)), vote.clone());
     receive_all(&mut proposer, 3, answer(&[], 0));
-    let out = receive(&mut proposer, 1, first.clone());
-    let message = Message::Prepare { ballot: CURRENT, from: Slot(7) };
-    assert_eq!(out.sends, [Outgoing { to: NodeSet::only(NodeId(1)), message }]);
+    let prepare = |from| Message::Prepare { ballot: CURRENT, from: Slot(from) };
+    let asks = |node, from| Outgoing { to: NodeSet::only(NodeId(node)), message: prepare(from) };
+    assert_eq!(receive(&mut proposer, 1, first.clone()).sends, [asks(1, 7)]);
     assert!(receive(&mut proposer, 1, first).is_empty(), "a repeated message has no effect");
     assert!(proposer.is_electing(), "the answer is incomplete");
+    let mut out = Effects::new();
+    proposer.ask_again(&mut out);
+    assert_eq!(out.sends_after_sync, [asks(1, 7), asks(2, 0)]);
     receive_all(&mut proposer, 1, vec![page(Slot(7), Until::End, vote)]);
     assert_eq!((proposer.leads(), proposer.serves_from()), (Some(CURRENT), Some(Slot(8))));
 }
@@ -220,7 +238,7 @@ fn a_leader_refuses_commands_when_its_window_is_full() {
             assert_eq!(learned(&mut proposer, learnt), []);
             next = learnt.max(next);
             for _ in 0..window + 1 {
-                let out = step(&mut proposer, Event::Request(Request::Propose('m')));
+                let out = propose(&mut proposer);
                 if next < learnt + window {
                     let (slot, value, chosen) = (Slot(next), command('m'), Slot(learnt));
                     let message = Message::Accept { ballot: CURRENT, slot, value, chosen };
@@ -239,48 +257,39 @@ fn a_leader_refuses_commands_when_its_window_is_full() {
 #[test]
 fn a_leader_proposes_recovered_values_first() {
     for window in 1..6 {
-        let mut proposer = electing(window);
-        receive_all(&mut proposer, 1, answer(&[], 0));
+        let mut proposer = with_one_promise(window);
         let last = (Slot(3), Vote { ballot: LOWER[0], value: command('a') });
         let mut sent = receive_all(&mut proposer, 3, answer(&[last], 0));
         for learnt in 0..4 {
             sent.extend(learned(&mut proposer, learnt));
             assert_eq!(sent.len() as u64, (learnt + window).min(4), "window {window}, learned {learnt}");
-            let out = step(&mut proposer, Event::Request(Request::Propose('m')));
+            let out = propose(&mut proposer);
             assert_eq!(out.outputs, [Output::Refused { value: 'm', why: Refusal::Busy }]);
         }
-        let slot = |message: &Message<char>| match message {
-            Message::Accept { slot, value, .. } => (slot.0, value.clone()),
-            other => panic!("{other:?}"),
-        };
-        let noop = |slot| (slot, Entry::Noop);
-        let proposed: Vec<_> = sent.iter().map(slot).collect();
-        assert_eq!(proposed, [noop(0), noop(1), noop(2), (3, command('a'))]);
+        assert_eq!(proposals(sent), [(0, Entry::Noop), (1, Entry::Noop), (2, Entry::Noop), (3, command('a'))]);
         assert_eq!(learned(&mut proposer, 4), []);
-        assert_eq!(step(&mut proposer, Event::Request(Request::Propose('m'))).sends.len(), 1);
+        assert_eq!(propose(&mut proposer).sends.len(), 1);
     }
 }
 
 #[test]
 fn a_leader_does_not_propose_learned_slots_again() {
-    let mut proposer = electing(1);
-    receive_all(&mut proposer, 1, answer(&[], 0));
+    let mut proposer = with_one_promise(1);
     let votes: Votes = (0..4).map(|slot| (Slot(slot), Vote { ballot: LOWER[0], value: command('a') })).collect();
     assert_eq!(receive_all(&mut proposer, 3, answer(&votes, 0)).len(), 1, "s0: the window is 1");
-    let [Message::Accept { slot, value, .. }] = &learned(&mut proposer, 3)[..] else { panic!("expected one proposal") };
-    assert_eq!((*slot, value), (Slot(3), &command('a')), "s1 and s2 are already learned");
+    assert_eq!(proposals(learned(&mut proposer, 3)), [(3, command('a'))], "s1 and s2 are already learned");
 }
 
 /// A leader stops if the chosen value of a slot is unknown or is not the one that it has proposed there. Then a leader
 /// with a higher ballot has replaced it.
 #[test]
 fn a_replaced_leader_stops() {
-    for (upto, other, stops) in [(1, 0, true), (2, 0, true), (2, 1, true), (1, 1, false), (2, 2, false), (0, 0, false)]
-    {
+    let cases = [(1, 0, true), (2, 0, true), (2, 1, true), (1, 1, false), (2, 2, false), (0, 0, false)];
+    for (upto, other, stops) in cases {
         for chosen in [Some(command('z')), Some(Entry::Noop), None] {
             let mut proposer = leading(WINDOW);
             for _ in 0..3 {
-                step(&mut proposer, Event::Request(Request::Propose('m')));
+                propose(&mut proposer);
             }
             let (mut out, mine) = (Effects::new(), command('m'));
             let learned = |slot| if slot == Slot(other) { chosen.as_ref() } else { Some(&mine) };
@@ -294,7 +303,7 @@ fn a_replaced_leader_stops() {
 #[test]
 fn a_proposer_that_does_not_lead_refuses_commands() {
     for mut proposer in [Proposer::new(ME, quorums(), WINDOW), electing(WINDOW)] {
-        let out = step(&mut proposer, Event::Request(Request::Propose('m')));
+        let out = propose(&mut proposer);
         assert_eq!(out.outputs, [Output::Refused { value: 'm', why: Refusal::NotLeader(None) }]);
         assert!(step(&mut proposer, Event::Timeout(Timer::Heartbeat)).is_empty());
     }
@@ -309,49 +318,29 @@ fn a_leader_repeats_a_proposal_to_acceptors_without_a_vote() {
     }
     step(&mut proposer, Event::Timeout(Timer::Heartbeat));
     let members = quorums().members();
-    let some = members.without(NodeId(3));
-    let voted = |slot: Slot| [NodeSet::EMPTY, some, members][slot.0 as usize];
+    let voted = |slot: Slot| [NodeSet::EMPTY, members.without(NodeId(3)), members][slot.0 as usize];
     let mut out = Effects::new();
     proposer.again(voted, &mut out);
     let receivers: Vec<_> = out.sends.iter().map(|sent| sent.to).collect();
     assert_eq!(receivers, [members, NodeSet::only(NodeId(3))]);
 }
 
-/// Node 1 has answered up to slot 7, node 3 completely, and node 2 not at all. The proposer asks for the rest.
-#[test]
-fn a_proposer_asks_again_from_the_first_missing_slot() {
-    let mut proposer = electing(WINDOW);
-    receive_all(&mut proposer, 3, answer(&[], 0));
-    let (from, until, chosen) = (Slot(0), Until::Ask(Slot(7)), Slot(0));
-    receive(&mut proposer, 1, Message::Promise { ballot: CURRENT, from, until, chosen, accepted: None });
-    let mut out = Effects::new();
-    proposer.ask_again(&mut out);
-    let asked = out.sends_after_sync.iter().map(|sent| (sent.to, sent.message.clone()));
-    let prepare = |node, from| (NodeSet::only(NodeId(node)), Message::Prepare { ballot: CURRENT, from: Slot(from) });
-    assert_eq!(asked.collect::<Vec<_>>(), [prepare(1, 7), prepare(2, 0)]);
-}
-
 /// A proposal is repeated only if it was already in progress at the heartbeat before, and if no slot was learned for some
 /// time: on a slow link, the votes may still arrive.
 #[test]
 fn a_leader_repeats_proposals_after_two_heartbeats() {
-    let heartbeat = |proposer: &mut Proposer<char>| -> Vec<u64> {
-        let out = step(proposer, Event::Timeout(Timer::Heartbeat));
-        let slot = |sent: &Outgoing<_>| match &sent.message {
-            Message::Accept { ballot: CURRENT, slot, value, .. } if *value == command('m') => slot.0,
-            other => panic!("{other:?}"),
-        };
-        out.sends.iter().map(slot).collect()
+    let heartbeat = |proposer: &mut Proposer<char>| {
+        proposals(step(proposer, Event::Timeout(Timer::Heartbeat)).sends.into_iter().map(|sent| sent.message))
     };
+    let both = |slots: [u64; 2]| slots.map(|slot| (slot, command('m'))).to_vec();
     let mut proposer = leading(WINDOW);
-    let propose = |proposer: &mut Proposer<char>| step(proposer, Event::Request(Request::Propose('m')));
     propose(&mut proposer);
     propose(&mut proposer);
     assert_eq!(heartbeat(&mut proposer), [], "the proposals are new");
     propose(&mut proposer);
-    assert_eq!(heartbeat(&mut proposer), [0, 1]);
+    assert_eq!(heartbeat(&mut proposer), both([0, 1]));
     learned(&mut proposer, 1);
-    assert_eq!([1, 2, 3].map(|_| heartbeat(&mut proposer)), [vec![], vec![], vec![1, 2]]);
+    assert_eq!([1, 2, 3].map(|_| heartbeat(&mut proposer)), [vec![], vec![], both([1, 2])]);
     for _ in 0..WINDOW {
         propose(&mut proposer);
     }
@@ -365,17 +354,12 @@ fn a_proposer_survives_a_wrong_acceptor() {
     let far = [Slot(0), Slot(1 << 40), Slot(u64::MAX - 1), Slot(u64::MAX)];
     for (slot, chosen) in far.iter().flat_map(|slot| far.iter().map(move |chosen| (*slot, *chosen))) {
         for until in far.iter().flat_map(|slot| [Until::Next(*slot), Until::Ask(*slot), Until::End]) {
-            let mut proposer = electing(WINDOW);
-            receive_all(&mut proposer, 1, answer(&[], 0));
-            let mut sent = 0;
-            for from in [Slot(0), slot] {
-                let accepted = Some(Vote { ballot: LOWER[0], value: command('a') });
-                let page = Message::Promise { ballot: CURRENT, from, until, chosen, accepted };
-                sent += receive(&mut proposer, 3, page).sends.len();
-            }
-            let end = Message::Promise { ballot: CURRENT, from: slot, until: Until::End, chosen, accepted: None };
-            sent += receive(&mut proposer, 3, end).sends.len();
-            sent += step(&mut proposer, Event::Request(Request::Propose('m'))).sends.len();
+            let mut proposer = with_one_promise(WINDOW);
+            let vote = Some(Vote { ballot: LOWER[0], value: command('a') });
+            let page = |from, until, accepted| Message::Promise { ballot: CURRENT, from, until, chosen, accepted };
+            let pages = vec![page(Slot(0), until, vote.clone()), page(slot, until, vote), page(slot, Until::End, None)];
+            let mut sent = receive_all(&mut proposer, 3, pages).len();
+            sent += propose(&mut proposer).sends.len();
             sent += learned(&mut proposer, 5).len();
             sent += step(&mut proposer, Event::Timeout(Timer::Heartbeat)).sends.len();
             assert!(sent <= 4 + 2 * WINDOW as usize + AGAIN, "{slot} {chosen} {until:?}: {sent}");
@@ -399,8 +383,7 @@ fn a_restarted_proposer_opens_a_higher_ballot() {
 #[test]
 #[should_panic(expected = "ballots are used once")]
 fn a_proposer_refuses_a_log_with_a_repeated_ballot() {
-    let mut proposer = electing(WINDOW);
-    proposer.replay(Record::Round(CURRENT));
+    electing(WINDOW).replay(Record::Round(CURRENT));
 }
 
 #[test]
@@ -420,10 +403,6 @@ fn a_proposer_counts_the_higher_of_two_votes_in_a_slot() {
             receive(&mut proposer, 1, page(Slot(0), Until::Next(Slot(until)), vote(round, value)));
         }
         receive(&mut proposer, 1, page(Slot(5), Until::End, None));
-        let proposed = receive_all(&mut proposer, 3, answer(&[], 0));
-        assert!(
-            matches!(&proposed[..], [Message::Accept { value, .. }] if *value == command('n')),
-            "{pages:?}: {proposed:?}"
-        );
+        assert_eq!(proposals(receive_all(&mut proposer, 3, answer(&[], 0))), [(0, command('n'))], "{pages:?}");
     }
 }

@@ -18,16 +18,20 @@ fn electing(request: Request<char>) -> Proposer<char> {
     let out = step(&mut proposer, Event::Request(request));
     assert_eq!(out.records, [Record::Round(CURRENT)]);
     assert!(out.sends.is_empty(), "no message leaves before the ballot is stable");
-    assert_eq!(
-        out.sends_after_sync,
-        [Outgoing { to: NodeSet::first(3), message: Message::Prepare { ballot: CURRENT } }]
-    );
+    let message = Message::Prepare { ballot: CURRENT };
+    assert_eq!(out.sends_after_sync, [Outgoing { to: NodeSet::first(3), message }]);
     assert_eq!(out.timers, [TimerOp::Set(Timer::Retry)]);
     proposer
 }
 
 fn promise(accepted: Option<Vote<char>>) -> Message<char> {
     Message::Promise { ballot: CURRENT, accepted }
+}
+
+/// Node 1 promises `ballot` and reports no vote. Then node 2 promises it and reports `accepted`.
+fn elect(proposer: &mut Proposer<char>, ballot: Ballot, accepted: Option<Vote<char>>) -> Effects<char> {
+    receive(proposer, 1, Message::Promise { ballot, accepted: None });
+    receive(proposer, 2, Message::Promise { ballot, accepted })
 }
 
 /// All stages: new, stopped, electing without and with a promise, proposing, and electing to find out the chosen value.
@@ -61,13 +65,10 @@ fn a_proposer_takes_the_value_of_the_highest_vote() {
             let mut votes: Vec<Vote<char>> = [first.clone(), second].into_iter().flatten().collect();
             votes.sort_by_key(|vote| vote.ballot);
             let highest = votes.last().map(|vote| vote.ballot);
-            let allowed: Vec<char> = match highest {
-                None => vec!['m'],
-                Some(highest) => votes.iter().filter(|vote| vote.ballot == highest).map(|vote| vote.value).collect(),
-            };
             let [sent] = out.sends.as_slice() else { panic!("expected one Accept: {out:?}") };
             let Message::Accept { ballot: CURRENT, value } = sent.message else { panic!("{sent:?}") };
-            assert!(allowed.contains(&value), "{value} not in {allowed:?}");
+            let is_allowed = highest.map_or(value == 'm', |ballot| votes.contains(&Vote { ballot, value }));
+            assert!(is_allowed, "{value} after {votes:?}");
             assert_eq!(sent.to, NodeSet::first(3));
             assert!(out.records.is_empty() && out.sends_after_sync.is_empty());
             assert_eq!(proposer.promised_by(), [NodeId(1), NodeId(3)].into_iter().collect());
@@ -96,8 +97,7 @@ fn a_proposer_ignores_messages_that_it_does_not_need() {
     for event in received.chain([Event::Start]) {
         for before in stages() {
             let mut after = before.clone();
-            assert!(step(&mut after, event.clone()).is_empty(), "{before:?} {event:?}");
-            assert_eq!(after, before);
+            assert!(step(&mut after, event.clone()).is_empty() && after == before, "{before:?} {event:?}");
         }
     }
 }
@@ -105,9 +105,7 @@ fn a_proposer_ignores_messages_that_it_does_not_need() {
 #[test]
 fn a_proposer_counts_one_promise_of_each_acceptor() {
     let mut proposer = electing(Request::Propose('m'));
-    for _ in 0..5 {
-        assert!(receive(&mut proposer, 1, promise(None)).is_empty());
-    }
+    assert!((0..5).all(|_| receive(&mut proposer, 1, promise(None)).is_empty()));
     assert_eq!(receive(&mut proposer, 2, promise(None)).sends.len(), 1);
     assert!(receive(&mut proposer, 3, promise(None)).is_empty(), "a late promise changes nothing");
 }
@@ -139,16 +137,13 @@ fn a_refusal_raises_only_the_next_ballot() {
 #[test]
 fn a_proposer_that_only_learns_proposes_no_new_value() {
     let mut proposer = electing(Request::Learn);
-    receive(&mut proposer, 1, promise(None));
-    let out = receive(&mut proposer, 2, promise(None));
+    let out = elect(&mut proposer, CURRENT, None);
     assert_eq!(out.outputs, [Output::NothingChosen { below: CURRENT }]);
     assert_eq!(out.timers, [TimerOp::Cancel(Timer::Retry)]);
     assert!(out.sends.is_empty());
     assert_eq!(proposer.stage, Stage::Idle);
 
-    let mut proposer = electing(Request::Learn);
-    receive(&mut proposer, 1, promise(Some(Vote { ballot: ballot(1, 1), value: 'a' })));
-    let out = receive(&mut proposer, 2, promise(None));
+    let out = elect(&mut electing(Request::Learn), CURRENT, Some(Vote { ballot: ballot(1, 1), value: 'a' }));
     assert_eq!(out.sends[0].message, Message::Accept { ballot: CURRENT, value: 'a' });
 }
 
@@ -160,34 +155,25 @@ fn a_request_is_answered_with_later_promises() {
     assert!(step(&mut proposer, Event::Request(Request::Learn)).is_empty());
     let out = receive(&mut proposer, 2, promise(None));
     assert_eq!((out.outputs, out.records), (vec![], vec![Record::Round(ballot(3, 2))]), "the next ballot is open");
-    let found = Some(Vote { ballot: ballot(2, 3), value: 'z' });
-    receive(&mut proposer, 1, Message::Promise { ballot: ballot(3, 2), accepted: None });
-    let out = receive(&mut proposer, 3, Message::Promise { ballot: ballot(3, 2), accepted: found });
+    let out = elect(&mut proposer, ballot(3, 2), Some(Vote { ballot: ballot(2, 3), value: 'z' }));
     assert_eq!(out.sends[0].message, Message::Accept { ballot: ballot(3, 2), value: 'z' });
 
     // A retry also asks all acceptors again, so one more ballot is enough.
     let mut proposer = electing(Request::Learn);
     step(&mut proposer, Event::Request(Request::Learn));
     step(&mut proposer, Event::Timeout(Timer::Retry));
-    receive(&mut proposer, 1, Message::Promise { ballot: ballot(3, 2), accepted: None });
-    let out = receive(&mut proposer, 2, Message::Promise { ballot: ballot(3, 2), accepted: None });
-    assert_eq!(out.outputs, [Output::NothingChosen { below: ballot(3, 2) }]);
+    assert_eq!(elect(&mut proposer, ballot(3, 2), None).outputs, [Output::NothingChosen { below: ballot(3, 2) }]);
 }
 
 #[test]
 fn a_proposer_keeps_its_first_value() {
-    let mut proposer = electing(Request::Propose('m'));
-    assert!(step(&mut proposer, Event::Request(Request::Propose('n'))).is_empty());
-    assert!(step(&mut proposer, Event::Request(Request::Learn)).is_empty());
-    receive(&mut proposer, 1, promise(None));
-    let out = receive(&mut proposer, 2, promise(None));
-    assert_eq!(out.sends[0].message, Message::Accept { ballot: CURRENT, value: 'm' });
-
-    let mut curious = electing(Request::Learn);
-    assert!(step(&mut curious, Event::Request(Request::Propose('n'))).is_empty(), "the ballot is already open");
-    receive(&mut curious, 1, promise(None));
-    let out = receive(&mut curious, 2, promise(None));
-    assert_eq!(out.sends[0].message, Message::Accept { ballot: CURRENT, value: 'n' });
+    for (first, value) in [(Request::Propose('m'), 'm'), (Request::Learn, 'n')] {
+        let mut proposer = electing(first);
+        for request in [Request::Propose('n'), Request::Learn] {
+            assert!(step(&mut proposer, Event::Request(request)).is_empty(), "the ballot is already open");
+        }
+        assert_eq!(elect(&mut proposer, CURRENT, None).sends[0].message, Message::Accept { ballot: CURRENT, value });
+    }
 }
 
 #[test]
@@ -197,10 +183,8 @@ fn a_proposer_stops_when_the_value_is_learned() {
         let out = receive(&mut after, 1, Message::Learn { value: 'z' });
         let running = before.stage != Stage::Idle;
         assert_eq!(out.timers, if running { vec![TimerOp::Cancel(Timer::Retry)] } else { vec![] });
-        assert_eq!(
-            (&after.stage, &after.pending, after.opened),
-            (&Stage::Idle, &PendingRequest::Nothing, before.opened)
-        );
+        assert!(after.stage == Stage::Idle && after.pending == PendingRequest::Nothing, "{after:?}");
+        assert_eq!(after.opened, before.opened);
         assert!(receive(&mut after, 3, promise(None)).is_empty());
     }
 }
@@ -235,7 +219,5 @@ fn a_proposer_refuses_the_log_of_another_node() {
 #[test]
 #[should_panic(expected = "ballots are used once")]
 fn a_proposer_refuses_a_log_with_a_repeated_ballot() {
-    let mut proposer = Proposer::<char>::new(ME, quorums());
-    proposer.replay(Record::Round(CURRENT));
-    proposer.replay(Record::Round(CURRENT));
+    electing(Request::Learn).replay(Record::Round(CURRENT));
 }

@@ -2,6 +2,9 @@
 
 use alloc::sync::Arc;
 
+use chacha20::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+
 use super::*;
 
 /// One replica gets joined messages, and another one gets their parts. Both end with the same log, also if a message is
@@ -10,14 +13,8 @@ use super::*;
 fn a_joined_message_does_the_same_as_its_parts() {
     let (mut joined, mut written) = (0, 0);
     for seed in 1..3_000 {
-        // Pseudorandom numbers: xorshift (Marsaglia, 2003).
-        let mut random = seed;
-        let mut below = |end: u64| {
-            random ^= random << 13;
-            random ^= random >> 7;
-            random ^= random << 17;
-            random % end
-        };
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let mut below = |end: u64| rng.random_range(0..end);
         let [mut one, mut other] = [(); 2].map(|()| Replica::<u64>::new(NodeId(2), majority(3), Options::default()));
         for _ in 0..8 {
             let term = Term(1 + below(3));
@@ -49,13 +46,11 @@ fn a_joined_message_does_the_same_as_its_parts() {
             one.step(Event::Receive { from: LEADER, message: message.clone() }, &mut out);
             parts.into_iter().for_each(|message| other.step(Event::Receive { from: LEADER, message }, &mut others));
             let parts = |record: &Record<u64>| record.parts().map_or_else(|| vec![record.clone()], Iterator::collect);
-            let records: Vec<_> = out.records.iter().flat_map(parts).collect();
-            written += records.len();
-            let is_entry = |record: &Record<u64>| matches!(record, Record::Appended(..));
-            assert!(
-                records.iter().filter(|it| is_entry(it)).eq(others.records.iter().filter(|it| is_entry(it))),
-                "seed {seed}: {message:?}"
-            );
+            let entries = |out: &Effects<u64>| -> Vec<_> {
+                out.records.iter().flat_map(parts).filter(|record| matches!(record, Record::Appended(..))).collect()
+            };
+            written += out.records.iter().flat_map(parts).count();
+            assert_eq!(entries(&out), entries(&others), "seed {seed}: {message:?}");
             assert_eq!(one.log(), other.log(), "seed {seed}: {message:?}");
         }
     }

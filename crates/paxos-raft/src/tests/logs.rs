@@ -1,15 +1,11 @@
 //! Tests with all pairs of short logs that are possible in Raft. A leader must make the other log equal to its own.
 
-use alloc::{vec, vec::Vec};
+use alloc::collections::VecDeque;
 
-use paxos_messages::{
-    Slot,
-    multi::{Entry, Request, SnapshotPart},
-};
-use paxos_process::{Event, NodeId, NodeSet, Process};
-use paxos_quorums::Quorums;
+use paxos_messages::multi::SnapshotPart;
 
-use crate::{Effects, Log, Options, Position, Record, Replica, Term};
+use super::*;
+use crate::Log;
 
 /// All logs with up to four entries of terms 1 to 3, as lists of terms. The terms never decrease.
 fn shapes() -> Vec<Vec<u64>> {
@@ -26,17 +22,11 @@ fn shapes() -> Vec<Vec<u64>> {
 /// All pairs of these logs that can exist at the same time. All entries of a term come from the same leader. So if two
 /// logs have entries of the same term, all entries before them are equal (§5.3, Log Matching).
 fn pairs() -> impl Iterator<Item = (Vec<u64>, Vec<u64>)> {
-    let begin = |shape: &[u64], term: u64| {
-        let slot = shape.iter().position(|of| *of == term)?;
-        Some(shape[..slot].to_vec())
-    };
-    let can_be = move |one: &[u64], other: &[u64]| {
+    let begin = |shape: &[u64], term: u64| shape.iter().position(|of| *of == term).map(|slot| shape[..slot].to_vec());
+    let pairs = shapes().into_iter().flat_map(|one| shapes().into_iter().map(move |other| (one.clone(), other)));
+    pairs.filter(move |(one, other)| {
         (1..=3).all(|term| begin(one, term).zip(begin(other, term)).is_none_or(|(one, other)| one == other))
-    };
-    let all = shapes();
-    let pairs =
-        all.clone().into_iter().flat_map(move |one| all.clone().into_iter().map(move |other| (one.clone(), other)));
-    pairs.filter(move |(one, other)| can_be(one, other))
+    })
 }
 
 /// A log with these terms. The value of an entry is the list of all terms up to it. So if two logs have the same terms
@@ -61,11 +51,8 @@ fn the_leader_finds_the_common_prefix_of_two_logs() {
     for (leads, follows) in pairs() {
         let (leader, follower) = (log_of(&leads), log_of(&follows));
         let (mut next, mut steps) = (leader.end(), 0);
-        loop {
+        while follower.position(next) != leader.position(next) {
             let before = leader.position(next).unwrap();
-            if follower.position(next) == Some(before) {
-                break;
-            }
             let hint = follower.position(follower.meet(before)).unwrap();
             let back = leader.meet(hint);
             assert!(back < next, "{leads:?} {follows:?}: from {next} to {back}");
@@ -82,25 +69,22 @@ fn the_leader_finds_the_common_prefix_of_two_logs() {
 #[test]
 fn a_leader_makes_every_log_equal_to_its_own() {
     for (leads, follows) in pairs() {
-        let quorums = Quorums::majority(NodeSet::first(2)).unwrap();
         let replica = |id, terms: &[u64]| {
-            let mut replica = Replica::new(NodeId(id), quorums, Options::default());
+            let mut replica = Replica::new(NodeId(id), majority(2), Options::default());
             replica.replay(Record::Term(Term(3)));
             log_of(terms).checkpoint().into_iter().for_each(|record| replica.replay(record));
             replica
         };
         let mut nodes = [replica(1, &leads), replica(2, &follows)];
-        let mut mail = vec![(0, Event::Request(Request::Campaign))];
-        let mut messages = 0;
-        while let Some((to, event)) = (!mail.is_empty()).then(|| mail.remove(0)) {
+        let (mut mail, mut messages) = (VecDeque::from([(0, Event::Request(Request::Campaign))]), 0);
+        while let Some((to, event)) = mail.pop_front() {
             let mut out = Effects::new();
             nodes[to].step(event, &mut out);
             let from = NodeId(to as u8 + 1);
             for sent in out.sends.into_iter().chain(out.sends_after_sync) {
-                for node in sent.to {
-                    messages += 1;
-                    mail.push((usize::from(node.0) - 1, Event::Receive { from, message: sent.message.clone() }));
-                }
+                messages += sent.to.len();
+                let event = Event::Receive { from, message: sent.message };
+                mail.extend(sent.to.iter().map(|node| (usize::from(node.0) - 1, event.clone())));
             }
         }
         let up_to_date = position(&follows) <= position(&leads);
@@ -134,11 +118,7 @@ fn a_snapshot_keeps_later_entries_of_an_equal_log() {
             assert_eq!(log.install(last), Some(Slot(upto as u64)));
             let same = into.len() >= upto && from[..upto] == into[..upto];
             let end = if same { into.len() } else { upto };
-            assert_eq!(
-                (log.covered(), log.end()),
-                (Slot(upto as u64), Slot(end as u64)),
-                "{from:?} to {upto}, {into:?}"
-            );
+            assert_eq!((log.covered(), log.end().0), (part.upto, end as u64), "{from:?} to {upto}, {into:?}");
             assert_eq!(log.last().term, if same { Term(into[end - 1]) } else { last });
             kept += usize::from(same && upto < into.len());
             dropped += usize::from(!same && upto < into.len());

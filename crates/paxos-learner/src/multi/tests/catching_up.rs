@@ -8,6 +8,7 @@ use super::*;
 /// the number of answers.
 fn exchange(behind: &mut Learner<u64>, ahead: &mut Learner<u64>, mut lose: impl FnMut(usize) -> bool) -> usize {
     let mut out = Effects::new();
+    behind.note_commit_index(ahead.learned());
     behind.fetch(NodeSet::only(LEADER), &mut out);
     let (mut sent, mut to_ahead) = (0, VecDeque::from(out.sends));
     while let Some(Outgoing { message, .. }) = to_ahead.pop_front() {
@@ -25,11 +26,17 @@ fn exchange(behind: &mut Learner<u64>, ahead: &mut Learner<u64>, mut lose: impl 
     sent
 }
 
+/// A learner that has learned `slots` slots, and has a snapshot of those below `upto`.
+fn compacted(slots: u64, upto: u64, state: Bytes) -> Learner<u64> {
+    let mut learner = knowing(slots);
+    step(&mut learner, Event::Request(Request::Compact { upto: Slot(upto), state }));
+    learner
+}
+
 #[test]
 fn a_learner_that_is_behind_fetches_all_pages() {
     for slots in [0, 1, PAGE - 1, PAGE, PAGE + 1, 3 * PAGE, 3 * PAGE + 5] {
         let (mut behind, mut ahead) = (learner(), knowing(slots));
-        behind.note_commit_index(Slot(slots));
         assert_eq!(exchange(&mut behind, &mut ahead, |_| false) as u64, slots, "each slot is sent once");
         assert_eq!(values(&behind), values(&ahead));
         assert!(!behind.is_behind());
@@ -40,17 +47,13 @@ fn a_learner_that_is_behind_fetches_all_pages() {
 fn a_learner_that_is_far_behind_gets_a_snapshot() {
     for size in [0, 1, PART - 1, PART, PART + 1, PART * PARTS, PART * PARTS + 1, 3 * PART * PARTS] {
         let state = Bytes::from(vec![7; size]);
-        let (mut behind, mut ahead) = (learner(), knowing(9));
-        step(&mut ahead, Event::Request(Request::Compact { upto: Slot(5), state: state.clone() }));
+        let (mut behind, mut ahead) = (learner(), compacted(9, 5, state.clone()));
         assert_eq!(ahead.first(), Slot(5), "no slot is kept for other nodes");
-        behind.note_commit_index(Slot(9));
         let parts = size.div_ceil(PART).max(1);
         assert_eq!(exchange(&mut behind, &mut ahead, |_| false), parts + 4, "the snapshot, and four slots after it");
         assert!(!behind.is_fetching() && !behind.is_behind(), "the learner waits for no further answer");
-        let mut again = Effects::new();
-        behind.tell(&mut again);
-        assert_eq!(again.outputs[0], Output::Installed { upto: Slot(5), state });
-        assert_eq!((again.outputs.len(), behind.learned()), (5, Slot(9)), "size {size}");
+        assert_eq!(told(&behind)[0], Output::Installed { upto: Slot(5), state });
+        assert_eq!((told(&behind).len(), behind.learned()), (5, Slot(9)), "size {size}");
     }
 }
 
@@ -59,15 +62,12 @@ fn a_learner_that_is_far_behind_gets_a_snapshot() {
 fn an_interrupted_transfer_continues() {
     let (parts, state) = (2 * PARTS + 3, Bytes::from(vec![7; PART * (2 * PARTS + 3)]));
     for broken in 1..=parts {
-        let (mut behind, mut ahead) = (learner(), knowing(5));
-        step(&mut ahead, Event::Request(Request::Compact { upto: Slot(5), state: state.clone() }));
-        behind.note_commit_index(Slot(5));
+        let (mut behind, mut ahead) = (learner(), compacted(5, 5, state.clone()));
         exchange(&mut behind, &mut ahead, |sent| broken <= sent);
         let come = behind.log.partial().map_or(0, |(_, bytes)| bytes);
         assert_eq!(come, (PART * (broken - 1)) as u64);
         // In between, the node restarts from a checkpoint.
         let mut again = restored(behind.checkpoint());
-        again.note_commit_index(Slot(5));
         assert_eq!(exchange(&mut again, &mut ahead, |_| false), parts - (broken - 1), "only missing parts are sent");
         assert_eq!(again.learned(), Slot(5));
     }
@@ -79,13 +79,8 @@ fn an_interrupted_transfer_continues() {
 fn a_transfer_starts_again_with_another_snapshot() {
     let state = |upto: u64| Bytes::from(vec![upto as u8; 3 * PART]);
     for (first, second) in [(5, 8), (8, 5)] {
-        let [mut before, mut after] = [first, second].map(|upto| {
-            let mut sender = knowing(9);
-            step(&mut sender, Event::Request(Request::Compact { upto: Slot(upto), state: state(upto) }));
-            sender
-        });
+        let [mut before, mut after] = [first, second].map(|upto| compacted(9, upto, state(upto)));
         let mut behind = learner();
-        behind.note_commit_index(Slot(9));
         exchange(&mut behind, &mut before, |part| part > 2);
         assert_eq!(behind.log.partial(), Some((Slot(first), 2 * PART as u64)));
         exchange(&mut behind, &mut after, |part| part > 1);
@@ -94,9 +89,7 @@ fn a_transfer_starts_again_with_another_snapshot() {
         assert!(receive(&mut behind, LEADER, Message::Snapshot(late)).records.is_empty(), "a part of the first one");
         exchange(&mut behind, &mut after, |_| false);
         exchange(&mut behind, &mut after, |_| false);
-        let mut out = Effects::new();
-        behind.tell(&mut out);
-        assert_eq!(out.outputs[0], Output::Installed { upto: Slot(second), state: state(second) });
+        assert_eq!(told(&behind)[0], Output::Installed { upto: Slot(second), state: state(second) });
         assert_eq!(behind.learned(), Slot(9));
     }
 }
@@ -105,9 +98,7 @@ fn a_transfer_starts_again_with_another_snapshot() {
 #[test]
 fn a_snapshot_replaces_only_its_own_slots() {
     let mut learner = learner();
-    for slot in [1, 3, 4] {
-        receive(&mut learner, LEADER, Message::Learn { slot: Slot(slot), value: command(slot) });
-    }
+    learn(&mut learner, [1, 3, 4]);
     let out = receive(&mut learner, LEADER, Message::Snapshot(part(Slot(4), 0, 0, b"")));
     let installed = Output::Installed { upto: Slot(4), state: Bytes::default() };
     assert_eq!(out.outputs, [installed, Output::Chosen { slot: Slot(4), value: command(4) }]);
@@ -159,22 +150,11 @@ fn a_learner_repeats_a_request_without_an_answer() {
 #[test]
 fn a_learner_fetches_no_value_that_it_knows() {
     let (mut behind, mut ahead) = (learner(), knowing(9));
-    for slot in [5, 6] {
-        let value = command(slot);
-        receive(&mut behind, LEADER, Message::Accept { ballot: BALLOTS[0], slot: Slot(slot), value, chosen: Slot(0) });
+    for message in [accept(BALLOTS[0], 5), accept(BALLOTS[0], 6), heartbeat(BALLOTS[0], Slot(9))] {
+        receive(&mut behind, LEADER, message);
     }
-    receive(&mut behind, LEADER, heartbeat(BALLOTS[0], Slot(9)));
-    let mut out = Effects::new();
-    behind.fetch(NodeSet::only(LEADER), &mut out);
-    let mut fetched = Vec::new();
-    while let Some(sent) = out.sends.pop() {
-        for answer in receive(&mut ahead, NodeId(2), sent.message).sends {
-            let Message::Learn { slot, .. } = answer.message else { panic!("{answer:?}") };
-            fetched.push(slot.0);
-            out.sends.extend(receive(&mut behind, LEADER, answer.message).sends);
-        }
-    }
-    assert_eq!((fetched, behind.learned()), (vec![0, 1, 2, 3, 4, 7, 8], Slot(9)));
+    assert_eq!(exchange(&mut behind, &mut ahead, |_| false), 9 - 2, "all slots except s5 and s6");
+    assert_eq!(values(&behind), values(&ahead));
 }
 
 /// A learner keeps all slots that no snapshot covers. It keeps a slot in a snapshot only if a member may need it and if
@@ -185,9 +165,7 @@ fn a_learner_keeps_slots_that_a_member_may_need() {
         (0..7).flat_map(|retain| (0..7).flat_map(move |upto| (0..7).map(move |all| (retain, upto, all))))
     {
         let mut learner = Learner::new(quorums(), retain);
-        for slot in 0..5 {
-            receive(&mut learner, LEADER, Message::Learn { slot: Slot(slot), value: command(slot) });
-        }
+        learn(&mut learner, 0..5);
         step(&mut learner, Event::Request(Request::Compact { upto: Slot(upto), state: Bytes::default() }));
         learner.learned_by_all(Slot(everywhere));
         let covered = if upto <= 5 { upto } else { 0 };
@@ -202,8 +180,7 @@ fn a_learner_keeps_slots_that_a_member_may_need() {
 fn a_learner_refuses_snapshots_above_one_gibibyte() {
     for (total, received) in [(1 << 30, 3), ((1 << 30) + 1, 0)] {
         let mut learner = learner();
-        let part = SnapshotPart { upto: Slot(9), total, offset: 0, part: Bytes::from(vec![1, 2, 3]) };
-        receive(&mut learner, LEADER, Message::Snapshot(part));
+        receive(&mut learner, LEADER, Message::Snapshot(part(Slot(9), total, 0, b"abc")));
         assert_eq!(learner.came(), (Slot(0), received), "of {total} bytes");
     }
 }
@@ -217,9 +194,7 @@ fn a_returning_node_learns_as_fast_with_many_open_slots() {
         let value = command(slot.0);
         receive(&mut learner, LEADER, Message::Accept { ballot: BALLOTS[0], slot, value, chosen: slot });
     }
-    for slot in 0..count {
-        receive(&mut learner, LEADER, Message::Learn { slot: Slot(slot), value: command(slot) });
-    }
+    learn(&mut learner, 0..count);
     assert_eq!(learner.learned(), Slot(2 * count - 1));
     assert!(began.elapsed().as_secs() < 20, "{:?}", began.elapsed());
 }
