@@ -205,12 +205,8 @@ mod tests {
     /// below `from` are chosen. Each vote is a slot and a round.
     fn disk(round: u64, from: u64, votes: &[(u64, u64)]) -> Memory<char> {
         let vote = |(slot, round): &(u64, u64)| (Slot(*slot), Vote { ballot: ballot(*round), value: 'a' });
-        Memory {
-            promised: Some(ballot(round)).filter(|_| 0 < round),
-            promises: Vec::new(),
-            from: Slot(from),
-            votes: votes.iter().map(vote).collect(),
-        }
+        let promised = Some(ballot(round)).filter(|_| 0 < round);
+        Memory { promised, promises: Vec::new(), from: Slot(from), votes: votes.iter().map(vote).collect() }
     }
 
     /// Checks which invariants fail when these nodes make these facts true, in this order. Every disk contains a promise
@@ -280,19 +276,17 @@ mod tests {
             let chosen = (0..3).flat_map(|slot| [(1, voted(slot, 1, 'a')), (2, voted(slot, 1, 'a'))]);
             check(&chosen.chain(facts.iter().cloned()).collect::<Vec<_>>(), expected);
         };
-        delivering(&[(1, learned(0, 'a')), (1, learned(1, 'a')), (1, learned(2, 'a'))], &[]);
-        delivering(&[(1, learned(0, 'a')), (1, learned(1, 'a')), (1, learned(0, 'a')), (1, learned(2, 'a'))], &[]); // delivered again
-        delivering(&[(1, learned(0, 'a')), (2, learned(1, 'a'))], &[LogsArePrefixes]); // deliveries of another node do not count
-        delivering(&[(1, learned(1, 'a')), (1, learned(0, 'a'))], &[LogsArePrefixes]);
-        delivering(&[(1, learned(0, 'a')), (1, learned(2, 'a'))], &[LogsArePrefixes]);
-        delivering(&[(1, installed(2)), (1, learned(2, 'a'))], &[]);
-        delivering(&[(1, installed(1)), (1, learned(2, 'a'))], &[LogsArePrefixes]);
-        delivering(
-            &[(1, learned(0, 'a')), (1, learned(1, 'a')), (1, installed(1)), (1, learned(2, 'a'))],
-            &[LogsArePrefixes],
-        );
-        delivering(&[(1, learned(0, 'a')), (2, learned(0, 'b'))], &[OnlyChosenIsLearned]);
-        delivering(&[(1, learned(0, 'a')), (1, learned(1, 'b'))], &[OnlyChosenIsLearned]);
+        let a = |slot| (1, learned(slot, 'a'));
+        delivering(&[a(0), a(1), a(2)], &[]);
+        delivering(&[a(0), a(1), a(0), a(2)], &[]); // delivered again
+        delivering(&[a(0), (2, learned(1, 'a'))], &[LogsArePrefixes]); // deliveries of another node do not count
+        delivering(&[a(1), a(0)], &[LogsArePrefixes]);
+        delivering(&[a(0), a(2)], &[LogsArePrefixes]);
+        delivering(&[(1, installed(2)), a(2)], &[]);
+        delivering(&[(1, installed(1)), a(2)], &[LogsArePrefixes]);
+        delivering(&[a(0), a(1), (1, installed(1)), a(2)], &[LogsArePrefixes]);
+        delivering(&[a(0), (2, learned(0, 'b'))], &[OnlyChosenIsLearned]);
+        delivering(&[a(0), (1, learned(1, 'b'))], &[OnlyChosenIsLearned]);
     }
 
     #[test]
@@ -390,19 +384,15 @@ mod tests {
     fn a_promise_may_be_for_one_slot() {
         let promises = vec![(Slot(0), ballot(2)), (Slot(1), ballot(1))];
         let each = Memory { promises, ..disk(0, 0, &[]) };
-        for (slot, fell) in [(0, vec![Invariant::PromisesOnlyGrow]), (1, vec![])] {
-            let mut history = History::new(Vec::new());
-            history.promises_each_slot = true;
-            history.note(NodeId(1), promised(0, 2), || each.clone());
-            history.note(NodeId(1), promised(slot, 1), || each.clone());
-            assert_eq!(failed(&history), fell);
-        }
-        for (from, expected) in [(0, vec![Invariant::DurableBeforeVote]), (1, vec![])] {
-            let mut history = History::new(Vec::new());
-            history.promises_each_slot = true;
-            history.note(NodeId(1), promised(0, 2), || each.clone());
-            history.restarted(NodeId(1), &disk(0, from, &[]));
-            assert_eq!(failed(&history), expected);
+        let mut before = History::new(Vec::new());
+        before.promises_each_slot = true;
+        before.note(NodeId(1), promised(0, 2), || each.clone());
+        for (slot, is_broken) in [(0, true), (1, false)] {
+            let (mut lower, mut restarted) = (before.clone(), before.clone());
+            lower.note(NodeId(1), promised(slot, 1), || each.clone());
+            assert_eq!(failed(&lower), is_broken.then_some(Invariant::PromisesOnlyGrow).as_slice());
+            restarted.restarted(NodeId(1), &disk(0, slot, &[]));
+            assert_eq!(failed(&restarted), is_broken.then_some(Invariant::DurableBeforeVote).as_slice());
         }
     }
 }

@@ -212,12 +212,8 @@ fn meta(members: NodeSet) -> Json {
 /// The minimal quorums: without any one of its members, such a set is no longer enough.
 fn smallest(members: NodeSet, is_enough: impl Fn(NodeSet) -> bool) -> Vec<Vec<String>> {
     assert!(members.len() <= 16, "cannot list the quorums of {} nodes: expected at most 16", members.len());
-    let subset = |bits: u32| -> NodeSet {
-        let chosen = members.iter().enumerate().filter(|(position, _)| bits >> position & 1 == 1);
-        chosen.fold(NodeSet::EMPTY, |nodes, (_, node)| nodes.with(node))
-    };
     let is_smallest = |nodes: &NodeSet| is_enough(*nodes) && nodes.iter().all(|node| !is_enough(nodes.without(node)));
-    (0..1 << members.len()).map(subset).filter(is_smallest).map(names).collect()
+    members.subsets().filter(is_smallest).map(names).collect()
 }
 
 /// The names of the values of a run. Values with the same text are numbered in the order in which they appeared.
@@ -289,10 +285,7 @@ mod tests {
     #[test]
     fn values_with_the_same_text_have_different_names() {
         let mut names = Names::default();
-        let mut named = |value| names.of(&Long(value));
-        assert_eq!(
-            ["aa", "bb", "c", "bb", "aa"].map(&mut named),
-            ["<2 bytes>", "<2 bytes>~2", "<1 bytes>", "<2 bytes>~2", "<2 bytes>"]
-        );
+        let named = ["aa", "bb", "c", "bb", "aa"].map(|value| names.of(&Long(value)));
+        assert_eq!(named, ["<2 bytes>", "<2 bytes>~2", "<1 bytes>", "<2 bytes>~2", "<2 bytes>"]);
     }
 }

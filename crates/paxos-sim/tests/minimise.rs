@@ -36,8 +36,7 @@ fn fails(invariant: Invariant, path: &[Choice<Timer, Request<char>>]) -> bool {
 fn check_least(seed: u64, invariant: Invariant, least: &Path) {
     assert!(fails(invariant, least), "seed {seed}: {least:?}");
     for position in 0..least.len() {
-        let mut rest = least.clone();
-        rest.remove(position);
+        let rest = [&least[..position], &least[position + 1..]].concat();
         assert!(!fails(invariant, &rest), "seed {seed}: choice {position} can be left out of {least:?}");
     }
 }

@@ -7,7 +7,7 @@ use paxos_basic::Replica;
 use paxos_messages::single::{Request, Timer};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
-use paxos_sim::{Bounds, Choice, Diagram, Happening, Invariant, Random, Script, Setting, Trace, Watch, World, golden};
+use paxos_sim::{Bounds, Choice, Diagram, Invariant, Random, Script, Setting, Trace, World, golden};
 
 type Path = Vec<Choice<Timer, Request<String>>>;
 
@@ -27,10 +27,10 @@ fn bounds() -> Bounds<Request<String>> {
 }
 
 /// The path, the trace and the last world of a run.
-fn run(seed: u64) -> (Path, Vec<u8>, World<Replica<String>>) {
+fn run(seed: u64, bounds: &Bounds<Request<String>>) -> (Path, Vec<u8>, World<Replica<String>>) {
     let (mut world, mut path) = (world(), Vec::new());
     let mut trace = Trace::new(Vec::new(), NodeSet::first(3));
-    let tally = Random::new(seed).run(&mut world, &bounds(), &Invariant::ALL, 300, &mut path, &mut trace);
+    let tally = Random::new(seed).run(&mut world, bounds, &Invariant::ALL, 300, &mut path, &mut trace);
     assert_eq!((tally.violated, tally.steps), (None, path.len()));
     (path, trace.finish().expect("writing to memory"), world)
 }
@@ -38,25 +38,20 @@ fn run(seed: u64) -> (Path, Vec<u8>, World<Replica<String>>) {
 #[test]
 fn the_same_seed_is_the_same_run_to_the_byte() {
     for seed in 0..50 {
-        let (one, two) = (run(seed), run(seed));
-        assert_eq!((&one.0, &one.1), (&two.0, &two.1), "seed {seed}");
-        assert!(one.2 == two.2 && one.2.fingerprint() == two.2.fingerprint());
+        let (one, two) = (run(seed, &bounds()), run(seed, &bounds()));
+        assert!(one == two && one.2.fingerprint() == two.2.fingerprint(), "seed {seed}");
     }
-    assert_ne!(run(1).0, run(2).0, "seeds differ");
+    assert_ne!(run(1, &bounds()).0, run(2, &bounds()).0, "seeds differ");
 }
 
 #[test]
 fn partitions_have_every_shape_and_end() {
     let (mut sizes, mut healed) = (BTreeSet::new(), 0);
     for seed in 0..200 {
-        let mut watch = |happening: Happening<'_, Replica<String>>| {
-            healed += usize::from(matches!(happening, Happening::Healed(..)));
-        };
-        let mut world = world();
-        Random::new(seed).run(&mut world, &bounds(), &Invariant::ALL, 300, &mut Vec::new(), &mut watch);
+        let (path, _, world) = run(seed, &bounds());
+        healed += path.iter().filter(|choice| matches!(choice, Choice::Heal(..))).count();
         sizes.insert(world.cut_links().len());
-        let (none, mut path) = (Bounds { cuts: 0, ..bounds() }, Vec::new());
-        Random::new(seed).run(&mut self::world(), &none, &Invariant::ALL, 300, &mut path, &mut ());
+        let (path, ..) = run(seed, &Bounds { cuts: 0, ..bounds() });
         assert!(path.iter().all(|choice| !matches!(choice, Choice::Cut(..))), "no link is cut beyond the bounds");
     }
     assert!(sizes.is_superset(&BTreeSet::from([0, 1, 2, 4])), "one link, one direction of a node, a node: {sizes:?}");
@@ -65,11 +60,8 @@ fn partitions_have_every_shape_and_end() {
 
 #[test]
 fn timers_fire_in_every_run_of_a_protocol_that_needs_them() {
-    let fires = |random: Random| {
-        let (mut random, mut world) = (random, world());
-        let bounds = Bounds { fires: 9, ..Bounds::requests(bounds().requests) };
-        random.run(&mut world, &bounds, &Invariant::ALL, 1_000, &mut Vec::new(), &mut ()).fired
-    };
+    let bounds = Bounds { fires: 9, ..Bounds::requests(bounds().requests) };
+    let fires = |mut random: Random| random.run(&mut world(), &bounds, &[], 1_000, &mut Vec::new(), &mut ()).fired;
     let silent = (0..100).filter(|seed| fires(Random::new(*seed)) == 0).count();
     assert!((30..70).contains(&silent), "half of the seeds switch it off: {silent}");
     let quick = (0..100).filter(|seed| fires(Random::new(*seed).ticking()) == 0).count();
@@ -117,14 +109,9 @@ fn a_trace_says_what_its_quorums_are() {
 
 #[test]
 fn diagrams_draw_what_arrives() {
-    let mut world = world();
+    let script = "protocol basic\nnodes 3\nrequest n3 learn\nsync n3\ndeliver 0\ncrash n2\nsync n1";
     let mut diagram = Diagram::new(NodeSet::first(3), false);
-    let mut draw = |happening: Happening<'_, Replica<String>>| diagram.see(happening);
-    world.apply(&Choice::Request(NodeId(3), Request::Learn), &mut draw);
-    world.apply(&Choice::Sync(NodeId(3)), &mut draw);
-    world.apply(&Choice::Deliver(0), &mut draw);
-    world.apply(&Choice::Crash(NodeId(2)), &mut draw);
-    world.apply(&Choice::Sync(NodeId(1)), &mut draw);
+    Script::parse(script).and_then(|script| script.replay(world(), &mut diagram)).expect("the script can be replayed");
     let expected = [
         " n1      n2      n3",
         " │       │       ?            request to n3: learn",
@@ -132,9 +119,8 @@ fn diagrams_draw_what_arrives() {
         " │◀──────┼───────┤   elect    Prepare b1.3",
         " │       ✗       │            n2 crashes and loses 0 unsynced records",
         " ▣       ┊       │            n1 synced",
-        "",
     ];
-    assert_eq!(diagram.text(), expected.join("\n"));
+    assert_eq!(diagram.text(), expected.join("\n") + "\n");
 }
 
 /// Runs with cut links. `UPDATE_GOLDEN=1 cargo test -p paxos-sim` writes the lines again. Check the difference before you

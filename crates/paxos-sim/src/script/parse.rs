@@ -110,9 +110,7 @@ impl Head {
             }
             ["quorums", rule @ ..] => self.quorums = Some(rule.join(" ")),
             ["disk", when] => header.disk = at_once(when, Disk::AtOnce, "manual", Disk::Manual)?,
-            ["loopback", when] => {
-                header.loopback = at_once(when, Loopback::AtOnce, "in-flight", Loopback::InFlight)?;
-            }
+            ["loopback", when] => header.loopback = at_once(when, Loopback::AtOnce, "in-flight", Loopback::InFlight)?,
             ["option", name, value] => _ = header.options.insert((*name).to_owned(), number(value)?),
             ["option", ..] => return Err("`option` takes a name and a number".to_owned()),
             ["protocol" | "mutant" | "expect" | "nodes" | "disk" | "loopback", ..] => {

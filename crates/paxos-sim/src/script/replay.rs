@@ -182,10 +182,9 @@ fn apply_to_links<P: Scriptable>(
     {
         return Err(format!("there is no node {node}"));
     }
-    for (from, to) in members.iter().flat_map(|from| members.iter().map(move |to| (from, to))) {
-        if links.mean(from, to) {
-            _ = world.try_apply(&choice(from, to), watch);
-        }
+    let all = members.iter().flat_map(|from| members.iter().map(move |to| (from, to)));
+    for (from, to) in all.filter(|(from, to)| links.mean(*from, *to)) {
+        _ = world.try_apply(&choice(from, to), watch);
     }
     Ok(())
 }

@@ -25,14 +25,10 @@ macro_rules! kinds {
             #[must_use]
             pub fn word(self) -> String {
                 let camel = match self { $(Self::$kind => stringify!($kind),)* };
-                let mut word = String::new();
-                for letter in camel.chars() {
-                    if letter.is_uppercase() && !word.is_empty() {
-                        word.push('-');
-                    }
-                    word.extend(letter.to_lowercase());
-                }
-                word
+                camel.chars().fold(String::new(), |word, letter| {
+                    let dash = if letter.is_uppercase() && !word.is_empty() { "-" } else { "" };
+                    format!("{word}{dash}{}", letter.to_lowercase())
+                })
             }
         }
     };

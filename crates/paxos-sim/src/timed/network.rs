@@ -92,11 +92,6 @@ impl<S: System> Engine<'_, S> {
         }
     }
 
-    fn transmit_all(&mut self) {
-        let count = self.nodes.len();
-        (0..count * count).for_each(|link| self.transmit(link / count, link % count));
-    }
-
     pub(super) fn lose(&mut self, packet: &PacketOf<S>) {
         let index = self.world.network().binary_search(packet).expect("the message is in flight");
         self.counts.add(Kind::Lost);
@@ -172,6 +167,7 @@ impl<S: System> Engine<'_, S> {
     pub(super) fn reconnect(&mut self) {
         let lost = self.links.connect(self.now);
         self.lose_all(lost);
-        self.transmit_all();
+        let count = self.nodes.len();
+        (0..count * count).for_each(|link| self.transmit(link / count, link % count));
     }
 }

@@ -169,8 +169,7 @@ impl Store {
             let (found, synced, all) = (records.len(), self.synced, self.ends.len());
             return Found::Wrong(format!("found {found} records, but {all} were written and {synced} synced"));
         }
-        if let Some(wrong) = records.iter().enumerate().position(|(position, record)| self.record(position) != *record)
-        {
+        if let Some(wrong) = (0..records.len()).find(|position| self.record(*position) != records[*position]) {
             return Found::Wrong(format!("record {wrong} differs from the record that was written"));
         }
         let kept = records.len() - self.synced;
@@ -308,14 +307,10 @@ mod tests {
     fn a_crash_keeps_all_synced_records_and_maybe_others() {
         let (mut rng, mut counts, mut kept_so_many) = (ChaCha8Rng::seed_from_u64(1), Counts::new(), [0; 4]);
         for _ in 0..2_000 {
-            let mut store = store(5, 3);
-            match store.crash(EVERYTHING, false, &mut rng, &mut counts) {
-                Found::Log { kept, records } => {
-                    assert_eq!(records.len(), 5 + kept);
-                    kept_so_many[kept] += 1;
-                }
-                other => panic!("{other:?}"),
-            }
+            let found = store(5, 3).crash(EVERYTHING, false, &mut rng, &mut counts);
+            let Found::Log { kept, records } = found else { panic!("{found:?}") };
+            assert_eq!(records.len(), 5 + kept);
+            kept_so_many[kept] += 1;
         }
         assert!(kept_so_many.iter().all(|times| 0 < *times), "{kept_so_many:?}");
         assert!(0 < counts.of(Kind::Torn) && 0 < counts.of(Kind::Zeroed) && counts.of(Kind::Hole) == 0, "{counts:?}");
@@ -331,11 +326,9 @@ mod tests {
             (0..3).for_each(|number| _ = store.append(&[number; 7]));
             store.synced();
             store.append(&[3; 9]);
-            match store.crash(EVERYTHING, true, &mut rng, &mut counts) {
-                Found::Log { .. } => {}
-                Found::Refused => refused += 1,
-                Found::Wrong(what) => panic!("{what}"),
-            }
+            let found = store.crash(EVERYTHING, true, &mut rng, &mut counts);
+            assert!(!matches!(found, Found::Wrong(_)), "{found:?}");
+            refused += usize::from(matches!(found, Found::Refused));
         }
         for kind in [Kind::Hole, Kind::Flipped, Kind::Misdirected, Kind::Truncated, Kind::CutShort] {
             assert!(0 < counts.of(kind), "{kind}");
@@ -346,11 +339,10 @@ mod tests {
     /// Whether a store with these rules returns other records than those that were written. With `damage`, the disk can
     /// damage synced data.
     fn is_wrong(rules: Storage, damage: bool) -> bool {
-        let mut rng = ChaCha8Rng::seed_from_u64(4);
-        let mut counts = Counts::new();
+        let (mut rng, mut counts) = (ChaCha8Rng::seed_from_u64(4), Counts::new());
         (0..200).any(|_| {
             let mut store = Store { rules, ..store(3, 2) };
-            for turn in 0..12 {
+            (0..12).any(|turn| {
                 store.append(&[turn; 5]);
                 match rng.random_range(0..4) {
                     0 if !rules.ends_with_its_disk => {
@@ -359,13 +351,10 @@ mod tests {
                     }
                     0 | 1 => store.synced(),
                     2 => store.replace(&[vec![turn; 6], vec![turn; 7]]),
-                    _ if matches!(store.crash(EVERYTHING, damage, &mut rng, &mut counts), Found::Wrong(_)) => {
-                        return true;
-                    }
-                    _ => {}
+                    _ => return matches!(store.crash(EVERYTHING, damage, &mut rng, &mut counts), Found::Wrong(_)),
                 }
-            }
-            false
+                false
+            })
         })
     }
 
