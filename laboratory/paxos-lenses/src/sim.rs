@@ -123,7 +123,10 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
         search::check_directories(&[trace.as_deref(), record.as_deref()])?;
         let trace = trace.as_deref().map(ResultFile::create).transpose()?;
         let mut trace = trace.map(|out| Trace::new(out, NodeSet::first(nodes)));
-        let (header, record) = (self.header()?, record.as_deref().map(ResultFile::create).transpose()?);
+        let (mutant, options) = (self.mutant.map(|mutant| mutant.to_string()), self.told.clone());
+        // The header of a script or a recorded run of this simulation.
+        let header = Header { quorums: self.quorums, mutant, options, ..Header::new(self.protocol, nodes)? };
+        let record = record.as_deref().map(ResultFile::create).transpose()?;
         let mut recorder = record.map(|out| Recorder::of_world(out, &header));
         let stop = progress::stop_on_interrupt()?;
         let bar = progress::bar("simulating", "runs", runs, json);
@@ -161,12 +164,6 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
         recorder.map(Recorder::finish).transpose()?;
         trace.map(Trace::finish).transpose()?;
         Ok(ExitCode::from(code))
-    }
-
-    /// The header of a script or a recorded run of this simulation.
-    fn header(&self) -> anyhow::Result<Header> {
-        let (mutant, options) = (self.mutant.map(|mutant| mutant.to_string()), self.told.clone());
-        Ok(Header { quorums: self.quorums, mutant, options, ..Header::new(self.protocol, self.options.nodes)? })
     }
 
     /// Prints the results, and returns the exit code.

@@ -66,75 +66,57 @@ pub fn count(ballots: u64, limit: usize) -> Counted {
     let (mut level, mut depth) = (vec![initial], 0);
     while !level.is_empty() && seen.len() <= limit {
         depth += 1;
-        let mut next = Vec::new();
-        for state in &level {
-            state.successors(ballots, &mut |successor| {
-                if !seen.contains(&successor) {
-                    seen.insert(successor.clone());
-                    next.push(successor);
-                }
-            });
-        }
-        level = next;
+        let successors = level.iter().flat_map(|state| state.successors(ballots));
+        level = successors.filter(|state| !seen.contains(state) && seen.insert(state.clone())).collect();
     }
     Counted { states: seen.len(), depth }
 }
 
 impl State {
-    fn successors(&self, ballots: u64, found: &mut impl FnMut(Self)) {
+    fn successors(&self, ballots: u64) -> Vec<Self> {
+        let mut all = Vec::new();
         for ballot in (1..=ballots).map(|round| Ballot { round, node: PROPOSER }) {
-            self.phase_1a(ballot, found);
-            self.phase_2a(ballot, found);
+            // `Phase1a(b)` of the specification: any ballot can start at any time.
+            all.push(self.with(Message::Prepare { ballot }));
+            all.extend(self.phase_2a(ballot).sends.into_iter().map(|sent| self.with(sent.message)));
         }
-        for acceptor in 0..self.acceptors.len() {
-            self.phase_1b_and_2b(acceptor, found);
-        }
+        all.extend((0..self.acceptors.len()).flat_map(|acceptor| self.phase_1b_and_2b(acceptor)));
+        all
     }
 
-    /// `Phase1a(b)` of the specification: any ballot can start at any time.
-    fn phase_1a(&self, ballot: Ballot, found: &mut impl FnMut(Self)) {
+    /// The state after the proposer has sent `message`.
+    fn with(&self, message: Message<char>) -> Self {
         let mut next = self.clone();
-        next.sent_messages.insert((PROPOSER, Message::Prepare { ballot }));
-        found(next);
+        next.sent_messages.insert((PROPOSER, message));
+        next
     }
 
     /// `Phase1b(a)` and `Phase2b(a)` of the specification: an acceptor may answer any message that was ever sent. Here,
     /// our own acceptor answers.
-    fn phase_1b_and_2b(&self, acceptor: usize, found: &mut impl FnMut(Self)) {
-        for (from, message) in &self.sent_messages {
-            let mut next = self.clone();
-            let mut out = Effects::new();
+    fn phase_1b_and_2b(&self, acceptor: usize) -> impl Iterator<Item = Self> {
+        self.sent_messages.iter().map(move |(from, message)| {
+            let (mut next, mut out) = (self.clone(), Effects::new());
             next.acceptors[acceptor].step(Event::Receive { from: *from, message: message.clone() }, &mut out);
             let name = NodeId(acceptor as u8 + 1);
             next.sent_messages.extend(out.sends_after_sync.into_iter().map(|sent| (name, sent.message)));
-            found(next);
-        }
+            next
+        })
     }
 
     /// `Phase2a(b, v)` of the specification: a ballot without a value gets one, based on the promises of any quorum.
-    /// Here, our own proposer selects the value.
-    fn phase_2a(&self, ballot: Ballot, found: &mut impl FnMut(Self)) {
-        let has_value =
-            |sent: &(NodeId, Message<char>)| matches!(sent.1, Message::Accept { ballot: other, .. } if other == ballot);
-        if self.sent_messages.iter().any(has_value) {
-            return;
+    /// Here, our own proposer selects the value. It sends one `Accept` for each possibility.
+    fn phase_2a(&self, ballot: Ballot) -> Effects<char> {
+        let mut out = Effects::new();
+        if VALUES.iter().any(|&value| self.sent_messages.contains(&(PROPOSER, Message::Accept { ballot, value }))) {
+            return out;
         }
-        for (one, two) in [(1, 2), (1, 3), (2, 3)] {
-            for value in VALUES {
-                let mut proposer = proposer_in(ballot, value);
-                let mut out = Effects::new();
-                for (from, message) in &self.sent_messages {
-                    if [NodeId(one), NodeId(two)].contains(from) {
-                        proposer.step(Event::Receive { from: *from, message: message.clone() }, &mut out);
-                    }
-                }
-                for sent in out.sends {
-                    let mut next = self.clone();
-                    next.sent_messages.insert((PROPOSER, sent.message));
-                    found(next);
-                }
+        for (quorum, value) in [[1, 2], [1, 3], [2, 3]].iter().flat_map(|quorum| VALUES.map(|value| (quorum, value))) {
+            let mut proposer = proposer_in(ballot, value);
+            for (from, message) in self.sent_messages.iter().filter(|(from, _)| quorum.contains(&from.0)) {
+                proposer.step(Event::Receive { from: *from, message: message.clone() }, &mut out);
             }
         }
+        out
     }
 }
 

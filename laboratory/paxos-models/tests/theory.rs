@@ -46,10 +46,8 @@ fn row(name: &str, measure: impl Fn(u8) -> Option<Price>, theory: impl Fn(u32) -
     let found = [3, 5, 7].map(|nodes| measure(nodes).expect("it is answered"));
     let each = |what: fn(&Price) -> u32| found.each_ref().map(what).map(|number| number.to_string()).join("/");
     let [messages, all_syncs] = [each(|price| price.messages), each(|price| price.all_syncs)];
-    println!(
-        "{name:34} {messages:>9} messages, {} delays, {} syncs on the way, {all_syncs} in all",
-        found[0].delays, found[0].syncs
-    );
+    let Price { delays, syncs, .. } = found[0];
+    println!("{name:34} {messages:>9} messages, {delays} delays, {syncs} syncs on the way, {all_syncs} in all");
     assert_eq!(found, [3, 5, 7].map(theory), "{name}");
 }
 

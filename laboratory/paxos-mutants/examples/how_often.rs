@@ -10,13 +10,7 @@
 //! matters: the chance that none of the new runs kills it is e⁻¹⁰. So the exit code is 1 if a layer must kill a mutant,
 //! but fewer than [`ENOUGH`] of its seeds do.
 
-use std::{
-    env, panic,
-    process::ExitCode,
-    sync::atomic::AtomicBool,
-    thread,
-    time::{Duration, Instant},
-};
+use std::{env, panic, process::ExitCode, sync::atomic::AtomicBool, thread, time::Instant};
 
 use paxos_mutants::{Effort, Layer, Mutant, deaths, in_order};
 
@@ -26,16 +20,6 @@ const ENOUGH: usize = 10;
 /// The search for a mutant stops after this number of seeds that kill it.
 const MANY: usize = 100;
 
-struct Count {
-    mutant: Mutant,
-    layer: Layer,
-    /// The seeds that kill the mutant.
-    seeds: Vec<u64>,
-    /// The way in which the last of these seeds kills the mutant.
-    how: String,
-    time: Duration,
-}
-
 fn main() -> ExitCode {
     panic::set_hook(Box::new(|_| {})); // a node that stops counts as a kill, so its panic message is not printed
     let named: Vec<String> = env::args().skip(1).collect();
@@ -43,47 +27,28 @@ fn main() -> ExitCode {
     let layers = [Layer::Simulation, Layer::Linearizability];
     let pairs = Mutant::all().filter(asked).flat_map(|mutant| layers.map(|layer| (mutant, layer)));
     let pairs: Vec<_> = pairs.filter(|(mutant, layer)| layer.blind_to(*mutant).is_none()).collect();
-    let (never, mut counts) = (AtomicBool::new(false), Vec::new());
-    thread::scope(|scope| {
-        let print = |count: Count| {
-            println!("{}", count.line());
-            counts.push(count);
-        };
-        in_order(scope, &pairs, &never, |(mutant, layer)| count(*mutant, *layer), print);
-    });
-    let rare = counts.iter().filter(|count| count.is_rare()).count();
-    println!("{rare} of {} that must die do so in fewer than {ENOUGH} of the seeds of the tests", counts.len());
+    let (never, mut rare) = (AtomicBool::new(false), 0);
+    let print = |(line, is_rare): (String, bool)| {
+        println!("{line}");
+        rare += usize::from(is_rare);
+    };
+    thread::scope(|scope| in_order(scope, &pairs, &never, |(mutant, layer)| count(*mutant, *layer), print));
+    println!("{rare} of {} that must die do so in fewer than {ENOUGH} of the seeds of the tests", pairs.len());
     ExitCode::from(u8::from(0 < rare))
 }
 
-fn count(mutant: Mutant, layer: Layer) -> Count {
+/// Returns the line about a mutant and a layer, and whether too few seeds kill the mutant.
+fn count(mutant: Mutant, layer: Layer) -> (String, bool) {
     let start = Instant::now();
-    let mut how = String::new();
-    let seen = deaths(mutant, layer, Effort::QUICK).take(MANY).inspect(|(_, words)| how.clone_from(words));
-    let seeds = seen.map(|(seed, _)| seed).collect();
-    Count { mutant, layer, seeds, how, time: start.elapsed() }
-}
-
-impl Count {
-    fn is_rare(&self) -> bool {
-        self.mutant.must_die_by(self.layer) && self.seeds.len() < ENOUGH
-    }
-
-    fn line(&self) -> String {
-        let Self { mutant, layer, seeds, how, time } = self;
-        let first: Vec<String> = seeds.iter().take(5).map(u64::to_string).collect();
-        let must = if self.is_rare() {
-            "RARE"
-        } else if mutant.must_die_by(*layer) {
-            ""
-        } else {
-            "may live"
-        };
-        let many = if seeds.len() == MANY { format!("{MANY} by {}", seeds[MANY - 1]) } else { seeds.len().to_string() };
-        format!(
-            "{mutant:<5} {layer:<16} {many:>14} {must:<9} {:>6.1} s  {}  {how}",
-            time.as_secs_f64(),
-            first.join(" ")
-        )
-    }
+    // The seeds that kill the mutant, and the way in which each of them kills it.
+    let (seeds, mut ways): (Vec<u64>, Vec<String>) = deaths(mutant, layer, Effort::QUICK).take(MANY).unzip();
+    let (seconds, how) = (start.elapsed().as_secs_f64(), ways.pop().unwrap_or_default());
+    let (must, is_rare) = match mutant.must_die_by(layer) {
+        true if seeds.len() < ENOUGH => ("RARE", true),
+        true => ("", false),
+        false => ("may live", false),
+    };
+    let first = seeds.iter().take(5).map(u64::to_string).collect::<Vec<_>>().join(" ");
+    let many = if seeds.len() == MANY { format!("{MANY} by {}", seeds[MANY - 1]) } else { seeds.len().to_string() };
+    (format!("{mutant:<5} {layer:<16} {many:>14} {must:<9} {seconds:>6.1} s  {first}  {how}"), is_rare)
 }

@@ -33,8 +33,7 @@ pub(crate) fn decision<P: Subject>(
     for turn in 0..TURNS {
         let mut violated = random.run(world, &bounds, invariants, STEPS, &mut Vec::new(), watch).violated;
         for choice in decision_events((seed, turn), world, again) {
-            if violated.is_none() && world.obstacle(&choice).is_none() {
-                world.apply(&choice, watch);
+            if violated.is_none() && world.try_apply(&choice, watch).is_ok() {
                 violated = world.newly_violated(invariants);
             }
         }
@@ -94,11 +93,7 @@ pub(crate) fn log<P: Observed<Request: FromStr<Err: Display>> + Clone + Hash>(
     leader: Option<NodeId>,
     watch: &mut dyn Watch<P>,
 ) {
-    for choice in log_events((seed, turn), world, leader) {
-        if world.obstacle(&choice).is_none() {
-            world.apply(&choice, watch);
-        }
-    }
+    log_events((seed, turn), world, leader).iter().for_each(|choice| _ = world.try_apply(choice, watch));
 }
 
 fn log_events<P: Observed<Request: FromStr<Err: Display>> + Clone + Hash>(

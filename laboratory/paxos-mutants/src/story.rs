@@ -22,9 +22,10 @@ pub struct Stories {
 #[must_use]
 pub fn stories(mutant: Mutant) -> Stories {
     let protocol = mutant.protocol();
+    let replays = |wrong, text| enter_wrong::<String, _>(protocol, wrong, Replays(text));
     let texts = texts_of(protocol).iter();
-    let told: Vec<&str> = texts.copied().filter(|text| replays(protocol, None, text)).collect();
-    let differ = told.iter().filter(|text| !replays(protocol, Some(mutant), text)).count();
+    let told: Vec<&str> = texts.copied().filter(|text| replays(None, *text)).collect();
+    let differ = told.iter().filter(|text| !replays(Some(mutant), **text)).count();
     Stories { told: told.len(), differ }
 }
 
@@ -58,11 +59,7 @@ fn texts_of(protocol: &str) -> &'static [&'static str] {
     }
 }
 
-/// Whether the replay has exactly the effects that the script contains.
-fn replays(protocol: &str, wrong: Option<Mutant>, text: &str) -> bool {
-    enter_wrong::<String, _>(protocol, wrong, Replays(text))
-}
-
+/// Finds out whether the replay has exactly the effects that the script contains.
 struct Replays<'a>(&'a str);
 
 impl Visitor<String> for Replays<'_> {

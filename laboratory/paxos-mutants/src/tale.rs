@@ -59,12 +59,10 @@ pub(crate) fn of_the_reference(mutant: Mutant) -> Option<String> {
 
 fn disk(text: &str, wrong: Option<Mutant>) -> Result<Tale, ScriptError> {
     let replayed = play(text, wrong).map_err(|what| ScriptError { line: 0, what })?;
-    match replayed.stuck {
-        Some(line) => Err(ScriptError { line, what: "this command is not possible now".to_owned() }),
-        None => {
-            Ok(Tale { text: replayed.text, shows: replayed.forgot.then(|| "violates DurableBeforeVote".to_owned()) })
-        }
+    if let Some(line) = replayed.stuck {
+        return Err(ScriptError { line, what: "this command is not possible now".to_owned() });
     }
+    Ok(Tale { text: replayed.text, shows: replayed.forgot.then(|| "violates DurableBeforeVote".to_owned()) })
 }
 
 /// A script that runs in a simulated cluster.

@@ -35,27 +35,18 @@ pub(crate) fn late(mutant: Mutant, is_wrong: bool, mut seeds: Range<u64>) -> Opt
     let wrong = is_wrong.then_some(mutant);
     seeds.find_map(|seed| {
         let situation = Situation::of(mutant, seed);
+        let basic = |id, quorums| with_old_promise(mutant, id, paxos_basic::Replica::<char>::new(id, quorums));
+        let wrong_basic = |id, quorums| with_old_promise(mutant, id, Wrong::<char>::new(wrong, id, quorums));
+        let multi = |id, quorums| paxos_multi::Replica::<char>::new(id, quorums, paxos_multi::Options::default());
         let misses = match (mutant.protocol(), is_wrong) {
-            ("basic", false) => situation
-                .misses(|id, quorums| with_old_promise(mutant, id, paxos_basic::Replica::<char>::new(id, quorums))),
-            ("basic", true) => {
-                situation.misses(|id, quorums| with_old_promise(mutant, id, Wrong::<char>::new(wrong, id, quorums)))
-            }
-            (_, false) => situation.misses(|id, quorums| reference(mutant, id, quorums)),
+            ("basic", false) => situation.misses(basic),
+            ("basic", true) => situation.misses(wrong_basic),
+            (_, false) => situation.misses(|id, quorums| multi(id, quorums).leased(mutant.has_leases())),
             (_, true) => situation.misses(|id, quorums| WrongLog::<char>::new(wrong, id, quorums)),
         };
-        let how = match mutant.breaks() {
-            Some(invariant) => invariant.to_string(),
-            None => format!("late after {} ticks", situation.deadline),
-        };
-        misses.then_some((seed, how))
+        let late = || format!("late after {} ticks", situation.deadline);
+        misses.then(|| (seed, mutant.breaks().map_or_else(late, |invariant| invariant.to_string())))
     })
-}
-
-/// The correct replica of Multi-Paxos for the situation of `mutant`. It has a lease if the mutant is about leases.
-fn reference(mutant: Mutant, id: NodeId, quorums: Quorums) -> paxos_multi::Replica<char> {
-    let options = paxos_multi::Options::default();
-    paxos_multi::Replica::new(id, quorums, options).leased(mutant.has_leases())
 }
 
 /// In the situations of M11 and V2, a node has promised a high ballot of node 3, and node 3 does not continue with this

@@ -24,7 +24,7 @@ use std::fmt;
 use paxos_basic::Replica;
 use paxos_messages::{
     Ballot, Vote,
-    single::{Effects, Event, Message, Record},
+    single::{Effects, Event, Message},
 };
 use paxos_process::{NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
@@ -147,7 +147,10 @@ impl WrongStore {
             Happens::Compact => {
                 let records = self.node.as_ref().map(Process::checkpoint).unwrap_or_default();
                 tell(format!("the log is {} records", records.len()));
-                self.replace(records);
+                self.files.replace(records);
+                if rules::syncs_the_directory(self.wrong) {
+                    self.files.sync_directory();
+                }
             }
             Happens::Fail => self.fails = true,
             Happens::Stop => self.node = None,
@@ -168,27 +171,22 @@ impl WrongStore {
         let Some(node) = &mut self.node else { return };
         let mut out = Effects::new();
         node.step(Event::Receive { from: NodeId(2), message }, &mut out);
-        let synced = out.records.is_empty() || {
-            for record in out.records {
-                tell(format!("writes {record}"));
-                self.files.append(record);
-            }
-            self.sync(tell)
-        };
-        if !synced {
+        for record in &out.records {
+            tell(format!("writes {record}"));
+            self.files.append(record.clone());
+        }
+        if !out.records.is_empty() && !self.sync(tell) {
             tell("ends: its disk has failed".to_owned());
             self.node = None;
             return;
         }
         for sent in out.sends.into_iter().chain(out.sends_after_sync) {
             tell(format!("says {}", sent.message));
-            match sent.message {
-                Message::Promise { ballot, .. } => self.promised = self.promised.max(Some(ballot)),
-                Message::Accepted { ballot, value } => {
-                    self.promised = self.promised.max(Some(ballot));
-                    self.voted = Some(Vote { ballot, value });
-                }
-                _ => {}
+            if let Message::Promise { ballot, .. } | Message::Accepted { ballot, .. } = sent.message {
+                self.promised = self.promised.max(Some(ballot));
+            }
+            if let Message::Accepted { ballot, value } = sent.message {
+                self.voted = Some(Vote { ballot, value });
             }
         }
     }
@@ -201,13 +199,6 @@ impl WrongStore {
             tell("its sync fails".to_owned());
         }
         !failed || rules::goes_on(self.wrong, &mut self.files)
-    }
-
-    fn replace(&mut self, records: Vec<Record<char>>) {
-        self.files.replace(records);
-        if rules::syncs_the_directory(self.wrong) {
-            self.files.sync_directory();
-        }
     }
 
     fn restart(&mut self, tell: &mut impl FnMut(String)) {

@@ -3,17 +3,13 @@
 //! `UPDATE_GOLDEN=1 cargo test -p paxos-mutants --test catalogue` writes the catalogue, `docs/src/mistakes.md`, from the
 //! comments of the scripts. Only the text before its first group is written by hand.
 
-use std::{
-    collections::BTreeSet,
-    env, fs,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeSet, env, fs, path::PathBuf};
 
 use paxos_mutants::{Home, Layer, Mutant, stories};
 
 /// A file of this workspace.
 fn path(file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(file)
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../..").join(file)
 }
 
 fn read(file: &str) -> String {
@@ -33,7 +29,7 @@ const GROUPS: [(&str, &str); 7] = [
 
 #[test]
 fn the_book_explains_every_mistake() {
-    let (file, mut wrong) = ("docs/src/mistakes.md", Vec::new());
+    let file = "docs/src/mistakes.md";
     let stored = read(file);
     let mut page = stored.split("\n## ").next().unwrap_or_default().to_owned();
     for (protocol, heading) in GROUPS {
@@ -42,10 +38,9 @@ fn the_book_explains_every_mistake() {
             let about = mutant.about();
             page += &entry(mutant, &about);
             let named = about.split('`').filter(|word| ["crates/", "docs/"].iter().any(|root| word.starts_with(root)));
-            wrong.extend(named.filter(|file| !path(file).exists()).map(|file| format!("{mutant}: there is no {file}")));
+            named.for_each(|file| assert!(path(file).exists(), "{mutant}: there is no {file}"));
         }
     }
-    assert_eq!(wrong, Vec::<String>::new());
     if env::var_os("UPDATE_GOLDEN").is_some() {
         fs::write(path(file), page).expect("the page can be written");
     } else {
@@ -122,25 +117,16 @@ fn the_catalogue_has_every_mistake_and_every_mutant() {
 fn the_book_has_the_numbers_of_the_matrix() {
     let chapter = read("docs/src/what-tests-cannot-show.md");
     let table = rows(&chapter);
-    let mut wrong = Vec::new();
     for layer in Layer::ALL {
-        let name = match layer {
-            Layer::Unit => "unit test",
-            other => other.name(),
-        };
+        let name = if layer == Layer::Unit { "unit test" } else { layer.name() };
         let row = table.iter().find(|row| row[1] == name).unwrap_or_else(|| panic!("no row is about {layer}"));
         let count = |cell: &str| cell.split([':', ' ']).next().and_then(|count| count.parse::<usize>().ok());
         let must = Mutant::all().filter(|mutant| mutant.must_die_by(layer)).count();
         let blind = Mutant::all().filter(|mutant| layer.blind_to(*mutant).is_some()).count();
         let counted = [must, Mutant::all().count() - must - blind, blind];
-        if [4, 5, 6].map(|column| count(&row[column]).unwrap_or(0)) != counted {
-            wrong.push(format!(
-                "{layer}: it kills {}, spares {} and is blind to {}",
-                counted[0], counted[1], counted[2]
-            ));
-        }
+        let shown = [4, 5, 6].map(|column| count(&row[column]).unwrap_or(0));
+        assert_eq!(shown, counted, "{layer}: the mutants that it kills, spares, and is blind to");
     }
-    assert_eq!(wrong, Vec::<String>::new());
 }
 
 /// If no rule is wrong, the mutants' replicas must replay every golden script without options, except two. In these

@@ -68,10 +68,8 @@ fn is_full() -> bool {
 fn the_kill_matrix() {
     let seeds = seeds();
     let cells = cells(&[Layer::Unit, Layer::Script, Layer::Simulation, Layer::Linearizability]);
-    let alive = on_all_cores(&cells, |(mutant, layer)| {
-        Some(format!("{mutant} {layer}: {}", survival(*mutant, *layer, &seeds)?))
-    });
-    assert_eq!(alive.into_iter().flatten().collect::<Vec<_>>(), Vec::<String>::new());
+    let alive = on_all_cores(&cells, |&(mutant, layer)| Some((mutant, layer, survival(mutant, layer, &seeds)?)));
+    assert_eq!(alive.into_iter().flatten().collect::<Vec<_>>(), []);
     let dead = on_all_cores(&[Layer::Unit, Layer::Script], |layer| put_references(*layer, Effort::QUICK));
     assert_eq!(dead.concat(), Vec::<String>::new(), "a correct replica fails");
 }
@@ -113,11 +111,8 @@ fn seeds() -> BTreeMap<String, u64> {
         fs::write(file, lines.concat()).expect("the seeds can be written");
     }
     let text = fs::read_to_string(file).expect("the seeds are there");
-    let cell = |line: &str| {
-        let (cell, seed) = line.rsplit_once(' ')?;
-        Some((cell.to_owned(), seed.parse().ok()?))
-    };
-    text.lines().map(|line| cell(line).expect("a mutant, a layer and a seed")).collect()
+    let cells = text.lines().map(|line| line.rsplit_once(' ').expect("a mutant, a layer and a seed"));
+    cells.map(|(cell, seed)| (cell.to_owned(), seed.parse().expect("a seed"))).collect()
 }
 
 /// Whether the failure `how` comes from a check or from one of the two known assertions: one of the roles and one of

@@ -9,6 +9,7 @@ use std::ops::Range;
 use paxos_basic::Replica;
 use paxos_judge::{TraceVerdict, judge_trace};
 use paxos_messages::single;
+use paxos_models::claims::rivals;
 use paxos_mutants::{Home, Mutant, Wrong};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
@@ -20,10 +21,8 @@ fn check_runs<P>(seeds: Range<u64>, make: impl Fn(NodeId, Quorums) -> P) -> Resu
 where
     P: Scriptable<Timer = single::Timer, Request = single::Request<char>>,
 {
-    let requests = [(1, 'a'), (2, 'b'), (3, 'c')].map(|(id, value)| (NodeId(id), single::Request::Propose(value)));
     let (fires, duplicates, drops, crashes) = (20, 20, 40, 6);
-    let may_crash = NodeSet::first(3);
-    let bounds = Bounds { fires, duplicates, drops, crashes, may_crash, ..Bounds::requests(requests.to_vec()) };
+    let bounds = Bounds { fires, duplicates, drops, crashes, may_crash: NodeSet::first(3), ..rivals(3) };
     let setting = Setting::new(Quorums::majority(NodeSet::first(3)).expect("three nodes"));
     let mut trace = Trace::new(Vec::new(), NodeSet::first(3));
     for seed in seeds {

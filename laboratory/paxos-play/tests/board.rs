@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    path::Path,
+    path::PathBuf,
 };
 
 use paxos_board::{Answer, Envelope, Replay, Request, View};
@@ -16,41 +16,47 @@ fn shown(script: &str) -> Answer {
     Replay::new(OFFER).show(script, None, &[]).expect("a script")
 }
 
+/// A path in the workspace.
+fn path(file: &str) -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../..").join(file)
+}
+
+fn read(file: &str) -> String {
+    fs::read_to_string(path(file)).expect("a script")
+}
+
+/// The scripts in a folder of the workspace.
+fn scripts(folder: &str) -> impl Iterator<Item = String> + use<> {
+    let files = fs::read_dir(path(folder)).expect("a folder");
+    files.map(|file| fs::read_to_string(file.expect("a file").path()).expect("a script"))
+}
+
+const MUTANTS: &str = "laboratory/paxos-mutants/scripts";
+
 /// The stored script that shows this mutant.
 fn mutant(name: &str) -> String {
-    let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("../paxos-mutants/scripts");
-    fs::read_to_string(scripts.join(format!("{name}.script"))).expect("a script")
+    read(&format!("{MUTANTS}/{name}.script"))
 }
 
 /// Every script of a protocol that the page shows has the same effects on the board as in `paxos run`.
 #[test]
 fn the_board_has_the_effects_that_scripts_contain() {
     let mut replayed = 0;
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let protocols = ["basic", "fast", "multi", "raft", "cas"].map(|name| format!("crates/paxos-{name}/tests/scripts"));
     let logs = ["basic", "fast"].map(|name| format!("crates/paxos-instances/tests/scripts/{name}"));
-    for folder in protocols.into_iter().chain(logs).chain(["laboratory/paxos-mutants/scripts".to_owned()]) {
-        let folder = root.join(folder);
-        for file in fs::read_dir(folder).expect("a folder") {
-            let path = file.expect("a file").path();
-            let text = fs::read_to_string(&path).expect("a script");
-            replayed += 1;
-            let Answer { head, commands, .. } = Replay::new(OFFER)
-                .show(&text, Some(0), &[])
-                .unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-            let commands: Vec<&str> = commands.iter().map(String::as_str).collect();
-            let mut board = board(&head).expect("the page has shown it");
-            let mut expected = text.lines().skip_while(|line| Some(line) != commands.first());
-            expected.next();
-            for command in &commands {
-                board.apply(command).unwrap_or_else(|error| panic!("{}: {command}: {error}", path.display()));
-                let lines = expected.by_ref().take_while(|line| !commands.contains(line));
-                let effects: Vec<&str> =
-                    lines.map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
-                assert_eq!(board.effects(), effects, "{}: {command}", path.display());
-            }
-            assert_eq!(board.view().ends.len(), commands.len());
+    for text in protocols.into_iter().chain(logs).chain([MUTANTS.to_owned()]).flat_map(|folder| scripts(&folder)) {
+        replayed += 1;
+        let Answer { head, commands, .. } = Replay::new(OFFER).show(&text, Some(0), &[]).expect(&text);
+        let mut board = board(&head).expect("the page has shown it");
+        let is_command = |line: &&str| commands.iter().any(|command| command == line);
+        let mut expected = text.lines().skip_while(|line| !is_command(line)).skip(1);
+        for command in &commands {
+            board.apply(command).unwrap_or_else(|error| panic!("{command}: {error}\n{text}"));
+            let lines = expected.by_ref().take_while(|line| !is_command(line)).map(str::trim);
+            let effects: Vec<&str> = lines.filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
+            assert_eq!(board.effects(), effects, "{command}\n{text}");
         }
+        assert_eq!(board.view().ends.len(), commands.len());
     }
     assert!(90 < replayed, "only {replayed} scripts were replayed");
 }
@@ -63,9 +69,7 @@ fn every_way_to_a_position_gives_the_same_board() {
         script += &format!("request n{} propose v{round}\nstabilize\nfire n{} Retry\n", round % 3 + 1, round % 3 + 1);
     }
     let mut replay = Replay::new(OFFER);
-    let commands = replay.show(&script, Some(0), &[]).expect("a script").commands.len();
     for at in [90, 0, 41, 40, 39, 89, 3, 81, 80] {
-        let at = at.min(commands);
         let near = replay.show(&script, Some(at), &[]).expect("a position");
         assert_eq!(near, Replay::new(OFFER).show(&script, Some(at), &[]).expect("a position"), "{at}");
     }
@@ -97,9 +101,7 @@ fn wrong_input_gets_a_reason() {
 /// For each violated invariant, the page shows two facts that contradict each other.
 #[test]
 fn a_broken_invariant_is_explained() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../paxos-mutants/scripts");
-    for file in fs::read_dir(folder).expect("a folder") {
-        let text = fs::read_to_string(file.expect("a file").path()).expect("a script");
+    for text in scripts(MUTANTS) {
         let Ok(answer) = Replay::new(OFFER).show(&text, None, &[]) else { continue };
         for light in answer.view.invariants.iter().filter(|light| light.broken_by.is_some()) {
             assert!(light.facts.iter().all(|fact| fact.text.ends_with('.')) && light.facts.len() == 2, "{light:?}");
@@ -125,11 +127,8 @@ fn two_chosen_values_break_agreement() {
 /// In figure 8 of Raft's paper, most nodes store `a`, but it is not chosen.
 #[test]
 fn the_question_names_a_value_of_a_log() {
-    let script = fs::read_to_string(
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates/paxos-raft/tests/scripts/old_term.script"),
-    );
-    let question =
-        Replay::new(OFFER).show(&script.expect("a script"), Some(29), &[]).expect("a position").view.question;
+    let script = read("crates/paxos-raft/tests/scripts/old_term.script");
+    let question = Replay::new(OFFER).show(&script, Some(29), &[]).expect("a position").view.question;
     let question = question.expect("the votes show it");
     assert_eq!((question.text.as_str(), question.is_so), ("Is a chosen in s1 now?", false));
 }
@@ -147,11 +146,9 @@ fn a_card_does_not_say_that_an_empty_slot_is_chosen() {
 #[test]
 fn a_violation_within_a_command_is_explained() {
     let script = "protocol basic\nnodes 3\ndisk at-once\nloopback at-once\nmutant M7\nrequest n1 propose a\nstabilize";
-    let answer = shown(script);
-    let broken: Vec<_> = answer.view.invariants.into_iter().filter(|light| light.broken_by == Some(2)).collect();
-    assert_eq!(broken.len(), 1, "{broken:?}");
-    let facts: Vec<_> = broken[0].facts.iter().map(|fact| (fact.text.as_str(), fact.at)).collect();
-    assert_eq!(facts, [("n1 has learned a.", 2), ("Only n1 voted for a in b1.1.", 2)]);
+    let broken = shown(script).view.invariants.into_iter().filter(|light| light.broken_by == Some(2));
+    let facts: Vec<_> = broken.flat_map(|light| light.facts).map(|fact| (fact.text, fact.at)).collect();
+    assert_eq!(facts, [("n1 has learned a.".into(), 2), ("Only n1 voted for a in b1.1.".into(), 2)]);
 }
 
 /// The page names the node that has done something wrong, also if the ballot does not name it, and not a node whose name
@@ -164,10 +161,8 @@ fn the_facts_name_their_nodes_and_steps() {
         light.facts.into_iter().map(|fact| (fact.text, fact.nodes.join(" "), fact.at)).collect::<Vec<_>>()
     };
     let fact = |text: &str, nodes: &str, at| (text.to_owned(), nodes.to_owned(), at);
-    assert_eq!(
-        facts(&mutant("M6"), "OneValuePerBallot"),
-        [fact("n1 has proposed a in b1.0.", "n1", 3), fact("n2 has proposed b in b1.0.", "n2", 6)]
-    );
+    let proposals = [fact("n1 has proposed a in b1.0.", "n1", 3), fact("n2 has proposed b in b1.0.", "n2", 6)];
+    assert_eq!(facts(&mutant("M6"), "OneValuePerBallot"), proposals);
     let raft = facts(&mutant("R2"), "ChosenStaysChosen");
     assert!(raft[1].0.starts_with("n3 has proposed no-op in t2"), "{raft:?}");
     let value = "protocol basic\nnodes 3\ndisk at-once\nloopback at-once\nmutant M7\nrequest n1 propose n3\nstabilize";
@@ -177,18 +172,13 @@ fn the_facts_name_their_nodes_and_steps() {
 #[test]
 fn a_node_shows_the_promise_of_each_slot_and_its_snapshot() {
     let shown = |script: &str| {
-        shown(script)
-            .view
-            .nodes
-            .into_iter()
-            .flat_map(|node| node.promised.into_iter().chain(node.learned))
-            .collect::<Vec<_>>()
+        let nodes = shown(script).view.nodes.into_iter();
+        nodes.flat_map(|node| node.promised.into_iter().chain(node.learned)).collect::<Vec<_>>()
     };
     let script = "protocol log-basic\nnodes 3\ndisk at-once\nloopback at-once\nrequest n1 propose a\n";
     assert_eq!(shown(script), ["s0: b1.1"]);
     assert_eq!(shown(&format!("{script}stabilize"))[..2], ["only in learned slots", "s0: a"]);
-    let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates/paxos-instances/tests/scripts/basic");
-    let script = fs::read_to_string(scripts.join("snapshot_install.script")).expect("a script");
+    let script = read("crates/paxos-instances/tests/scripts/basic/snapshot_install.script");
     assert!(shown(&script).contains(&"below s2: a snapshot".to_owned()), "{:?}", shown(&script));
 }
 
@@ -410,10 +400,8 @@ impl Facts {
 
     /// `before` is the view before the command.
     fn note(&mut self, before: &View, command: &str, now: &View) {
-        let arrived = |message: &&Envelope| {
-            ["deliver", "duplicate"].iter().any(|verb| command == format!("{verb} {}", message.name))
-        };
-        let arrived = before.messages.iter().filter(arrived).map(|it| it.words());
+        let name = command.strip_prefix("deliver ").or_else(|| command.strip_prefix("duplicate "));
+        let arrived = before.messages.iter().filter(|it| name == Some(&it.name)).map(Envelope::words);
         // `elect    n1 → n1  Promise b1.1`: a message to itself arrives at once.
         let sent: Vec<String> = now.effects.iter().map(|it| it.replace(" →", "")).collect();
         let to_itself = sent.iter().filter_map(|it| Some(it.split_once(' ')?.1.trim_start().to_owned()));
@@ -430,38 +418,29 @@ impl Facts {
             let proposed = (value.to_owned(), self.is_chosen(value));
             self.proposed.insert(node.expect("a node").to_owned(), proposed);
         }
-        for node in &now.nodes {
-            for record in &node.disk {
-                match *record.text.split(' ').collect::<Vec<_>>() {
-                    ["Round", ballot] => _ = self.opened.insert(node.name.clone(), ballot.to_owned()),
-                    ["Accepted", ballot, value] => {
-                        let voters = self.votes.entry((ballot.to_owned(), value.to_owned())).or_default();
-                        voters.insert(node.name.clone());
-                    }
-                    _ => {}
+        for (node, record) in now.nodes.iter().flat_map(|node| node.disk.iter().map(|record| (&node.name, record))) {
+            match *record.text.split(' ').collect::<Vec<_>>() {
+                ["Round", ballot] => _ = self.opened.insert(node.clone(), ballot.to_owned()),
+                ["Accepted", ballot, value] => {
+                    self.votes.entry((ballot.to_owned(), value.to_owned())).or_default().insert(node.clone());
                 }
+                _ => {}
             }
         }
     }
 
     /// The reasons in a hint, and whether they are true.
     fn judge(&self, hint: &str) -> Vec<(&'static str, bool)> {
-        let after = |words: &str| {
-            hint.split_once(words).map(|(_, rest)| rest.split([' ', ',', '.']).next().unwrap_or_default())
-        };
-        let before =
-            |words: &str| hint.split_once(words).map(|(start, _)| start.rsplit(' ').next().unwrap_or_default());
+        let after = |words: &str| hint.split_once(words)?.1.split([' ', ',', '.']).next();
+        let before = |words: &str| hint.split_once(words)?.0.rsplit(' ').next();
         let mut reasons = Vec::new();
         if let Some((start, rest)) = hint.split_once(" already voted for ") {
             let (value, rest) = rest.split_once(", in ").expect("a ballot");
             let ballot: String = rest.split(['.', ' ']).take(2).collect::<Vec<_>>().join(".");
             let voters = &self.votes[&(ballot, value.to_owned())];
-            let named =
-                start.rsplit(". But ").next().expect("a start").split([' ', ',']).filter(|it| it.starts_with('n'));
-            reasons.push((
-                "already voted",
-                named.clone().count() > 0 && named.into_iter().all(|node| voters.contains(node)),
-            ));
+            let words = start.rsplit(". But ").next().expect("a start").split([' ', ',']);
+            let named: Vec<&str> = words.filter(|it| it.starts_with('n')).collect();
+            reasons.push(("already voted", !named.is_empty() && named.iter().all(|node| voters.contains(*node))));
         }
         if let Some(node) = before(" must propose ").or_else(|| before(" had to propose ")) {
             let (value, was_chosen) = &self.proposed[node];
@@ -475,17 +454,13 @@ impl Facts {
             reasons.extend(claims.into_iter().filter(|(words, _)| hint.contains(words)));
         }
         if let Some(node) = before(" needs ") {
-            let arrived = |kind: &str| {
-                let key = [node.to_owned(), kind.to_owned(), self.opened[node].clone()];
-                self.answers.get(&key).map_or(0, BTreeSet::len)
-            };
-            let (promises, votes) = (arrived("Promise"), arrived("Accepted"));
+            let key = |kind| [node, kind, &self.opened[node]].map(str::to_owned);
+            let [promises, votes] =
+                ["Promise", "Accepted"].map(|kind| self.answers.get(&key(kind)).map_or(0, BTreeSet::len));
             let (kind, have) = if self.majority <= promises { ("vote", votes) } else { ("promise", promises) };
-            let expected = match self.majority - have {
-                1 => format!("needs one more {kind}"),
-                several => format!("needs {several} more {kind}s"),
-            };
-            reasons.push(("needs", hint.contains(&expected)));
+            let missing = self.majority - have;
+            let expected = if missing == 1 { format!("one more {kind}") } else { format!("{missing} more {kind}s") };
+            reasons.push(("needs", hint.contains(&format!("needs {expected}"))));
         }
         if let Some(value) = after(" has learned ") {
             reasons.push(("has learned", self.is_chosen(value)));

@@ -202,10 +202,8 @@ fn merge(reports: Vec<Report>) -> Result<(Report, Vec<(u64, u64)>), String> {
             ));
         }
         if whole.nodes != other.nodes {
-            return Err(format!(
-                "cannot combine results of clusters of {} nodes and of {} nodes",
-                whole.nodes, other.nodes
-            ));
+            let (here, there) = (whole.nodes, other.nodes);
+            return Err(format!("cannot combine results of clusters of {here} nodes and of {there} nodes"));
         }
         whole.seeds.extend(other.seeds);
         whole.choices += other.choices;
@@ -264,24 +262,17 @@ mod tests {
 
     #[test]
     fn merged_parts_report_gaps_and_overlaps() {
-        let merged =
-            |parts: &[(u64, u64)]| merge(parts.iter().copied().map(report).collect()).expect("they belong together");
-        let (whole, twice) = merged(&[(10, 20), (0, 10)]);
-        assert!(whole.is_complete() && twice.is_empty());
-        assert_eq!((whole.runs(), whole.choices, whole.counts["crashes"]), (20, 20, 4));
-        assert_eq!(gaps(&whole), []);
-        for (parts, missing) in [
-            ([(0, 10), (12, 20)], vec![(10, 12)]),
-            ([(0, 10), (10, 15)], vec![(15, 20)]),
-            ([(5, 10), (12, 19)], vec![(0, 5), (10, 12), (19, 20)]),
+        for (parts, missing, repeated) in [
+            ([(10, 20), (0, 10)], vec![], vec![]),
+            ([(0, 10), (12, 20)], vec![(10, 12)], vec![]),
+            ([(0, 10), (10, 15)], vec![(15, 20)], vec![]),
+            ([(5, 10), (12, 19)], vec![(0, 5), (10, 12), (19, 20)], vec![]),
+            ([(0, 10), (5, 20)], vec![], vec![(5, 10)]),
         ] {
-            let (whole, twice) = merged(&parts);
-            assert!(!whole.is_complete() && twice.is_empty());
-            assert_eq!(gaps(&whole), missing);
+            let (whole, twice) = merge(parts.map(report).into()).expect("they belong together");
+            assert_eq!((whole.is_complete(), whole.runs() == 20), (missing.is_empty(), missing.is_empty()));
+            assert_eq!((gaps(&whole), twice, whole.choices, whole.counts["crashes"]), (missing, repeated, 20, 4));
         }
-        let (whole, twice) = merged(&[(0, 10), (5, 20)]);
-        assert!(whole.is_complete());
-        assert_eq!(twice, [(5, 10)]);
     }
 
     #[test]

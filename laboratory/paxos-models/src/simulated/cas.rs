@@ -51,25 +51,14 @@ pub struct CasLoad {
     /// The number of clients so far.
     clients: u64,
     history: History,
-    /// For each register, the number of writes whose outcome will stay unknown.
-    unknown: BTreeMap<char, usize>,
     /// The registers that each node must still read at the end. `None` until the faults have ended.
     last: Option<BTreeMap<NodeId, VecDeque<char>>>,
 }
 
 impl CasLoad {
     fn new(mut rng: ChaCha8Rng, members: NodeSet) -> Self {
-        Self {
-            pace: rng.random_range(5..=60),
-            rng,
-            members,
-            waiting: BTreeMap::new(),
-            seen: BTreeMap::new(),
-            clients: 0,
-            history: History::default(),
-            unknown: BTreeMap::new(),
-            last: None,
-        }
+        let (pace, history) = (rng.random_range(5..=60), History::default());
+        Self { rng, members, pace, waiting: BTreeMap::new(), seen: BTreeMap::new(), clients: 0, history, last: None }
     }
 
     /// The client history. The outcome of calls that have not ended is unknown.
@@ -103,8 +92,9 @@ impl CasLoad {
 
     /// The number of writes to a register that still wait for an answer, or whose outcome will stay unknown.
     fn open(&self, key: char) -> usize {
-        let waiting = self.waiting.iter().filter(|((_, of), _)| *of == key).flat_map(|(_, calls)| calls);
-        self.unknown.get(&key).copied().unwrap_or(0) + waiting.filter(|call| is_write(call)).count()
+        let calls = self.history.calls.iter().chain(self.waiting.values().flatten());
+        let unknown = calls.filter(|call| call.end == End::Unknown && call.key.starts_with(key));
+        unknown.filter(|call| !matches!(call.action, Action::Get { .. })).count()
     }
 
     /// The number of clients that wait for an answer from a node.
@@ -125,20 +115,8 @@ impl CasLoad {
             call.end = End::Returned(self.history.time(now));
             found.into_iter().for_each(|text| _ = self.seen.insert(key, text.clone()));
         }
-        self.ends(call);
-    }
-
-    fn ends(&mut self, call: Call) {
-        if call.end == End::Unknown && is_write(&call) {
-            let key = call.key.chars().next().expect("a key is a character");
-            *self.unknown.entry(key).or_default() += 1;
-        }
         self.history.calls.push(call);
     }
-}
-
-const fn is_write(call: &Call) -> bool {
-    !matches!(call.action, Action::Get { .. })
 }
 
 /// A change as an action of the client history. `found` is `None` if the value before the change is not known.
@@ -186,7 +164,7 @@ where
             }
             Happening::Crashed(id, _) => {
                 let forgotten = KEYS.iter().filter_map(|key| self.waiting.remove(&(*id, *key)));
-                forgotten.flatten().collect::<Vec<_>>().into_iter().for_each(|call| self.ends(call));
+                self.history.calls.extend(forgotten.flatten());
             }
             Happening::Told(id, Output::Changed { key, change, before, .. }) => {
                 self.answered(now, *id, *key, change, Some(before.as_ref()));

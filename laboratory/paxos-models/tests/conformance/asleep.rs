@@ -6,6 +6,8 @@ use std::{collections::HashSet, num::NonZero};
 use paxos_check::{Checkable, Limits};
 use paxos_models::claims::{Claim, Protocol, named};
 use paxos_multi::Options;
+use paxos_process::NodeId;
+use paxos_quorums::Quorums;
 use paxos_sim::{Bounds, ChoiceOf, Commute, World};
 
 use crate::{Registers, is_full};
@@ -44,10 +46,12 @@ fn commuting<P: Checkable>(world: &World<P>, bounds: &Bounds<P::Request>) -> usi
     pairs
 }
 
-/// The number of states at each depth, from the simplest possible search. It ends when it has found `most` states. In the
+/// The number of states at each depth, from the simplest possible search. It ends when it has found enough states. In the
 /// first few hundred states, it also checks which choices commute.
 #[expect(clippy::mutable_key_type, reason = "what is mutable in a world is a cache of its hash")]
-fn all_worlds<P: Checkable>(initial: World<P>, bounds: &Bounds<P::Request>, most: usize) -> Vec<usize> {
+fn all_worlds<P: Checkable>(claim: &Claim, make: fn(NodeId, Quorums) -> P, bounds: &Bounds<P::Request>) -> Vec<usize> {
+    let most = if is_full() { 80_000 } else { 3_000 };
+    let initial = World::new(claim.setting, |id| make(id, claim.setting.quorums));
     let mut seen = HashSet::from([initial.clone()]);
     let (mut level, mut lengths, mut pairs) = (vec![initial], Vec::new(), 0);
     while !level.is_empty() && seen.len() < most {
@@ -69,30 +73,17 @@ fn all_worlds<P: Checkable>(initial: World<P>, bounds: &Bounds<P::Request>, most
 /// not. Only the smallest claims are searched completely.
 #[test]
 fn the_choices_left_out_lead_to_no_new_state() {
-    let most = if is_full() { 80_000 } else { 3_000 };
-    for name in [
-        "basic-even-crash",
-        "basic-duplicate-short",
-        "basic-retry-short",
-        "log-lost-short",
-        "log-crash-short",
-        "log-read-short",
-        "raft-crash-short",
-        "cas-crash-short",
-    ] {
+    let decisions = ["basic-even-crash", "basic-duplicate-short", "basic-retry-short", "cas-crash-short"];
+    let logs = ["log-lost-short", "log-crash-short", "log-read-short", "raft-crash-short"];
+    for name in decisions.into_iter().chain(logs) {
         let claim = named(name).expect("a claim");
-        let (setting, quorums, options) = (claim.setting, claim.setting.quorums, Options::default());
+        let multi = |id, quorums| paxos_multi::Replica::new(id, quorums, Options::default());
+        let raft = |id, quorums| paxos_raft::Replica::new(id, quorums, Options::default());
         let every = match &claim.protocol {
-            Protocol::Basic(bounds) => {
-                all_worlds(World::new(setting, |id| paxos_basic::Replica::new(id, quorums)), bounds, most)
-            }
-            Protocol::Multi(bounds) => {
-                all_worlds(World::new(setting, |id| paxos_multi::Replica::new(id, quorums, options)), bounds, most)
-            }
-            Protocol::Raft(bounds) => {
-                all_worlds(World::new(setting, |id| paxos_raft::Replica::new(id, quorums, options)), bounds, most)
-            }
-            Protocol::Cas(bounds) => all_worlds(World::new(setting, |id| Registers::new(id, quorums)), bounds, most),
+            Protocol::Basic(bounds) => all_worlds(&claim, paxos_basic::Replica::new, bounds),
+            Protocol::Multi(bounds) => all_worlds(&claim, multi, bounds),
+            Protocol::Raft(bounds) => all_worlds(&claim, raft, bounds),
+            Protocol::Cas(bounds) => all_worlds(&claim, Registers::new, bounds),
             _ => unreachable!("{name} is not a claim of these protocols"),
         };
         let deepest = every.len() - 1;

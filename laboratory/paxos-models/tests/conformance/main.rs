@@ -18,7 +18,6 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
-use paxos_basic::Replica;
 use paxos_kv::{Log, Service};
 use paxos_messages::{multi::Request, single::Record};
 use paxos_models::{
@@ -44,7 +43,7 @@ fn is_full() -> bool {
     env::var_os("PAXOS_FULL").is_some()
 }
 
-conformance!(basic, simulated::basic(3, Replica::<String>::new), 0..part_of(60));
+conformance!(basic, simulated::basic(3, Replica::new), 0..part_of(60));
 conformance!(fast, simulated::fast(3, paxos_fast::Replica::<String>::new), 0..part_of(60));
 conformance!(fast_of_five, simulated::fast(5, paxos_fast::Replica::<String>::new), 0..few());
 conformance!(multi, simulated::multi(3, paxos_multi::Replica::<String>::new), 0..few());
@@ -74,6 +73,8 @@ fn store<L: Log>(log: fn(NodeId, Quorums, Options) -> L) -> Kv<impl Fn(NodeId, Q
 fn store_on_registers() -> Kv<impl Fn(NodeId, Quorums) -> paxos_registers::Registers> {
     simulated::kv(3, simulated::STORE, |id, quorums, _| paxos_registers::Registers::new(id, quorums).remembering(3))
 }
+
+type Replica = paxos_basic::Replica<String>;
 
 /// Registers that store their changes, so that the invariants can check them.
 type Registers = paxos_cas::Replica<char, paxos_cas::Edit, Vec<paxos_cas::Edit>>;
@@ -107,14 +108,9 @@ fn thrifty_replica(id: NodeId, quorums: Quorums, options: Options) -> paxos_mult
     paxos_multi::Replica::new(id, quorums, options).thrifty(true)
 }
 
-/// The store on registers is deterministic. It reports no facts to the invariants, so `sweeps.rs` checks its runs by
-/// the client history.
-#[test]
-fn kv_on_registers_is_deterministic() {
-    let system = store_on_registers();
-    conformance::the_same_seed_is_the_same_run(&system, 0..20);
-    conformance::every_step_is_deterministic(&system, 0..20);
-}
+// The store on registers is deterministic. It reports no facts to the invariants, so `sweeps.rs` checks its runs by the
+// client history.
+conformance!(kv_on_registers, store_on_registers(), 0..20, the_same_seed_is_the_same_run, every_step_is_deterministic);
 
 /// A deliberate mistake of a process. The tests must detect it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -130,26 +126,21 @@ enum Fault {
 
 static COUNTER: AtomicU64 = AtomicU64::new(0);
 
-impl Change<Replica<String>> for Fault {
-    fn step(
-        &mut self,
-        process: &mut Replica<String>,
-        event: EventOf<Replica<String>>,
-        out: &mut EffectsOf<Replica<String>>,
-    ) {
+impl Change<Replica> for Fault {
+    fn step(&mut self, process: &mut Replica, event: EventOf<Replica>, out: &mut EffectsOf<Replica>) {
         process.step(event, out);
         if *self == Self::LosesMessages && COUNTER.fetch_add(1, Ordering::Relaxed).is_multiple_of(7) {
             out.sends.clear();
         }
     }
 
-    fn replay(&self, process: &mut Replica<String>, record: Record<String>) {
+    fn replay(&self, process: &mut Replica, record: Record<String>) {
         if *self != Self::SkipsVotes || !is_vote(&record) {
             process.replay(record);
         }
     }
 
-    fn checkpoint(&self, process: &Replica<String>) -> Vec<Record<String>> {
+    fn checkpoint(&self, process: &Replica) -> Vec<Record<String>> {
         let all = process.checkpoint().into_iter();
         all.filter(|record| *self != Self::LeavesOutVotes || !is_vote(record)).collect()
     }
@@ -159,7 +150,7 @@ const fn is_vote(record: &Record<String>) -> bool {
     matches!(record, Record::Accepted(_))
 }
 
-fn wrong(fault: Fault) -> Basic<impl Fn(NodeId, Quorums) -> Changed<Replica<String>, Fault>> {
+fn wrong(fault: Fault) -> Basic<impl Fn(NodeId, Quorums) -> Changed<Replica, Fault>> {
     simulated::basic(3, move |id, quorums| Changed(Replica::new(id, quorums), fault))
 }
 

@@ -58,10 +58,7 @@ fn basic_and_multi_hold_and_recover() {
 
 /// Runs the seeds from 0 on with a log without a leader. Each command must be chosen only once, however often it was
 /// proposed.
-fn sweep_instances<S>(system: &S, seeds: u64)
-where
-    S: System<Process: Observed<Decree = Entry<String>>>,
-{
+fn sweep_instances(system: &impl System<Process: Observed<Decree = Entry<String>>>, seeds: u64) {
     let counts = sweep(system, seeds, Expected::Some(WITHOUT_A_LEADER), |run| {
         let values = run.world.history().learned().iter().map(|(_, value)| value);
         let mut commands: Vec<_> = values.filter(|value| **value != Entry::Noop).collect();
@@ -87,10 +84,7 @@ fn registers_hold_and_recover() {
     sweep(&simulated::cas(3, Registers::new), seeds, Expected::AllBut(never), |run| {
         run.load.history().iter().for_each(|call| ends[usize::from(call.end == End::Unknown)] += 1);
     });
-    assert!(
-        500 < ends[0] && 25 < ends[1],
-        "too few calls of clients have ended, or too few have an unknown outcome: {ends:?}"
-    );
+    assert!(500 < ends[0] && 25 < ends[1], "too few calls have ended, or have an unknown outcome: {ends:?}");
 }
 
 /// Runs the seeds from 0 on with a store. All nodes must have answered commands, and the checker must reach a result

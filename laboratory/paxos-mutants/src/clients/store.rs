@@ -144,7 +144,8 @@ fn call(client: u64, ask: &Ask, reply: Option<&Reply>, invoke: u64, end: End) ->
 
 /// Three clients append and read, while all kinds of faults happen. Then all faults end, and a client reads.
 fn run<L: Keeper>(seed: u64, wrong: Option<Mutant>) -> (World<WrongService<L>>, History) {
-    let mut world = world_on(wrong, setting(seed), !seed.is_multiple_of(4));
+    let setting = Setting::new(Quorums::majority(nodes(seed)).expect("the cluster has nodes"));
+    let mut world = world_on(wrong, setting, !seed.is_multiple_of(4));
     let mut history = History::default();
     let mut watch = |happening: Happening<'_, WrongService<L>>| history.see(&happening);
     let mut random = Random::new(seed).ticking();
@@ -172,10 +173,6 @@ fn run<L: Keeper>(seed: u64, wrong: Option<Mutant>) -> (World<WrongService<L>>, 
         random.heal(&mut world, rests, &[], 2_000, &mut Vec::new(), &mut watch);
     }
     (world, history)
-}
-
-fn setting(seed: u64) -> Setting {
-    Setting::new(Quorums::majority(nodes(seed)).expect("the cluster has nodes"))
 }
 
 /// Three nodes, but five in some seeds. With five nodes, the leader and a follower can be in the minority together.

@@ -15,10 +15,8 @@ pub(super) fn checks<P: Like<Registers>>(make: impl Fn(NodeId, Quorums) -> P) ->
     let node = || Bench::new(&make, 3);
     let ballot = |round, node| Ballot { round, node: NodeId(node) };
     let (key, first) = ('x', ballot(1, 1));
-    let accept = |ballot, next| {
-        let register = Register::<String, Vec<Edit>>::empty(None);
-        Message::Accept { key, ballot, register, next }
-    };
+    let empty = || Register::<String, Vec<Edit>>::empty(None);
+    let accept = |ballot, next| Message::Accept { key, ballot, register: empty(), next };
     let votes = |message: &P::Message| matches!(message, Message::Accepted { .. });
 
     let mut collector = node();

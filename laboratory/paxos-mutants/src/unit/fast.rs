@@ -5,7 +5,7 @@ use paxos_messages::{
     Ballot,
     single::{Message, Output},
 };
-use paxos_process::{NodeId, NodeSet};
+use paxos_process::NodeId;
 use paxos_quorums::Quorums;
 
 use super::{
@@ -18,9 +18,7 @@ pub(super) fn checks<P: Like<Replica<char>>>(make: impl Fn(NodeId, Quorums) -> P
     let vote = |value| Message::Accepted { ballot: Ballot::FAST, value };
     let learns_from = |voters| {
         let mut node = Bench::new(&make, 3);
-        NodeSet::first(voters)
-            .iter()
-            .any(|from| node.receive(from.0, vote('a')).outputs(|output| *output == Output::Learned('a')))
+        (1..=voters).any(|from| node.receive(from, vote('a')).outputs(|output| *output == Output::Learned('a')))
     };
     // `a` has two of four votes, and three votes choose a value. The missing vote may be for `a` too.
     let mut collision = Bench::new(&make, 4);
