@@ -277,10 +277,7 @@ mod tests {
         (1..=fit).for_each(|id| _ = write(id, 1_000 + id));
         write(1, 2_000); // the answer is repeated, but the session has been used
         write(fit + 1, 3_000);
-        assert_eq!(
-            (sessions.open.contains_key(&SessionId(1)), sessions.open.contains_key(&SessionId(2))),
-            (true, false)
-        );
+        assert_eq!([1, 2].map(|id| sessions.open.contains_key(&SessionId(id))), [true, false]);
         assert_eq!(sessions.bytes, MAX_ALL_ANSWERS);
     }
 }

@@ -223,16 +223,8 @@ mod tests {
 
     #[test]
     fn an_invalid_request_is_refused() {
-        for wrong in [
-            "",
-            "7",
-            "x status",
-            "7 do 1.0 put k v",
-            "7 do 1.0.0 put k",
-            "7 read get %4",
-            "7 read get %zz",
-            "transfer 2",
-        ] {
+        let operations = ["7 do 1.0 put k v", "7 do 1.0.0 put k", "7 read get %4", "7 read get %zz"];
+        for wrong in ["", "7", "x status", "transfer 2"].into_iter().chain(operations) {
             assert!(wrong.parse::<Request>().is_err(), "{wrong:?}");
         }
     }

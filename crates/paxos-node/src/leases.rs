@@ -201,11 +201,7 @@ mod tests {
         assert_eq!(pause(&open(new.path(), Duration::ZERO, Duration::ZERO)), Duration::ZERO);
         for (wait, expected) in [(0, 0), (30, 0), (30, 0), (50, 0), (20, 50), (0, 20), (0, 0)] {
             let start = || open(new.path(), wait * MS, 999 * MS);
-            assert_eq!(
-                (pause(&start()), pause(&start())),
-                (expected * MS, expected * MS),
-                "also after a crash: {wait}"
-            );
+            assert_eq!([pause(&start()), pause(&start())], [expected * MS; 2], "also after a crash: {wait}");
             let begin = Instant::now();
             runtime.block_on(start().earlier_have_ended());
             assert!(expected * MS <= begin.elapsed(), "{wait}");

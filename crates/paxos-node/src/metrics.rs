@@ -169,10 +169,8 @@ mod tests {
         let server = MetricsServer::serve_ready(listener, |text| text.push_str("kv_keys 7\n"), ready).unwrap();
         let check = |request: &str, status: &str, body: &str| {
             let answer = answer_of(&server.0, &format!("{request} HTTP/1.1\r\nHost: localhost\r\n\r\n"));
-            assert!(
-                answer.starts_with(&format!("HTTP/1.1 {status} ")) && answer.ends_with(body),
-                "{request}: {answer}"
-            );
+            assert!(answer.starts_with(&format!("HTTP/1.1 {status} ")), "{request}: {answer}");
+            assert!(answer.ends_with(body), "{request}: {answer}");
         };
         check("GET /metrics?collect=all", "200", "\r\n\r\nkv_keys 7\n");
         check("HEAD /metrics", "200", "\r\n\r\n");

@@ -106,10 +106,7 @@ mod tests {
         let words = ["protocol \"paxos-log/1\", but this", "protocol \"basic-paxos/1\"", "another directory"];
         check(opened.map(drop).unwrap_err(), Protocol::Multi, &words);
         let opened = Store::<paxos_raft::Record<Batch>>::open(&directory, of(Protocol::Raft.words()));
-        check(
-            opened.map(drop).unwrap_err(),
-            Protocol::Raft,
-            &["protocol \"raft-log/1\"", "It was written with --protocol multi"],
-        );
+        let words = ["protocol \"raft-log/1\"", "It was written with --protocol multi"];
+        check(opened.map(drop).unwrap_err(), Protocol::Raft, &words);
     }
 }

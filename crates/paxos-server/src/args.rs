@@ -166,16 +166,11 @@ mod tests {
 
     #[test]
     fn durations_have_units() {
-        let check = |text: &str, expected: Option<u64>| {
-            assert_eq!(duration(text).ok(), expected.map(Duration::from_millis), "{text}");
-        };
-        check("300ms", Some(300));
-        check("5s", Some(5_000));
-        check("2m", Some(120_000));
-        check("1.5s", Some(1_500));
-        check("2000us", Some(2));
+        for (text, expected) in [("300ms", 300), ("5s", 5_000), ("2m", 120_000), ("1.5s", 1_500), ("2000us", 2)] {
+            assert_eq!(duration(text).ok(), Some(Duration::from_millis(expected)), "{text}");
+        }
         for wrong in ["", "5", "s", "-1s", "1.5.1s", "5 s", "99999999999s", "ä"] {
-            check(wrong, None);
+            assert!(duration(wrong).is_err(), "{wrong}");
         }
     }
 
@@ -222,15 +217,15 @@ mod tests {
 
     #[test]
     fn ranges_are_in_order() {
-        let check = |text: &str, expected: Option<(u64, u64)>| {
-            let expected = expected.map(|(min, max)| Duration::from_millis(min)..=Duration::from_millis(max));
-            assert_eq!(milliseconds(text).ok(), expected, "{text}");
-        };
-        check("150..300", Some((150, 300)));
-        check("150..150", Some((150, 150)));
-        check("150ms..0.3s", Some((150, 300)));
+        for (text, max) in [("150..300", 300), ("150..150", 150), ("150ms..0.3s", 300)] {
+            assert_eq!(
+                milliseconds(text).ok(),
+                Some(Duration::from_millis(150)..=Duration::from_millis(max)),
+                "{text}"
+            );
+        }
         for wrong in ["", "150", "300..150", "0..10", "a..b", "1..2..3", "1..99999999", "1..2s", "150ms..300"] {
-            check(wrong, None);
+            assert!(milliseconds(wrong).is_err(), "{wrong}");
         }
     }
 

@@ -69,11 +69,8 @@ mod tests {
 
     #[test]
     fn a_decree_has_limits() {
-        let check = |length: usize, fits: bool| assert_eq!("x".repeat(length).parse::<Decree>().is_ok(), fits);
-        check(0, false);
-        check(1, true);
-        check(Decree::LIMIT, true);
-        check(Decree::LIMIT + 1, false);
+        let fits = |length: usize| "x".repeat(length).parse::<Decree>().is_ok();
+        assert_eq!([0, 1, Decree::LIMIT, Decree::LIMIT + 1].map(fits), [false, true, true, false]);
     }
 
     #[test]

@@ -80,17 +80,14 @@ type Calls = RefCell<Vec<String>>;
 
 struct TestDisk<'a> {
     calls: &'a Calls,
-    sync_fails: bool,
-    /// The number of appends until the log is long.
-    room: usize,
-    wants_snapshot: bool,
+    setting: Setting,
 }
 
 impl Disk<u8> for TestDisk<'_> {
     type Error = &'static str;
 
     fn append(&mut self, record: &u8) -> Result<(), &'static str> {
-        self.room = self.room.saturating_sub(1);
+        self.setting.room = self.setting.room.saturating_sub(1);
         self.calls.borrow_mut().push(format!("append {record}"));
         Ok(())
     }
@@ -101,19 +98,19 @@ impl Disk<u8> for TestDisk<'_> {
 
     fn sync(&mut self) -> Result<(), &'static str> {
         self.calls.borrow_mut().push("sync".into());
-        if self.sync_fails { Err("input/output error") } else { Ok(()) }
+        if self.setting.sync_fails { Err("input/output error") } else { Ok(()) }
     }
 
     fn is_long(&self) -> bool {
-        self.room == 0
+        self.setting.room == 0
     }
 
     fn wants_snapshot(&mut self) -> bool {
-        std::mem::take(&mut self.wants_snapshot)
+        std::mem::take(&mut self.setting.wants_snapshot)
     }
 
     fn checkpoint(&mut self, records: Vec<u8>) -> Result<(), &'static str> {
-        self.room = usize::MAX;
+        self.setting.room = usize::MAX;
         self.calls.borrow_mut().push(format!("checkpoint {records:?}"));
         Ok(())
     }
@@ -153,15 +150,18 @@ impl Answers<Scripted> for WithSnapshot {
     }
 }
 
-/// The input of the process, and the behaviour of its disk.
+/// The records and the behaviour of the disk.
+#[derive(Clone, Copy)]
 struct Setting {
-    recovered: Vec<u8>,
-    requests: Vec<Vec<Do>>,
-    batch_limit: usize,
+    recovered: &'static [u8],
     sync_fails: bool,
+    /// The number of appends until the log is long.
     room: usize,
     wants_snapshot: bool,
 }
+
+const WORKS: Setting = Setting { recovered: &[], sync_fails: false, room: usize::MAX, wants_snapshot: false };
+const FAILS: Setting = Setting { sync_fails: true, ..WORKS };
 
 /// What happens until the process has handled all requests.
 struct Run {
@@ -172,37 +172,27 @@ struct Run {
 }
 
 impl Setting {
-    fn new(batch_limit: usize, requests: &[&[Do]]) -> Self {
-        let requests = requests.iter().map(|request| request.to_vec()).collect();
-        Self { recovered: vec![], requests, batch_limit, sync_fails: false, room: usize::MAX, wants_snapshot: false }
-    }
-
     /// An odd output answers requests with an odd number of instructions, and an even output answers requests with an
     /// even number of instructions.
-    fn run(self) -> Run {
+    fn run(self, batch_limit: usize, requests: &[&[Do]]) -> Run {
         let (postbox, inbox) = mailbox(MAILBOX);
-        let answers: Vec<_> = self.requests.into_iter().map(|request| postbox.ask(request, 0).unwrap()).collect();
+        let answers: Vec<_> = requests.iter().map(|request| postbox.ask(request.to_vec(), 0).unwrap()).collect();
         postbox.stop();
         let clock = Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO));
         let answering = Matching::<Scripted>::new(|request, output| request.len() % 2 == usize::from(output % 2));
-        let mut local = Local::new(inbox, clock, WithSnapshot(answering), self.batch_limit);
+        let mut local = Local::new(inbox, clock, WithSnapshot(answering), batch_limit);
         let (calls, mut process) = (Calls::default(), Scripted::default());
-        let Self { sync_fails, room, wants_snapshot, .. } = self;
-        let mut disk = TestDisk { calls: &calls, sync_fails, room, wants_snapshot };
-        let result = drive(ME, &mut process, self.recovered, &mut disk, &mut &calls, &mut local, &mut ());
+        let mut disk = TestDisk { calls: &calls, setting: self };
+        let result = drive(ME, &mut process, self.recovered.to_vec(), &mut disk, &mut &calls, &mut local, &mut ());
         drop(local); // so a caller without an answer gets an error and does not wait
         let answers = answers.into_iter().map(|answer| answer.blocking_recv().ok()).collect();
         Run { result, calls: calls.take(), events: process.events, answers }
     }
 }
 
-fn run(batch_limit: usize, requests: &[&[Do]]) -> Run {
-    Setting::new(batch_limit, requests).run()
-}
-
 #[test]
 fn proposals_leave_before_the_write_and_votes_after_the_sync() {
-    let run = run(10, &[&[Do::Vote(PEER, 7), Do::Record(1), Do::Send(PEER, 8)]]);
+    let run = WORKS.run(10, &[&[Do::Vote(PEER, 7), Do::Record(1), Do::Send(PEER, 8)]]);
     assert_eq!(run.result, Ok(()));
     assert_eq!(run.calls, ["send 8 to {n2}", "append 1", "sync", "send 7 to {n2}"]);
 }
@@ -210,7 +200,7 @@ fn proposals_leave_before_the_write_and_votes_after_the_sync() {
 #[test]
 fn joined_messages_and_records_are_divided_where_this_is_necessary() {
     let others = PEER.with(NodeId(3));
-    let run = run(10, &[&[Do::Vote(others, 134), Do::Send(others, 7), Do::Record(112), Do::Record(212)]]);
+    let run = WORKS.run(10, &[&[Do::Vote(others, 134), Do::Send(others, 7), Do::Record(112), Do::Record(212)]]);
     let sent = ["send 7 to {n2,n3}", "append 112", "append 1", "append 2", "sync"];
     assert_eq!(run.calls, [&sent[..], &["send 3 to {n3}", "send 4 to {n3}", "send 134 to {n2}"]].concat());
 }
@@ -219,40 +209,40 @@ fn joined_messages_and_records_are_divided_where_this_is_necessary() {
 fn one_sync_serves_a_whole_batch() {
     let requests = [1, 2].map(|n| [Do::Record(n), Do::Vote(PEER, n)]);
     let requests = requests.each_ref().map(|request| &request[..]);
-    assert_eq!(run(10, &requests).calls, ["append 1", "append 2", "sync", "send 1 to {n2}", "send 2 to {n2}"]);
+    assert_eq!(WORKS.run(10, &requests).calls, ["append 1", "append 2", "sync", "send 1 to {n2}", "send 2 to {n2}"]);
     let one_by_one = ["append 1", "sync", "send 1 to {n2}", "append 2", "sync", "send 2 to {n2}"];
-    assert_eq!(run(1, &requests).calls, one_by_one);
+    assert_eq!(WORKS.run(1, &requests).calls, one_by_one);
 }
 
 #[test]
 fn a_vote_waits_for_the_records_of_earlier_batches() {
     // The record was appended in an earlier batch and is not stable yet. The vote has no record of its own.
-    let run_1 = run(1, &[&[Do::Record(1)], &[Do::Vote(PEER, 7)]]);
+    let run_1 = WORKS.run(1, &[&[Do::Record(1)], &[Do::Vote(PEER, 7)]]);
     assert_eq!(run_1.calls, ["append 1", "sync", "send 7 to {n2}"]);
     // Once everything is stable, a further vote needs no sync.
-    let run_2 = run(1, &[&[Do::Record(1), Do::Vote(PEER, 7)], &[Do::Vote(PEER, 7)]]);
+    let run_2 = WORKS.run(1, &[&[Do::Record(1), Do::Vote(PEER, 7)], &[Do::Vote(PEER, 7)]]);
     assert_eq!(run_2.calls, ["append 1", "sync", "send 7 to {n2}", "send 7 to {n2}"]);
 }
 
 #[test]
 fn a_failed_sync_ends_the_loop_and_the_vote_is_never_sent() {
     let requests: [&[Do]; 2] = [&[Do::Record(1), Do::Vote(PEER, 7)], &[Do::Record(2), Do::Vote(PEER, 8)]];
-    let run = Setting { sync_fails: true, ..Setting::new(1, &requests) }.run();
+    let run = FAILS.run(1, &requests);
     assert_eq!(run.result, Err("input/output error"));
     assert_eq!(run.calls, ["append 1", "sync"], "no vote, no retry, no further step");
 }
 
 #[test]
 fn records_that_no_vote_waits_for_are_stable_at_the_end() {
-    let run = run(10, &[&[Do::Record(1)]]);
+    let run = WORKS.run(10, &[&[Do::Record(1)]]);
     assert_eq!((run.result, run.calls), (Ok(()), vec!["append 1".into(), "sync".into()]));
-    let run = Setting { sync_fails: true, ..Setting::new(10, &[&[Do::Record(1)]]) }.run();
+    let run = FAILS.run(10, &[&[Do::Record(1)]]);
     assert_eq!(run.result, Err("input/output error"), "also the last sync may fail");
 }
 
 #[test]
 fn records_are_replayed_in_order_before_the_start() {
-    let run = Setting { recovered: vec![3, 1, 2], ..Setting::new(10, &[]) }.run();
+    let run = Setting { recovered: &[3, 1, 2], ..WORKS }.run(10, &[]);
     assert_eq!(run.events, ["replay 3", "replay 1", "replay 2", "start"]);
     assert!(run.calls.is_empty(), "replaying writes nothing");
 }
@@ -261,26 +251,26 @@ fn records_are_replayed_in_order_before_the_start() {
 fn messages_of_a_process_to_itself_follow_the_same_rules() {
     let request = [Do::Vote(PEER.with(ME), 7), Do::Record(1), Do::Send(NodeSet::only(ME), 8)];
     let requests: [&[Do]; 3] = [&request, &[], &[]];
-    let run = run(1, &requests);
+    let run = WORKS.run(1, &requests);
     assert_eq!(run.events, ["start", "8 from n1", "7 from n1"]);
     assert_eq!(run.calls, ["append 1", "sync", "send 7 to {n2}"], "no message to itself uses the network");
-    let run = Setting { sync_fails: true, ..Setting::new(1, &requests) }.run();
+    let run = FAILS.run(1, &requests);
     assert_eq!(run.events, ["start"], "no message comes back when the disk has failed");
 }
 
 #[test]
 fn a_long_log_is_replaced_when_all_of_it_is_stable() {
     let requests: [&[Do]; 2] = [&[Do::Record(1), Do::Send(PEER, 5)], &[Do::Record(2), Do::Vote(PEER, 7)]];
-    let run = Setting { room: 2, ..Setting::new(1, &requests) }.run();
+    let run = Setting { room: 2, ..WORKS }.run(1, &requests);
     let expected = ["send 5 to {n2}", "append 1", "append 2", "sync", "send 7 to {n2}", "checkpoint [99]"];
     assert_eq!(run.calls, expected);
-    let run = Setting { room: 1, ..Setting::new(1, &requests) }.run();
+    let run = Setting { room: 1, ..WORKS }.run(1, &requests);
     assert_eq!(run.calls[..4], ["send 5 to {n2}", "append 1", "sync", "checkpoint [99]"], "also without a vote");
 }
 
 #[test]
 fn a_disk_that_is_nearly_full_asks_the_process_once_for_a_snapshot() {
-    let run = Setting { wants_snapshot: true, ..Setting::new(1, &[&[], &[Do::Record(1)]]) }.run();
+    let run = Setting { wants_snapshot: true, ..WORKS }.run(1, &[&[], &[Do::Record(1)]]);
     assert_eq!(run.calls, ["send 99 to {n2}", "append 1", "sync"]);
 }
 
@@ -288,9 +278,9 @@ fn a_disk_that_is_nearly_full_asks_the_process_once_for_a_snapshot() {
 #[test]
 fn a_timer_fires_once_unless_it_is_cancelled() {
     let set_twice = [Do::SetTimer(1), Do::SetTimer(2), Do::CancelTimer(1), Do::SetTimer(2)];
-    assert_eq!(run(1, &[&set_twice, &[], &[]]).events, ["start", "timeout 2"]);
+    assert_eq!(WORKS.run(1, &[&set_twice, &[], &[]]).events, ["start", "timeout 2"]);
     for batch_limit in [1, 2] {
-        let run = run(batch_limit, &[&[Do::SetTimer(1), Do::SetTimer(2)], &[], &[], &[]]);
+        let run = WORKS.run(batch_limit, &[&[Do::SetTimer(1), Do::SetTimer(2)], &[], &[], &[]]);
         assert_eq!(run.events, ["start", "timeout 1"], "the first timer cancels the second one");
     }
 }
@@ -298,44 +288,37 @@ fn a_timer_fires_once_unless_it_is_cancelled() {
 /// A leader must not answer a read when its lease has ended, so requests wait until all timers that are due have fired.
 #[test]
 fn requests_wait_for_all_timers_that_are_due() {
-    let run = run(2, &[&[Do::SetTimer(1), Do::SetTimer(3)], &[], &[Do::CancelTimer(3)]]);
+    let run = WORKS.run(2, &[&[Do::SetTimer(1), Do::SetTimer(3)], &[], &[Do::CancelTimer(3)]]);
     assert_eq!(run.events, ["start", "timeout 1", "timeout 3"], "the last request comes too late to cancel the timer");
 }
 
 #[test]
 fn an_output_answers_its_callers_and_does_not_wait_for_the_disk() {
-    let run = run(10, &[&[Do::Output(1)], &[Do::Output(2), Do::Send(PEER, 1)], &[]]);
+    let run = WORKS.run(10, &[&[Do::Output(1)], &[Do::Output(2), Do::Send(PEER, 1)], &[]]);
     assert_eq!(run.answers, [Some(1), Some(2), Some(2)]);
     let request = [Do::Output(5), Do::Record(1), Do::Vote(PEER, 1)];
-    let run = Setting { sync_fails: true, ..Setting::new(10, &[&request]) }.run();
+    let run = FAILS.run(10, &[&request]);
     assert_eq!((run.result, run.answers), (Err("input/output error"), vec![Some(5)]));
 }
 
-/// Ends the loop by dropping the only postbox: when timer 1 fires, or at the first sync if `at_sync` is set.
-struct HangUp {
-    postbox: Option<Postbox<Scripted, Matching<Scripted>>>,
-    at_sync: bool,
-}
+/// Ends the loop by dropping the only postbox: when timer 1 fires, or at the first sync.
+struct HangUp(Option<Postbox<Scripted, Matching<Scripted>>>);
 
 impl Observer<Scripted> for HangUp {
     fn stepping(&mut self, event: &EventOf<Scripted>) {
-        if matches!(event, Event::Timeout(1)) {
-            self.postbox = None;
-        }
+        self.0.take_if(|_| matches!(event, Event::Timeout(1)));
     }
     fn synced(&mut self) {
-        if self.at_sync {
-            self.postbox = None;
-        }
+        self.0 = None;
     }
 }
 
 #[test]
 fn an_idle_loop_waits_for_its_timer_and_syncs_when_it_is_quiet() {
     // In the second case, the loop ends at the sync, long before the timer would fire.
-    for (record, timer, at_sync, expected_calls, expected_events) in [
-        (None, Duration::from_millis(1), false, &[][..], &["start", "timeout 1"][..]),
-        (Some(Do::Record(1)), Duration::from_secs(20), true, &["append 1", "sync"], &["start"]),
+    for (record, timer, expected_calls, expected_events) in [
+        (None, Duration::from_millis(1), &[][..], &["start", "timeout 1"][..]),
+        (Some(Do::Record(1)), Duration::from_secs(20), &["append 1", "sync"], &["start"]),
     ] {
         let (postbox, inbox) = mailbox(MAILBOX);
         let request = record.into_iter().chain([Do::SetTimer(1), Do::Output(5)]).collect();
@@ -343,9 +326,8 @@ fn an_idle_loop_waits_for_its_timer_and_syncs_when_it_is_quiet() {
         let clock = Clock::new(0, Box::new(move |_| timer..=timer));
         let mut local = Local::new(inbox, clock, Matching::new(|_, _| true), 10);
         let (calls, mut process) = (Calls::default(), Scripted::default());
-        let mut disk = TestDisk { calls: &calls, sync_fails: false, room: usize::MAX, wants_snapshot: false };
-        let mut observer = HangUp { postbox: Some(postbox), at_sync };
-        drive(ME, &mut process, vec![], &mut disk, &mut &calls, &mut local, &mut observer).unwrap();
+        let mut disk = TestDisk { calls: &calls, setting: WORKS };
+        drive(ME, &mut process, vec![], &mut disk, &mut &calls, &mut local, &mut HangUp(Some(postbox))).unwrap();
         assert!(calls.take() == expected_calls && process.events == expected_events, "{:?}", process.events);
         assert_eq!(answer.blocking_recv(), Ok(5));
     }

@@ -133,14 +133,9 @@ mod tests {
 
     #[test]
     fn an_invalid_key_is_refused_with_the_reason() {
-        let check = |text: &str| {
+        for text in [String::new(), "a".repeat(63), "a".repeat(65), "g".repeat(64), "ä".repeat(32)] {
             assert_eq!(text.parse::<Key>().unwrap_err().to_string(), "invalid key: expected 64 hexadecimal digits");
-        };
-        check("");
-        check(&"a".repeat(63));
-        check(&"a".repeat(65));
-        check(&"g".repeat(64));
-        check(&"ä".repeat(32));
+        }
         let directory = tempfile::tempdir().unwrap();
         let error = Key::read(directory.path().join("none")).unwrap_err().to_string();
         assert!(error.starts_with("cannot read the key file"), "{error}");

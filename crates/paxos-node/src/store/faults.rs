@@ -211,26 +211,25 @@ mod tests {
         Store::open(directory, Identity { node: NodeId(1), cluster, membership, protocol }).unwrap()
     }
 
+    /// A log with one synced record.
+    fn stable(directory: &Path) -> Store<String> {
+        let (mut store, _) = open(directory);
+        store.append(&"stable".into()).unwrap();
+        store.sync().unwrap();
+        store
+    }
+
     /// Syncs one record correctly, and then two more records with `faults`. Returns whether the second sync reported
     /// success, and the records that the next start finds.
     fn after(faults: &str) -> (bool, Vec<String>) {
         let directory = tempfile::tempdir().unwrap();
-        let (mut store, _) = open(directory.path());
-        store.append(&"stable".into()).unwrap();
-        store.sync().unwrap();
-        let mut disk = Faulty::new(store, faults.parse().unwrap());
+        let mut disk = Faulty::new(stable(directory.path()), faults.parse().unwrap());
         disk.append(&"b".into()).unwrap();
         disk.append(&"c".into()).unwrap();
-        let done = match disk.sync() {
-            Ok(()) => true,
-            Err(error) => {
-                let error = error.to_string();
-                assert!(error.contains("injected") && error.contains("wal"), "{error}");
-                false
-            }
-        };
+        let error = disk.sync().err().map(|error| error.to_string());
+        assert!(error.iter().all(|error| error.contains("injected") && error.contains("wal")), "{error:?}");
         drop(disk);
-        (done, open(directory.path()).1)
+        (error.is_none(), open(directory.path()).1)
     }
 
     #[test]
@@ -259,16 +258,14 @@ mod tests {
     fn a_checkpoint_that_fails_leaves_the_old_log_or_the_new_one() {
         for (seed, fault) in (0..16).flat_map(|seed| ["full", "short", "fsync"].map(|fault| (seed, fault))) {
             let directory = tempfile::tempdir().unwrap();
-            let (mut store, _) = open(directory.path());
-            store.append(&"old".into()).unwrap();
-            store.sync().unwrap();
+            let store = stable(directory.path());
             let mut disk = Faulty::new(store.long_past(0), format!("{fault}:1,seed:{seed}").parse().unwrap());
             assert_eq!(disk.begin_checkpoint(vec!["new".into()]).unwrap(), None);
             assert_eq!(disk.continue_checkpoint().unwrap(), Some(1));
             assert!(disk.end_checkpoint().is_err());
             drop(disk);
             let found = open(directory.path()).1;
-            assert!(found == ["old"] || (fault == "fsync" && found == ["new"]), "{fault} {seed}: {found:?}");
+            assert!(found == ["stable"] || (fault == "fsync" && found == ["new"]), "{fault} {seed}: {found:?}");
         }
     }
 

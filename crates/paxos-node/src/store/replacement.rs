@@ -124,15 +124,12 @@ mod tests {
         let node =
             |_| Node { replacement: Replacement::new(long), log: 0, new: None, since: 0, snapshot_is_wanted: false };
         let mut nodes: Vec<_> = (0..nodes).map(node).collect();
-        let used = |nodes: &[Node]| {
-            nodes.iter().map(|node| node.log + node.new.map_or(0, |(written, missing)| written + missing)).sum()
-        };
-        let mut most = 0;
-        for turn in 0..nodes.len() * 600 * 4 {
+        let needs = |node: &Node| node.log + node.new.map_or(0, |(written, missing)| written + missing);
+        let used = |nodes: &[Node]| nodes.iter().map(needs).sum();
+        let (mut most, count, batch) = (0, nodes.len(), MIB / 4);
+        for turn in 0..count * 600 * 4 {
             let free = disk.saturating_sub(used(&nodes));
-            let count = nodes.len();
             let node = &mut nodes[turn % count];
-            let batch = MIB / 4;
             (node.log, node.since) = (node.log + batch, node.since + batch);
             if 8 * MIB <= node.since || std::mem::take(&mut node.snapshot_is_wanted) {
                 node.since = 0;

@@ -160,29 +160,26 @@ fn a_log_is_opened_only_by_its_owner() {
     assert_eq!(open(identity(1)), Ok(()));
 }
 
-#[test]
-fn a_log_without_the_name_of_its_protocol_is_refused_and_unchanged() {
+/// Opens a log whose only record has these bytes. The log must be refused, and must stay as it is.
+fn refusal(record: &[u8]) -> StoreError {
     let directory = tempfile::tempdir().unwrap();
     let (mut wal, _) = Wal::open(&directory).unwrap();
-    let mut bytes = Vec::new();
-    encode(&Entry::<_, String>::Identity((NodeId(1), "test", "{n1,n2} 2 of 2")), &mut bytes).unwrap();
-    wal.append(&bytes).unwrap();
+    wal.append(record).unwrap();
     wal.sync().unwrap();
     let (file, length) = (wal.path().to_owned(), wal.len_bytes());
     drop(wal);
     let error = Store::<String>::open(&directory, identity(1)).map(|_| ()).unwrap_err();
-    assert!(matches!(error, StoreError::Nameless { .. }), "{error}");
-    assert!(error.to_string().contains("an older version wrote it"), "{error}");
     assert_eq!(std::fs::metadata(file).unwrap().len(), length, "it is left as it is");
+    error
 }
 
 #[test]
-fn a_record_of_another_program_is_reported() {
-    let directory = tempfile::tempdir().unwrap();
-    let (mut wal, _) = Wal::open(&directory).unwrap();
-    wal.append(b"hello").unwrap();
-    wal.sync().unwrap();
-    drop(wal);
-    let error = Store::<String>::open(&directory, identity(1)).map(|_| ()).unwrap_err().to_string();
+fn logs_of_older_versions_and_of_other_programs_are_refused_and_unchanged() {
+    let mut bytes = Vec::new();
+    encode(&Entry::<_, String>::Identity((NodeId(1), "test", "{n1,n2} 2 of 2")), &mut bytes).unwrap();
+    let error = refusal(&bytes);
+    assert!(matches!(error, StoreError::Nameless { .. }), "{error}");
+    assert!(error.to_string().contains("an older version wrote it"), "{error}");
+    let error = refusal(b"hello").to_string();
     assert!(error.starts_with("record 0 of ") && error.contains("another program"), "{error}");
 }

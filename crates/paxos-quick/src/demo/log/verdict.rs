@@ -237,13 +237,9 @@ mod tests {
     #[test]
     fn the_appends_of_the_user_need_not_be_unique() {
         for (suffixes, value) in [(["1;", "1;"], "1;1;"), (["abc", "1;"], "abc1;")] {
-            let given = |facts: &mut Facts| {
-                let appends = (20..).step_by(2).zip(suffixes);
-                let calls = appends.map(|(at, suffix)| append(suffix, at, End::Returned(at + 1)));
-                let on_given_key = |call| Call { key: "log".into(), ..call };
-                facts.history.extend(calls.chain([get(value, 30)]).map(on_given_key));
-            };
-            check(given, &[]);
+            let calls = (20..).step_by(2).zip(suffixes).map(|(at, suffix)| append(suffix, at, End::Returned(at + 1)));
+            let on_given_key = calls.chain([get(value, 30)]).map(|call| Call { key: "log".into(), ..call });
+            check(|facts| facts.history.extend(on_given_key), &[]);
         }
     }
 

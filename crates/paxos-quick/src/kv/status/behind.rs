@@ -131,30 +131,19 @@ mod tests {
     #[test]
     fn the_rest_takes_as_long_as_the_progress_says() {
         let start = Instant::now();
-        let check = |before, after, had, expected: &str| {
-            let (before, after): (([u64; 3], _), ([u64; 3], _)) = (before, after);
-            let after = look(start + Duration::from_secs(1), after.0, after.1);
-            let texts: Vec<_> =
-                after.since(&look(start, before.0, before.1), had).iter().map(ToString::to_string).collect();
-            assert_eq!(texts.join("; "), expected);
+        // The text after a second, in which the applied slots and the snapshot of n3 have changed like this.
+        let told = |applied: [[u64; 3]; 2], snapshot: [Option<(u64, u64)>; 2], had| {
+            let after = look(start + Duration::from_secs(1), applied[1], snapshot[1]);
+            let behind = after.since(&look(start, applied[0], snapshot[0]), had);
+            behind.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
         };
-        check(
-            ([100, 99, 40], None),
-            ([110, 109, 60], None),
-            100,
-            "n3 is catching up: it lacks 50 slots. It needs about 3 s more",
-        );
-        check(([100, 99, 40], None), ([110, 109, 101], None), 100, "");
-        check(
-            ([9, 9, 0], None),
-            ([9, 9, 0], None),
-            9,
-            "n3 is catching up: it lacks 9 slots. It has made no progress in the last 500ms",
-        );
-        check(
-            ([9, 9, 0], Some((2_000_000, 9_000_000))),
-            ([9, 9, 0], Some((3_000_000, 9_000_000))),
-            9,
+        let text = told([[100, 99, 40], [110, 109, 60]], [None; 2], 100);
+        assert_eq!(text, "n3 is catching up: it lacks 50 slots. It needs about 3 s more");
+        assert_eq!(told([[100, 99, 40], [110, 109, 101]], [None; 2], 100), "");
+        let text = told([[9, 9, 0]; 2], [None; 2], 9);
+        assert_eq!(text, "n3 is catching up: it lacks 9 slots. It has made no progress in the last 500ms");
+        assert_eq!(
+            told([[9, 9, 0]; 2], [Some((2_000_000, 9_000_000)), Some((3_000_000, 9_000_000))], 9),
             "n3 is catching up: it lacks 9 slots, and has received 3.0 of 9.0 MB of a snapshot. It needs about 6 s more",
         );
     }
