@@ -10,10 +10,10 @@ use paxos_kv::{
     client::{ChangeError, Client, Error},
     members::{Configuration, Goal, Objection, Report},
 };
-use paxos_node::free_addresses;
+use paxos_node::{Address, free_addresses};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
-use paxos_server::{Protocol, cluster::LocalCluster, update_members};
+use paxos_server::{Protocol, cluster::LocalCluster, inspect::resolved, update_members};
 use serde_json::json;
 
 use super::{How, New, show::NO_LEADER};
@@ -29,6 +29,18 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
     let (name, client) = (config.cluster.clone(), Client::new(config));
     let asked = runtime.block_on(async { Ok((client.founding().await?, client.members().await?.configuration)) });
     let ((first, protocol), before) = asked.map_err(|error| failed(&error, target))?;
+    if let (Some(old), Some((node, _))) = (goal.leaves, &new)
+        && before.members.nodes().contains(old)
+        && (old == *node || before.members.voters().contains(*node))
+    {
+        let advice = format!("To remove {old} without a new node, use `{} members remove {}`", called(), old.0);
+        return Err(invalid(format_args!("{node} cannot replace {old}: the new node needs a new ID. {advice}")).into());
+    }
+    if let Some((node, Some(address))) = &new
+        && let Some(other) = member_at(address, &before, target).filter(|other| other != node)
+    {
+        return Err(failed(&ChangeError::Refused(Objection::Address(other, address.to_string())), target).into());
+    }
     let joins = match new {
         Some((node, _)) if is_member && !before.members.nodes().contains(node) => {
             return Err(failed(&ChangeError::Refused(Objection::Unknown(node)), target).into());
@@ -71,6 +83,12 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
     Ok(ExitCode::SUCCESS)
 }
 
+/// The member that has `address`, also under another name. The leader compares only the texts.
+fn member_at(address: &Address, now: &Configuration, target: &Target) -> Option<NodeId> {
+    let (found, others) = (address.resolve(target.deadline()).ok()?, now.nodes().difference(now.members.nodes()));
+    resolved(now, others, target.deadline()).into_iter().find(|(_, at)| found.contains(at)).map(|(node, _)| node)
+}
+
 /// The address of a member, or a free one for a new node of a cluster on this machine.
 fn address_of(node: NodeId, now: &Configuration, target: &Target) -> anyhow::Result<String> {
     if let Some(address) = now.members.addresses.get(&node) {
@@ -90,7 +108,9 @@ fn address_of(node: NodeId, now: &Configuration, target: &Target) -> anyhow::Res
 fn failed(error: &ChangeError, target: &Target) -> Reported {
     match error {
         ChangeError::Refused(objection) => {
-            on_stderr(format_args!("error: {error}"));
+            let advice =
+                if matches!(objection, Objection::Quorums(_)) { ". Give other ones with --quorums" } else { "" };
+            on_stderr(format_args!("error: {error}{advice}"));
             if target.json() {
                 say(json!({ "error": objection.to_string(), "outcome": "refused" }));
             }

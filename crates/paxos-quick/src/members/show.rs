@@ -75,7 +75,11 @@ fn print(now: &Configuration, inspected: &Inspected, is_json: bool) {
     say(summary(now));
     let down: NodeSet = now.members.voters().iter().filter(|node| applied(*node).is_none()).collect();
     if !down.is_empty() {
-        say(format_args!("Failed now: {}. Start a failed node, or use `members replace`.", names(down)));
+        let (quorums, running) = (now.members.quorums, now.members.voters().difference(down));
+        let can_change = quorums.is_phase1(running) && quorums.is_phase2(running);
+        let advice =
+            if can_change { "Start a failed node, or use `members replace`" } else { "Start failed nodes first" };
+        say(format_args!("Failed now: {}. {advice}.", names(down)));
     }
     if !now.may_stop().is_empty() {
         say(format_args!("Removed, and may be stopped: {}.", names(now.may_stop())));

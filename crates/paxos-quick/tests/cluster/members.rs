@@ -60,6 +60,7 @@ fn three_become_five_and_all_first_nodes_leave_while_a_client_writes() {
             writing.join().unwrap()
         });
         ends_with(&mut members("add 2 --deadline 20s"), 1, &["n2 was removed, and an ID is never used again"]);
+        ends_with(&mut members("replace 4 5 --deadline 20s"), 2, &["n5 cannot replace n4", "members remove 4"]);
         cluster.stop();
         cluster.start_again();
         assert_eq!(cluster.pids.keys().collect::<Vec<_>>(), ["n4", "n5", "n6"]);
@@ -138,6 +139,9 @@ fn a_dead_machine_is_replaced_and_new_nodes_get_a_snapshot_or_lose_their_disk() 
 
         let mut add = paxos(&format!("members add 6=0.0.0.0:7 --deadline 20s --to {}", fifth.address));
         ends_with(&mut add, 1, &["invalid address"]);
+        let same = fourth.address.replace("127.0.0.1", "localhost");
+        let mut add = paxos(&format!("members add 6={same} --deadline 20s --to {}", fifth.address));
+        ends_with(&mut add, 1, &["n4 is already a member"]);
 
         // n1 has its first options, and n4 is the only other voter that runs.
         [1, 2].into_iter().for_each(|node| cluster.kill(node));

@@ -145,7 +145,7 @@ pub fn raft() -> Vec<Claim> {
         Claim::new("raft-members-crash-short", short_crash(majority(2)), changes("members 1: n1 n2"), 107_761)
             .about("Raft: n1 adds n2, 1 command, both campaign, 1 crash *"),
         // Here, the old and the new quorum share no node. So neither set is enough in the joint phase.
-        Claim::new("raft-members-apart-short", short_crash(majority(2)), changes("members 1: n2"), 1)
+        Claim::new("raft-members-apart-short", short_crash(majority(2)), changes("members 1: n2"), 506_360)
             .about("Raft: n2 replaces n1, 1 command, both campaign, 1 crash *"),
     ]
 }
