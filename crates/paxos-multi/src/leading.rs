@@ -141,6 +141,14 @@ impl<V: Value> Replica<V> {
         self.send_heartbeat(self.others(), out);
     }
 
+    /// If this node leads: a heartbeat that its application can send at any time. A follower learns that a slot is chosen
+    /// from the next `Accept` or heartbeat. If a client waits at the follower, this can take too long.
+    #[must_use]
+    pub fn early_heartbeat(&self) -> Option<Message<V>> {
+        let (ballot, round, chosen) = (self.proposer.leads()?, self.reads.round(), self.learner.learned());
+        Some(Message::Heartbeat { ballot, round, chosen, everywhere: Slot(0) })
+    }
+
     fn send_heartbeat(&mut self, others: NodeSet, out: &mut Effects<V>) {
         let Some(ballot) = self.proposer.leads() else { return };
         let (round, chosen) = (self.reads.round(), self.learner.learned());
