@@ -50,6 +50,8 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Both, "paxos-kv", "process messages members codec node text judge"),
     // paxos-registers keeps the same store in registers. It is pure, and so is the part of paxos-kv that it uses.
     (Both, "paxos-registers", "process messages quorums cas kv"),
+    // paxos-coordination is pure too. Its feature `catalogue` lets a node run it.
+    (Both, "paxos-coordination", "process messages multi kv catalogue"),
     // The catalogue gives every protocol, and a store on it, to code that works with any process.
     (Both, "paxos-catalogue", "protocols kv registers run"),
     // paxos-judge checks client histories. It does not depend on the stores that produced them.
