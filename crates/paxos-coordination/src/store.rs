@@ -242,7 +242,7 @@ impl Store {
     }
 
     /// A backup has no history. So the store continues with the next revision, and refuses watches of earlier ones.
-    fn load(&mut self, Load { revision, leases, kvs }: Load) -> Result<(), Error> {
+    fn load(&mut self, Load { revision, leases, mut kvs }: Load) -> Result<(), Error> {
         let is_valid = |kv: &KeyValue| 0 < kv.version && (1..=revision).contains(&kv.mod_revision);
         if !(1..i64::MAX / 2).contains(&revision)
             || !kvs.iter().all(is_valid)
@@ -250,10 +250,10 @@ impl Store {
         {
             return Err(Error::Unreadable);
         }
-        let is_new = self.history.changes.is_empty() && [1, revision + 1].contains(&self.revision);
-        if !is_new || kvs.iter().any(|kv| self.history.current.get(&kv.key).is_some()) {
+        if !self.history.changes.is_empty() || ![1, revision + 1].contains(&self.revision) {
             return Err(Error::NotEmpty);
         }
+        kvs.retain(|kv| self.history.current.get(&kv.key).is_none()); // an interrupted restore begins again
         self.check_room(kvs.iter().map(crate::history::size).sum())?;
         [self.revision, self.compacted, self.history.freed] = [revision + 1; 3];
         leases.iter().for_each(|lease| _ = self.grant(&LeaseGrantRequest { id: lease.id, ttl: lease.ttl }));

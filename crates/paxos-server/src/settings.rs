@@ -22,7 +22,9 @@ use paxos_quorums::{Quorums, Rule};
 use crate::{
     LogFormat, Protocol,
     args::{self, Member},
-    ending, lines, logging,
+    ending,
+    etcd::Serve,
+    lines, logging,
     logging::say_removed,
     roll::{MEMBERS, Roll},
 };
@@ -167,6 +169,10 @@ pub(super) struct Settings {
     pub(super) log_format: LogFormat,
     /// The length of the log, in bytes, above which it is compacted.
     pub(super) checkpoint_past: u64,
+    /// Only for `etcd.rs`: two options of the file, and the function that serves the clients.
+    pub(super) clients: Option<String>,
+    pub(super) keep_history: bool,
+    pub(super) serve: Option<Serve>,
 }
 
 impl Flags {
@@ -256,6 +262,9 @@ impl Flags {
             election,
             log_format,
             checkpoint_past: self.checkpoint_past << 20,
+            clients: written.clients,
+            keep_history: written.keep_history,
+            serve: None,
             flags: self,
         }))
     }

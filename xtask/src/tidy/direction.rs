@@ -80,6 +80,8 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // A node contains every protocol, the driver, and the code that records a run.
     (Both, "paxos-server", "process messages quorums catalogue kv node run text"),
     (Both, "paxos-quick", ANYTHING),
+    // paxos-etcd is built at its first use, so it needs few crates besides the gRPC server.
+    (Both, "paxos-etcd", "process multi kv node server coordination"),
     // The clients of paxos-torture are those of `paxos kv load`.
     (Both, "paxos-torture", ANYTHING),
     // The page of paxos-play shows the protocols and their mutants.

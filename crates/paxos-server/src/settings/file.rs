@@ -40,6 +40,9 @@ pub(super) struct Written {
     #[serde(default)]
     pub(super) leases: bool,
     pub(super) machine: Option<String>,
+    pub(super) clients: Option<String>,
+    #[serde(default)]
+    pub(super) keep_history: bool,
     /// `roll.rs` reads this option and the next one.
     #[serde(rename = "first-members")]
     _first_members: Option<IgnoredAny>,
@@ -105,6 +108,8 @@ pub(super) fn read(file: &Path) -> Result<Written, String> {
     Ok(Written {
         thrifty: options.thrifty || written.thrifty,
         leases: options.leases || written.leases,
+        keep_history: options.keep_history || written.keep_history,
+        clients: options.clients.or(written.clients),
         metrics: options.metrics.or(written.metrics),
         heartbeat: options.heartbeat.or(written.heartbeat),
         election: options.election.or(written.election),
