@@ -19,7 +19,7 @@ use tokio::{
     sync::{mpsc, watch},
     time::sleep,
 };
-use tokio_stream::wrappers::ReceiverStream;
+use tokio_stream::{StreamExt as _, wrappers::ReceiverStream};
 use tonic::{
     Request, Response, Status, Streaming,
     body::Body,
@@ -31,6 +31,7 @@ use tower::service_fn;
 use tracing::{error, info};
 
 use crate::{
+    authority::Lenient,
     members,
     node::{Node, Shared},
     routes,
@@ -69,6 +70,7 @@ pub(crate) fn start(running: Running) -> anyhow::Result<Box<dyn Any>> {
         let (mut late, service) = (stopped.clone(), service_fn(move |request| answer(Arc::clone(&shared), request)));
         // The probes end the streams of a client whose machine has gone.
         let incoming = TcpIncoming::from(listener).with_nodelay(Some(true)).with_keepalive(Some(PROBES));
+        let incoming = incoming.map(|stream| stream.map(Lenient::new));
         let server = Server::builder().max_concurrent_streams(STREAMS);
         select! {
             ended = server.serve_with_incoming_shutdown(service, incoming, async { _ = stopped.changed().await }) => {

@@ -3,7 +3,7 @@
 //! `paxos-coordination` has all rules, and `paxos-server` runs them as a node. This program only translates. To read it,
 //! take the files in this order:
 //!
-//! 1. `grpc.rs` is the server, and `routes.rs` has the list of all calls.
+//! 1. `grpc.rs` is the server, and `routes.rs` has the list of all calls. `authority.rs` mends a header of etcdctl.
 //! 2. `node.rs` passes a request to the process of the node.
 //! 3. `streams.rs` has the streams of watches and of renewals.
 //! 4. `queue.rs` builds locks and elections from keys, leases and watches, as a client could.
@@ -16,6 +16,7 @@ use paxos_coordination::Member;
 use paxos_multi::Replica;
 use paxos_server::{ending, etcd::Command, lines::on_stderr, logging};
 
+mod authority;
 mod backup;
 mod grpc;
 mod members;
