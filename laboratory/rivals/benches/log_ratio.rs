@@ -16,7 +16,8 @@ use rivals::{
 };
 
 /// The number of nodes, the size of a command in bytes, and the number of commands in flight. Then how many times as fast
-/// as `omnipaxos` our log must be. It is usually a quarter faster than this.
+/// as `omnipaxos` our log must be. The last load has the smallest margin, because most of its time goes into reading the
+/// commands from memory and counting the references to them.
 const LEAST: [(Cell, f64); 4] = [((3, 16, 1), 0.85), ((3, 16, 64), 0.9), ((3, 16, 1024), 1.0), ((5, 1024, 1024), 1.4)];
 
 /// The number of commands in a run, a multiple of the commands in flight.
