@@ -58,7 +58,7 @@ impl Store {
         let next = self.revision + 1;
         match call {
             Call::Put(put) => {
-                self.check_room(self.check_put(&put)?)?;
+                self.check_room(self.check_lease(put.lease).and(self.check_put(&put))?)?;
                 return Ok(encoded(&self.put(put, next), is_answered));
             }
             Call::Delete(delete) => return Ok(encoded(&self.delete(&delete, next), is_answered)),
@@ -182,10 +182,13 @@ impl Store {
             true => self.history.current.get(&put.key).ok_or(Error::KeyNotFound)?.value.len(),
             false => 0,
         };
-        if put.lease != 0 && self.lease(put.lease).is_none() {
-            return Err(Error::LeaseNotFound);
-        }
+        self.check_lease(put.lease)?;
         Ok(put.key.len() + if put.ignore_value { kept } else { put.value.len() } + OVERHEAD)
+    }
+
+    /// Outside a transaction, etcd checks this first.
+    fn check_lease(&self, id: i64) -> Result<(), Error> {
+        if id == 0 || self.lease(id).is_some() { Ok(()) } else { Err(Error::LeaseNotFound) }
     }
 
     pub(crate) const fn check_room(&self, bytes: usize) -> Result<(), Error> {
