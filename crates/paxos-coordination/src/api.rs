@@ -185,6 +185,12 @@ messages! {
     HashKvRequest { revision: i64 = [int64] }
     /// The answer to a [`HashKvRequest`].
     HashKvResponse { header: Header = [message], hash: u32 = [uint32], compact_revision: i64 = [int64] }
+    /// Lists, raises or ends alarms. See [`alarm`] for `action` and `alarm`.
+    AlarmRequest { action: i32 = [int32], member_id: u64 = [uint64], alarm: i32 = [int32] }
+    /// An alarm of a member.
+    AlarmMember { member_id: u64 = [uint64], alarm: i32 = [int32] }
+    /// The alarms that a request has listed, raised or ended.
+    AlarmResponse { header: Header = [message], alarms: Vec<AlarmMember> = [message, repeated] }
     /// A member of the cluster.
     Member {
         id: u64 = [uint64],
@@ -243,6 +249,10 @@ numbers! {
 numbers! {
     /// The values of `result`, and of `target`, in a [`Compare`].
     compare { EQUAL = 0, GREATER = 1, LESS = 2, NOT_EQUAL = 3, VERSION = 0, CREATE = 1, MOD = 2, VALUE = 3, LEASE = 4 }
+}
+numbers! {
+    /// The values of `action`, and of `alarm`, in an [`AlarmRequest`].
+    alarm { GET = 0, ACTIVATE = 1, DEACTIVATE = 2, NONE = 0, NO_SPACE = 1 }
 }
 numbers! {
     /// The kinds of an [`Event`].

@@ -8,9 +8,9 @@ use prost::Message as _;
 use crate::{
     Error,
     api::{
-        CompactionRequest, DeleteRangeRequest, Empty, HashKvRequest, Id, KeyValue, LeaseGrantRequest, LeaseStatus,
-        LeaseTimeToLiveRequest, Member, Operation, PutRequest, RangeRequest, TxnRequest, WatchRequest, WatchResponse,
-        choice, contains,
+        AlarmRequest, CompactionRequest, DeleteRangeRequest, Empty, HashKvRequest, Id, KeyValue, LeaseGrantRequest,
+        LeaseStatus, LeaseTimeToLiveRequest, Member, Operation, PutRequest, RangeRequest, TxnRequest, WatchRequest,
+        WatchResponse, choice, contains,
     },
     messages,
 };
@@ -18,7 +18,7 @@ use crate::{
 messages! {
     /// A request to a node.
     Request {
-        call: Option<Call> = [oneof = "Call", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21"],
+        call: Option<Call> = [oneof = "Call", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22"],
         /// A number that no other request to any node has, also after a restart. Count from a random number.
         id: u64 = [fixed64, tag = "100"],
         /// Refuse the request if the node has not had a leader for a second.
@@ -81,6 +81,8 @@ choice! {
         Expire(Expire) = "20",
         /// Only from a leader.
         Free(Free) = "21",
+        /// While a client has raised the alarm `NO_SPACE`, the store counts as full.
+        Alarm(AlarmRequest) = "22",
     }
 }
 

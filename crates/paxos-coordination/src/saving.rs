@@ -31,6 +31,7 @@ messages! {
         grants: u64 = [uint64],
         leader: Option<Lead> = [message],
         published: Vec<Member> = [message, repeated],
+        alarms: Vec<u64> = [uint64, repeated],
     }
 }
 
@@ -99,16 +100,17 @@ impl Store {
             grants: self.grants,
             leader: Some(self.leader.clone()),
             published: self.published.values().cloned().collect(),
+            alarms: self.alarms.iter().copied().collect(),
         }
     }
 
     /// Returns `None` if the bytes are not a saved store.
     pub(crate) fn from_saved(mut bytes: &[u8]) -> Option<Self> {
-        let Head { revision, compacted, freed, hash, grants, leader, published } =
+        let Head { revision, compacted, freed, hash, grants, leader, published, alarms } =
             Saved::decode_length_delimited(&mut bytes).ok()?.head?;
         let published = published.into_iter().map(|member| (member.id, member)).collect();
         let mut store = Self { revision, compacted, grants, leader: leader?, published, ..Self::default() };
-        (store.history.freed, store.history.hash) = (freed, hash);
+        (store.history.freed, store.history.hash, store.alarms) = (freed, hash, alarms.into_iter().collect());
         while !bytes.is_empty() {
             match Saved::decode_length_delimited(&mut bytes).ok()? {
                 Saved { lease: Some(SavedLease { id, ttl, number }), .. } => {

@@ -1,6 +1,9 @@
 //! The replicated state: the log decides everything in it, so it is the same on all nodes.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
+};
 
 use paxos_kv::{MAX_STORE, Map};
 use prost::{Message, bytes::Bytes};
@@ -8,9 +11,9 @@ use prost::{Message, bytes::Bytes};
 use crate::{
     Answer, Call, Error, Expire, Lead, Load,
     api::{
-        DeleteRangeRequest, DeleteRangeResponse, Done, HashKvResponse, Header, KeyValue, LeaseGrantRequest,
-        LeaseLeasesResponse, LeaseResponse, LeaseStatus, Member, MemberListResponse, PutRequest, PutResponse,
-        ResponseHeader,
+        AlarmMember, AlarmRequest, AlarmResponse, DeleteRangeRequest, DeleteRangeResponse, Done, HashKvResponse,
+        Header, KeyValue, LeaseGrantRequest, LeaseLeasesResponse, LeaseResponse, LeaseStatus, Member,
+        MemberListResponse, PutRequest, PutResponse, ResponseHeader, alarm,
     },
     history::{History, OVERHEAD, hash},
 };
@@ -28,6 +31,8 @@ pub struct Store {
     /// The leader that measures the time of the leases.
     pub(crate) leader: Lead,
     pub(crate) published: BTreeMap<u64, Member>,
+    /// The members for which a client has raised the alarm `NO_SPACE`.
+    pub(crate) alarms: BTreeSet<u64>,
 }
 
 /// A client lease. When it ends, its keys are deleted. Its deadline is not here, because only the leader measures time.
@@ -42,8 +47,8 @@ pub struct Lease {
 /// An empty store has revision 1.
 impl Default for Store {
     fn default() -> Self {
-        let (history, leases, leader, published) = Default::default();
-        Self { history, revision: 1, compacted: -1, leases, grants: 0, leader, published }
+        let (history, leases, leader, published, alarms) = Default::default();
+        Self { history, revision: 1, compacted: -1, leases, grants: 0, leader, published, alarms }
     }
 }
 
@@ -88,6 +93,7 @@ impl Store {
                     false => known.client_urls = member.client_urls,
                 }
             }
+            Call::Alarm(request) => return Ok(self.alarm(&request)?.encode_to_vec()),
             Call::Load(load) => self.load(load)?,
             other => return self.read(&other),
         }
@@ -191,8 +197,9 @@ impl Store {
         if id == 0 || self.lease(id).is_some() { Ok(()) } else { Err(Error::LeaseNotFound) }
     }
 
-    pub(crate) const fn check_room(&self, bytes: usize) -> Result<(), Error> {
-        if bytes == 0 || self.size() + bytes <= MAX_STORE { Ok(()) } else { Err(Error::NoSpace) }
+    pub(crate) fn check_room(&self, bytes: usize) -> Result<(), Error> {
+        let has_room = self.size() + bytes <= MAX_STORE && self.alarms.is_empty();
+        if bytes == 0 || has_room { Ok(()) } else { Err(Error::NoSpace) }
     }
 
     /// Executes a checked put as a part of the revision `next`.
@@ -244,6 +251,21 @@ impl Store {
         Ok(())
     }
 
+    fn alarm(&mut self, &AlarmRequest { action, member_id, alarm }: &AlarmRequest) -> Result<AlarmResponse, Error> {
+        let members = match (action, alarm) {
+            (alarm::GET, alarm::NONE | alarm::NO_SPACE) => self.alarms.iter().copied().collect(),
+            (alarm::DEACTIVATE, alarm::NO_SPACE) => self.alarms.take(&member_id).into_iter().collect(),
+            (alarm::GET | alarm::DEACTIVATE, _) => Vec::new(),
+            (alarm::ACTIVATE, alarm::NO_SPACE) if self.alarms.len() < MAX_ALARMS => {
+                self.alarms.insert(member_id);
+                [member_id].into()
+            }
+            _ => return Err(Error::Unreadable),
+        };
+        let alarms = members.into_iter().map(|member_id| AlarmMember { member_id, alarm: alarm::NO_SPACE }).collect();
+        Ok(AlarmResponse { header: self.header(), alarms })
+    }
+
     /// A backup has no history. So the store continues with the next revision, and refuses watches of earlier ones.
     fn load(&mut self, Load { revision, leases, mut kvs }: Load) -> Result<(), Error> {
         let is_valid = |kv: &KeyValue| 0 < kv.version && (1..=revision).contains(&kv.mod_revision);
@@ -277,5 +299,7 @@ fn encoded(response: &impl Message, is_answered: bool) -> Vec<u8> {
 pub const MIN_TTL: i64 = 2;
 /// A lease lasts at most this many seconds, as in etcd.
 pub const MAX_TTL: i64 = 9_000_000_000;
+/// More alarms than a cluster has members.
+const MAX_ALARMS: usize = 256;
 /// How many changes one command frees. This takes a few milliseconds.
 const FREED_AT_ONCE: usize = 2_048;

@@ -3,8 +3,8 @@
 use paxos_coordination::{
     Call,
     api::{
-        DeleteRangeResponse, Done, Empty, HashKvRequest, HashKvResponse, Id, LeaseLeasesResponse, LeaseResponse,
-        LeaseTimeToLiveResponse, PutResponse, TxnResponse,
+        AlarmResponse, DeleteRangeResponse, Done, Empty, HashKvRequest, HashKvResponse, LeaseLeasesResponse,
+        LeaseResponse, LeaseTimeToLiveResponse, PutResponse, TxnResponse,
     },
 };
 use prost::{Message, bytes::Bytes};
@@ -59,10 +59,7 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes) -> Result<Bytes
         "/etcdserverpb.Maintenance/MoveLeader" => Box::pin(members::lead(node, read(bytes)?)).await?.encode_to_vec(),
         // The store is in memory, and frees it by itself.
         "/etcdserverpb.Maintenance/Defragment" => Vec::new(),
-        // There is never an alarm: a full store accepts writes again as soon as it has room.
-        "/etcdserverpb.Maintenance/Alarm" if read::<Id>(bytes)?.id != RAISE_ALARM => {
-            signed!(async { node.status().await.map(|status| Done { header: status.header }) })
-        }
+        "/etcdserverpb.Maintenance/Alarm" => signed!(node.call::<AlarmResponse>(Call::Alarm(read(bytes)?))),
 
         "/etcdserverpb.Auth/AuthDisable" => Vec::new(),
         "/etcdserverpb.Auth/Authenticate" => {
@@ -93,6 +90,3 @@ pub(crate) async fn stream(
         _ => backup::save(node, responses).await,
     }
 }
-
-/// The first field of an `AlarmRequest` that activates an alarm.
-const RAISE_ALARM: i64 = 1;
