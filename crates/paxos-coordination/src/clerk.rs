@@ -66,7 +66,7 @@ impl Clerk {
     ///
     /// The caller has confirmed that this node still led after the request had arrived. So each later leader begins to count
     /// after the client has sent its request.
-    pub(crate) fn renew(&mut self, id: i64, store: &Store) -> Option<i64> {
+    pub fn renew(&mut self, id: i64, store: &Store) -> Option<i64> {
         // There are no deadlines before this leader's `Lead` is applied. Until then, the decision of an earlier leader can
         // still end the lease.
         let deadlines = self.deadlines.as_mut()?;
