@@ -1,5 +1,6 @@
 //! The claims: all searches of the model checker that the workspace relies on, with their expected results.
 
+mod coordination;
 mod log;
 mod members;
 
@@ -10,8 +11,9 @@ use paxos_check::{Checkable, Limits, Progress, Report, Verdict, check, check_wit
 use paxos_messages::{multi, single::Request};
 use paxos_process::{NodeId, NodeSet, Process as _};
 use paxos_quorums::Quorums;
-use paxos_sim::{Bounds, Disk, Loopback, Setting, World};
+use paxos_sim::{Bounds, Disk, Invariant, Loopback, Setting, World};
 
+pub use coordination::{Holder, coordination, late_expiry};
 pub use log::{instances, multi, raft};
 pub use members::{Unanswered, changeable, members};
 
@@ -43,6 +45,8 @@ pub enum Protocol {
     Joint(Bounds<multi::Request<String>>),
     /// CASPaxos.
     Cas(Bounds<paxos::cas::Request<char, Edit>>),
+    /// The coordination service, from the state [`late_expiry`] on.
+    LateExpiry(Bounds<paxos_kv::Request>),
 }
 
 /// A search of the model checker, with its expected result.
@@ -113,7 +117,7 @@ impl Claim {
     ) -> io::Result<Report<()>> {
         use paxos::{instances, multi, raft};
         let limits = Limits { depth: self.depth.unwrap_or(usize::MAX), ..limits.clone() };
-        let (search, options) = (Search { setting: self.setting, limits, file, tell }, multi::Options::default());
+        let (mut search, options) = (Search { setting: self.setting, limits, file, tell }, multi::Options::default());
         let log = |id, quorums| multi::Replica::new(id, quorums, options);
         match &self.protocol {
             Protocol::Basic(bounds) => search.run("basic", bounds, paxos::basic::Replica::new),
@@ -138,6 +142,10 @@ impl Claim {
                 raft::Replica::new(id, majority(1), options).changeable(raft::members::Commands::text())
             }),
             Protocol::Cas(bounds) => search.run("cas", bounds, Register::new),
+            Protocol::LateExpiry(bounds) => {
+                search.limits.invariants.retain(|it| *it != Invariant::Validity); // the nodes make their own commands
+                search.run_from("late expiry", bounds, &late_expiry::<paxos_coordination::Store>())
+            }
         }
     }
 
@@ -191,11 +199,20 @@ impl Search<'_> {
         bounds: &Bounds<P::Request>,
         make: impl Fn(NodeId, Quorums) -> P,
     ) -> io::Result<Report<()>> {
-        let Self { setting, limits, file, tell } = self;
-        let world = World::new(setting, |id| make(id, setting.quorums));
+        let world = World::new(self.setting, |id| make(id, self.setting.quorums));
+        self.run_from(model, bounds, &world)
+    }
+
+    fn run_from<P: Checkable>(
+        self,
+        model: &str,
+        bounds: &Bounds<P::Request>,
+        world: &World<P>,
+    ) -> io::Result<Report<()>> {
+        let Self { limits, file, tell, .. } = self;
         let report = match file {
-            None => check(&world, bounds, &limits, tell),
-            Some(file) => check_with_file(&world, bounds, &limits, (file, model), tell)?,
+            None => check(world, bounds, &limits, tell),
+            Some(file) => check_with_file(world, bounds, &limits, (file, model), tell)?,
         };
         let verdict = match report.verdict {
             Verdict::Holds => Verdict::Holds,
@@ -213,10 +230,11 @@ pub fn rivals(proposers: u8) -> Bounds<Request<char>> {
     Bounds::requests((1..=proposers.min(26)).map(request).collect())
 }
 
-/// All claims: those of Basic Paxos, Fast Paxos, Multi-Paxos and its changes, logs without a leader, Raft and CASPaxos.
+/// All claims: those of Basic Paxos, Fast Paxos, Multi-Paxos and its changes, logs without a leader, Raft, CASPaxos and
+/// the coordination service.
 #[must_use]
 pub fn all() -> Vec<Claim> {
-    [basic(), fast(), multi(), members(), instances(), raft(), cas()].concat()
+    [basic(), fast(), multi(), members(), instances(), raft(), cas(), coordination()].concat()
 }
 
 /// The claim with this name.

@@ -64,7 +64,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
         Both,
         "paxos-models",
         "process quorums messages acceptor proposer learner basic fast multi raft cas instances protocols kv \
-         registers catalogue judge sim check",
+         registers coordination catalogue judge sim check",
     ),
     (
         Both,
