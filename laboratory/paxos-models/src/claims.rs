@@ -1,5 +1,6 @@
 //! The claims: all searches of the model checker that the workspace relies on, with their expected results.
 
+#[cfg(feature = "coordination")]
 mod coordination;
 mod log;
 mod members;
@@ -11,8 +12,9 @@ use paxos_check::{Checkable, Limits, Progress, Report, Verdict, check, check_wit
 use paxos_messages::{multi, single::Request};
 use paxos_process::{NodeId, NodeSet, Process as _};
 use paxos_quorums::Quorums;
-use paxos_sim::{Bounds, Disk, Invariant, Loopback, Setting, World};
+use paxos_sim::{Bounds, Disk, Loopback, Setting, World};
 
+#[cfg(feature = "coordination")]
 pub use coordination::{Holder, coordination, late_expiry};
 pub use log::{instances, multi, raft};
 pub use members::{Unanswered, changeable, members};
@@ -46,6 +48,7 @@ pub enum Protocol {
     /// CASPaxos.
     Cas(Bounds<paxos::cas::Request<char, Edit>>),
     /// The coordination service, from the state [`late_expiry`] on.
+    #[cfg(feature = "coordination")]
     LateExpiry(Bounds<paxos_kv::Request>),
 }
 
@@ -117,7 +120,7 @@ impl Claim {
     ) -> io::Result<Report<()>> {
         use paxos::{instances, multi, raft};
         let limits = Limits { depth: self.depth.unwrap_or(usize::MAX), ..limits.clone() };
-        let (mut search, options) = (Search { setting: self.setting, limits, file, tell }, multi::Options::default());
+        let (search, options) = (Search { setting: self.setting, limits, file, tell }, multi::Options::default());
         let log = |id, quorums| multi::Replica::new(id, quorums, options);
         match &self.protocol {
             Protocol::Basic(bounds) => search.run("basic", bounds, paxos::basic::Replica::new),
@@ -142,8 +145,10 @@ impl Claim {
                 raft::Replica::new(id, majority(1), options).changeable(raft::members::Commands::text())
             }),
             Protocol::Cas(bounds) => search.run("cas", bounds, Register::new),
+            #[cfg(feature = "coordination")]
             Protocol::LateExpiry(bounds) => {
-                search.limits.invariants.retain(|it| *it != Invariant::Validity); // the nodes make their own commands
+                let mut search = search;
+                search.limits.invariants.retain(|it| *it != paxos_sim::Invariant::Validity); // the nodes make their own commands
                 search.run_from("late expiry", bounds, &late_expiry::<paxos_coordination::Store>())
             }
         }
@@ -234,7 +239,10 @@ pub fn rivals(proposers: u8) -> Bounds<Request<char>> {
 /// the coordination service.
 #[must_use]
 pub fn all() -> Vec<Claim> {
-    [basic(), fast(), multi(), members(), instances(), raft(), cas(), coordination()].concat()
+    let all = [basic(), fast(), multi(), members(), instances(), raft(), cas()].concat();
+    #[cfg(feature = "coordination")]
+    let all = [all, coordination()].concat();
+    all
 }
 
 /// The claim with this name.
