@@ -92,7 +92,7 @@ pub(crate) fn restore(file: &Path, cluster: &Path) -> anyhow::Result<ExitCode> {
                 Err(Error::NotEmpty) => {
                     bail!("clients have written to {}: restore into a new cluster", cluster.display())
                 }
-                other => drop(other?),
+                other => _ = other?,
             },
             other => bail!("the cluster has answered {other:?}"),
         }
