@@ -53,12 +53,13 @@ pub(crate) async fn write(mut client: Client) {
 /// Adds 32 MiB to the log, and nothing to the store. A node makes a snapshot after each 8 MiB, and removes the slots
 /// that three snapshots cover.
 pub(crate) async fn fill_log(mut client: Client) {
-    let ballast = PutRequest { key: "k".into(), value: vec![0; 512 << 10].into(), ..PutRequest::default() };
+    let ballast = PutRequest { key: "k".into(), value: vec![0; 256 << 10].into(), ..PutRequest::default() };
     let request = TxnRequest { failure: vec![Operation::Put(ballast).into()], ..TxnRequest::default() };
-    for _ in 0..64 {
-        while client.call::<Done>("KV/Txn", &request).await.is_none() {}
+    let enough = client.run.counted("long writes") + LONG_WRITES;
+    while client.run.counted("long writes") < enough {
+        client.patience = HANGS; // further copies would overload a slow machine
+        client.call::<Done>("KV/Txn", &request).await.inspect(|_| client.run.count("long writes"));
     }
-    client.run.count("logs filled");
 }
 
 /// Most reads are linearizable. The others are serializable, or at an earlier revision.
@@ -160,7 +161,7 @@ pub(crate) async fn hold_locks(mut client: Client) {
                 }
                 sleep(PATIENCE).await;
             }
-            std::future::pending().await
+            std::future::pending::<()>().await;
         };
         tokio::select! { _ = hold(&mut client, id, &renewed, &stalls) => {} () = renew => {} }
         // Without an answer, the key of the lock goes when the lease expires.
@@ -250,5 +251,7 @@ fn version(KeyValue { key, value, mod_revision, create_revision, version, .. }: 
     Version { key, value, revision: mod_revision, created: create_revision, version }
 }
 
+/// The number of writes that fill the log.
+pub(crate) const LONG_WRITES: u64 = 128;
 /// The key that only the holder of the lock writes. Its value begins with the `create_revision` of the holder's key.
 pub(crate) const FENCED: &str = "fenced";

@@ -18,7 +18,11 @@ use paxos_torture::{LinkFaults, Network};
 use tokio::{task::JoinSet, time::sleep};
 
 use self::Fault::{Absence, CutLink, Isolate, Kill, KillAll, Pause};
-use crate::{NODES, Run, clients::fill_log, grpc::Client};
+use crate::{
+    NODES, Run,
+    clients::{LONG_WRITES, fill_log},
+    grpc::Client,
+};
 
 /// The first three have the leader as their victim (`true`), or a follower. Clients still reach a node that is isolated.
 #[derive(Clone, Copy, Debug)]
@@ -29,22 +33,12 @@ pub(crate) enum Fault {
     /// Only the leader and one follower cannot reach each other.
     CutLink,
     KillAll,
-    /// A follower is killed (`true`) or isolated, until the others have removed the slots that it lacks.
-    Absence(bool),
+    /// A follower is away until the others have removed the slots that it lacks. It is killed and isolated by turns.
+    Absence,
 }
 
-pub(crate) const ALL: [Fault; 10] = [
-    Kill(true),
-    Kill(false),
-    Pause(true),
-    Pause(false),
-    Isolate(true),
-    Isolate(false),
-    CutLink,
-    KillAll,
-    Absence(true),
-    Absence(false),
-];
+pub(crate) const ALL: [Fault; 9] =
+    [Kill(true), Kill(false), Pause(true), Pause(false), Isolate(true), Isolate(false), CutLink, KillAll, Absence];
 
 pub(crate) struct Cluster {
     run: Rc<Run>,
@@ -77,23 +71,30 @@ impl Cluster {
             self.network.inject(until, directions, LinkFaults { cut: true, ..LinkFaults::default() });
         };
         match fault {
-            Kill(_) | Absence(true) => self.supervisor.kill(victim),
+            Absence if run.counted("long writes") / LONG_WRITES % 2 == 1 => NODES.without(victim).iter().for_each(cut),
+            Kill(_) | Absence => self.supervisor.kill(victim),
             Pause(_) => assert!(self.supervisor.pause(victim)),
-            Isolate(_) | Absence(false) => NODES.without(victim).iter().for_each(cut),
+            Isolate(_) => NODES.without(victim).iter().for_each(cut),
             CutLink => cut(leader),
             KillAll => NODES.iter().for_each(|node| self.supervisor.kill(node)),
         }
         run.count("faults");
-        let (what, more) = if let Absence(_) = fault {
+        println!("{:5.1} s: {fault:?}, leader {leader}, follower {follower}", run.began.elapsed().as_secs_f64());
+        let (what, more) = if let Absence = fault {
             self.clients.spawn_local(fill_log(Client::new(&run, leader)));
-            ("logs filled", 1)
+            ("long writes", LONG_WRITES)
         } else {
             ("writes", if let KillAll = fault { 0 } else { 30 })
         };
-        let (enough, installed) = (run.counted(what) + more, self.installed());
-        self.wait(&format!("{what} during {fault:?}"), |_| until < Instant::now() && enough <= run.counted(what)).await;
+        let (before, installed) = (run.counted(what), self.installed());
+        for enough in before..=before + more {
+            self.wait(&format!("{what} during {fault:?}"), |_| until < Instant::now() && enough <= run.counted(what))
+                .await;
+        }
+        // An isolated node may still get the old slots from its proxy.
+        let needs_snapshot = matches!(fault, Absence) && self.supervisor.pid(victim).is_none();
         self.heal();
-        if let Absence(true) = fault {
+        if needs_snapshot {
             self.wait("a snapshot to be installed", |cluster| installed < cluster.installed()).await;
         }
     }
