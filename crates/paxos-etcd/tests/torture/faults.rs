@@ -102,7 +102,7 @@ impl Cluster {
     /// How many snapshots the nodes have received. Before a process follows a leader, it installs the one on its own disk.
     pub(crate) fn installed(&self) -> usize {
         let logs: String = NODES.iter().map(|node| self.log(node)).collect();
-        let following = logs.split("serves the clients").filter_map(|process| process.split_once("follows"));
+        let following = logs.split(START).filter_map(|process| process.split_once("follows"));
         following.map(|(_, log)| log.matches("has installed a snapshot").count()).sum()
     }
 
@@ -153,19 +153,22 @@ impl Cluster {
         }
     }
 
-    /// With `--checkpoint-past 1`, a node makes a snapshot after about 1 MiB of its log.
+    /// With `--checkpoint-past 1`, nodes also replace their log files while there are faults.
     fn start_node(&mut self, node: NodeId) {
         let peers: Vec<_> = NODES.iter().map(|peer| format!("{}={}", peer.0, self.network.address(peer))).collect();
         let (peers, listen, clients) =
             (peers.join(","), self.supervisor.cluster.members[&node], self.run.addresses[&node]);
         let options = format!("--peers {peers} --listen {listen} --clients {clients} --checkpoint-past 1");
+        fs::write(self.supervisor.cluster.log(node), self.log(node) + START).unwrap();
         self.supervisor.start_with(node, &options.split(' ').map(String::from).collect::<Vec<_>>()).unwrap();
     }
 
     fn log(&self, node: NodeId) -> String {
-        fs::read_to_string(self.supervisor.cluster.log(node)).unwrap()
+        fs::read_to_string(self.supervisor.cluster.log(node)).unwrap_or_default()
     }
 }
 
+/// Separates the processes in the log of a node.
+const START: &str = "the test starts a process\n";
 /// A step that takes this long hangs.
 pub(crate) const HANGS: Duration = Duration::from_secs(120);
