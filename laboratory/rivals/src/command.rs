@@ -1,5 +1,7 @@
 //! The commands, the entries that contain them, and the application that receives them.
 
+use std::hint::black_box;
+
 use bytes::Bytes;
 
 use crate::load::Load;
@@ -13,6 +15,14 @@ pub(crate) fn command(number: u64, size: usize) -> Bytes {
     // commands are created before the measurement.
     drop(bytes.clone());
     bytes
+}
+
+/// Loads the parts of a command that a run uses into the cache, as they are in a node that has just received it.
+///
+/// Otherwise the first clone and the first application wait for the main memory, one command after the other. On a machine
+/// whose cache other programs use, this takes longer than all work of a library, and makes all libraries look alike.
+pub(crate) fn touch(command: &Bytes) {
+    black_box((command.is_unique(), command.first().copied(), command.last().copied()));
 }
 
 const fn filling(number: u64) -> u8 {

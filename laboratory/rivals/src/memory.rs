@@ -19,7 +19,7 @@ use bytes::Bytes;
 
 use crate::{
     Application, Counts, Disk, Load, MESSAGES, Net, Node, Outcome,
-    command::{command, entries},
+    command::{command, entries, touch},
 };
 
 /// The nodes of one library.
@@ -60,6 +60,7 @@ fn run_cluster<C: Cluster>(load: Load) -> Outcome {
     let mut work = |cluster: &mut C, commands: &mut IntoIter<Bytes>| {
         while commands.len() > 0 {
             offered += in_flight as u64;
+            commands.as_slice().iter().take(in_flight).for_each(touch);
             answered &= cluster.work(entries(commands.take(in_flight), load.together)) == offered;
         }
     };
