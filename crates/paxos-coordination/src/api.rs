@@ -176,7 +176,8 @@ messages! {
         raft_index: u64 = [uint64],
         raft_term: u64 = [uint64],
         raft_applied_index: u64 = [uint64],
-        db_size_in_use: i64 = [int64, tag = "9"],
+        errors: Vec<String> = [string, repeated],
+        db_size_in_use: i64 = [int64],
         is_learner: bool = [bool],
         /// Not in etcd: the memory of the changes before this revision is free.
         freed: i64 = [int64, tag = "100"],

@@ -60,6 +60,7 @@ choice! {
         Revoke(Id) = "7",
         KeepAlive(Id) = "8",
         TimeToLive(LeaseTimeToLiveRequest) = "9",
+        /// The leases that this node knows. It asks no other node.
         Leases(Empty) = "10",
         /// Creates or cancels a watch, or asks for progress. The first request opens the stream.
         Watch(Stream) = "11",
@@ -171,6 +172,9 @@ fn check_txn(txn: &TxnRequest, room: usize) -> Result<Vec<&Operation>, Error> {
                 Operation::Delete(delete) => check_key(&delete.key).map(|()| vec![operation]),
                 Operation::Txn(inner) => check_txn(inner, room),
             }?;
+            if MAX_WRITES < all.len() + writes.len() {
+                return Err(Error::TooManyOperations);
+            }
             if writes.iter().any(|write| all[before..].iter().any(|earlier| conflict(write, earlier))) {
                 return Err(Error::DuplicateKey);
             }
@@ -197,3 +201,5 @@ pub(crate) const MAX_COMMAND: usize = MAX_REQUEST + 1_024;
 /// The maximum number of conditions in a transaction, and of operations in each branch. The transactions inside it have
 /// the rest of this number.
 pub const MAX_OPERATIONS: usize = 128;
+/// The maximum number of puts and deletions in a transaction, with all transactions inside it. Each is compared with all others.
+const MAX_WRITES: usize = 2_048;

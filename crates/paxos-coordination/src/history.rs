@@ -1,6 +1,6 @@
 //! The keys with all their versions. Each change has a *revision*, and all changes of one command have the same.
 
-use alloc::sync::Arc;
+use alloc::{sync::Arc, vec::Vec};
 use core::cmp::Reverse;
 
 use paxos_kv::{Fold, Map};
@@ -103,17 +103,16 @@ impl History {
     }
 
     // ANCHOR: free
-    /// Removes about `count` of the changes before `revision`, and the versions that they have replaced. The changes *at*
-    /// this revision stay, also deletions: a watch may begin there.
+    /// Removes about `count` of the changes before `revision`, and the versions that are not needed from then on. The changes
+    /// *at* this revision stay, also deletions: a watch may begin there.
     pub(crate) fn free(&mut self, revision: i64, count: usize) {
         let later = self.changes.iter().nth(count).map_or(revision, |((last, _), _)| last + 1);
         self.freed = self.freed.max(revision.min(later));
-        while let Some((&stamp, _)) = { self.changes.iter().next() }
-            && stamp.0 < self.freed
-            && let Some((change, _)) = self.changes.remove(&stamp)
-        {
+        let changes = self.changes.iter().take_while(|((revision, _), _)| *revision <= self.freed);
+        for (stamp, change) in changes.map(|(stamp, (change, _))| (*stamp, Arc::clone(change))).collect::<Vec<_>>() {
             let replaced = self.at(&change.key, stamp.0 - 1).map(|replaced| replaced.mod_revision);
-            for revision in replaced.into_iter().chain((change.version == 0).then_some(stamp.0)) {
+            let is_gone = stamp.0 < self.freed && self.changes.remove(&stamp).is_some();
+            for revision in replaced.into_iter().chain((is_gone && change.version == 0).then_some(stamp.0)) {
                 let removed = self.past.remove(&(change.key.clone(), Reverse(revision)));
                 self.past_bytes -= removed.map_or(0, |removed| size(&removed));
             }
@@ -132,9 +131,10 @@ pub(crate) fn hash(before: u64, change: &KeyValue) -> u64 {
     fold.bytes(&change.key).bytes(&change.value).finish()
 }
 
-/// How many bytes a version counts towards the size of the store.
+/// How many bytes a version counts towards the size of the store. A deletion counts half, so that a store has room
+/// again when all its keys are deleted and compacted.
 pub(crate) fn size(version: &KeyValue) -> usize {
-    version.key.len() + version.value.len() + OVERHEAD
+    (version.key.len() + version.value.len() + OVERHEAD) / if version.version == 0 { 2 } else { 1 }
 }
 
 /// About the memory that a version or a lease needs in the maps.

@@ -2,7 +2,7 @@
 //!
 //! The service answers only on the leader. This process lets every node answer its own clients: see `relay.rs`.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{collections::BTreeMap, string::ToString as _, vec::Vec};
 use core::{fmt, time::Duration};
 
 use paxos_kv::{
@@ -137,6 +137,7 @@ impl<S: Hosted> Member<S> {
             raft_index: status.chosen.0,
             raft_term: store.leader().round,
             raft_applied_index: status.applied.0,
+            errors: status.leader.is_none().then(|| Error::NoLeader.to_string()).into_iter().collect(),
             db_size_in_use: size,
             is_learner: replica.configuration().is_some_and(|now| now.members.learners.contains(replica.id())),
             freed: store.history.freed,
@@ -329,14 +330,14 @@ impl Call {
         match self {
             Self::Range(range) => range.serializable,
             Self::Txn(txn) => txn.only_reads(|range| range.serializable) && !txn.only_reads(|_| false),
-            _ => matches!(self, Self::Hash(_) | Self::Published(_)),
+            _ => matches!(self, Self::Hash(_) | Self::Published(_) | Self::Leases(_)),
         }
     }
 
     fn is_read(&self) -> bool {
         match self {
             Self::Txn(txn) => txn.only_reads(|_| true),
-            _ => matches!(self, Self::Range(_) | Self::KeepAlive(_) | Self::TimeToLive(_) | Self::Leases(_)),
+            _ => matches!(self, Self::Range(_) | Self::KeepAlive(_) | Self::TimeToLive(_)),
         }
     }
 }

@@ -62,7 +62,9 @@ impl Relay {
     /// Adds a request. `bytes` is its encoded form. Without `read`, it is a write.
     pub(crate) fn add(&mut self, token: u64, request: &Request, bytes: Bytes, read: Option<Call>) -> Result<(), Error> {
         let (id, needs_leader) = (request.id, request.needs_leader);
-        if MAX_WAITING <= self.waiting.len() || MAX_BYTES < self.bytes || self.waiting.contains_key(&id) {
+        // A lease must not end because other clients write too much.
+        let is_full = MAX_WAITING <= self.waiting.len() || MAX_BYTES < self.bytes;
+        if (is_full && !matches!(read, Some(Call::KeepAlive(_)))) || self.waiting.contains_key(&id) {
             return Err(Error::TooManyRequests);
         }
         let silence = read.as_ref().map(|_| 0);
@@ -157,7 +159,8 @@ impl Relay {
         for (id, waiting) in &mut self.waiting {
             (waiting.age, waiting.silence) = (waiting.age + 1, waiting.silence.map(|ticks| ticks + 1));
             // A write that was sent may still be chosen, so it must not be reported as refused.
-            let is_refused = !has_leader && waiting.needs_leader && !matches!(waiting.work, Work::Write(_));
+            let may_be_chosen = matches!(waiting.work, Work::Write(_)) && waiting.silence.is_some();
+            let is_refused = !has_leader && waiting.needs_leader && !may_be_chosen;
             if is_refused || PATIENCE <= waiting.age {
                 late.push((*id, if is_refused { Error::NoLeader } else { Error::TimedOut }));
             } else if waiting.silence.is_some_and(|ticks| 1 < ticks && (ticks.is_power_of_two() || ticks % 8 == 0)) {

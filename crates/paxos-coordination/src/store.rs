@@ -266,7 +266,8 @@ impl Store {
         Ok(AlarmResponse { header: self.header(), alarms })
     }
 
-    /// A backup has no history. So the store continues with the next revision, and refuses watches of earlier ones.
+    /// A backup has no history. So the store continues with the next revision, and refuses watches of earlier ones. The
+    /// caller loads the leases after the keys, so that none of them ends meanwhile.
     fn load(&mut self, Load { revision, leases, mut kvs }: Load) -> Result<(), Error> {
         let is_valid = |kv: &KeyValue| 0 < kv.version && (1..=revision).contains(&kv.mod_revision);
         if !(1..i64::MAX / 2).contains(&revision)
@@ -282,8 +283,7 @@ impl Store {
         self.check_room(kvs.iter().map(crate::history::size).sum())?;
         [self.revision, self.compacted, self.history.freed] = [revision + 1; 3];
         leases.iter().for_each(|lease| _ = self.grant(&LeaseGrantRequest { id: lease.id, ttl: lease.ttl }));
-        // A lease can end while the backup is loaded.
-        for kv in kvs.into_iter().filter(|kv| kv.lease == 0 || self.leases.get(&kv.lease).is_some()) {
+        for kv in kvs {
             self.history.hash = hash(self.history.hash, &kv);
             self.history.insert(kv.into());
         }

@@ -6,12 +6,15 @@
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
+use paxos_kv::MAX_STORE;
+
 use crate::{
     Error, Store,
     api::{
         Compare, Header, KeyValue, Operation, Outcome, RangeRequest, RangeResponse, RequestOp, ResponseOp, TxnRequest,
         TxnResponse, compare,
     },
+    history::size,
 };
 
 impl TxnRequest {
@@ -44,7 +47,7 @@ impl TxnRequest {
 impl Store {
     pub(crate) fn txn(&mut self, txn: &TxnRequest, is_answered: bool) -> Result<TxnResponse, Error> {
         let (mut path, next) = (Vec::new(), self.revision + 1);
-        self.check_room(self.plan(txn, &mut path)?)?;
+        self.check_room(self.plan(txn, &mut path, &mut 0)?)?;
         let response = txn.walk(&mut path.into_iter(), &mut |operation| match operation {
             Operation::Put(put) => Outcome::Put(self.put(put.clone(), next)),
             Operation::Delete(delete) => Outcome::Delete(self.delete(delete, next)),
@@ -56,7 +59,7 @@ impl Store {
 
     pub(crate) fn read_txn(&self, txn: &TxnRequest) -> Result<TxnResponse, Error> {
         let mut path = Vec::new();
-        self.plan(txn, &mut path)?;
+        self.plan(txn, &mut path, &mut 0)?;
         let response = txn.walk(&mut path.into_iter(), &mut |operation| self.read_operation(operation));
         Ok(TxnResponse { header: self.header(), ..response })
     }
@@ -67,15 +70,21 @@ impl Store {
     }
 
     /// Adds the result of the conditions of each chosen transaction to `path`, and checks the chosen operations. Returns how
-    /// many bytes they add to the store.
-    fn plan(&self, txn: &TxnRequest, path: &mut Vec<bool>) -> Result<usize, Error> {
+    /// many bytes they add to the store, and adds to `read` how many they read.
+    fn plan(&self, txn: &TxnRequest, path: &mut Vec<bool>, read: &mut usize) -> Result<usize, Error> {
         let succeeded = txn.compare.iter().all(|condition| self.holds(condition));
         path.push(succeeded);
         let bytes = txn.branch(succeeded).map(|operation| match operation {
-            Operation::Range(range) => self.check_revision(range.revision).and(Ok(0)),
+            Operation::Range(range) => {
+                let is_old = self.check_revision(range.revision)? < self.revision && !range.range_end.is_empty();
+                let current = self.history.range(&range.key, &range.range_end).map(|version| size(version));
+                *read += if is_old { self.size() } else { current.sum() };
+                // The node must have memory for the answer.
+                if *read <= 2 * MAX_STORE { Ok(0) } else { Err(Error::TooLarge) }
+            }
             Operation::Put(put) => self.check_put(put),
             Operation::Delete(_) => Ok(0),
-            Operation::Txn(inner) => self.plan(inner, path),
+            Operation::Txn(inner) => self.plan(inner, path, read),
         });
         bytes.sum()
     }

@@ -167,7 +167,8 @@ impl Watches {
         }
         let index = if request.range_end.is_empty() { &mut self.keys } else { &mut self.ranges };
         index.insert((request.key.clone(), request.range_end.clone(), number, id));
-        let request = WatchCreateRequest { start_revision: start, ..request };
+        let filters = [event::PUT, event::DELETE].into_iter().filter(|kind| request.filters.contains(kind)).collect();
+        let request = WatchCreateRequest { start_revision: start, filters, ..request };
         stream.watches.insert(id, Watcher { request, cursor: None, was_active: false });
         stream.wake(id, start);
     }

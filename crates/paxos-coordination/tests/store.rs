@@ -131,6 +131,33 @@ fn a_full_store_refuses_puts_until_its_history_is_freed() {
     assert!(write(&mut store).is_ok() && store.size() < 4_000_000);
 }
 
+#[test]
+fn a_full_store_has_room_when_its_keys_are_deleted_and_compacted() {
+    let (mut store, long) = (Store::default(), Bytes::from((0..=u8::MAX).cycle().take(2_000_000).collect::<Vec<_>>()));
+    // Keys of different lengths, without values: their deletions are as long as they are.
+    let write =
+        |store: &mut Store, n: usize| store.apply(Call::Put(put(long.slice(n % 256..1_000_000 + n), "", 0)), false);
+    assert!((0..1_000).any(|n| write(&mut store, n) == Err(Error::NoSpace)));
+    let all = DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), prev_kv: false };
+    store.apply(Call::Delete(all), false).unwrap();
+    let revision = store.revision();
+    store.apply(Call::Compact(CompactionRequest { revision, physical: false }), false).unwrap();
+    store.apply(Call::Free(Free { revision }), false).unwrap();
+    assert!(write(&mut store, 999).is_ok());
+    assert_eq!(store.changes(revision).filter(|change| change.version == 0).count(), 536);
+}
+
+#[test]
+fn a_transaction_that_would_read_the_store_many_times_is_refused() {
+    let mut store = Store::default();
+    (0..10).for_each(|key| drop(store.apply(Call::Put(put(vec![key], vec![0; 1_000_000], 0)), false)));
+    let txn = |count| {
+        Call::Txn(TxnRequest { success: vec![Operation::Range(everything(0)).into(); count], ..Default::default() })
+    };
+    assert!(store.apply(txn(100), false).is_ok());
+    assert_eq!(store.apply(txn(128), false), Err(Error::TooLarge));
+}
+
 /// The file has the first version of the format. Keep it when the format changes.
 #[test]
 fn a_stored_snapshot_opens() {

@@ -18,12 +18,13 @@ use paxos_coordination::{
     decode, messages,
 };
 use paxos_kv::{Found, Operation, Outcome, Reply, client::Client};
-use paxos_server::{args::usage, lines::on_stdout};
+use paxos_server::{args::usage, etcd::is_other_cluster, lines::on_stdout};
 use prost::{Message as _, bytes::Bytes};
 use sha2::{Digest as _, Sha256};
 use tonic::Status;
+use tracing::warn;
 
-use crate::{grpc::Responses, node::Node};
+use crate::node::{Node, Responses};
 
 messages! {
     /// A part of the file. `remaining_bytes` is an estimate, and 0 only in the last part.
@@ -32,6 +33,10 @@ messages! {
 
 /// Sends the file page by page, so that the node continues to work.
 pub(crate) async fn save(node: &Node, responses: &Responses) -> Result<(), Status> {
+    // Without a quorum, a backup is needed most. It then has what this node knows.
+    if node.catch_up().await.is_err() {
+        warn!(target: "paxos::node", node = %node.shared.running.id, "has no leader, so its backup may lack writes");
+    }
     let LeaseLeasesResponse { mut header, leases } = node.call(Call::Leases(Empty {})).await?;
     let (revision, size) = (header.as_ref().map_or(0, |header| header.revision), node.status().await?.db_size as u64);
     node.sign(&mut header);
@@ -75,6 +80,9 @@ pub(crate) async fn save(node: &Node, responses: &Responses) -> Result<(), Statu
 
 /// The command `restore`. It checks the whole file before it sends the first part.
 pub(crate) fn restore(file: &Path, cluster: &Path) -> anyhow::Result<ExitCode> {
+    if is_other_cluster(cluster) {
+        return Ok(usage(format_args!("the cluster in {} does not serve the API of etcd", cluster.display())));
+    }
     let parts = read(file).with_context(|| format!("cannot restore {}", file.display()));
     let (parts, client) = match parts.and_then(|parts| Ok((parts, Client::open(cluster)?))) {
         Ok(both) => both,
@@ -86,7 +94,12 @@ pub(crate) fn restore(file: &Path, cluster: &Path) -> anyhow::Result<ExitCode> {
         (keys, leases, revision) = (keys + load.kvs.len(), leases + load.leases.len(), load.revision);
         let command = Request::new(0, Call::Load(load)).encode_to_vec().into();
         let outcome = runtime.block_on(client.execute(Operation::Custom { command }));
-        match outcome.with_context(|| format!("the cluster in {} has not loaded the file", cluster.display()))? {
+        match outcome.with_context(|| {
+            format!(
+                "the cluster in {} has not loaded the file. It must run: start it, and repeat this",
+                cluster.display()
+            )
+        })? {
             Outcome::Found(Found::Value(None)) => {}
             Outcome::Found(refusal) => match decode::<Empty>(&Reply::Found(refusal)) {
                 Err(Error::NotEmpty) => {
@@ -112,6 +125,7 @@ fn read(file: &Path) -> anyhow::Result<Vec<Load>> {
     while rest.first().is_some_and(|length| *length != 0) {
         parts.push(Load::decode_length_delimited(&mut rest)?);
     }
+    parts.sort_by_key(|load| !load.leases.is_empty()); // a lease begins when it is loaded
     Ok(parts)
 }
 

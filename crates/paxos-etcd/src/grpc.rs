@@ -33,18 +33,9 @@ use tracing::{error, info};
 use crate::{
     authority::Lenient,
     members,
-    node::{Node, Shared},
+    node::{Node, Responses, Shared},
     routes,
 };
-
-/// The responses of a stream. Sending waits while the client does not read.
-pub(crate) struct Responses(mpsc::Sender<Result<Bytes, Status>>);
-
-impl Responses {
-    pub(crate) async fn send(&self, response: &impl prost::Message) -> Result<(), Status> {
-        self.0.send(Ok(response.encode_to_vec().into())).await.map_err(|_| Status::cancelled("the client has gone"))
-    }
-}
 
 /// A running server. Dropping it lets the open calls end, and closes the port.
 struct Serving(watch::Sender<bool>, Option<JoinHandle<()>>);
@@ -72,6 +63,8 @@ pub(crate) fn start(running: Running) -> anyhow::Result<Box<dyn Any>> {
         let incoming = TcpIncoming::from(listener).with_nodelay(Some(true)).with_keepalive(Some(PROBES));
         let incoming = incoming.map(|stream| stream.map(Lenient::new));
         let server = Server::builder().max_concurrent_streams(STREAMS);
+        // By default, a connection is closed if its client cancels twenty calls at once.
+        let server = server.http2_max_pending_accept_reset_streams(Some(STREAMS as usize));
         select! {
             ended = server.serve_with_incoming_shutdown(service, incoming, async { _ = stopped.changed().await }) => {
                 ended.unwrap_or_else(|problem| error!(target: "paxos::node", node = %id, %problem, "serves no clients"));
@@ -88,6 +81,11 @@ async fn answer(shared: Arc<Shared>, request: http::Request<Body>) -> Result<htt
     let node = Node::new(shared, request.headers().get("hasleader").is_some_and(|value| value == "true"));
     let (uri, mut grpc) = (request.uri().clone(), Grpc::new(Raw).max_decoding_message_size(MAX_MESSAGE));
     let (node, path) = (&node, uri.path());
+    if !routes::WITHOUT_LEADER.contains(&path)
+        && let Err(status) = node.caught_up_once().await
+    {
+        return Ok(status.into_http());
+    }
     if !routes::STREAMS.contains(&path) {
         let unary = |request: Request<Bytes>| async move {
             Box::pin(routes::unary(node, path, request.into_inner())).await.map(Response::new)

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use paxos_coordination::{
     Call, Error,
-    api::{Done, Empty, Header, Id, LeaseLeasesResponse, Member, MemberListResponse},
+    api::{Done, Empty, Header, Id, Member, MemberListResponse},
     messages,
 };
 use paxos_kv::{
@@ -15,6 +15,7 @@ use paxos_kv::{
     client::ChangeError,
     members::{Configuration, Goal, Objection},
 };
+use paxos_node::Address;
 use paxos_process::NodeId;
 use tokio::time::sleep;
 use tonic::Status;
@@ -41,6 +42,7 @@ pub(crate) async fn add(node: &Node, AddRequest { peer_urls, is_learner }: AddRe
     let mut unused = (1..NodeId::LIMIT).map(NodeId).filter(|id| !now.nodes().union(now.removed).contains(*id));
     let id = unused.next().ok_or_else(|| Status::resource_exhausted("all IDs of members were used"))?;
     let goal = Goal { joins: Some((id, address.into())), only_learns: true, ..Goal::default() };
+    address.parse::<Address>().map_err(|why| refusal(Some(Objection::InvalidAddress(why))))?;
     goal.next(&now).map_err(|objection| refusal(Some(objection)))?;
     node.call::<Done>(Call::Publish(Member { id: id.0.into(), is_learner, ..Member::default() })).await?;
     let MemberListResponse { header, members } = change(node, &goal).await?;
@@ -81,9 +83,10 @@ pub(crate) async fn lead(node: &Node, member: Id) -> Result<Done, Status> {
 /// Publishes where this node serves clients. If it is a new member that should vote, it then asks for its vote. Both can
 /// take until there is a quorum, or until the node stops.
 pub(crate) async fn introduce(node: Node) {
-    let (id, url) = (node.shared.running.id, format!("http://{}", node.shared.running.advertised));
+    let (id, url) = (node.shared.running.id, node.shared.running.advertised.clone());
     let this = Member { id: id.0.into(), client_urls: vec![url], ..Member::default() };
     let introduce = async || {
+        node.catch_up().await?;
         node.call::<Done>(Call::Publish(this.clone())).await?;
         let published: MemberListResponse = node.call(Call::Published(Empty {})).await?;
         let should_vote = published.members.iter().any(|member| member.id == this.id && !member.is_learner);
@@ -101,15 +104,15 @@ pub(crate) async fn introduce(node: Node) {
 
 async fn change(node: &Node, goal: &Goal) -> Result<MemberListResponse, Status> {
     let mut last = None;
-    let changed = node.shared.running.client.change_members(goal, LIMIT, |_, why| last = why.cloned()).await;
+    let changed =
+        node.shared.running.client.change_members(goal, LIMIT, |_, why| last = why.cloned().or(last.take())).await;
     let now = changed
         .map_err(|error| last.map_or_else(|| unanswered(error), |objection| refusal(Some(objection))))?
         .configuration;
     if goal.leaves == Some(node.shared.running.id) {
         return Ok(MemberListResponse { header: None, members: members(&now, &[]) }); // its process has stopped
     }
-    // After a linearizable read, this node knows the change too.
-    node.call::<LeaseLeasesResponse>(Call::Leases(Empty {})).await?;
+    node.catch_up().await?; // so that it lists the new members from now on
     describe(node, &now).await
 }
 

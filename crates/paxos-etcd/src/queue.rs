@@ -14,7 +14,7 @@ use prost::bytes::Bytes;
 use tokio::{select, sync::oneshot};
 use tonic::Status;
 
-use crate::{grpc::Responses, node::Node};
+use crate::node::{Node, Responses};
 
 messages! {
     /// The request for a lock, a campaign, or the leader of an election.
@@ -46,16 +46,16 @@ pub(crate) async fn unlock(node: &Node, UnlockRequest { key }: UnlockRequest) ->
 pub(crate) async fn campaign(node: &Node, request: Candidate) -> Result<CampaignResponse, Status> {
     let (node, (mut client, answer)) = (node.clone(), oneshot::channel());
     tokio::spawn(async move {
-        let place = match enter(&node, request).await {
-            Ok(place) => place,
+        let (place, is_new) = match enter(&node, request).await {
+            Ok(entered) => entered,
             Err(status) => return drop(client.send(Err(status))),
         };
         let result = select! {
             header = wait(&node, &place) => header.map(|header| CampaignResponse { header, leader: Some(place.clone()) }),
             () = client.closed() => Err(Status::cancelled("the client has gone")),
         };
-        if result.is_err() | client.send(result).is_err() {
-            // If this fails too, the key goes with its lease.
+        if (result.is_err() | client.send(result).is_err()) && is_new {
+            // An earlier call with the same lease may hold the lock, and keeps it. If this fails, the key goes with its lease.
             let _ = resign(&node, LeaderRequest { leader: Some(place), ..Default::default() }).await;
         }
     });
@@ -111,8 +111,8 @@ pub(crate) async fn observe(node: &Node, request: Candidate, responses: &Respons
     }
 }
 
-/// Writes the key of a client, unless it is in the queue already.
-async fn enter(node: &Node, Candidate { name, mut lease, value }: Candidate) -> Result<Place, Status> {
+/// Writes the key of a client, unless it is in the queue already. Also returns whether the key is new.
+async fn enter(node: &Node, Candidate { name, mut lease, value }: Candidate) -> Result<(Place, bool), Status> {
     if lease == 0 {
         lease = node.call::<LeaseResponse>(Call::Grant(LeaseGrantRequest { ttl: DEFAULT_TTL, id: 0 })).await?.id;
     }
@@ -125,7 +125,7 @@ async fn enter(node: &Node, Candidate { name, mut lease, value }: Candidate) -> 
     if found(&response).is_some_and(|kv| kv.value != value) {
         proclaim(node, LeaderRequest { leader: Some(place.clone()), value }).await?;
     }
-    Ok(place)
+    Ok((place, response.succeeded))
 }
 
 // ANCHOR: wait

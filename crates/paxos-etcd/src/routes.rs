@@ -11,10 +11,8 @@ use prost::{Message, bytes::Bytes};
 use tonic::{Status, Streaming};
 
 use crate::{
-    backup,
-    grpc::Responses,
-    members,
-    node::{Node, read},
+    backup, members,
+    node::{Node, Responses, read},
     queue, streams,
 };
 
@@ -36,7 +34,10 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes) -> Result<Bytes
 
         "/etcdserverpb.Lease/LeaseGrant" => signed!(node.call::<LeaseResponse>(Call::Grant(read(bytes)?))),
         "/etcdserverpb.Lease/LeaseRevoke" => signed!(node.call::<Done>(Call::Revoke(read(bytes)?))),
-        "/etcdserverpb.Lease/LeaseLeases" => signed!(node.call::<LeaseLeasesResponse>(Call::Leases(Empty {}))),
+        "/etcdserverpb.Lease/LeaseLeases" => {
+            node.catch_up().await?;
+            signed!(node.call::<LeaseLeasesResponse>(Call::Leases(Empty {})))
+        }
         "/etcdserverpb.Lease/LeaseTimeToLive" => {
             signed!(node.call::<LeaseTimeToLiveResponse>(Call::TimeToLive(read(bytes)?)))
         }
@@ -70,8 +71,13 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes) -> Result<Bytes
     Ok(response.into())
 }
 
+/// The calls that a node answers before it has caught up for the first time.
+pub(crate) const WITHOUT_LEADER: [&str; 3] =
+    [SNAPSHOT, "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Cluster/MemberList"];
+
 /// The calls with a stream of responses.
-pub(crate) const STREAMS: [&str; 4] = [WATCH, KEEP_ALIVE, OBSERVE, "/etcdserverpb.Maintenance/Snapshot"];
+pub(crate) const STREAMS: [&str; 4] = [WATCH, KEEP_ALIVE, OBSERVE, SNAPSHOT];
+const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";
 const WATCH: &str = "/etcdserverpb.Watch/Watch";
 const KEEP_ALIVE: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
 const OBSERVE: &str = "/v3electionpb.Election/Observe";

@@ -10,10 +10,7 @@ use prost::bytes::Bytes;
 use tokio::{select, sync::mpsc, try_join};
 use tonic::{Status, Streaming};
 
-use crate::{
-    grpc::Responses,
-    node::{Node, read},
-};
+use crate::node::{Node, Responses, read};
 
 /// Asks the process for more events only when the client has taken the last ones. The watches continue after the last
 /// request, until the client cancels the call.
@@ -47,7 +44,7 @@ pub(crate) async fn keep_alive(
     let (sender, mut renewals) = mpsc::channel(RENEWALS);
     let ask = async move {
         while let Some(bytes) = requests.message().await? {
-            let _ = sender.send(node.call::<LeaseResponse>(Call::KeepAlive(read(bytes)?))).await; // both end together
+            let _ = sender.send(node.insist::<LeaseResponse>(Call::KeepAlive(read(bytes)?))).await; // both end together
         }
         Ok::<_, Status>(())
     };

@@ -152,8 +152,7 @@ impl<V: Value> Proposer<V> {
     pub fn learned_own(&mut self, slot: Slot, out: &mut Effects<V>) {
         self.chosen = slot;
         let Stage::Leading(lead) = &mut self.stage else { return };
-        lead.learned(slot);
-        if lead.is_recovering()
+        if lead.learned(slot)
             && let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage)
         {
             lead.recover(&terms, out);

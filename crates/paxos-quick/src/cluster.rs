@@ -12,10 +12,9 @@ use paxos_server::{
 };
 use serde_json::{Value, json};
 
-use crate::{
-    etcd,
-    output::{called, invalid, quoted},
-};
+use crate::output::{called, invalid, quoted};
+
+pub(crate) mod etcd;
 
 /// Run a cluster of node processes on this machine, and restart nodes that fail
 ///

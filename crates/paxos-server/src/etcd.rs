@@ -5,25 +5,24 @@ use std::{
     any::Any,
     fmt,
     net::{Ipv4Addr, SocketAddr},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::ExitCode,
     str::FromStr,
 };
 
 use paxos_catalogue::{Options, StoreNode, Visitor};
-use paxos_kv::{
-    Ask, Reply,
-    client::{Client, Config},
-};
-use paxos_node::{Address, AskError, Handle};
+use paxos_kv::client::{Client, Config};
+use paxos_node::{Address, Handle};
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
-use tokio::sync::oneshot;
 
+pub use crate::serving::{Running, Start};
 use crate::{
-    Protocol, args, ending,
+    Protocol, args,
+    cluster::DESCRIPTION,
+    ending,
     lines::Log,
-    settings::{Flags, Settings},
+    settings::{Flags, Settings, file},
     words::Answering,
 };
 
@@ -56,6 +55,7 @@ const NODE: &str = "Examples:
   To start the first of three machines for the first time:
     cargo paxos etcd node --config cluster.toml --id 1 --new-cluster
   Each machine has this cluster.toml, and the same key from `openssl rand -hex 32`:
+    cluster = \"shop\"
     machine = \"etcd/1\"
     key = \"key\"
     clients = \"0.0.0.0:2379\"
@@ -67,9 +67,11 @@ const NODE: &str = "Examples:
 Exit code: 0 stopped on request, or removed from the cluster; 2 invalid arguments; 4 the node failed.";
 
 const RESTORE: &str = "Examples:
-  etcdctl snapshot save backup                     while the old cluster runs
-  cargo paxos etcd --data new                      after it has stopped
-  cargo paxos etcd restore backup --cluster new    in another terminal
+  While the old cluster runs:
+    etcdctl snapshot save backup
+  Start a new cluster, and restore the file from another terminal:
+    cargo paxos etcd --data new
+    cargo paxos etcd restore backup --cluster new
 
 Exit code: 0 all keys are loaded; 2 invalid arguments, or a damaged file; 4 the cluster has not loaded all keys.";
 
@@ -82,10 +84,10 @@ pub struct Node {
     /// 127.0.0.1; if the peers are on this machine, node 2 uses 22379, node 3 uses 32379, …]
     #[arg(long, env = "PAXOS_CLIENTS", value_name = "ADDR")]
     clients: Option<Clients>,
-    /// Tell clients to use this address, for example behind a proxy [default: that of --clients; instead of 0.0.0.0, the
+    /// Tell clients to use this address or URL, for example that of a proxy [default: that of --clients; instead of 0.0.0.0, the
     /// host in --peers]
-    #[arg(long, env = "PAXOS_ADVERTISE", value_name = "ADDR")]
-    advertise: Option<Address>,
+    #[arg(long, env = "PAXOS_ADVERTISE", value_name = "URL")]
+    advertise: Option<String>,
     /// Never compact the history without a request of a client. The store can then become full
     #[arg(long)]
     keep_history: bool,
@@ -105,28 +107,6 @@ pub enum Clients {
     From(SocketAddr),
 }
 
-/// A running node, for its gRPC server.
-pub struct Running {
-    /// The ID of the node.
-    pub id: NodeId,
-    /// The name of its cluster.
-    pub cluster: String,
-    /// The address at which it must serve clients.
-    pub listen: SocketAddr,
-    /// The address at which clients reach it.
-    pub advertised: String,
-    /// Sends a request to its process.
-    pub ask: Box<dyn Fn(Ask) -> Result<oneshot::Receiver<Reply>, AskError> + Send + Sync>,
-    /// A client of the cluster, for changes of members.
-    pub client: Client,
-}
-
-/// Starts a server. It stops when the result is dropped.
-pub type Start = fn(Running) -> anyhow::Result<Box<dyn Any>>;
-
-/// How a node serves clients: the function, and the two addresses of [`Running`].
-pub(super) type Serve = (Start, SocketAddr, String);
-
 impl Node {
     /// Runs the node like [`Node::run`](crate::Node::run). `make` creates its process, and gets the option `keep-history`.
     ///
@@ -141,14 +121,11 @@ impl Node {
         let Self { clients, advertise, keep_history, flags } = self;
         ending::not_with_the_terminal();
         let ended = flags.run(Some(MACHINE), |mut settings| {
-            let listen = match settings.client_address(clients) {
-                Ok(listen) => listen,
+            let serve = |listen| Ok((start, listen, settings.client_url(advertise, listen)?));
+            settings.serve = match settings.client_address(clients).and_then(serve) {
+                Ok(serve) => Some(serve),
                 Err(problem) => return Ok(args::usage(problem)),
             };
-            let own = settings.own.to_string();
-            let host = own.rsplit_once(':').filter(|_| listen.ip().is_unspecified());
-            let default = host.map_or_else(|| listen.to_string(), |(host, _)| format!("{host}:{}", listen.port()));
-            settings.serve = Some((start, listen, advertise.map_or(default, |address| address.to_string())));
             let (options, keep_history) = (settings.options(), keep_history || settings.keep_history);
             Visitor::<String>::store(settings, move |id, quorums| make(id, quorums, &options, keep_history))
         });
@@ -158,6 +135,19 @@ impl Node {
 }
 
 impl Settings {
+    /// The URL at which clients reach this node. The error is for the user.
+    fn client_url(&self, given: Option<String>, listen: SocketAddr) -> Result<String, String> {
+        let own = self.own.to_string();
+        let host = own.rsplit_once(':').filter(|_| listen.ip().is_unspecified());
+        let default = host.map_or_else(|| listen.to_string(), |(host, _)| format!("{host}:{}", listen.port()));
+        let url = given.or_else(|| self.advertise.clone()).unwrap_or(default);
+        let (scheme, address) = url.split_once("://").unwrap_or(("http", &url));
+        match address.parse::<Address>() {
+            Ok(address) if ["http", "https"].contains(&scheme) => Ok(format!("{scheme}://{address}")),
+            _ => Err(format!("cannot advertise {url:?}: expected HOST:PORT, perhaps after http:// or https://")),
+        }
+    }
+
     /// Checks the options that only such a node has. The error is for the user.
     fn client_address(&self, given: Option<Clients>) -> Result<SocketAddr, String> {
         if self.protocol != Protocol::Multi {
@@ -186,6 +176,26 @@ impl Settings {
         let (id, cluster, handle) = (self.id, self.cluster.clone(), handle.clone());
         start(Running { id, cluster, listen, advertised, ask: Box::new(move |ask| handle.ask(ask)), client }).map(Some)
     }
+}
+
+/// Where the cluster in `directory` has served clients at its last start, and whether it has kept its history.
+///
+/// # Errors
+///
+/// If there is a cluster whose files are invalid. The error is for the user.
+pub fn stored_options(directory: &Path) -> Result<(Clients, bool), String> {
+    let file = directory.join(DESCRIPTION);
+    let written = if file.exists() { file::read(&file)? } else { file::Written::default() };
+    let clients = written.clients.map_or(Ok(Clients::Examples), |text| text.parse());
+    Ok((
+        clients.map_err(|error| format!("invalid `clients` in {}: {error}", directory.display()))?,
+        written.keep_history,
+    ))
+}
+
+/// Whether `directory` has a cluster with another state machine.
+pub fn is_other_cluster(directory: &Path) -> bool {
+    file::read(&directory.join(DESCRIPTION)).is_ok_and(|written| written.machine.as_deref() != Some(MACHINE))
 }
 
 impl Clients {

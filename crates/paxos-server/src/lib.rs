@@ -40,7 +40,7 @@
 //!    with the same options.
 //! 7. `args.rs` parses command-line arguments, also for other programs of a cluster.
 //! 8. `cluster.rs` runs the nodes of a cluster as processes, and `inspect.rs` asks running nodes for their state.
-//! 9. `etcd.rs` has the options of a node of `paxos-etcd`, and starts it.
+//! 9. `etcd.rs` has the options of a node of `paxos-etcd`, and starts it. `serving.rs` has what its server gets.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -78,6 +78,7 @@ pub mod logging;
 mod metrics;
 mod record;
 mod roll;
+mod serving;
 mod settings;
 mod watch;
 mod words;

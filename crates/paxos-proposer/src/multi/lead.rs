@@ -73,16 +73,12 @@ impl<V: Value> Lead<V> {
     }
     // ANCHOR_END: overtaken
 
-    /// All slots below `slot` are chosen, with the values that this leader has proposed there.
-    pub(super) fn learned(&mut self, slot: Slot) {
+    /// All slots below `slot` are chosen, with the values that this leader has proposed there. Returns whether it still recovers.
+    pub(super) fn learned(&mut self, slot: Slot) -> bool {
         self.recovered.forget_below(slot);
         self.next = self.next.max(slot);
         self.proposed.forget_below(slot);
         self.check_invariants();
-    }
-
-    /// Whether there are slots before `serves_from` in which this leader has not proposed yet.
-    pub(super) fn is_recovering(&self) -> bool {
         self.next < self.serves_from
     }
 
@@ -90,7 +86,7 @@ impl<V: Value> Lead<V> {
     /// Proposes again the values that may already be chosen, as far as the window allows. In a slot without a reported
     /// vote it proposes a no-op (*Paxos Made Simple*, §3). Otherwise the values after this slot could not be delivered.
     pub(super) fn recover(&mut self, terms: &Terms, out: &mut Effects<V>) {
-        while self.is_recovering() && 0 < self.room(terms) {
+        while self.next < self.serves_from && 0 < self.room(terms) {
             let reported = self.recovered.first().is_some_and(|(slot, _)| slot == self.next);
             // A reported value may already be chosen, so the leader must propose it: see `Election::outcome`.
             let value = if reported { self.recovered.pop_first() } else { None };
