@@ -182,6 +182,11 @@ impl<S: Hosted> Member<S> {
     fn drive(&mut self, event: EventOf<Service<Replica<Batch>, S>>, out: &mut EffectsOf<Self>) {
         let mut inner = Effects::new();
         self.service.step(event, &mut inner);
+        for Outgoing { to, message } in &inner.sends {
+            if let multi::Message::Accept { chosen, .. } | multi::Message::Heartbeat { chosen, .. } = message {
+                self.told.extend(to.iter().map(|node| (node, *chosen)));
+            }
+        }
         let wrap = |Outgoing { to, message }| Outgoing { to, message: Message::Log(message) };
         out.sends.extend(inner.sends.into_iter().map(wrap));
         out.sends_after_sync.extend(inner.sends_after_sync.into_iter().map(wrap));

@@ -34,6 +34,8 @@ pub(crate) struct Relay {
     opening: Option<u64>,
     /// The confirmed reads, by the first slot that they do not need.
     confirmed: BTreeSet<(Slot, u64)>,
+    /// Whether a request was answered since the last tick.
+    has_answered: bool,
     /// What to ask the leader now.
     asks: Vec<(u64, Ask)>,
 }
@@ -83,7 +85,7 @@ impl Relay {
     /// Removes a request that is answered now. A write is then acknowledged, so that no copy of it is executed later.
     pub(crate) fn remove(&mut self, id: u64) -> Option<Waiting> {
         let waiting = self.waiting.remove(&id)?;
-        self.bytes -= waiting.request.len();
+        (self.bytes, self.has_answered) = (self.bytes - waiting.request.len(), true);
         match waiting.work {
             Work::Write(number) => {
                 self.writes.remove(&number);
@@ -156,6 +158,9 @@ impl Relay {
     /// Repeats the requests that may be lost or refused, with growing pauses. Returns those that have waited too long.
     pub(crate) fn tick(&mut self, has_leader: bool) -> Vec<(u64, Error)> {
         let (mut late, mut silent) = (Vec::new(), Vec::new());
+        // While answers arrive, a request probably only waits behind others, and a copy would add to the load.
+        let is_stuck = !core::mem::take(&mut self.has_answered);
+        let is_due = |ticks: u8| ticks.is_multiple_of(8) || (is_stuck && 1 < ticks && ticks.is_power_of_two());
         for (id, waiting) in &mut self.waiting {
             (waiting.age, waiting.silence) = (waiting.age + 1, waiting.silence.map(|ticks| ticks + 1));
             // A write that was sent may still be chosen, so it must not be reported as refused.
@@ -163,7 +168,7 @@ impl Relay {
             let is_refused = !has_leader && waiting.needs_leader && !may_be_chosen;
             if is_refused || PATIENCE <= waiting.age {
                 late.push((*id, if is_refused { Error::NoLeader } else { Error::TimedOut }));
-            } else if waiting.silence.is_some_and(|ticks| 1 < ticks && (ticks.is_power_of_two() || ticks % 8 == 0)) {
+            } else if waiting.silence.is_some_and(is_due) {
                 silent.push(*id);
             }
         }

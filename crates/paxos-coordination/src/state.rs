@@ -53,7 +53,7 @@ impl State for Store {
     }
 
     fn save(&self) -> (Saving, usize) {
-        (Saving::new(self), 0)
+        (Saving::new(self), self.size()) // more than the snapshot has, so its bytes are never moved
     }
 
     fn write(saving: &mut Saving, out: &mut Vec<u8>, end: usize) -> bool {
