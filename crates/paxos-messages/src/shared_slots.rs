@@ -95,11 +95,9 @@ impl<T> SharedSlots<T> {
 
     /// Removes the values of these slots.
     pub fn forget(&mut self, slots: Range<Slot>) {
-        if slots.start < self.end() {
-            self.cut(slots.start);
-            self.cut(slots.end);
-            self.0.forget(slots);
-        }
+        self.cut(slots.start);
+        self.cut(slots.end);
+        self.0.forget(slots);
     }
 
     /// Removes all slots below `slot`.
@@ -128,7 +126,9 @@ impl<T> SharedSlots<T> {
 
     /// Removes `slot` and all later slots.
     pub fn forget_from(&mut self, slot: Slot) {
-        self.forget(slot..Slot::END);
+        if slot < self.end() {
+            self.forget(slot..Slot::END);
+        }
     }
 
     /// Divides a piece, so that none contains both `slot` and the slot before it.

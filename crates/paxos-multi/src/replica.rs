@@ -287,7 +287,6 @@ impl<V: Value> Process for Replica<V> {
     type Request = Request<V>;
     type Output = Output<V>;
 
-    #[inline(always)]
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Start => self.start(out),

@@ -2,7 +2,9 @@
 
 use std::process::ExitCode;
 
-use paxos_quick::{Laboratory, Lens, whole};
+use paxos_quick::{Laboratory, Lens};
+
+mod whole;
 
 fn main() -> ExitCode {
     let laboratory = Laboratory {

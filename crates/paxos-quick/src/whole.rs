@@ -1,4 +1,4 @@
-//! Builds the program for a command that this program lacks, if it is missing or out of date, and runs it instead of this one.
+//! Builds the program for a command of the laboratory if it is missing or out of date, and runs it instead of this one.
 
 use std::{
     env,
@@ -9,8 +9,7 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-
-use crate::{
+use paxos_quick::{
     cargo::{cargo, executable},
     output::on_stderr,
     replay::Run,
@@ -21,20 +20,15 @@ use crate::{
 /// # Errors
 ///
 /// If it cannot be built or started.
-pub fn run(program: &Program) -> anyhow::Result<ExitCode> {
-    replace_with(&build(program)?, env::args_os().skip(1))
-}
-
-/// Runs another program instead of this one.
-pub(crate) fn replace_with(program: &Path, arguments: impl Iterator<Item = OsString>) -> anyhow::Result<ExitCode> {
-    let mut command = Command::new(program);
-    command.args(arguments);
+pub(crate) fn run(program: &Program) -> anyhow::Result<ExitCode> {
+    let mut command = Command::new(build(program)?);
+    command.args(env::args_os().skip(1));
     #[cfg(unix)]
     {
         // The new program replaces this one and keeps its process ID. So it receives the signals for this process, and
         // the caller gets its exit code.
         let error = std::os::unix::process::CommandExt::exec(&mut command);
-        Err(error).with_context(|| format!("cannot start {}", program.display()))
+        Err(error).context("cannot start the laboratory")
     }
     #[cfg(not(unix))]
     wait_for(command)
@@ -46,7 +40,7 @@ pub(crate) fn replace_with(program: &Path, arguments: impl Iterator<Item = OsStr
 /// # Errors
 ///
 /// The same as for [`run`], and if the temporary file cannot be written.
-pub fn replay(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
+pub(crate) fn replay(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
     if run.file.is_file() {
         return self::run(&SMALL);
     }
@@ -62,14 +56,14 @@ pub fn replay(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
 /// This one ignores it, and the other one decides what to do.
 fn wait_for(mut command: Command) -> anyhow::Result<ExitCode> {
     ctrlc::set_handler(|| {}).context("cannot listen for Ctrl-C")?;
-    let status = command.status().with_context(|| format!("cannot start {}", command.get_program().display()))?;
+    let status = command.status().context("cannot start the laboratory")?;
     let code = status.code().and_then(|code| u8::try_from(code).ok());
     Ok(code.map_or(ExitCode::FAILURE, ExitCode::from))
 }
 
 /// Builds the program with cargo, and returns its path. Cargo shows its progress, and does nothing if the program is up
 /// to date.
-pub(crate) fn build(program: &Program) -> anyhow::Result<PathBuf> {
+fn build(program: &Program) -> anyhow::Result<PathBuf> {
     let manifest = Path::new(MANIFEST);
     if !manifest.exists() {
         bail!("the workspace that this program was built from has moved: run `cargo paxos` in its new directory");
@@ -81,16 +75,16 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<PathBuf> {
     let mut build = cargo();
     build.args(["build", "--profile", program.profile, "--package", program.package, "--manifest-path"]).arg(manifest);
     build.arg("--message-format=json-render-diagnostics").stdin(Stdio::null()).stderr(Stdio::inherit());
-    let built = build.output().with_context(|| format!("cannot start cargo, which builds {}", program.package))?;
+    let built = build.output().context("cannot start cargo, which builds the laboratory")?;
     if !built.status.success() {
-        bail!("cannot build {}: see the messages of cargo above", program.package);
+        bail!("cannot build the laboratory: see the messages of cargo above");
     }
     let program = executable(&String::from_utf8_lossy(&built.stdout));
-    program.context("cargo has built the program, but it did not report where it is")
+    program.context("cargo has built the laboratory, but it did not report where the program is")
 }
 
 /// A program that is built when it is first used.
-pub struct Program {
+pub(crate) struct Program {
     package: &'static str,
     profile: &'static str,
     /// The path of the built program in the target directory.
@@ -100,11 +94,11 @@ pub struct Program {
 }
 
 /// The whole program, with all commands.
-pub const WHOLE: Program =
+pub(crate) const WHOLE: Program =
     Program { package: "paxos-cli", profile: "laboratory", path: "laboratory/paxos", first_use: FIRST_USE };
 
 /// A program with the mutants, their scripts and the command `play`. It is small, and needs no optimisation.
-pub const SMALL: Program = Program {
+pub(crate) const SMALL: Program = Program {
     package: "paxos-play",
     profile: "quick",
     path: "quick/paxos-play",
@@ -112,27 +106,11 @@ pub const SMALL: Program = Program {
 };
 
 /// The command `lab`. It has the sources of the judge.
-pub const LABS: Program = Program {
+pub(crate) const LABS: Program = Program {
     package: "paxos-course",
     profile: "quick",
     path: "quick/paxos-course",
     first_use: "The program of the labs is now built. This is necessary only once, and takes a few seconds.",
-};
-
-/// The nodes of the command `etcd`. They need a gRPC server.
-pub(crate) const ETCD: Program = Program {
-    package: "paxos-etcd",
-    profile: "quick",
-    path: "quick/paxos-etcd",
-    first_use: "The nodes with etcd's API are now built. This is necessary only once, and takes about a minute.",
-};
-
-/// The same nodes with optimisation.
-pub(crate) const FAST_ETCD: Program = Program {
-    package: "paxos-etcd",
-    profile: "release",
-    path: "release/paxos-etcd",
-    first_use: "The optimised nodes with etcd's API are now built. This is necessary only once, and takes a few minutes.",
 };
 
 /// The manifest of the workspace.

@@ -70,11 +70,7 @@ impl LocalCluster {
     }
 
     /// Creates a cluster like [`create`](Self::create), for the state machine with this name.
-    ///
-    /// # Errors
-    ///
-    /// The same as for [`create`](Self::create).
-    pub fn create_for(
+    pub(super) fn create_for(
         machine: Option<&str>,
         directory: &Path,
         protocol: Protocol,
