@@ -5,7 +5,7 @@
 //! ```
 //!
 //! Each command has an entry of its own. Both libraries take turns, and the result is the median of the ratios in each
-//! round. So a slow or busy machine does not change it much.
+//! round. So a slow machine does not change it much, but a busy one can.
 
 use std::process::ExitCode;
 
@@ -16,14 +16,14 @@ use rivals::{
 };
 
 /// The number of nodes, the size of a command in bytes, and the number of commands in flight. Then how many times as fast
-/// as `omnipaxos` our log must be. The last load has the smallest margin, because most of its time goes into reading the
-/// commands from memory and counting the references to them.
+/// as `omnipaxos` our log must be. The first and the last load have the smallest margins.
 const LEAST: [(Cell, f64); 4] = [((3, 16, 1), 0.85), ((3, 16, 64), 0.9), ((3, 16, 1024), 1.0), ((5, 1024, 1024), 1.4)];
 
 /// The number of commands in a run, a multiple of the commands in flight.
 const COMMANDS: usize = 8 * 1024;
 const ROUNDS: usize = 41;
-/// Other programs on the same processor can change a ratio by a tenth for some seconds. Slower code misses it each time.
+/// A ratio can be a fifth lower for some seconds. So a load fails only if all its attempts are too slow. A small loss of
+/// speed can therefore pass.
 const ATTEMPTS: usize = 5;
 
 fn main() -> ExitCode {

@@ -19,8 +19,8 @@ pub(crate) fn command(number: u64, size: usize) -> Bytes {
 
 /// Loads the parts of a command that a run uses into the cache, as they are in a node that has just received it.
 ///
-/// Otherwise the first clone and the first application wait for the main memory, one command after the other. On a machine
-/// whose cache other programs use, this takes longer than all work of a library, and makes all libraries look alike.
+/// Otherwise the first clone and the first application wait for the main memory, one command after the other. This
+/// time is the same for all libraries, so it makes them look more alike than they are.
 pub(crate) fn touch(command: &Bytes) {
     black_box((command.is_unique(), command.first().copied(), command.last().copied()));
 }
