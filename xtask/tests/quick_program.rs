@@ -8,14 +8,20 @@ use std::{env, fs};
 
 /// The names of all crates in the build of a program, each on a line.
 fn crates_of(program: &str) -> String {
+    let used: BTreeSet<_> =
+        tree(program, "{p}").iter().filter_map(|line| Some(line.split_once(' ')?.0.to_owned())).collect();
+    used.into_iter().map(|name| format!("{name}\n")).collect()
+}
+
+/// A line in this format of `cargo tree` for each package in the build of a program.
+fn tree(program: &str, line: &str) -> BTreeSet<String> {
     // One target, so that the list is the same on every system.
     let tree = ["tree", "--package", program, "--edges", "normal,build", "--target", "x86_64-unknown-linux-gnu"];
-    let format = ["--prefix", "none", "--format", "{p}", "--locked"];
+    let format = ["--prefix", "none", "--format", line, "--locked"];
     let output = Command::new(env!("CARGO")).args(tree).args(format).output().expect("cargo starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let text = String::from_utf8(output.stdout).expect("names are text");
-    let used: BTreeSet<&str> = text.lines().filter_map(|line| line.split_whitespace().next()).collect();
-    used.into_iter().map(|name| format!("{name}\n")).collect()
+    text.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
 }
 
 #[test]
@@ -34,6 +40,18 @@ fn the_quick_program_is_built_from_these_crates() {
     let labs = crates_of("paxos-course");
     let new: Vec<&str> = labs.lines().filter(|name| !used.lines().any(|known| known == *name)).collect();
     assert_eq!(new, ["is-docker", "is-wsl", "open", "paxos-course", "paxos-site"], "the labs need other crates");
+}
+
+/// Cargo builds a package again if it gets other features, and then also all packages that use it. With other features of
+/// `syn`, these would be serde, clap and tokio. So `Cargo.lock` has versions of `pin-project` and `tracing-attributes` that
+/// use another major version of `syn`.
+#[test]
+fn the_nodes_of_etcd_reuse_the_build_of_the_quick_program() {
+    let (quick, etcd) = (tree("paxos-quick", "{p} {f}"), tree("paxos-etcd", "{p} {f}"));
+    let package = |line: &str| line.split_whitespace().take(2).collect::<Vec<_>>().join(" ");
+    let is_again = |line: &&String| quick.iter().any(|built| package(built) == package(line));
+    let again: Vec<_> = etcd.difference(&quick).filter(is_again).filter_map(|line| line.split(' ').next()).collect();
+    assert_eq!(again, ["paxos-kv", "tracing"], "the first build of `cargo paxos etcd` builds these again");
 }
 
 const LIST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quick_program.txt");

@@ -17,6 +17,7 @@
 //! - [`check_appends`] checks only that each append was executed once, and names the appends that were lost or
 //!   repeated.
 //! - A [`Generator`] makes operations for clients, so that their history can be checked quickly.
+//! - [`revisions`] checks a store whose answers name revisions, with its ranges, transactions and watches.
 //! - [`judge_trace`] checks something else: the messages of the *nodes* (`paxos-trace/1`) against Lamport's
 //!   specification.
 //!
@@ -42,8 +43,8 @@
 //!
 //! # What it does not do
 //!
-//! - It does not check operations on several keys, such as ranges. It checks each key alone. This is fast, and it is
-//!   enough: a history is linearizable if the history of each key is.
+//! - [`judge`] does not check operations on several keys, such as ranges. It checks each key alone. This is fast, and
+//!   it is enough: a history is linearizable if the history of each key is.
 //! - It cannot decide every history, because the problem is NP-complete. If the search becomes too large, the result is
 //!   [`Verdict::Undecided`].
 //!
@@ -74,6 +75,8 @@ mod appends;
 mod generator;
 
 mod trace;
+
+pub mod revisions;
 
 pub use appends::{Appends, check_appends};
 pub use call::{Action, Before, Call, End};

@@ -252,6 +252,8 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         operation.check()?;
         let is_valid = match operation {
             Operation::Custom { command } => decoded::<M, M::Command>(command).is_ok(),
+            // A node that joins needs any command that is chosen: see `joining.rs` in `paxos-server`.
+            Operation::Read(Query::Get { key: [] }) => true,
             Operation::Read(query) => asked::<M>(query).is_ok(),
             _ => false,
         };

@@ -6,21 +6,27 @@
 /// Combines words into a hash of 64 bits. Each word is combined with the hash by one multiplication. The result has 128
 /// bits, and its two halves are then combined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Fold(u64);
+pub struct Fold(u64);
 
 impl Fold {
-    pub(crate) const fn new() -> Self {
+    /// The hash of nothing.
+    #[must_use]
+    #[expect(clippy::new_without_default, reason = "a hash has no default")]
+    pub const fn new() -> Self {
         Self(SEED)
     }
 
-    pub(crate) const fn word(self, word: u64) -> Self {
+    /// Adds a number.
+    #[must_use]
+    pub const fn word(self, word: u64) -> Self {
         let product = (self.0 ^ word) as u128 * FACTOR as u128;
         Self(product as u64 ^ (product >> 64) as u64 ^ word.rotate_left(32))
     }
 
     /// Adds the number of bytes, and then the bytes. So the hash also depends on where one part ends and the next
     /// begins.
-    pub(crate) fn bytes(self, bytes: &[u8]) -> Self {
+    #[must_use]
+    pub fn bytes(self, bytes: &[u8]) -> Self {
         self.word(bytes.len() as u64).words(bytes)
     }
 
@@ -37,7 +43,9 @@ impl Fold {
         fold.word(u64::from_le_bytes(last))
     }
 
-    pub(crate) const fn finish(self) -> u64 {
+    /// The hash of everything that was added.
+    #[must_use]
+    pub const fn finish(self) -> u64 {
         self.word(SEED).word(FACTOR).0
     }
 }

@@ -125,6 +125,7 @@ pub use command::{
 };
 #[cfg(feature = "custom")]
 pub use custom::{Custom, NodePart, PartEffects, StateMachine};
+pub use hash::Fold;
 pub use machine::Machine;
 pub use map::Map;
 pub use one_key::Next;

@@ -91,7 +91,11 @@ impl<S: State> Machine<S> {
         out: &mut Actions<S::Timer>,
     ) -> Outcome {
         self.commands += 1;
-        let command = match command.and_then(|command| command.check().map(|()| command)) {
+        let check = |command: &Command<&[u8]>| match command {
+            Command::Do { operation: Operation::Custom { command }, .. } if command.len() <= S::MAX_CUSTOM => Ok(()),
+            _ => command.check(),
+        };
+        let command = match command.and_then(|command| check(&command).map(|()| command)) {
             Ok(command) => command,
             Err(failure) => return Outcome::Failed(failure),
         };

@@ -99,7 +99,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     }
 
     /// The entries from `key` on.
-    pub fn from<'a, Q: Ord + ?Sized>(&'a self, key: &'a Q) -> impl Iterator<Item = (&'a K, &'a V)>
+    pub fn from<'a, Q: Ord + ?Sized>(&'a self, key: &Q) -> impl Iterator<Item = (&'a K, &'a V)> + use<'a, K, V, Q>
     where
         K: Borrow<Q>,
     {
@@ -121,7 +121,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         other.chunks.into_values().for_each(|chunk| self.extend(Arc::unwrap_or_clone(chunk)));
     }
 
-    fn range<'a, Q: Ord + ?Sized>(&'a self, start: Bound<&'a Q>) -> impl Iterator<Item = (&'a K, &'a V)>
+    fn range<'a, Q: Ord + ?Sized>(&'a self, start: Bound<&Q>) -> impl Iterator<Item = (&'a K, &'a V)> + use<'a, K, V, Q>
     where
         K: Borrow<Q>,
     {
@@ -129,9 +129,10 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
             Bound::Included(key) | Bound::Excluded(key) => self.chunks.range::<Q, _>(to(key)).next_back(),
             Bound::Unbounded => None,
         };
-        let begin = begin.map_or(Bound::Unbounded, |(begin, _)| Bound::Included(begin.borrow()));
-        let chunks = self.chunks.range::<Q, _>((begin, Bound::Unbounded));
-        chunks.flat_map(move |(_, chunk)| chunk.range::<Q, _>((start, Bound::Unbounded)))
+        let first = begin.map(|(_, chunk)| chunk.range::<Q, _>((start, Bound::Unbounded)));
+        let after = begin.map_or(Bound::Unbounded, |(begin, _)| Bound::Excluded(begin));
+        let later = self.chunks.range::<K, _>((after, Bound::Unbounded));
+        first.into_iter().flatten().chain(later.flat_map(|(_, chunk)| chunk.iter()))
     }
 
     /// The chunk for this key, and its first possible key. `None` if all keys are higher.

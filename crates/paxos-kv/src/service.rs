@@ -141,6 +141,17 @@ impl<R: Log, S: State> Service<R, S> {
         &self.machine
     }
 
+    /// The [`part`](Self::part), for a process that contains this one.
+    pub const fn part_mut(&mut self) -> &mut S::Part {
+        &mut self.part
+    }
+
+    /// What this node keeps besides the replicated state.
+    #[must_use]
+    pub const fn part(&self) -> &S::Part {
+        &self.part
+    }
+
     /// The status of this node.
     #[must_use]
     pub fn status(&self) -> Status {

@@ -6,7 +6,7 @@ use core::{fmt::Display, ops::Range};
 use paxos_messages::{Ballot, Bytes, Timed, multi};
 use paxos_process::Value;
 
-use crate::{Actions, Failure, Found, Operation, Outcome, Query};
+use crate::{Actions, Failure, Found, MAX_VALUE, Operation, Outcome, Query};
 
 /// The state of a [`Machine`](crate::Machine), without its sessions. It is the same on all nodes that have applied the
 /// same slots, so it must not depend on a clock, on random numbers or on the node.
@@ -20,6 +20,9 @@ pub trait State: Value + Default + Send + Sync + 'static {
     type Part: Value + Default + Send + Sync + 'static;
     /// The timers of a node: `multi::Timer`, or [`Timer`](crate::Timer) if the part has timers of its own.
     type Timer: Value + Copy + Timed + Display + From<multi::Timer> + TryInto<multi::Timer> + Send + Sync + 'static;
+
+    /// The maximum length of the command in [`Operation::Custom`]. A message with it must fit into a frame of 1 MiB.
+    const MAX_CUSTOM: usize = MAX_VALUE;
 
     /// Checks an operation. The leader does this before it proposes the operation, so that the client gets the error at
     /// once.

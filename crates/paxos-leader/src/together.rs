@@ -14,13 +14,17 @@ pub fn step_together<P: Process<Request = Request<V>>, V>(
     propose: impl Fn(&mut P, Vec<V>, &mut EffectsOf<P>),
 ) {
     let mut events = events.into_iter();
-    if events.size_hint().1 == Some(1) {
+    if matches!(events.size_hint(), (_, Some(0 | 1))) {
         return events.for_each(|event| process.step(event, out));
     }
     let mut commands = Vec::new();
     loop {
         let event = events.next();
         if let Some(Event::Request(Request::Propose(command))) = event {
+            if commands.is_empty() {
+                // The other events are usually commands too. A list that grows step by step would copy them again.
+                commands.reserve(events.size_hint().0.saturating_add(1));
+            }
             commands.push(command);
             continue;
         }

@@ -95,9 +95,11 @@ impl<T> SharedSlots<T> {
 
     /// Removes the values of these slots.
     pub fn forget(&mut self, slots: Range<Slot>) {
-        self.cut(slots.start);
-        self.cut(slots.end);
-        self.0.forget(slots);
+        if slots.start < self.end() {
+            self.cut(slots.start);
+            self.cut(slots.end);
+            self.0.forget(slots);
+        }
     }
 
     /// Removes all slots below `slot`.
@@ -126,9 +128,7 @@ impl<T> SharedSlots<T> {
 
     /// Removes `slot` and all later slots.
     pub fn forget_from(&mut self, slot: Slot) {
-        if slot < self.end() {
-            self.forget(slot..Slot::END);
-        }
+        self.forget(slot..Slot::END);
     }
 
     /// Divides a piece, so that none contains both `slot` and the slot before it.

@@ -156,8 +156,7 @@ impl<V: Value> Replica<V> {
     /// for another value in a higher ballot, which is never chosen. Then the chosen value gets a record of its own.
     pub(crate) fn record_overwritten(&self, before: Slot, out: &mut Effects<V>) {
         let first = before.max(self.learner.first());
-        let slots = first.and_later().take_while(|slot| self.members.is_some() && *slot < self.learner.learned());
-        for slot in slots {
+        for slot in first.and_later().take_while(|slot| *slot < self.learner.learned()) {
             if let (Some(ballot), Some(vote)) = (self.learner.learned_in(slot), self.acceptor.accepted(slot))
                 && ballot < vote.ballot
                 && let Some(chosen) = self.learner.chosen(slot).filter(|chosen| **chosen != vote.value)

@@ -101,22 +101,11 @@ impl<V: Value> Replica<V> {
 
     /// This node has learned the slots from `before` on.
     pub(crate) fn learned(&mut self, before: Slot, out: &mut Effects<V>) {
-        let (learned, others, voters) = (self.learner.learned(), self.others(), self.proposer.voters());
-        let has_new_voters = self.apply_changes(before);
-        self.record_overwritten(before, out);
-        self.acceptor.forget_below(learned);
-        if self.proposer.leads().is_some_and(|ballot| self.learner.is_chosen_in(ballot, before)) {
-            self.proposer.learned_own(learned, out);
+        let learned = self.learner.learned();
+        if self.members.is_some() {
+            self.close_slots_with_changes(before, out);
         } else {
-            self.proposer.learned(learned, |slot| self.learner.chosen(slot), out);
-        }
-        self.follow(out);
-        // The next step of a change waits until other nodes know about this one. Removed nodes get a last heartbeat.
-        if (others, voters) != (self.others(), self.proposer.voters()) {
-            self.send_heartbeat(others.union(self.others()), out);
-        }
-        if has_new_voters {
-            self.voters_changed(out);
+            self.close_slots(before, out);
         }
         if let Some(ballot) = self.recall.as_ref().and_then(|recall| recall.outcome(learned)) {
             self.acceptor.recall(Some(ballot), learned, out);
@@ -135,10 +124,46 @@ impl<V: Value> Replica<V> {
         self.complete_change(out);
     }
 
+    /// The acceptor and the proposer no longer need the learned slots from `before` on.
+    #[inline(always)]
+    fn close_slots(&mut self, before: Slot, out: &mut Effects<V>) {
+        let learned = self.learner.learned();
+        self.acceptor.forget_below(learned);
+        if self.proposer.leads().is_some_and(|ballot| self.learner.is_chosen_in(ballot, before)) {
+            self.proposer.learned_own(learned, out);
+        } else {
+            self.proposer.learned(learned, |slot| self.learner.chosen(slot), out);
+        }
+        self.follow(out);
+    }
+
+    /// The same, if these slots can contain changes of members.
+    fn close_slots_with_changes(&mut self, before: Slot, out: &mut Effects<V>) {
+        let (others, voters) = (self.others(), self.proposer.voters());
+        let has_new_voters = self.apply_changes(before);
+        self.record_overwritten(before, out);
+        self.close_slots(before, out);
+        // The next step of a change waits until other nodes know about this one. Removed nodes get a last heartbeat.
+        if (others, voters) != (self.others(), self.proposer.voters()) {
+            self.send_heartbeat(others.union(self.others()), out);
+        }
+        if has_new_voters {
+            self.voters_changed(out);
+        }
+    }
+
     /// Sends a heartbeat to all other nodes. It reports how far the log is chosen, and its answers confirm the waiting
     /// reads.
     pub(crate) fn say_heartbeat(&mut self, out: &mut Effects<V>) {
         self.send_heartbeat(self.others(), out);
+    }
+
+    /// If this node leads: a heartbeat that its application can send at any time. A follower learns that a slot is chosen
+    /// from the next `Accept` or heartbeat. If a client waits at the follower, this can take too long.
+    #[must_use]
+    pub fn early_heartbeat(&self) -> Option<Message<V>> {
+        let (ballot, round, chosen) = (self.proposer.leads()?, self.reads.round(), self.learner.learned());
+        Some(Message::Heartbeat { ballot, round, chosen, everywhere: Slot(0) })
     }
 
     fn send_heartbeat(&mut self, others: NodeSet, out: &mut Effects<V>) {
@@ -243,6 +268,7 @@ impl<V: Value> Replica<V> {
 
     /// If the proposer no longer leads, this node also stops its heartbeats, gives up its waiting reads, and informs
     /// its application.
+    #[inline(always)]
     pub(crate) fn follow(&mut self, out: &mut Effects<V>) {
         if self.proposer.leads().is_none() && self.detector.leader() == Some(self.id) {
             self.detector.deposed(out);

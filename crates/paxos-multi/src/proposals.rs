@@ -23,6 +23,7 @@ impl<V: Value> Replica<V> {
     }
 
     /// This node has handled a proposal. `voted` is true if its acceptor has voted for it.
+    #[inline(always)]
     pub(crate) fn proposed(&mut self, from: NodeId, ballot: Ballot, voted: bool, chosen: Slot, out: &mut Effects<V>) {
         self.yield_to(self.acceptor.promised(), out);
         if voted {
@@ -34,6 +35,7 @@ impl<V: Value> Replica<V> {
     }
 
     /// An acceptor has voted in this ballot, in `first` and perhaps in the slots after it.
+    #[inline(always)]
     pub(crate) fn voted(&mut self, from: NodeId, ballot: Ballot, first: Slot) {
         // On a slow link, the answers to heartbeats wait behind proposals, but the votes show that the node runs.
         if from != self.id && self.proposer.leads() == Some(ballot) {

@@ -287,6 +287,7 @@ impl<V: Value> Process for Replica<V> {
     type Request = Request<V>;
     type Output = Output<V>;
 
+    #[inline(always)]
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Start => self.start(out),

@@ -148,10 +148,13 @@ impl<V: Value> Proposer<V> {
 
     /// The same as [`learned`](Self::learned), if all slots in which this leader has proposed values were chosen in its
     /// ballot. Then there is nothing to compare, because a ballot has only one value in each slot.
+    #[inline(always)]
     pub fn learned_own(&mut self, slot: Slot, out: &mut Effects<V>) {
         self.chosen = slot;
-        if let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage) {
-            lead.learned(slot);
+        let Stage::Leading(lead) = &mut self.stage else { return };
+        if lead.learned(slot)
+            && let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage)
+        {
             lead.recover(&terms, out);
         }
     }

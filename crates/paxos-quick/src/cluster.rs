@@ -14,6 +14,8 @@ use serde_json::{Value, json};
 
 use crate::output::{called, invalid, quoted};
 
+pub(crate) mod etcd;
+
 /// Run a cluster of node processes on this machine, and restart nodes that fail
 ///
 /// Each node is a `paxos node` process with its own data directory. The directory of the cluster also stores the
@@ -21,18 +23,18 @@ use crate::output::{called, invalid, quoted};
 ///
 /// A node that fails is restarted, also after SIGKILL. A node that you stop with SIGTERM stays down. Ctrl-C stops all
 /// nodes, and no data is lost. `paxos members` adds and removes nodes while the cluster runs.
-#[derive(clap::Args)]
+#[derive(Default, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Cluster {
     /// Number of nodes of a new cluster [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_NODES)))]
-    nodes: Option<u8>,
+    pub(crate) nodes: Option<u8>,
     /// Protocol of a new cluster [default: multi]
     #[arg(long, value_enum, value_name = "PROTOCOL")]
     protocol: Option<Protocol>,
     /// Directory of the cluster. A new cluster needs a new or empty directory
     #[arg(long, default_value = "paxos-cluster", value_name = "DIR")]
-    data: PathBuf,
+    pub(crate) data: PathBuf,
     /// Port of the first node of a new cluster. The other nodes use the next ports [default: free ports]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
@@ -48,17 +50,20 @@ pub(crate) struct Cluster {
     leases: bool,
     /// Each node serves its counters over HTTP at a free port, in the Prometheus text format
     #[arg(long)]
-    metrics: bool,
+    pub(crate) metrics: bool,
     /// Record the run of each node in this directory, for `cargo paxos trace`. The files are n1.run, n2.run, … in the
     /// format paxos-run/1. Use this option from the first start of a new cluster
     #[arg(long, value_name = "DIR", visible_alias = "trace")]
     record: Option<PathBuf>,
     /// Print each event as one JSON object
     #[arg(long)]
-    json: bool,
+    pub(crate) json: bool,
     /// Stop when stdin is closed, so that the cluster ends together with the program that started it
     #[arg(long)]
-    stop_with_stdin: bool,
+    pub(crate) stop_with_stdin: bool,
+    /// For the command `etcd`.
+    #[arg(skip)]
+    pub(crate) etcd: Option<etcd::Nodes>,
 }
 
 const EXAMPLES: &str = "Examples:
@@ -81,7 +86,6 @@ Exit code: 0 stopped on request; 2 invalid arguments; 4 the command failed.";
 
 impl Cluster {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
-        let events = Events::with_signals(self.stop_with_stdin)?;
         // All options are checked before anything is written, so that a refused command leaves nothing behind.
         let existing = LocalCluster::exists(&self.data).then(|| LocalCluster::open(&self.data)).transpose()?;
         existing.iter().try_for_each(LocalCluster::check_data)?;
@@ -93,20 +97,25 @@ impl Cluster {
             rule.of(NodeSet::first(nodes)).map_err(|problem| invalid(format_args!("--quorums {rule}: {problem}")))?;
             self.port.map_or(Ok(()), |port| LocalCluster::check_ports(nodes, port))?;
         }
+        let program = self.etcd.as_ref().map(|etcd| etcd.prepare(existing.as_ref(), nodes)).transpose()?;
+        let events = Events::with_signals(self.stop_with_stdin)?;
         let _lock = LocalCluster::lock(&self.data)?;
         let mut cluster = match existing {
             Some(cluster) => cluster,
-            None => LocalCluster::create(&self.data, protocol, rule, nodes, self.port)?,
+            None => LocalCluster::create_for(self.machine(), &self.data, protocol, rule, nodes, self.port)?,
         };
         let options = [(self.metrics, "--metrics=127.0.0.1:0"), (self.thrifty, "--thrifty"), (self.leases, "--leases")];
         cluster.options = options.into_iter().filter(|(set, _)| *set).map(|(_, option)| option.to_owned()).collect();
+        cluster.options.extend(self.etcd.iter().flat_map(etcd::Nodes::options));
         cluster.store_options()?;
         if let Some(directory) = &self.record {
             std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
         }
         cluster.record.clone_from(&self.record);
         self.introduce(&cluster, is_new);
-        let mut nodes = Restarter::start(Supervisor::new(cluster, events)?)?;
+        let mut supervisor = Supervisor::new(cluster, events)?;
+        supervisor.program = program.unwrap_or(supervisor.program);
+        let mut nodes = Restarter::start(supervisor)?;
         loop {
             match nodes.next_event()? {
                 NodeEvent::Interrupted => break,
@@ -121,6 +130,11 @@ impl Cluster {
         };
         self.tell("stopped", json!({ "killed": killed }), text);
         Ok(ExitCode::SUCCESS)
+    }
+
+    /// The name of the state machine, if it is not the key-value store.
+    fn machine(&self) -> Option<&'static str> {
+        self.etcd.as_ref().map(|_| paxos_server::etcd::MACHINE)
     }
 
     /// Checks that all options can be used. `existing` is the cluster in the directory, if there is one. The error is for
@@ -145,7 +159,14 @@ impl Cluster {
         let (size, protocol, rule) = (cluster.members.len(), cluster.protocol, cluster.rule);
         let other = "or use another directory for --data";
         let first = cluster.quorums().map_or(size, |first| first.members().len());
-        let change = if self.nodes.is_some_and(|nodes| ![size, first].contains(&usize::from(nodes))) {
+        let change = if cluster.machine.as_deref() != self.machine() {
+            let start = match cluster.machine.as_deref() {
+                None => format!("is a key-value store: start it with `{} cluster`", called()),
+                Some(paxos_server::etcd::MACHINE) => format!("serves etcd's API: start it with `{} etcd`", called()),
+                Some(machine) => format!("is for {machine}: start it with its own program"),
+            };
+            format!("{start}, {other}")
+        } else if self.nodes.is_some_and(|nodes| ![size, first].contains(&usize::from(nodes))) {
             format!("has {size} nodes, and only `{} members` changes them: leave out --nodes, {other}", called())
         } else if self.protocol.is_some_and(|wanted| wanted != protocol) {
             let uses = format!("uses --protocol {}", protocol.name());
@@ -165,13 +186,10 @@ impl Cluster {
         let (directory, protocol) = (cluster.directory.display().to_string(), cluster.protocol);
         let addresses: Vec<_> = cluster.members.values().map(SocketAddr::to_string).collect();
         let kind = if is_new { "A new cluster" } else { "The cluster" };
-        let text = format!(
-            "{kind} of {} nodes in {directory}, with {}. Ctrl-C stops it.\nTry: {} kv status --cluster {}",
-            addresses.len(),
-            protocol.title(),
-            called(),
-            quoted(&directory)
-        );
+        let status = || format!("{} kv status --cluster {}", called(), quoted(&directory));
+        let next = self.etcd.as_ref().map_or_else(status, |etcd| etcd.first_command(cluster));
+        let (count, title) = (addresses.len(), protocol.title());
+        let text = format!("{kind} of {count} nodes in {directory}, with {title}. Ctrl-C stops it.\nTry: {next}");
         let fields = json!({
             "directory": directory, "new": is_new, "protocol": protocol.name(), "addresses": addresses,
         });
@@ -186,9 +204,12 @@ impl Cluster {
                 let replayed =
                     if *records == 0 { "no records yet".into() } else { format!("{records} records replayed") };
                 let counters = metrics.map(|at| format!(", metrics at http://{at}/metrics")).unwrap_or_default();
-                let fields = json!({
+                let mut fields = json!({
                     "node": node.to_string(), "address": address, "pid": pid, "records": records, "metrics": metrics,
                 });
+                let clients = self.etcd.as_ref().map(|etcd| etcd.address(*node));
+                clients.iter().for_each(|clients| fields["clients"] = json!(clients));
+                let address = clients.unwrap_or(address);
                 let text = format!("{node} is ready at {address}, process {pid}, {replayed}{counters}");
                 self.tell("ready", fields, &text);
             }

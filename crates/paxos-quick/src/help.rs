@@ -17,6 +17,7 @@ Examples:
   cargo paxos cluster                     run three nodes on this machine
   cargo paxos kv put --cluster paxos-cluster colour blue
   cargo paxos members add --cluster paxos-cluster 4
+  cargo paxos etcd --data here            run three nodes for etcdctl and the clients of etcd
   cargo paxos check basic                 search every run of three acceptors and two proposers
   cargo paxos mutants M2                  break one rule of Paxos, and see what goes wrong
   cargo paxos bench run --quick           compare the protocols, and write a report

@@ -7,7 +7,8 @@
 //!   it.
 //! - `paxos`, the *whole program*, is in the crate `paxos-cli`. It also contains the labs, and the commands of the
 //!   [`Laboratory`].
-//! - `paxos-course` and `paxos-play` contain a few of these commands. The quick program builds and starts them.
+//! - `paxos-course` and `paxos-play` contain a few of these commands. The quick program builds and starts them with
+//!   `whole.rs`, and also `paxos-etcd`, the nodes of the command `etcd`.
 //!
 //! All programs know the flags of all commands, so all refuse an invalid command line with the same message.
 //!
@@ -15,7 +16,7 @@
 //!
 //! 1. `demo.rs` is the first command to try.
 //! 2. `replay.rs` runs scripts, in the simulated clusters of `worlds.rs`.
-//! 3. `cluster.rs` keeps a cluster of node processes running.
+//! 3. `cluster.rs` keeps a cluster of node processes running, also for `etcd.rs`.
 //! 4. `kv.rs`, `client.rs` and `load.rs` are clients. `members.rs` adds and removes nodes.
 //! 5. `judge.rs` checks client histories and traces.
 //! 6. `flags.rs` has the flags of the laboratory's commands, and `help.rs` has the overview of all commands.
@@ -31,6 +32,7 @@ pub mod checks;
 mod client;
 mod cluster;
 pub mod demo;
+mod etcd;
 #[expect(missing_docs, reason = "clap takes the help of a command from the place that documents its flags")]
 pub mod flags;
 mod help;
@@ -42,6 +44,7 @@ pub mod output;
 pub mod progress;
 pub mod replay;
 mod voters;
+pub mod whole;
 pub mod worlds;
 
 pub use flags::Lens;
@@ -62,6 +65,7 @@ enum Store {
     Node(Box<paxos_server::Node>),
     Kv(kv::Kv),
     Members(members::Members),
+    Etcd(etcd::Etcd),
     Propose(client::Propose),
     Learn(client::Learn),
     Judge(judge::Judge),
@@ -139,6 +143,7 @@ fn execute(command: Command, laboratory: &Laboratory, lab: RunLab) -> anyhow::Re
         }
         Command::Store(Store::Kv(command)) => command.run(),
         Command::Store(Store::Members(command)) => command.run(),
+        Command::Store(Store::Etcd(command)) => command.run(),
         Command::Store(Store::Propose(command)) => command.run(),
         Command::Store(Store::Learn(command)) => command.run(),
         Command::Store(Store::Judge(command)) => command.run(),

@@ -2,9 +2,7 @@
 
 use std::process::ExitCode;
 
-use paxos_quick::{Laboratory, Lens};
-
-mod whole;
+use paxos_quick::{Laboratory, Lens, whole};
 
 fn main() -> ExitCode {
     let laboratory = Laboratory {

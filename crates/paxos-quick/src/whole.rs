@@ -1,4 +1,4 @@
-//! Builds the program for a command of the laboratory if it is missing or out of date, and runs it instead of this one.
+//! Builds the program for a command that this program lacks, if it is missing or out of date, and runs it instead of this one.
 
 use std::{
     env,
@@ -9,7 +9,8 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use paxos_quick::{
+
+use crate::{
     cargo::{cargo, executable},
     output::on_stderr,
     replay::Run,
@@ -20,15 +21,20 @@ use paxos_quick::{
 /// # Errors
 ///
 /// If it cannot be built or started.
-pub(crate) fn run(program: &Program) -> anyhow::Result<ExitCode> {
-    let mut command = Command::new(build(program)?);
-    command.args(env::args_os().skip(1));
+pub fn run(program: &Program) -> anyhow::Result<ExitCode> {
+    replace_with(&build(program)?, env::args_os().skip(1))
+}
+
+/// Runs another program instead of this one.
+pub(crate) fn replace_with(program: &Path, arguments: impl Iterator<Item = OsString>) -> anyhow::Result<ExitCode> {
+    let mut command = Command::new(program);
+    command.args(arguments);
     #[cfg(unix)]
     {
         // The new program replaces this one and keeps its process ID. So it receives the signals for this process, and
         // the caller gets its exit code.
         let error = std::os::unix::process::CommandExt::exec(&mut command);
-        Err(error).context("cannot start the laboratory")
+        Err(error).with_context(|| format!("cannot start {}", program.display()))
     }
     #[cfg(not(unix))]
     wait_for(command)
@@ -40,7 +46,7 @@ pub(crate) fn run(program: &Program) -> anyhow::Result<ExitCode> {
 /// # Errors
 ///
 /// The same as for [`run`], and if the temporary file cannot be written.
-pub(crate) fn replay(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
+pub fn replay(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
     if run.file.is_file() {
         return self::run(&SMALL);
     }
@@ -56,14 +62,14 @@ pub(crate) fn replay(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
 /// This one ignores it, and the other one decides what to do.
 fn wait_for(mut command: Command) -> anyhow::Result<ExitCode> {
     ctrlc::set_handler(|| {}).context("cannot listen for Ctrl-C")?;
-    let status = command.status().context("cannot start the laboratory")?;
+    let status = command.status().with_context(|| format!("cannot start {}", command.get_program().display()))?;
     let code = status.code().and_then(|code| u8::try_from(code).ok());
     Ok(code.map_or(ExitCode::FAILURE, ExitCode::from))
 }
 
 /// Builds the program with cargo, and returns its path. Cargo shows its progress, and does nothing if the program is up
 /// to date.
-fn build(program: &Program) -> anyhow::Result<PathBuf> {
+pub(crate) fn build(program: &Program) -> anyhow::Result<PathBuf> {
     let manifest = Path::new(MANIFEST);
     if !manifest.exists() {
         bail!("the workspace that this program was built from has moved: run `cargo paxos` in its new directory");
@@ -75,16 +81,16 @@ fn build(program: &Program) -> anyhow::Result<PathBuf> {
     let mut build = cargo();
     build.args(["build", "--profile", program.profile, "--package", program.package, "--manifest-path"]).arg(manifest);
     build.arg("--message-format=json-render-diagnostics").stdin(Stdio::null()).stderr(Stdio::inherit());
-    let built = build.output().context("cannot start cargo, which builds the laboratory")?;
+    let built = build.output().with_context(|| format!("cannot start cargo, which builds {}", program.package))?;
     if !built.status.success() {
-        bail!("cannot build the laboratory: see the messages of cargo above");
+        bail!("cannot build {}: see the messages of cargo above", program.package);
     }
     let program = executable(&String::from_utf8_lossy(&built.stdout));
-    program.context("cargo has built the laboratory, but it did not report where the program is")
+    program.context("cargo has built the program, but it did not report where it is")
 }
 
 /// A program that is built when it is first used.
-pub(crate) struct Program {
+pub struct Program {
     package: &'static str,
     profile: &'static str,
     /// The path of the built program in the target directory.
@@ -94,11 +100,11 @@ pub(crate) struct Program {
 }
 
 /// The whole program, with all commands.
-pub(crate) const WHOLE: Program =
+pub const WHOLE: Program =
     Program { package: "paxos-cli", profile: "laboratory", path: "laboratory/paxos", first_use: FIRST_USE };
 
 /// A program with the mutants, their scripts and the command `play`. It is small, and needs no optimisation.
-pub(crate) const SMALL: Program = Program {
+pub const SMALL: Program = Program {
     package: "paxos-play",
     profile: "quick",
     path: "quick/paxos-play",
@@ -106,11 +112,27 @@ pub(crate) const SMALL: Program = Program {
 };
 
 /// The command `lab`. It has the sources of the judge.
-pub(crate) const LABS: Program = Program {
+pub const LABS: Program = Program {
     package: "paxos-course",
     profile: "quick",
     path: "quick/paxos-course",
     first_use: "The program of the labs is now built. This is necessary only once, and takes a few seconds.",
+};
+
+/// The nodes of the command `etcd`. They need a gRPC server.
+pub(crate) const ETCD: Program = Program {
+    package: "paxos-etcd",
+    profile: "quick",
+    path: "quick/paxos-etcd",
+    first_use: "The nodes with etcd's API are now built. This is necessary only once, and takes about a minute.",
+};
+
+/// The same nodes with optimisation.
+pub(crate) const FAST_ETCD: Program = Program {
+    package: "paxos-etcd",
+    profile: "release",
+    path: "release/paxos-etcd",
+    first_use: "The optimised nodes with etcd's API are now built. This is necessary only once, and takes a few minutes.",
 };
 
 /// The manifest of the workspace.

@@ -70,7 +70,14 @@ impl Settings {
         let metrics = begun(handle.clone())?;
         info!(target: "paxos::node", node = %id, %address, records = count, "ready");
         lines::on_stdout(match self.log_format {
-            LogFormat::Text => format!("{id} is ready at {address}, with its memory in {}", memory.display()),
+            LogFormat::Text => {
+                let clients = self.serve.as_ref().map(|(_, at, _)| format!(" for nodes and at {at} for clients"));
+                format!(
+                    "{id} is ready at {address}{}, with its memory in {}",
+                    clients.unwrap_or_default(),
+                    memory.display()
+                )
+            }
             LogFormat::Json => {
                 let serving = metrics.as_ref().map(MetricsServer::address);
                 json!({ "ready": id.to_string(), "address": address, "records": count, "metrics": serving }).to_string()

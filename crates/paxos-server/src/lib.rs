@@ -40,6 +40,7 @@
 //!    with the same options.
 //! 7. `args.rs` parses command-line arguments, also for other programs of a cluster.
 //! 8. `cluster.rs` runs the nodes of a cluster as processes, and `inspect.rs` asks running nodes for their state.
+//! 9. `etcd.rs` has the options of a node of `paxos-etcd`, and starts it. `serving.rs` has what its server gets.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -64,6 +65,7 @@ mod basic;
 pub mod cluster;
 mod decree;
 pub mod ending;
+pub mod etcd;
 mod following;
 mod handover;
 mod host;
@@ -76,6 +78,7 @@ pub mod logging;
 mod metrics;
 mod record;
 mod roll;
+mod serving;
 mod settings;
 mod watch;
 mod words;
@@ -308,12 +311,13 @@ impl Settings {
             }
             None => Recording::off(self.id, watch),
         };
-        let answering = answers.clone();
+        let (answering, mut served) = (answers.clone(), None);
         let hosted = Hosted { identity, process, records, store, known, leases, roster, durations, answers, observer };
         self.host(listen, hosted, |handle| {
             answering.counts_of(handle.stats());
             let (id, election, stopped) = (self.id, *self.election.end(), handle.clone());
             stopping.stops(move |haste| handover::stop(id, &stopped, election, haste));
+            served = self.serve_clients(&handle)?; // until the node has stopped
             self.metrics.map(|address| metrics::serve_at(address, self, handle, recovery)).transpose()
         })
     }

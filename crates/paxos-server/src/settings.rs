@@ -25,9 +25,10 @@ use crate::{
     ending, lines, logging,
     logging::say_removed,
     roll::{MEMBERS, Roll},
+    serving::Serve,
 };
 
-mod file;
+pub(super) mod file;
 
 use file::{WrittenId, in_file, members, or_written, read};
 
@@ -167,6 +168,11 @@ pub(super) struct Settings {
     pub(super) log_format: LogFormat,
     /// The length of the log, in bytes, above which it is compacted.
     pub(super) checkpoint_past: u64,
+    /// Only for `etcd.rs`: three options of the file, and the function that serves the clients.
+    pub(super) clients: Option<String>,
+    pub(super) advertise: Option<String>,
+    pub(super) keep_history: bool,
+    pub(super) serve: Option<Serve>,
 }
 
 impl Flags {
@@ -180,6 +186,7 @@ impl Flags {
             let name = |machine: Option<&str>| machine.unwrap_or("the key-value store").to_owned();
             let (written, own) = (name(written.machine.as_deref()), name(machine));
             let add = machine.map(|machine| format!(". Is it a new file? Then add the line `machine = {machine:?}`"));
+            let add = add.or((written == "etcd/1").then(|| format!(": use `{} etcd node`", args::called())));
             return Err(format!(
                 "the cluster in the --config file is for {written}, but this program is for {own}{}",
                 add.unwrap_or_default()
@@ -256,6 +263,10 @@ impl Flags {
             election,
             log_format,
             checkpoint_past: self.checkpoint_past << 20,
+            clients: written.clients,
+            advertise: written.advertise,
+            keep_history: written.keep_history,
+            serve: None,
             flags: self,
         }))
     }

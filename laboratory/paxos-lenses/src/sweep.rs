@@ -18,6 +18,7 @@ use std::{
 };
 
 use paxos_catalogue::{Decision, Log, Make, Options, Registered, Visitor};
+use paxos_coordination::Member;
 use paxos_kv::Batch;
 use paxos_models::simulated;
 use paxos_multi::Replica;
@@ -51,6 +52,7 @@ pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
             let wrong = |id, quorums, options| WrongService::new(mutant, id, quorums, options);
             simulated::kv(nodes, simulated::STORE, wrong)
         }),
+        ("etcd", _) => sweep(flags, |nodes| simulated::coordination(nodes, |member: Member| member).spare(flags.spare)),
         (protocol, _) => {
             let options = Options { log: simulated::OPTIONS, ..Options::default() };
             visit(protocol, mutant, &options, Sweeping(flags))

@@ -1,5 +1,7 @@
 //! The claims: all searches of the model checker that the workspace relies on, with their expected results.
 
+#[cfg(feature = "coordination")]
+mod coordination;
 mod log;
 mod members;
 
@@ -12,6 +14,8 @@ use paxos_process::{NodeId, NodeSet, Process as _};
 use paxos_quorums::Quorums;
 use paxos_sim::{Bounds, Disk, Loopback, Setting, World};
 
+#[cfg(feature = "coordination")]
+pub use coordination::{Holder, coordination, late_expiry};
 pub use log::{instances, multi, raft};
 pub use members::{Unanswered, changeable, members};
 
@@ -43,6 +47,9 @@ pub enum Protocol {
     Joint(Bounds<multi::Request<String>>),
     /// CASPaxos.
     Cas(Bounds<paxos::cas::Request<char, Edit>>),
+    /// The coordination service, from the state [`late_expiry`] on.
+    #[cfg(feature = "coordination")]
+    LateExpiry(Bounds<paxos_kv::Request>),
 }
 
 /// A search of the model checker, with its expected result.
@@ -138,6 +145,12 @@ impl Claim {
                 raft::Replica::new(id, majority(1), options).changeable(raft::members::Commands::text())
             }),
             Protocol::Cas(bounds) => search.run("cas", bounds, Register::new),
+            #[cfg(feature = "coordination")]
+            Protocol::LateExpiry(bounds) => {
+                let mut search = search;
+                search.limits.invariants.retain(|it| *it != paxos_sim::Invariant::Validity); // the nodes make their own commands
+                search.run_from("late expiry", bounds, &late_expiry::<paxos_coordination::Store>())
+            }
         }
     }
 
@@ -191,11 +204,20 @@ impl Search<'_> {
         bounds: &Bounds<P::Request>,
         make: impl Fn(NodeId, Quorums) -> P,
     ) -> io::Result<Report<()>> {
-        let Self { setting, limits, file, tell } = self;
-        let world = World::new(setting, |id| make(id, setting.quorums));
+        let world = World::new(self.setting, |id| make(id, self.setting.quorums));
+        self.run_from(model, bounds, &world)
+    }
+
+    fn run_from<P: Checkable>(
+        self,
+        model: &str,
+        bounds: &Bounds<P::Request>,
+        world: &World<P>,
+    ) -> io::Result<Report<()>> {
+        let Self { limits, file, tell, .. } = self;
         let report = match file {
-            None => check(&world, bounds, &limits, tell),
-            Some(file) => check_with_file(&world, bounds, &limits, (file, model), tell)?,
+            None => check(world, bounds, &limits, tell),
+            Some(file) => check_with_file(world, bounds, &limits, (file, model), tell)?,
         };
         let verdict = match report.verdict {
             Verdict::Holds => Verdict::Holds,
@@ -213,10 +235,14 @@ pub fn rivals(proposers: u8) -> Bounds<Request<char>> {
     Bounds::requests((1..=proposers.min(26)).map(request).collect())
 }
 
-/// All claims: those of Basic Paxos, Fast Paxos, Multi-Paxos and its changes, logs without a leader, Raft and CASPaxos.
+/// All claims: those of Basic Paxos, Fast Paxos, Multi-Paxos and its changes, logs without a leader, Raft, CASPaxos and
+/// the coordination service.
 #[must_use]
 pub fn all() -> Vec<Claim> {
-    [basic(), fast(), multi(), members(), instances(), raft(), cas()].concat()
+    let all = [basic(), fast(), multi(), members(), instances(), raft(), cas()].concat();
+    #[cfg(feature = "coordination")]
+    let all = [all, coordination()].concat();
+    all
 }
 
 /// The claim with this name.

@@ -20,6 +20,8 @@ mod schedule;
 
 mod basic;
 mod cas;
+#[cfg(feature = "coordination")]
+mod coordination;
 mod custom;
 mod kv;
 mod multi;
@@ -34,6 +36,8 @@ use rand_chacha::ChaCha8Rng;
 pub use basic::{Basic, BasicLoad, basic, fast};
 pub use cas::{Cas, CasLoad, cas};
 pub use cluster::{Clocked, Cluster};
+#[cfg(feature = "coordination")]
+pub use coordination::{CoordinationLoad, Coordinator, coordination};
 pub use custom::{CustomLoad, Example, custom, custom_with_part};
 pub use kv::{Kv, KvLoad, STORE, Tally, kv, service};
 pub use multi::{Multi, MultiLoad, OPTIONS, multi};

@@ -97,6 +97,9 @@
 //! | CASPaxos: a proposer skips the first phase, although no acceptor has promised its next ballot | C3 |
 //! | a watcher misses an event when the log is compacted | none: the store has no watchers |
 //!
+//! The coordination service has six further mutants, of its client leases, watches and reads. They have no scripts, and are
+//! in `tests/coordination.rs`.
+//!
 //! In the literature, L9 is a mistake that stops progress. Here, it delays progress only once, because a leader stops
 //! when no quorum answers it. But it makes reads wrong. A follower that has promised a higher ballot still confirms to
 //! the old leader that it leads. So the old leader can answer reads with old data.

@@ -50,6 +50,8 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Both, "paxos-kv", "process messages members codec node text judge"),
     // paxos-registers keeps the same store in registers. It is pure, and so is the part of paxos-kv that it uses.
     (Both, "paxos-registers", "process messages quorums cas kv"),
+    // paxos-coordination is pure too. Its feature `catalogue` lets a node run it.
+    (Both, "paxos-coordination", "process messages multi kv catalogue"),
     // The catalogue gives every protocol, and a store on it, to code that works with any process.
     (Both, "paxos-catalogue", "protocols kv registers run"),
     // paxos-judge checks client histories. It does not depend on the stores that produced them.
@@ -62,7 +64,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
         Both,
         "paxos-models",
         "process quorums messages acceptor proposer learner basic fast multi raft cas instances protocols kv \
-         registers catalogue judge sim check",
+         registers coordination catalogue judge sim check",
     ),
     (
         Both,
@@ -78,6 +80,8 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // A node contains every protocol, the driver, and the code that records a run.
     (Both, "paxos-server", "process messages quorums catalogue kv node run text"),
     (Both, "paxos-quick", ANYTHING),
+    // paxos-etcd is built at its first use, so it needs few crates besides the gRPC server.
+    (Both, "paxos-etcd", "process multi kv node server coordination"),
     // The clients of paxos-torture are those of `paxos kv load`.
     (Both, "paxos-torture", ANYTHING),
     // The page of paxos-play shows the protocols and their mutants.

@@ -31,8 +31,9 @@ pub(crate) fn defaults(crates: &[Crate]) -> Vec<Failure> {
 }
 
 fn is_ground(krate: &Crate) -> bool {
-    krate.folder.starts_with("crates/") && krate.name != WHOLE
+    krate.folder.starts_with("crates/") && !ABOVE.contains(&krate.name.as_str())
 }
 
-/// The whole program contains both floors. It is in `crates/`, because users install it from there.
-const WHOLE: &str = "paxos-cli";
+/// These programs are in `crates/`, because users install them from there. The whole program contains both floors, and the
+/// gRPC server would slow down the build of the ground floor.
+const ABOVE: [&str; 2] = ["paxos-cli", "paxos-etcd"];

@@ -6,6 +6,7 @@ mod format;
 mod known;
 mod long;
 mod random;
+mod revisions;
 mod wide;
 
 use paxos_judge::{Action, Before, Call, End};

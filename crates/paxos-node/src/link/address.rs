@@ -175,7 +175,7 @@ impl FromStr for Address {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let text = text.trim();
-        match port(text) {
+        match port(text).filter(|_| !text.contains("://")) {
             Some(_) => Ok(Self { text: text.into(), known: Arc::default(), waiting: Arc::default() }),
             None => Err(format!("invalid address {text:?}: expected HOST:PORT")),
         }

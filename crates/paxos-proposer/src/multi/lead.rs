@@ -73,12 +73,13 @@ impl<V: Value> Lead<V> {
     }
     // ANCHOR_END: overtaken
 
-    /// All slots below `slot` are chosen, with the values that this leader has proposed there.
-    pub(super) fn learned(&mut self, slot: Slot) {
+    /// All slots below `slot` are chosen, with the values that this leader has proposed there. Returns whether it still recovers.
+    pub(super) fn learned(&mut self, slot: Slot) -> bool {
         self.recovered.forget_below(slot);
         self.next = self.next.max(slot);
         self.proposed.forget_below(slot);
         self.check_invariants();
+        self.next < self.serves_from
     }
 
     // ANCHOR: recovered

@@ -97,9 +97,9 @@ impl Sweep {
         if self.history.is_some() && !["kv", "cas"].contains(&self.protocol.as_str()) {
             return Err("--history needs clients: use it with --protocol kv or --protocol cas".to_owned());
         }
-        if 0 < self.spare && !["multi", "raft", "kv"].contains(&self.protocol.as_str()) {
+        if 0 < self.spare && !["multi", "raft", "kv", "etcd"].contains(&self.protocol.as_str()) {
             return Err(
-                "only the members of a log with a leader can change: use --protocol multi, raft or kv".to_owned()
+                "only the members of a log with a leader can change: use --protocol multi, raft, kv or etcd".to_owned()
             );
         }
         if 0 < self.spare && self.trace.is_some() {
@@ -120,7 +120,8 @@ fn protocols() -> PossibleValuesParser {
     let entries = ENTRIES.iter().filter(|entry| entry.purpose != Purpose::LogWithoutLeader);
     let names = entries.map(|entry| PossibleValue::new(entry.name).help(entry.about));
     let store = PossibleValue::new("kv").help("A key-value store on Multi-Paxos, and its clients");
-    PossibleValuesParser::new(names.chain([store]).collect::<Vec<_>>())
+    let etcd = PossibleValue::new("etcd").help("The coordination service, and clients with watches and leases");
+    PossibleValuesParser::new(names.chain([store, etcd]).collect::<Vec<_>>())
 }
 
 /// Kinds of faults, with the names that the command line uses.

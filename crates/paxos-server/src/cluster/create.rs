@@ -70,7 +70,11 @@ impl LocalCluster {
     }
 
     /// Creates a cluster like [`create`](Self::create), for the state machine with this name.
-    pub(super) fn create_for(
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`create`](Self::create).
+    pub fn create_for(
         machine: Option<&str>,
         directory: &Path,
         protocol: Protocol,

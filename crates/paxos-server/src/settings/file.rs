@@ -19,7 +19,7 @@ use crate::{
 /// The options of a file. Texts have the same form as on the command line.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub(super) struct Written {
+pub(crate) struct Written {
     pub(super) protocol: Option<Protocol>,
     pub(super) id: Option<WrittenId>,
     #[serde(default)]
@@ -39,7 +39,11 @@ pub(super) struct Written {
     pub(super) thrifty: bool,
     #[serde(default)]
     pub(super) leases: bool,
-    pub(super) machine: Option<String>,
+    pub(crate) machine: Option<String>,
+    pub(crate) clients: Option<String>,
+    pub(super) advertise: Option<String>,
+    #[serde(default)]
+    pub(crate) keep_history: bool,
     /// `roll.rs` reads this option and the next one.
     #[serde(rename = "first-members")]
     _first_members: Option<IgnoredAny>,
@@ -93,7 +97,7 @@ pub(super) fn members(
 }
 
 /// Reads a configuration file. If it describes a local cluster, the options of `paxos cluster` are in a second file.
-pub(super) fn read(file: &Path) -> Result<Written, String> {
+pub(crate) fn read(file: &Path) -> Result<Written, String> {
     let text = read_file(file, MAX_TEXT).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
     let written: Written = toml::from_str(&text)
         .map_err(|error| format!("{} is not a valid configuration file: {error}", file.display()))?;
@@ -105,6 +109,8 @@ pub(super) fn read(file: &Path) -> Result<Written, String> {
     Ok(Written {
         thrifty: options.thrifty || written.thrifty,
         leases: options.leases || written.leases,
+        keep_history: options.keep_history || written.keep_history,
+        clients: options.clients.or(written.clients),
         metrics: options.metrics.or(written.metrics),
         heartbeat: options.heartbeat.or(written.heartbeat),
         election: options.election.or(written.election),

@@ -168,8 +168,8 @@ impl<S: Swept, F: Fn(u8) -> S> Search<'_, F> {
         smaller: Option<&Smaller<ChoiceOf<S::Process>>>,
     ) -> anyhow::Result<Option<String>> {
         let Self { flags, seed, .. } = *self;
-        if flags.protocol == "kv" && flags.mutant.is_some() {
-            return Ok(None); // a mutant's script cannot express the requests of its clients
+        if (flags.protocol == "kv" && flags.mutant.is_some()) || flags.protocol == "etcd" {
+            return Ok(None); // a script cannot express the requests of these clients
         }
         let Failing { nodes, conditions, run, again } = failing;
         let system = (self.system)(*nodes);

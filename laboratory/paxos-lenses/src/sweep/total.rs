@@ -7,7 +7,7 @@ use std::{
 };
 
 use paxos_judge::{Call, write_history};
-use paxos_models::simulated::{BasicLoad, CasLoad, KvLoad, MultiLoad, Tally};
+use paxos_models::simulated::{BasicLoad, CasLoad, CoordinationLoad, KvLoad, MultiLoad, Tally};
 use paxos_process::NodeSet;
 use paxos_quick::flags::sweep::Sweep;
 use paxos_sim::{
@@ -56,6 +56,16 @@ impl ClientResults for CasLoad {
 
     fn calls(&self) -> Vec<Call> {
         self.history()
+    }
+}
+
+impl ClientResults for CoordinationLoad {
+    fn changes(&self) -> u64 {
+        self.changes()
+    }
+
+    fn tally(&self) -> Vec<(&'static str, u64)> {
+        self.tally()
     }
 }
 

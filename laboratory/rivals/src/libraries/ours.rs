@@ -11,7 +11,7 @@
 //!   its own vote, and the followers write at the same time as the leader. These messages are not counted.
 //! - Timers are ignored until the last command. After that, a heartbeat reports the chosen slots to the followers.
 
-use std::{convert::Infallible, mem::take};
+use std::convert::Infallible;
 
 use bytes::Bytes;
 use paxos_messages::multi::{Entry, Output, Request, Timer};
@@ -85,8 +85,10 @@ impl<L: Log> Node for Ours<L> {
 
     fn carry_out(&mut self, net: &mut impl Net<L::Message>, application: &mut Application) {
         let Self { id, library, leads, out, own, disk } = self;
-        let events = take(own).into_iter().map(|message| Event::Receive { from: *id, message });
-        let Ok(()) = turn(library, events, out, &mut Around { id: *id, leads, own, disk, net, application });
+        if !own.is_empty() {
+            own.drain(..).for_each(|message| library.step(Event::Receive { from: *id, message }, out));
+        }
+        let Ok(()) = turn(library, [], out, &mut Around { id: *id, leads, own, disk, net, application });
     }
 
     fn has_more(&self) -> bool {
@@ -112,6 +114,9 @@ impl<L: Log, N: Net<L::Message>> Environment<L> for Around<'_, L::Message, N> {
     type Error = Infallible;
 
     fn send(&mut self, messages: &mut Vec<Outgoing<L::Message>>) {
+        if messages.is_empty() {
+            return;
+        }
         for Outgoing { to, message } in messages.drain(..) {
             if to.contains(self.id) {
                 self.own.push(message.clone());
@@ -137,7 +142,8 @@ impl<L: Log, N: Net<L::Message>> Environment<L> for Around<'_, L::Message, N> {
     }
 
     fn append(&mut self, records: &mut Vec<L::Record>) -> Result<(), Infallible> {
-        records.drain(..).for_each(|record| self.disk.append(&record));
+        records.iter().for_each(|record| self.disk.append(record));
+        records.clear();
         Ok(())
     }
 

@@ -1,0 +1,205 @@
+//! The requests to a node, and their answers. A request that changes the store is also the command in the log.
+
+use alloc::{vec, vec::Vec};
+
+use paxos_kv::{Ask, Found, Query, Reply};
+use prost::Message as _;
+
+use crate::{
+    Error,
+    api::{
+        AlarmRequest, CompactionRequest, DeleteRangeRequest, Empty, HashKvRequest, Id, KeyValue, LeaseGrantRequest,
+        LeaseStatus, LeaseTimeToLiveRequest, Member, Operation, PutRequest, RangeRequest, TxnRequest, WatchRequest,
+        WatchResponse, choice, contains,
+    },
+    messages,
+};
+
+messages! {
+    /// A request to a node.
+    Request {
+        call: Option<Call> = [oneof = "Call", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22"],
+        /// A number that no other request to any node has, also after a restart. Count from a random number.
+        id: u64 = [fixed64, tag = "100"],
+        /// Refuse the request if the node has not had a leader for a second.
+        needs_leader: bool = [bool],
+    }
+    /// A request in the stream of watches with this number.
+    Stream { stream: u64 = [uint64], request: Option<WatchRequest> = [message] }
+    /// The next responses of a stream of watches. There may be none.
+    Events { responses: Vec<WatchResponse> = [message, repeated, tag = "2"] }
+    /// A part of a backup, for a new store. All parts have the revision of the backup.
+    Load {
+        revision: i64 = [int64],
+        leases: Vec<LeaseStatus> = [message, repeated],
+        kvs: Vec<KeyValue> = [message, repeated],
+    }
+    /// The ballot of a leader.
+    Lead { round: u64 = [uint64], node: u32 = [uint32] }
+    /// The decision of a leader that a lease has ended.
+    Expire {
+        leader: Option<Lead> = [message],
+        id: i64 = [int64],
+        /// See [`Lease::number`](crate::Lease::number).
+        number: u64 = [uint64],
+    }
+    /// Frees a part of the memory of the changes before this revision.
+    Free { revision: i64 = [int64] }
+}
+
+choice! {
+    /// What a request asks for. Most answers are the responses of etcd with the same name.
+    Call {
+        /// The answer can be the first page of a long range: see [`RangeRequest::join`].
+        Range(RangeRequest) = "1",
+        Put(PutRequest) = "2",
+        Delete(DeleteRangeRequest) = "3",
+        Txn(TxnRequest) = "4",
+        Compact(CompactionRequest) = "5",
+        Grant(LeaseGrantRequest) = "6",
+        Revoke(Id) = "7",
+        KeepAlive(Id) = "8",
+        TimeToLive(LeaseTimeToLiveRequest) = "9",
+        /// The leases that this node knows. It asks no other node.
+        Leases(Empty) = "10",
+        /// Creates or cancels a watch, or asks for progress. The first request opens the stream.
+        Watch(Stream) = "11",
+        /// Waits for the next [`Events`] of an open stream. A stream has one such request at a time.
+        Poll(Stream) = "12",
+        /// Ends a stream and its watches.
+        Close(Stream) = "13",
+        Status(Empty) = "14",
+        Hash(HashKvRequest) = "15",
+        /// Stores the addresses at which a member serves clients. Without addresses, it stores whether the member should
+        /// stay a learner.
+        Publish(Member) = "16",
+        /// Lists what was published.
+        Published(Empty) = "17",
+        Load(Load) = "18",
+        /// Only from a leader: it measures the time of the leases from now on.
+        Lead(Lead) = "19",
+        /// Only from a leader.
+        Expire(Expire) = "20",
+        /// Only from a leader.
+        Free(Free) = "21",
+        /// While a client has raised the alarm `NO_SPACE`, the store counts as full.
+        Alarm(AlarmRequest) = "22",
+    }
+}
+
+/// An encoded response, or the reason why there is none.
+pub type Answer = Result<Vec<u8>, Error>;
+
+impl Request {
+    /// Creates a request. See [`id`](Self::id).
+    #[must_use]
+    pub const fn new(id: u64, call: Call) -> Self {
+        Self { call: Some(call), id, needs_leader: false }
+    }
+
+    /// This request in the form that a [`Member`](crate::Member) receives. [`decode`] reads the reply.
+    #[must_use]
+    pub fn ask(&self) -> Ask {
+        Ask::ReadStale(Query::Custom { query: self.encode_to_vec().into() })
+    }
+
+    /// Decodes a request, and checks everything that does not depend on the store.
+    pub(crate) fn checked(bytes: &[u8]) -> Result<Self, Error> {
+        let request = Self::decode(bytes).map_err(|_| Error::Unreadable)?;
+        let call = request.call.as_ref().ok_or(Error::Unreadable)?;
+        // A version in a backup is a few bytes longer than the request that has written it.
+        if if matches!(call, Call::Load(_)) { MAX_COMMAND } else { MAX_REQUEST } < bytes.len() {
+            return Err(Error::TooLarge);
+        }
+        match call {
+            Call::Range(RangeRequest { key, .. }) | Call::Delete(DeleteRangeRequest { key, .. }) => check_key(key)?,
+            Call::Put(put) => check_put(put)?,
+            Call::Txn(txn) => drop(check_txn(txn, MAX_OPERATIONS)?),
+            _ => {}
+        }
+        Ok(request)
+    }
+}
+
+/// The reply with which a node gives this answer: the response after a zero, or the number of the error.
+pub(crate) fn encode(answer: Answer) -> Found {
+    let bytes = answer.map_or_else(|error| vec![error as u8 + 1], |response| [&[0], &response[..]].concat());
+    Found::Value(Some(bytes.into()))
+}
+
+/// Reads the reply to [`Request::ask`].
+///
+/// # Errors
+///
+/// If the node has refused the request, or if the reply is not a `T`.
+pub fn decode<T: prost::Message + Default>(reply: &Reply) -> Result<T, Error> {
+    let Reply::Found(Found::Value(Some(bytes))) = reply else { return Err(Error::Unreadable) };
+    match bytes.as_slice() {
+        [0, response @ ..] => T::decode(response).map_err(|_| Error::Unreadable),
+        [error] => Err(Error::at(error - 1).unwrap_or(Error::Unreadable)),
+        _ => Err(Error::Unreadable),
+    }
+}
+
+const fn check_key(key: &[u8]) -> Result<(), Error> {
+    if key.is_empty() { Err(Error::EmptyKey) } else { Ok(()) }
+}
+
+fn check_put(put: &PutRequest) -> Result<(), Error> {
+    check_key(&put.key)?;
+    if put.ignore_value && !put.value.is_empty() {
+        return Err(Error::ValueProvided);
+    }
+    if put.ignore_lease && put.lease != 0 { Err(Error::LeaseProvided) } else { Ok(()) }
+}
+
+/// Checks a transaction whose lists may have `room` elements each. Returns the puts and deletions that it may run.
+///
+/// A revision has one version of each key. So a key may be put only once, and not also be deleted. This does not concern
+/// the two branches of a transaction, because only one of them runs.
+fn check_txn(txn: &TxnRequest, room: usize) -> Result<Vec<&Operation>, Error> {
+    let longest = txn.compare.len().max(txn.success.len()).max(txn.failure.len());
+    let room = room.checked_sub(longest).ok_or(Error::TooManyOperations)?;
+    txn.compare.iter().try_for_each(|compare| check_key(&compare.key))?;
+    let mut all: Vec<&Operation> = Vec::new();
+    for branch in [&txn.success, &txn.failure] {
+        let before = all.len();
+        for operation in branch {
+            let operation = operation.request.as_ref().ok_or(Error::KeyNotFound)?;
+            let writes = match operation {
+                Operation::Range(range) => check_key(&range.key).map(|()| Vec::new()),
+                Operation::Put(put) => check_put(put).map(|()| vec![operation]),
+                Operation::Delete(delete) => check_key(&delete.key).map(|()| vec![operation]),
+                Operation::Txn(inner) => check_txn(inner, room),
+            }?;
+            if MAX_WRITES < all.len() + writes.len() {
+                return Err(Error::TooManyOperations);
+            }
+            if writes.iter().any(|write| all[before..].iter().any(|earlier| conflict(write, earlier))) {
+                return Err(Error::DuplicateKey);
+            }
+            all.extend(writes);
+        }
+    }
+    Ok(all)
+}
+
+fn conflict(one: &Operation, other: &Operation) -> bool {
+    match (one, other) {
+        (Operation::Put(one), Operation::Put(other)) => one.key == other.key,
+        (Operation::Put(put), Operation::Delete(delete)) | (Operation::Delete(delete), Operation::Put(put)) => {
+            contains(&delete.key, &delete.range_end, &put.key)
+        }
+        _ => false,
+    }
+}
+
+/// The maximum length of a request in bytes. Nodes exchange frames of 1 MiB, which also contain ballots and slots.
+pub const MAX_REQUEST: usize = (1 << 20) - 4_096;
+/// The maximum length of a command in the log.
+pub(crate) const MAX_COMMAND: usize = MAX_REQUEST + 1_024;
+/// The maximum number of conditions in a transaction, and of operations in each branch. The transactions inside it have
+/// the rest of this number.
+pub const MAX_OPERATIONS: usize = 128;
+/// The maximum number of puts and deletions in a transaction, with all transactions inside it. Each is compared with all others.
+const MAX_WRITES: usize = 2_048;

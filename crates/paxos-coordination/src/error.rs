@@ -1,0 +1,63 @@
+//! The reasons for a refusal. Clients recognise them by their texts, so these are the texts of etcd.
+
+use core::fmt;
+
+macro_rules! errors {
+    ($($name:ident = $code:ident $text:literal,)+) => {
+        /// Why a request has no result. After [`TimedOut`](Self::TimedOut), a write may still be executed. After any other
+        /// error, it never is.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum Error { $(#[doc = $text] $name),+ }
+
+        const ALL: &[(Error, i32, &str)] = &[$((Error::$name, $code, $text)),+];
+    };
+}
+
+// The log contains the position of an error in this list, so a new one belongs at the end.
+errors! {
+    EmptyKey = INVALID_ARGUMENT "key is not provided",
+    KeyNotFound = INVALID_ARGUMENT "key not found",
+    ValueProvided = INVALID_ARGUMENT "value is provided",
+    LeaseProvided = INVALID_ARGUMENT "lease is provided",
+    TooManyOperations = INVALID_ARGUMENT "too many operations in txn request",
+    DuplicateKey = INVALID_ARGUMENT "duplicate key given in txn request",
+    TooLarge = INVALID_ARGUMENT "request is too large",
+    Unreadable = INVALID_ARGUMENT "unknown request",
+    Compacted = OUT_OF_RANGE "mvcc: required revision has been compacted",
+    FutureRevision = OUT_OF_RANGE "mvcc: required revision is a future revision",
+    TtlTooLarge = OUT_OF_RANGE "too large lease TTL",
+    LeaseNotFound = NOT_FOUND "requested lease not found",
+    LeaseExists = FAILED_PRECONDITION "lease already exists",
+    NotEmpty = FAILED_PRECONDITION "the store has been written to",
+    NoSpace = RESOURCE_EXHAUSTED "mvcc: database space exceeded",
+    TooManyRequests = RESOURCE_EXHAUSTED "too many requests",
+    NoLeader = UNAVAILABLE "no leader",
+    TimedOut = UNAVAILABLE "request timed out",
+}
+
+impl Error {
+    /// The status code of gRPC.
+    #[must_use]
+    pub const fn code(self) -> i32 {
+        ALL[self as usize].1
+    }
+
+    pub(crate) fn at(position: u8) -> Option<Self> {
+        ALL.get(usize::from(position)).map(|(error, ..)| *error)
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "etcdserver: {}", ALL[*self as usize].2)
+    }
+}
+
+impl core::error::Error for Error {}
+
+const INVALID_ARGUMENT: i32 = 3;
+const NOT_FOUND: i32 = 5;
+const RESOURCE_EXHAUSTED: i32 = 8;
+const FAILED_PRECONDITION: i32 = 9;
+const OUT_OF_RANGE: i32 = 11;
+const UNAVAILABLE: i32 = 14;

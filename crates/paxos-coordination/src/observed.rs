@@ -1,0 +1,97 @@
+//! Shows a member to the checkers and to the node program. All facts are those of its service.
+
+use alloc::{string::String, vec::Vec};
+
+use paxos_kv::{Batch, Output, Request, Service};
+use paxos_messages::{Fact, Memory, Observed, Phase, Slot, multi::Entry};
+use paxos_multi::Replica;
+
+use crate::{Hosted, Member, Message};
+
+type Inner<S> = Service<Replica<Batch>, S>;
+
+/// The nodes make their own commands from the requests of clients. So do not check the invariant `Validity`.
+impl<S: Hosted> Observed for Member<S> {
+    type Decree = Entry<Batch>;
+
+    fn said(&self, message: &Message) -> Option<Fact<Self::Decree>> {
+        if let Message::Log(message) = message { self.service.said(message) } else { None }
+    }
+
+    fn told(&self, output: &Output) -> Option<Fact<Self::Decree>> {
+        self.service.told(output)
+    }
+
+    fn wanted(request: &Request) -> Option<Self::Decree> {
+        Inner::<S>::wanted(request)
+    }
+
+    fn unasked() -> Vec<Self::Decree> {
+        Inner::<S>::unasked()
+    }
+
+    fn without_memory(&self, life: u64) -> Option<Self> {
+        Some(Self::around(self.service.without_memory(life)?, self.service.part().keeps_history))
+    }
+
+    fn first_members(&self) -> Option<String> {
+        self.service.first_members()
+    }
+
+    fn change_of_members(&self, value: &Self::Decree) -> Option<String> {
+        self.service.change_of_members(value)
+    }
+
+    fn memory(&self) -> Memory<Self::Decree> {
+        self.service.memory()
+    }
+
+    fn memory_of(&self, first: Slot, last: Slot) -> Memory<Self::Decree> {
+        self.service.memory_of(first, last)
+    }
+
+    fn is_searched(timer: Self::Timer) -> bool {
+        Inner::<S>::is_searched(timer)
+    }
+
+    fn phase(message: &Message) -> Phase {
+        match message {
+            Message::Log(message) => Inner::<S>::phase(message),
+            Message::Ask(..) => Phase::Decide,
+            Message::Reply(..) => Phase::Learn,
+        }
+    }
+}
+
+#[cfg(feature = "catalogue")]
+mod catalogue {
+    use paxos_catalogue::{StoreNode, Subject};
+    use paxos_kv::members::{Configuration, Report};
+    use paxos_messages::multi::SnapshotPart;
+
+    use super::{Hosted, Inner, Member, Message, Slot, String};
+
+    impl<S: Hosted> Subject for Member<S> {}
+
+    impl<S: Hosted> StoreNode for Member<S> {
+        fn about(message: &Message) -> (Option<String>, Option<Slot>) {
+            if let Message::Log(message) = message { Inner::<S>::about(message) } else { (None, None) }
+        }
+
+        fn recovers(record: &Self::Record) -> Option<bool> {
+            Inner::<S>::recovers(record)
+        }
+
+        fn part(record: &Self::Record) -> Option<&SnapshotPart> {
+            <Inner<S> as StoreNode>::part(record)
+        }
+
+        fn configuration(&self) -> Option<&Configuration> {
+            self.service.configuration()
+        }
+
+        fn report(&self) -> Option<Report> {
+            self.service.report()
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! The store as bytes, in a snapshot of `paxos-kv`. It is a sequence of [`Saved`] messages, each after its length:
+//!
+//! 1. the numbers of the store, and the published members,
+//! 2. the leases,
+//! 3. the versions whose changes were freed: first the current ones, then the past ones,
+//! 4. the changes, in order. They are recorded again when the store is restored.
+
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+
+use prost::{Message, bytes::Bytes, encoding::message};
+
+use crate::{
+    Lead, Lease, Store,
+    api::{KeyValue, Member},
+    history::{OVERHEAD, Version, size},
+    messages,
+};
+
+messages! {
+    /// A part of the store. It has one of these fields.
+    Saved { version: Option<KeyValue> = [message], lease: Option<SavedLease> = [message], head: Option<Head> = [message] }
+    /// A lease with its ID.
+    SavedLease { id: i64 = [int64], ttl: i64 = [int64], number: u64 = [uint64] }
+    /// The small fields of the store. `hash` is that of the freed changes.
+    Head {
+        revision: i64 = [int64],
+        compacted: i64 = [int64],
+        freed: i64 = [int64],
+        hash: u64 = [fixed64],
+        grants: u64 = [uint64],
+        leader: Option<Lead> = [message],
+        published: Vec<Member> = [message, repeated],
+        alarms: Vec<u64> = [uint64, repeated],
+    }
+}
+
+/// A snapshot that is being written: the store at its beginning, and what comes next.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Saving(Store, Next);
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum Next {
+    Head,
+    Lease(i64),
+    Current(Bytes),
+    Past((Bytes, Reverse<i64>)),
+    Change((i64, u32)),
+    End,
+}
+
+impl Saving {
+    pub(crate) fn new(store: &Store) -> Self {
+        Self(store.clone(), Next::Head) // the clone shares nearly all memory
+    }
+
+    /// Appends about `budget` bytes. Returns whether the snapshot is complete.
+    pub(crate) fn write(&mut self, out: &mut Vec<u8>, mut budget: usize) -> bool {
+        let Self(store, next) = self;
+        let history = &store.history;
+        let base = |version: &Version, out: &mut Vec<u8>| match version.mod_revision < history.freed {
+            true => put_version(version, out),
+            false => SKIPPED,
+        };
+        while 0 < budget && *next != Next::End {
+            *next = match &*next {
+                Next::Head => {
+                    put(Saved { head: Some(store.head()), ..Saved::default() }, out);
+                    Next::Lease(i64::MIN)
+                }
+                Next::Lease(id) => {
+                    let lease = |&id: &i64, &Lease { ttl, number }: &Lease| {
+                        put(Saved { lease: Some(SavedLease { id, ttl, number }), ..Saved::default() }, out);
+                        OVERHEAD
+                    };
+                    each(store.leases.from(id), &mut budget, lease).map_or(Next::Current(Bytes::new()), Next::Lease)
+                }
+                Next::Current(key) => each(history.current.from(key), &mut budget, |_, version| base(version, out))
+                    .map_or(Next::Past((Bytes::new(), Reverse(i64::MAX))), Next::Current),
+                Next::Past(key) => each(history.past.from(key), &mut budget, |_, version| base(version, out))
+                    .map_or(Next::Change((0, 0)), Next::Past),
+                Next::Change(stamp) => {
+                    each(history.changes.from(stamp), &mut budget, |_, (new, _)| put_version(new, out))
+                        .map_or(Next::End, Next::Change)
+                }
+                Next::End => Next::End,
+            };
+        }
+        *next == Next::End
+    }
+}
+
+impl Store {
+    fn head(&self) -> Head {
+        Head {
+            revision: self.revision,
+            compacted: self.compacted,
+            freed: self.history.freed,
+            hash: self.history.hash_before(0),
+            grants: self.grants,
+            leader: Some(self.leader.clone()),
+            published: self.published.values().cloned().collect(),
+            alarms: self.alarms.iter().copied().collect(),
+        }
+    }
+
+    /// Returns `None` if the bytes are not a saved store.
+    pub(crate) fn from_saved(mut bytes: &[u8]) -> Option<Self> {
+        let Head { revision, compacted, freed, hash, grants, leader, published, alarms } =
+            Saved::decode_length_delimited(&mut bytes).ok()?.head?;
+        let published = published.into_iter().map(|member| (member.id, member)).collect();
+        let mut store = Self { revision, compacted, grants, leader: leader?, published, ..Self::default() };
+        (store.history.freed, store.history.hash, store.alarms) = (freed, hash, alarms.into_iter().collect());
+        while !bytes.is_empty() {
+            match Saved::decode_length_delimited(&mut bytes).ok()? {
+                Saved { lease: Some(SavedLease { id, ttl, number }), .. } => {
+                    store.leases.insert(id, Lease { ttl, number });
+                }
+                Saved { version: Some(version), .. } if version.mod_revision < freed => {
+                    store.history.insert(version.into());
+                }
+                Saved { version, .. } => drop(store.history.record(version?)),
+            }
+        }
+        Some(store)
+    }
+}
+
+/// Calls `write`, which returns its cost, for each entry until the budget is used up. Returns the next key then.
+fn each<'a, K: Clone + 'a, V: 'a>(
+    entries: impl Iterator<Item = (&'a K, &'a V)>,
+    budget: &mut usize,
+    mut write: impl FnMut(&K, &V) -> usize,
+) -> Option<K> {
+    for (key, value) in entries {
+        if *budget == 0 {
+            return Some(key.clone());
+        }
+        *budget = budget.saturating_sub(write(key, value));
+    }
+    None
+}
+
+fn put(saved: Saved, out: &mut Vec<u8>) {
+    saved.encode_length_delimited(out).expect("a vector has room");
+}
+
+/// Writes a [`Saved`] with this version, without a copy of it.
+fn put_version(version: &KeyValue, out: &mut Vec<u8>) -> usize {
+    prost::encode_length_delimiter(message::encoded_len(1, version), out).expect("a vector has room");
+    message::encode(1, version, out);
+    size(version)
+}
+
+/// The cost of looking at a version that is written later, with its change.
+const SKIPPED: usize = 64;

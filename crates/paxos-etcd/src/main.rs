@@ -1,0 +1,55 @@
+//! A node of the coordination service, with the gRPC API of etcd. `paxos etcd` starts this program for each node.
+//!
+//! `paxos-coordination` has all rules, and `paxos-server` runs them as a node. This program only translates. To read it,
+//! take the files in this order:
+//!
+//! 1. `grpc.rs` is the server, and `routes.rs` has the list of all calls. `authority.rs` mends a header of etcdctl.
+//! 2. `node.rs` passes a request to the process of the node.
+//! 3. `streams.rs` has the streams of watches and of renewals.
+//! 4. `queue.rs` builds locks and elections from keys, leases and watches, as a client could.
+//! 5. `members.rs` lists and changes the members, and `backup.rs` saves and restores all keys.
+
+use std::process::ExitCode;
+
+use clap::Parser;
+use paxos_coordination::Member;
+use paxos_multi::Replica;
+use paxos_server::{ending, etcd::Command, lines::on_stderr, logging};
+
+mod authority;
+mod backup;
+mod grpc;
+mod members;
+mod node;
+mod queue;
+mod routes;
+mod streams;
+
+/// A node of a coordination service on Multi-Paxos, for etcdctl and the clients of etcd
+#[derive(Parser)]
+#[command(version, max_term_width = 100)]
+struct Program {
+    #[command(subcommand)]
+    command: Command,
+}
+
+fn main() -> ExitCode {
+    let ended = match Program::try_parse().unwrap_or_else(|error| logging::refuse(&error)).command {
+        Command::Node(node) => {
+            ending::collect_orphans();
+            node.run(
+                |id, quorums, options, keeps_history| -> Member {
+                    let replica =
+                        Replica::new(id, quorums, options.log).thrifty(options.thrifty).leased(options.leases);
+                    Member::new(replica, options.store, keeps_history)
+                },
+                grpc::start,
+            )
+        }
+        Command::Restore { file, cluster } => backup::restore(&file, &cluster),
+    };
+    ended.unwrap_or_else(|error| {
+        on_stderr(format_args!("error: {error:#}"));
+        ExitCode::from(4)
+    })
+}

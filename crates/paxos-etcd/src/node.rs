@@ -1,0 +1,204 @@
+//! The way from a call of gRPC to the process of the node, and back.
+
+use std::{
+    hash::{BuildHasher as _, RandomState},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use paxos_coordination::{
+    Call, Error, Events, MAX_REQUEST, Request, Stream,
+    api::{
+        CompactionRequest, Done, Empty, Header, RangeRequest, RangeResponse, ResponseHeader, StatusResponse, Watch,
+        WatchRequest,
+    },
+    decode,
+};
+use paxos_kv::{Ask, Fold, Reply};
+use paxos_node::AskError;
+use paxos_server::etcd::Running;
+use prost::{Message, bytes::Bytes};
+use tokio::{sync::mpsc, time::sleep};
+use tonic::{Code, Status};
+
+/// What all calls share.
+pub(crate) struct Shared {
+    pub(crate) running: Running,
+    cluster_id: u64,
+    /// The ID of the next request or stream. It begins at a random number, so no other node or start uses the same.
+    next: AtomicU64,
+    has_caught_up: AtomicBool,
+}
+
+impl Shared {
+    pub(crate) fn new(running: Running) -> Self {
+        let cluster_id = Fold::new().bytes(running.cluster.as_bytes()).finish();
+        let next = AtomicU64::new(RandomState::new().hash_one(running.id));
+        Self { running, cluster_id, next, has_caught_up: AtomicBool::new(false) }
+    }
+}
+
+/// The node, for one call.
+#[derive(Clone)]
+pub(crate) struct Node {
+    pub(crate) shared: Arc<Shared>,
+    /// Whether the client prefers an error to waiting for a leader.
+    needs_leader: bool,
+}
+
+impl Node {
+    pub(crate) const fn new(shared: Arc<Shared>, needs_leader: bool) -> Self {
+        Self { shared, needs_leader }
+    }
+
+    /// Sends a request at once, and returns a future with the reply.
+    pub(crate) fn ask(&self, ask: Ask) -> impl Future<Output = Result<Reply, Status>> + use<> {
+        let asked = (self.shared.running.ask)(ask).map_err(|error| match error {
+            AskError::Busy => status(Error::TooManyRequests),
+            AskError::TooLong | AskError::Unwritable(_) => status(Error::TooLarge),
+        });
+        async { asked?.await.map_err(|_| Status::unavailable("etcdserver: server stopped")) }
+    }
+
+    /// Sends a request at once, and returns a future with its response. The header lacks the IDs: see [`sign`](Self::sign).
+    pub(crate) fn call<T: Message + Default>(&self, call: Call) -> impl Future<Output = Result<T, Status>> + use<T> {
+        let request = Request { needs_leader: self.needs_leader, ..Request::new(self.next_id(), call) };
+        let reply = self.ask(request.ask());
+        async { decode(&reply.await?).map_err(status) }
+    }
+
+    /// Adds the IDs of the cluster and of this member to a header.
+    pub(crate) fn sign(&self, header: &mut Header) {
+        let (cluster_id, member_id) = (self.shared.cluster_id, self.shared.running.id.0.into());
+        *header = Some(ResponseHeader { cluster_id, member_id, ..header.take().unwrap_or_default() });
+    }
+
+    pub(crate) async fn status(&self) -> Result<StatusResponse, Status> {
+        self.call(Call::Status(Empty {})).await
+    }
+
+    /// Like [`call`](Self::call), but waits while the node is busy. Clients give up a stream for ever after such an error.
+    pub(crate) fn insist<T: Message + Default>(&self, call: Call) -> impl Future<Output = Result<T, Status>> + use<T> {
+        let (node, mut attempt) = (self.clone(), self.call(call.clone()));
+        async move {
+            for _ in 0..LOOKS {
+                match attempt.await {
+                    Err(status) if status.code() == Code::ResourceExhausted => sleep(PAUSE).await,
+                    answer => return answer,
+                }
+                attempt = node.call(call.clone());
+            }
+            Err(status(Error::TimedOut))
+        }
+    }
+
+    /// Waits until this node has applied everything that was answered before this call.
+    pub(crate) async fn catch_up(&self) -> Result<(), Status> {
+        let read = RangeRequest { key: Bytes::from_static(&[0]), count_only: true, ..Default::default() };
+        self.insist::<Done>(Call::Range(read)).await?;
+        self.shared.has_caught_up.store(true, Relaxed);
+        Ok(())
+    }
+
+    /// A node that has just started can be far behind. A new watch would then report old changes.
+    pub(crate) async fn caught_up_once(&self) -> Result<(), Status> {
+        if self.shared.has_caught_up.load(Relaxed) { Ok(()) } else { Box::pin(self.catch_up()).await }
+    }
+
+    /// Reads all pages of a range. They are from one revision. If it was the current one, and is compacted between two
+    /// pages, begins again.
+    pub(crate) async fn range(&self, request: &RangeRequest) -> Result<RangeResponse, Status> {
+        'again: for _ in 0..ATTEMPTS {
+            let mut response = self.call(Call::Range(request.clone())).await?;
+            while let Some(next) = request.after(&response) {
+                match self.call(Call::Range(next)).await {
+                    Err(status) if status.code() == Code::OutOfRange && request.revision <= 0 => continue 'again,
+                    page => request.join(&mut response, page?),
+                }
+            }
+            request.finish(&mut response);
+            return Ok(response);
+        }
+        Err(status(Error::TimedOut))
+    }
+
+    /// With `physical`, also waits until the memory is free.
+    pub(crate) async fn compact(&self, request: CompactionRequest) -> Result<Done, Status> {
+        let done = self.call(Call::Compact(request.clone())).await?;
+        for _ in 0..LOOKS {
+            if !request.physical || request.revision <= self.status().await?.freed {
+                return Ok(done);
+            }
+            sleep(PAUSE).await;
+        }
+        Err(status(Error::TimedOut))
+    }
+
+    /// Opens a stream of watches.
+    pub(crate) async fn watches(&self) -> Result<Watches, Status> {
+        let watches = Watches { node: self.clone(), stream: self.next_id() };
+        watches.request(None).await?;
+        Ok(watches)
+    }
+
+    fn next_id(&self) -> u64 {
+        self.shared.next.fetch_add(1, Relaxed)
+    }
+}
+
+/// A stream of watches in the process. Dropping it ends them.
+pub(crate) struct Watches {
+    node: Node,
+    stream: u64,
+}
+
+impl Watches {
+    pub(crate) async fn request(&self, request: Option<Watch>) -> Result<(), Status> {
+        let call = Call::Watch(Stream { stream: self.stream, request: Some(WatchRequest { request }) });
+        self.node.insist::<Empty>(call).await.map(drop)
+    }
+
+    /// Waits for the next responses. If the future is dropped, they are lost.
+    pub(crate) fn next(&self) -> impl Future<Output = Result<Events, Status>> + use<> {
+        self.node.insist(Call::Poll(Stream { stream: self.stream, request: None }))
+    }
+}
+
+impl Drop for Watches {
+    fn drop(&mut self) {
+        let node = Node::new(Arc::clone(&self.node.shared), false);
+        let close = Call::Close(Stream { stream: self.stream, request: None });
+        // Without a runtime, the node has stopped.
+        let _ = tokio::runtime::Handle::try_current().map(|runtime| runtime.spawn(node.insist::<Empty>(close)));
+    }
+}
+
+/// The responses of a stream. Sending waits while the client does not read.
+pub(crate) struct Responses(pub(crate) mpsc::Sender<Result<Bytes, Status>>);
+
+impl Responses {
+    pub(crate) async fn send(&self, response: &impl Message) -> Result<(), Status> {
+        self.0.send(Ok(response.encode_to_vec().into())).await.map_err(|_| Status::cancelled("the client has gone"))
+    }
+}
+
+/// Decodes the request of a client.
+pub(crate) fn read<T: Message + Default>(bytes: Bytes) -> Result<T, Status> {
+    if MAX_REQUEST < bytes.len() {
+        return Err(status(Error::TooLarge));
+    }
+    T::decode(bytes).map_err(|error| Status::invalid_argument(format!("cannot read the request: {error}")))
+}
+
+pub(crate) fn status(error: Error) -> Status {
+    Status::new(Code::from_i32(error.code()), error.to_string())
+}
+
+/// The pause between two looks at the node, and how often to look: for a minute.
+pub(crate) const PAUSE: Duration = Duration::from_millis(20);
+const LOOKS: usize = 3_000;
+/// How often a node begins to read a range.
+const ATTEMPTS: usize = 10;

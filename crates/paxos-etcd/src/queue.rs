@@ -1,0 +1,191 @@
+//! Locks and elections. Both are a queue: each client writes a key below the name, with its lease, and the client with the
+//! oldest key is first. Most clients of etcd do this themselves, with the same keys, so both ways work together.
+
+use paxos_coordination::{
+    Call,
+    api::{
+        Compare, DeleteRangeRequest, Done, Header, KeyValue, LeaseGrantRequest, LeaseResponse, Operation, Outcome,
+        PutRequest, RangeRequest, TxnRequest, TxnResponse, Watch, WatchCreateRequest, compare, end_of_prefix, event,
+        sort,
+    },
+    messages,
+};
+use prost::bytes::Bytes;
+use tokio::{select, sync::oneshot};
+use tonic::Status;
+
+use crate::node::{Node, Responses};
+
+messages! {
+    /// The request for a lock, a campaign, or the leader of an election.
+    Candidate { name: Bytes = [bytes = "bytes"], lease: i64 = [int64], value: Bytes = [bytes = "bytes"] }
+    /// The key that holds a lock.
+    LockResponse { header: Header = [message], key: Bytes = [bytes = "bytes"] }
+    /// The request to give up a lock.
+    UnlockRequest { key: Bytes = [bytes = "bytes"] }
+    /// A place in a queue: its key, and the revision that has created it.
+    Place { name: Bytes = [bytes = "bytes"], key: Bytes = [bytes = "bytes"], revision: i64 = [int64], lease: i64 = [int64] }
+    /// The place of a client that is first.
+    CampaignResponse { header: Header = [message], leader: Option<Place> = [message] }
+    /// The request of a leader to change its value, or to resign.
+    LeaderRequest { leader: Option<Place> = [message], value: Bytes = [bytes = "bytes"] }
+    /// The key of the leader.
+    LeaderResponse { header: Header = [message], kv: Option<KeyValue> = [message] }
+}
+
+pub(crate) async fn lock(node: &Node, request: Candidate) -> Result<LockResponse, Status> {
+    let CampaignResponse { header, leader } = campaign(node, request).await?;
+    Ok(LockResponse { header, key: leader.unwrap_or_default().key })
+}
+
+pub(crate) async fn unlock(node: &Node, UnlockRequest { key }: UnlockRequest) -> Result<Done, Status> {
+    node.call(Call::Delete(DeleteRangeRequest { key, ..Default::default() })).await
+}
+
+/// Enters the queue, and waits until this client is first. A task of its own removes the key if the client gives up.
+pub(crate) async fn campaign(node: &Node, request: Candidate) -> Result<CampaignResponse, Status> {
+    let (node, (mut client, answer)) = (node.clone(), oneshot::channel());
+    tokio::spawn(async move {
+        let (place, is_new) = match enter(&node, request).await {
+            Ok(entered) => entered,
+            Err(status) => return drop(client.send(Err(status))),
+        };
+        let result = select! {
+            header = wait(&node, &place) => header.map(|header| CampaignResponse { header, leader: Some(place.clone()) }),
+            () = client.closed() => Err(Status::cancelled("the client has gone")),
+        };
+        if (result.is_err() | client.send(result).is_err()) && is_new {
+            // An earlier call with the same lease may hold the lock, and keeps it. If this fails, the key goes with its lease.
+            let _ = resign(&node, LeaderRequest { leader: Some(place), ..Default::default() }).await;
+        }
+    });
+    answer.await.unwrap_or_else(|_| Err(Status::unavailable("etcdserver: server stopped")))
+}
+
+pub(crate) async fn proclaim(node: &Node, LeaderRequest { leader, value }: LeaderRequest) -> Result<Done, Status> {
+    let place = leader.ok_or_else(no_place)?;
+    let put = PutRequest { key: place.key.clone(), value, lease: place.lease, ..Default::default() };
+    let response = if_created(node, &place, vec![Operation::Put(put)], Vec::new()).await?;
+    response
+        .succeeded
+        .then_some(Done { header: response.header })
+        .ok_or_else(|| Status::unknown("election: not leader"))
+}
+
+pub(crate) async fn resign(node: &Node, request: LeaderRequest) -> Result<Done, Status> {
+    let place = request.leader.ok_or_else(no_place)?;
+    let delete = DeleteRangeRequest { key: place.key.clone(), ..Default::default() };
+    Ok(Done { header: if_created(node, &place, vec![Operation::Delete(delete)], Vec::new()).await?.header })
+}
+
+pub(crate) async fn leader(node: &Node, request: Candidate) -> Result<LeaderResponse, Status> {
+    let first = first(node, &request.name, 0).await?;
+    if first.kv.is_some() { Ok(first) } else { Err(Status::unknown("election: no leader")) }
+}
+
+/// Sends each leader, and each value that it proclaims.
+pub(crate) async fn observe(node: &Node, request: Candidate, responses: &Responses) -> Result<(), Status> {
+    let (mut leaders, mut last) = (vec![first(node, &request.name, 0).await?], None);
+    let (RangeRequest { key, range_end, .. }, watches) = (oldest(&request.name), node.watches().await?);
+    let start_revision = revision(&leaders[0].header) + 1;
+    let watch = WatchCreateRequest { key, range_end, start_revision, ..Default::default() };
+    watches.request(Some(Watch::Create(watch))).await?;
+    loop {
+        for mut leader in leaders.drain(..) {
+            if leader.kv.is_some() && leader.kv != last {
+                node.sign(&mut leader.header);
+                responses.send(&leader).await?;
+                last = leader.kv;
+            }
+        }
+        for response in watches.next().await?.responses {
+            if response.canceled {
+                return Err(crate::node::status(paxos_coordination::Error::Compacted));
+            }
+            for changed in response.events.into_iter().filter_map(|event| event.kv) {
+                // After a compaction, only the current leader is known.
+                let then = first(node, &request.name, changed.mod_revision).await;
+                leaders.push(if let Ok(then) = then { then } else { first(node, &request.name, 0).await? });
+            }
+        }
+    }
+}
+
+/// Writes the key of a client, unless it is in the queue already. Also returns whether the key is new.
+async fn enter(node: &Node, Candidate { name, mut lease, value }: Candidate) -> Result<(Place, bool), Status> {
+    if lease == 0 {
+        lease = node.call::<LeaseResponse>(Call::Grant(LeaseGrantRequest { ttl: DEFAULT_TTL, id: 0 })).await?.id;
+    }
+    let key: Bytes = [&name[..], format!("/{lease:x}").as_bytes()].concat().into();
+    let mut place = Place { name, key: key.clone(), revision: 0, lease };
+    let put = Operation::Put(PutRequest { key: key.clone(), value: value.clone(), lease, ..Default::default() });
+    let get = Operation::Range(RangeRequest { key, ..Default::default() });
+    let response = if_created(node, &place, vec![put], vec![get]).await?;
+    place.revision = found(&response).map_or(revision(&response.header), |kv| kv.create_revision);
+    if found(&response).is_some_and(|kv| kv.value != value) {
+        proclaim(node, LeaderRequest { leader: Some(place.clone()), value }).await?;
+    }
+    Ok((place, response.succeeded))
+}
+
+// ANCHOR: wait
+/// Waits until there is no older key. Each client watches only the key before its own, so a deletion wakes one client.
+async fn wait(node: &Node, place: &Place) -> Result<Header, Status> {
+    let older =
+        RangeRequest { sort_order: sort::DESCEND, max_create_revision: place.revision - 1, ..oldest(&place.name) };
+    loop {
+        let response = if_created(node, place, vec![Operation::Range(older.clone())], Vec::new()).await?;
+        if !response.succeeded {
+            return Err(Status::unknown("mutex: session is expired")); // the lease has ended, and the key with it
+        }
+        let Some(before) = found(&response) else { return Ok(response.header) };
+        let (watches, start_revision) = (node.watches().await?, revision(&response.header) + 1);
+        for key in [before.key.clone(), place.key.clone()] {
+            let watch = WatchCreateRequest { key, start_revision, filters: vec![event::PUT], ..Default::default() };
+            watches.request(Some(Watch::Create(watch))).await?;
+        }
+        while watches.next().await?.responses.iter().all(|response| response.created) {}
+    }
+}
+// ANCHOR_END: wait
+
+/// The oldest key of a queue at a revision. 0 is the current one.
+async fn first(node: &Node, name: &[u8], revision: i64) -> Result<LeaderResponse, Status> {
+    let mut response = node.range(&RangeRequest { revision, serializable: revision != 0, ..oldest(name) }).await?;
+    Ok(LeaderResponse { header: response.header, kv: response.kvs.pop() })
+}
+
+fn oldest(name: &[u8]) -> RangeRequest {
+    let key: Bytes = [name, b"/"].concat().into();
+    let (range_end, sort_order, sort_target) = (end_of_prefix(&key), sort::ASCEND, sort::CREATE);
+    RangeRequest { key, range_end, limit: 1, sort_order, sort_target, ..Default::default() }
+}
+
+/// A transaction with the condition that the key of `place` was created at its revision. With 0, the key must not exist.
+async fn if_created(
+    node: &Node,
+    place: &Place,
+    success: Vec<Operation>,
+    failure: Vec<Operation>,
+) -> Result<TxnResponse, Status> {
+    let (key, create_revision) = (place.key.clone(), place.revision);
+    let compare = vec![Compare { key, create_revision, target: compare::CREATE, ..Default::default() }];
+    let [success, failure] = [success, failure].map(|branch| branch.into_iter().map(Into::into).collect());
+    node.call(Call::Txn(TxnRequest { compare, success, failure })).await
+}
+
+/// The first key that the first operation of a transaction has read.
+fn found(response: &TxnResponse) -> Option<&KeyValue> {
+    if let Some(Outcome::Range(range)) = &response.responses.first()?.response { range.kvs.first() } else { None }
+}
+
+fn revision(header: &Header) -> i64 {
+    header.as_ref().map_or(0, |header| header.revision)
+}
+
+fn no_place() -> Status {
+    Status::unknown("\"leader\" field must be provided")
+}
+
+/// The seconds of the lease that a client gets if it names none, as in etcd. It is not renewed.
+const DEFAULT_TTL: i64 = 60;

@@ -1,0 +1,98 @@
+//! All calls of etcd's API that this server answers.
+
+use paxos_coordination::{
+    Call,
+    api::{
+        AlarmResponse, DeleteRangeResponse, Done, Empty, HashKvRequest, HashKvResponse, LeaseLeasesResponse,
+        LeaseResponse, LeaseTimeToLiveResponse, PutResponse, TxnResponse,
+    },
+};
+use prost::{Message, bytes::Bytes};
+use tonic::{Status, Streaming};
+
+use crate::{
+    backup, members,
+    node::{Node, Responses, read},
+    queue, streams,
+};
+
+/// Answers a call with one request and one response.
+pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes) -> Result<Bytes, Status> {
+    macro_rules! signed {
+        ($response:expr) => {{
+            let mut response = $response.await?;
+            node.sign(&mut response.header);
+            response.encode_to_vec()
+        }};
+    }
+    let response = match path {
+        "/etcdserverpb.KV/Range" => signed!(node.range(&read(bytes)?)),
+        "/etcdserverpb.KV/Put" => signed!(node.call::<PutResponse>(Call::Put(read(bytes)?))),
+        "/etcdserverpb.KV/DeleteRange" => signed!(node.call::<DeleteRangeResponse>(Call::Delete(read(bytes)?))),
+        "/etcdserverpb.KV/Txn" => signed!(node.call::<TxnResponse>(Call::Txn(read(bytes)?))),
+        "/etcdserverpb.KV/Compact" => signed!(node.compact(read(bytes)?)),
+
+        "/etcdserverpb.Lease/LeaseGrant" => signed!(node.call::<LeaseResponse>(Call::Grant(read(bytes)?))),
+        "/etcdserverpb.Lease/LeaseRevoke" => signed!(node.call::<Done>(Call::Revoke(read(bytes)?))),
+        "/etcdserverpb.Lease/LeaseLeases" => {
+            node.catch_up().await?;
+            signed!(node.call::<LeaseLeasesResponse>(Call::Leases(Empty {})))
+        }
+        "/etcdserverpb.Lease/LeaseTimeToLive" => {
+            signed!(node.call::<LeaseTimeToLiveResponse>(Call::TimeToLive(read(bytes)?)))
+        }
+
+        "/v3lockpb.Lock/Lock" => signed!(Box::pin(queue::lock(node, read(bytes)?))),
+        "/v3lockpb.Lock/Unlock" => signed!(queue::unlock(node, read(bytes)?)),
+        "/v3electionpb.Election/Campaign" => signed!(Box::pin(queue::campaign(node, read(bytes)?))),
+        "/v3electionpb.Election/Proclaim" => signed!(Box::pin(queue::proclaim(node, read(bytes)?))),
+        "/v3electionpb.Election/Resign" => signed!(Box::pin(queue::resign(node, read(bytes)?))),
+        "/v3electionpb.Election/Leader" => signed!(Box::pin(queue::leader(node, read(bytes)?))),
+
+        "/etcdserverpb.Cluster/MemberList" => signed!(Box::pin(members::list(node))),
+        "/etcdserverpb.Cluster/MemberAdd" => signed!(Box::pin(members::add(node, read(bytes)?))),
+        "/etcdserverpb.Cluster/MemberRemove" => signed!(Box::pin(members::remove(node, read(bytes)?))),
+        "/etcdserverpb.Cluster/MemberPromote" => signed!(Box::pin(members::promote(node, read(bytes)?))),
+
+        "/etcdserverpb.Maintenance/Status" => signed!(node.status()),
+        "/etcdserverpb.Maintenance/HashKV" => signed!(node.call::<HashKvResponse>(Call::Hash(read(bytes)?))),
+        "/etcdserverpb.Maintenance/Hash" => signed!(node.call::<HashKvResponse>(Call::Hash(HashKvRequest::default()))),
+        "/etcdserverpb.Maintenance/MoveLeader" => Box::pin(members::lead(node, read(bytes)?)).await?.encode_to_vec(),
+        // The store is in memory, and frees it by itself.
+        "/etcdserverpb.Maintenance/Defragment" => Vec::new(),
+        "/etcdserverpb.Maintenance/Alarm" => signed!(node.call::<AlarmResponse>(Call::Alarm(read(bytes)?))),
+
+        "/etcdserverpb.Auth/AuthDisable" => Vec::new(),
+        "/etcdserverpb.Auth/Authenticate" => {
+            return Err(Status::failed_precondition("etcdserver: authentication is not enabled"));
+        }
+        _ => return Err(Status::unimplemented(format!("paxos-etcd does not have this call of etcd's API: {path}"))),
+    };
+    Ok(response.into())
+}
+
+/// The calls that a node answers before it has caught up for the first time.
+pub(crate) const WITHOUT_LEADER: [&str; 3] =
+    [SNAPSHOT, "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Cluster/MemberList"];
+
+/// The calls with a stream of responses.
+pub(crate) const STREAMS: [&str; 4] = [WATCH, KEEP_ALIVE, OBSERVE, SNAPSHOT];
+const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";
+const WATCH: &str = "/etcdserverpb.Watch/Watch";
+const KEEP_ALIVE: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
+const OBSERVE: &str = "/v3electionpb.Election/Observe";
+
+/// Answers one of the [`STREAMS`].
+pub(crate) async fn stream(
+    node: &Node,
+    path: &str,
+    mut requests: Streaming<Bytes>,
+    responses: &Responses,
+) -> Result<(), Status> {
+    match path {
+        WATCH => streams::watch(node, requests, responses).await,
+        KEEP_ALIVE => streams::keep_alive(node, requests, responses).await,
+        OBSERVE => queue::observe(node, read(requests.message().await?.unwrap_or_default())?, responses).await,
+        _ => backup::save(node, responses).await,
+    }
+}

@@ -1,0 +1,63 @@
+//! The two calls with a stream of requests: watches, and the renewals of leases.
+
+use std::pin::pin;
+
+use paxos_coordination::{
+    Call,
+    api::{LeaseResponse, WatchRequest},
+};
+use prost::bytes::Bytes;
+use tokio::{select, sync::mpsc, try_join};
+use tonic::{Status, Streaming};
+
+use crate::node::{Node, Responses, read};
+
+/// Asks the process for more events only when the client has taken the last ones. The watches continue after the last
+/// request, until the client cancels the call.
+pub(crate) async fn watch(node: &Node, mut requests: Streaming<Bytes>, responses: &Responses) -> Result<(), Status> {
+    let (watches, mut has_requests) = (node.watches().await?, true);
+    let mut next = pin!(watches.next());
+    loop {
+        select! {
+            biased;
+            events = &mut next => {
+                for mut response in events?.responses {
+                    node.sign(&mut response.header);
+                    responses.send(&response).await?;
+                }
+                next.set(watches.next());
+            }
+            request = requests.message(), if has_requests => match request? {
+                Some(bytes) => watches.request(read::<WatchRequest>(bytes)?.request).await?,
+                None => has_requests = false,
+            },
+        }
+    }
+}
+
+/// Renews many leases at the same time, and answers in the order of the requests.
+pub(crate) async fn keep_alive(
+    node: &Node,
+    mut requests: Streaming<Bytes>,
+    responses: &Responses,
+) -> Result<(), Status> {
+    let (sender, mut renewals) = mpsc::channel(RENEWALS);
+    let ask = async move {
+        while let Some(bytes) = requests.message().await? {
+            let _ = sender.send(node.insist::<LeaseResponse>(Call::KeepAlive(read(bytes)?))).await; // both end together
+        }
+        Ok::<_, Status>(())
+    };
+    let answer = async {
+        while let Some(renewal) = renewals.recv().await {
+            let mut response = renewal.await?;
+            node.sign(&mut response.header);
+            responses.send(&response).await?;
+        }
+        Ok(())
+    };
+    try_join!(ask, answer).map(drop)
+}
+
+/// The maximum number of renewals in progress, for one stream.
+const RENEWALS: usize = 256;

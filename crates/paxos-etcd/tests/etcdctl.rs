@@ -1,0 +1,179 @@
+//! Real nodes, with the unmodified `etcdctl` as their client. Without this program, the tests do nothing, unless
+//! `PAXOS_FULL` is set. `UPDATE_GOLDEN=1` writes the output of the scripts again.
+
+use std::{
+    env, fs,
+    net::SocketAddr,
+    path::Path,
+    process::{Command, Output},
+    thread::sleep,
+    time::{Duration, Instant},
+};
+
+use paxos_node::free_addresses;
+use paxos_process::{NodeId, NodeSet};
+use paxos_server::{
+    Protocol,
+    cluster::{Event, Events, LocalCluster, Supervisor},
+    etcd::MACHINE,
+};
+use tempfile::TempDir;
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_paxos-etcd");
+
+struct Cluster {
+    nodes: Supervisor,
+    /// The addresses for the clients of four nodes, and the address of the fourth node for its peers.
+    addresses: Vec<SocketAddr>,
+    directory: TempDir,
+}
+
+impl Cluster {
+    /// Starts three nodes, or returns `None` if there is no `etcdctl`.
+    fn new() -> Option<Self> {
+        if Command::new("etcdctl").arg("version").output().is_err() {
+            assert!(env::var_os("PAXOS_FULL").is_none(), "install etcdctl: Debian has it in the package etcd-client");
+            return None;
+        }
+        let (directory, protocol) = (tempfile::tempdir().unwrap(), Protocol::Multi);
+        let path = directory.path().join("cluster");
+        let cluster = LocalCluster::create_for(Some(MACHINE), &path, protocol, protocol.quorums(), 3, None).unwrap();
+        let mut nodes = Supervisor::new(cluster, Events::new()).unwrap();
+        nodes.program = PROGRAM.into();
+        let mut this =
+            Self { nodes, addresses: free_addresses(NodeSet::first(5)).unwrap().into_values().collect(), directory };
+        (1..=3).for_each(|node| this.start(node, &[]));
+        this.until(1, "member list", |members| members.matches(" started").count() == 3);
+        Some(this)
+    }
+
+    fn start(&mut self, node: u8, options: &[String]) {
+        self.nodes
+            .start_with(NodeId(node), &[&[format!("--clients={}", self.address(node))], options].concat())
+            .unwrap();
+        loop {
+            match self.nodes.next_event(Instant::now() + PATIENCE).unwrap().expect("the node starts") {
+                Event::Ready { .. } => return,
+                Event::Ended { node, .. } => panic!("{}", self.nodes.cluster.last_words(node)),
+                _ => {}
+            }
+        }
+    }
+
+    fn address(&self, node: u8) -> SocketAddr {
+        self.addresses[usize::from(node) - 1]
+    }
+
+    /// Runs a command of the shell as a client of this node. With `http://`, etcdctl sends an invalid authority.
+    fn run(&self, node: u8, command: &str) -> Output {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", command]).current_dir(self.directory.path());
+        shell.env("ETCDCTL_ENDPOINTS", format!("http://{}", self.address(node))).env("ETCDCTL_API", "3");
+        shell.env("ETCDCTL_COMMAND_TIMEOUT", "60s").env("ETCDCTL_DIAL_TIMEOUT", "60s").output().unwrap()
+    }
+
+    /// The output of etcdctl, with its errors.
+    fn etcdctl(&self, node: u8, arguments: &str) -> String {
+        String::from_utf8(self.run(node, &format!("etcdctl {arguments} 2>&1")).stdout).unwrap()
+    }
+
+    /// Repeats a command until its output is right.
+    fn until(&self, node: u8, arguments: &str, is_right: impl Fn(&str) -> bool) -> String {
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            match self.etcdctl(node, arguments) {
+                output if is_right(&output) => return output,
+                output => assert!(Instant::now() < deadline, "{arguments}: {output}"),
+            }
+            sleep(Duration::from_millis(50));
+        }
+    }
+
+    fn check_script(&self, node: u8, script: &Path) {
+        let output = self.run(node, &format!("timeout 300 '{}'", script.display()));
+        assert!(output.status.success(), "{}: {output:?}", script.display());
+        let golden = here("tests/scripts").join(script.with_extension("txt").file_name().unwrap());
+        if env::var_os("UPDATE_GOLDEN").is_some() {
+            fs::write(&golden, &output.stdout).unwrap();
+        }
+        assert_eq!(
+            String::from_utf8_lossy(&output.stdout),
+            fs::read_to_string(golden).unwrap(),
+            "{}",
+            script.display()
+        );
+    }
+}
+
+fn here(path: &str) -> std::path::PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
+}
+
+#[test]
+fn the_calls_and_the_examples_print_what_they_print_with_etcd() {
+    let Some(cluster) = Cluster::new() else { return };
+    cluster.check_script(2, &here("tests/scripts/keys.sh"));
+    for (example, node) in [("register", 1), ("fenced_lock", 2), ("election", 3), ("configuration", 1), ("barrier", 2)]
+    {
+        cluster.check_script(node, &here(&format!("../../examples/coordination/{example}.sh")));
+    }
+}
+
+#[test]
+fn a_member_replaces_a_dead_one() {
+    let Some(mut cluster) = Cluster::new() else { return };
+    assert_eq!(cluster.etcdctl(1, "put colour blue"), "OK\n");
+    cluster.nodes.kill(NodeId(1));
+    for (arguments, error) in [
+        ("member remove 9", "member not found"),
+        ("member promote 2", "can only promote a learner member"),
+        ("member remove 2", "not enough started members"),
+        (
+            &format!("member add x --peer-urls http://{}", cluster.nodes.cluster.members[&NodeId(3)]),
+            "Peer URLs already",
+        ),
+    ] {
+        cluster.until(2, arguments, |output| output.contains(error));
+    }
+    let (peer, known) = (cluster.address(5), cluster.nodes.cluster.members[&NodeId(2)]);
+    cluster.until(3, &format!("member add n4 --peer-urls http://{peer}"), |output| {
+        output.contains(" 4 added") || output.contains("already")
+    });
+    assert!(cluster.etcdctl(3, "member list").ends_with(&format!("4, unstarted, , http://{peer}, , true\n")));
+    cluster.start(4, &["--join".into(), format!("--peers=2={known},4={peer}")]);
+    cluster.until(2, "member list", |members| members.contains("n4") && !members.contains("true"));
+    cluster.until(4, "member remove 1", |output| output.contains("removed") || output.contains("not found"));
+    assert_eq!(cluster.etcdctl(4, "get colour"), "colour\nblue\n");
+    cluster.until(4, "endpoint status --cluster", |status| {
+        status.lines().count() == 3 && status.matches("true").count() == 1
+    });
+}
+
+#[test]
+fn a_backup_is_restored_into_a_new_cluster() {
+    let Some((old, new)) = Cluster::new().zip(Cluster::new()) else { return };
+    let lease = old.etcdctl(1, "lease grant 3600").split(' ').nth(1).unwrap().to_owned();
+    old.etcdctl(1, &format!("put leased v --lease {lease}"));
+    // These values need several pages, and several commands.
+    assert!(old.run(2, "for key in a b c d e; do head -c 900000 /dev/zero | etcdctl put $key; done").status.success());
+    assert!(old.etcdctl(3, "snapshot save backup").contains("Snapshot saved"));
+    let backup = old.directory.path().join("backup");
+    let restore = |cluster: &Cluster| {
+        let output = cluster.run(1, &format!("'{PROGRAM}' restore '{}' --cluster cluster 2>&1", backup.display()));
+        (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+    };
+    for _ in 0..2 {
+        assert_eq!(restore(&new), (0, "Restored 6 keys and 1 leases from revision 7.\n".into()));
+    }
+    let keys = |cluster: &Cluster| cluster.etcdctl(2, "get --prefix '' --write-out fields | tail -n +5 | cksum");
+    assert_eq!(keys(&new), keys(&old));
+    assert!(new.etcdctl(3, &format!("lease timetolive {lease} --keys")).contains("attached keys([leased])"));
+    assert!(matches!(restore(&old), (4, error) if error.contains("restore into a new cluster")));
+    let mut bytes = fs::read(&backup).unwrap();
+    bytes[1_000] ^= 1;
+    fs::write(&backup, bytes).unwrap();
+    assert!(matches!(restore(&new), (2, error) if error.contains("damaged")));
+}
+
+/// Only a test that hangs waits this long.
+const PATIENCE: Duration = Duration::from_secs(120);

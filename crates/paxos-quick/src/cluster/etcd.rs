@@ -1,0 +1,66 @@
+//! What a cluster of `paxos etcd` needs besides that of `paxos cluster`.
+
+use std::{
+    env,
+    net::{SocketAddr, TcpListener},
+    path::PathBuf,
+};
+
+use anyhow::Context as _;
+use paxos_process::{NodeId, NodeSet};
+use paxos_server::{IS_OPTIMISED, cluster::LocalCluster, etcd::Clients};
+
+use crate::{output::called, whole};
+
+/// How the nodes of the cluster differ from those of the key-value store.
+pub(crate) struct Nodes {
+    pub(crate) clients: Clients,
+    pub(crate) keep_history: bool,
+    pub(crate) is_optimised: bool,
+}
+
+impl Nodes {
+    /// Checks that the ports for clients are free, and returns the program of the nodes. A new cluster has `count` nodes.
+    pub(crate) fn prepare(&self, existing: Option<&LocalCluster>, count: u8) -> anyhow::Result<PathBuf> {
+        let nodes = existing.map_or(NodeSet::first(count), |cluster| cluster.members.keys().copied().collect());
+        // If the cluster runs, its lock gives the better message.
+        for address in
+            nodes.iter().map(|node| self.address(node)).filter(|_| !existing.is_some_and(LocalCluster::is_running))
+        {
+            let advice = "if an etcd runs there, stop it. Or choose other ports with --port";
+            TcpListener::bind(address).with_context(|| format!("cannot serve clients at {address}: {advice}"))?;
+        }
+        program(self.is_optimised)
+    }
+
+    /// The options of each node.
+    pub(crate) fn options(&self) -> impl Iterator<Item = String> {
+        let clients = (!matches!(self.clients, Clients::Examples)).then(|| format!("--clients={}", self.clients));
+        clients.into_iter().chain(self.keep_history.then(|| "--keep-history".into()))
+    }
+
+    /// The address at which a node serves clients.
+    pub(crate) fn address(&self, node: NodeId) -> SocketAddr {
+        self.clients.of(node)
+    }
+
+    /// A command for the user to try.
+    pub(crate) fn first_command(&self, cluster: &LocalCluster) -> String {
+        let first = self.address(cluster.members.keys().next().copied().unwrap_or(NodeId(1)));
+        let note =
+            if self.is_optimised { "" } else { "\nThese nodes are not optimised. For measurements, add --release." };
+        format!("etcdctl --endpoints {first} put colour blue{note}")
+    }
+}
+
+/// The program `paxos-etcd`. An installed `paxos` uses the one beside it. Otherwise, cargo builds it.
+pub(crate) fn program(is_optimised: bool) -> anyhow::Result<PathBuf> {
+    let beside = env::current_exe().map(|this| this.with_file_name(format!("paxos-etcd{}", env::consts::EXE_SUFFIX)));
+    if let Some(beside) =
+        beside.ok().filter(|beside| called() == "paxos" && is_optimised == IS_OPTIMISED && beside.exists())
+    {
+        return Ok(beside);
+    }
+    let built = whole::build(if is_optimised { &whole::FAST_ETCD } else { &whole::ETCD });
+    built.context("the nodes need the program paxos-etcd, which `cargo install --path crates/paxos-etcd` installs")
+}

@@ -1,0 +1,83 @@
+//! `paxos etcd`: a cluster like that of `paxos cluster`, whose nodes are the program `paxos-etcd`.
+
+use std::{env, net::Ipv4Addr, path::PathBuf, process::ExitCode};
+
+use paxos_server::{
+    IS_OPTIMISED,
+    cluster::MAX_NODES,
+    etcd::{Clients, Command, stored_options},
+};
+
+use crate::{
+    cluster::{
+        Cluster,
+        etcd::{Nodes, program},
+    },
+    output::invalid,
+    whole,
+};
+
+/// Run a coordination service on Multi-Paxos, for etcdctl and the clients of etcd
+///
+/// The nodes serve keys with revisions, transactions, watches, leases, locks and elections, in version 3 of etcd's gRPC
+/// API. Each node answers all requests. A node that fails is restarted. Ctrl-C stops all nodes, and no data is lost.
+#[derive(clap::Args)]
+#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
+pub(crate) struct Etcd {
+    #[command(subcommand)]
+    command: Option<Command>,
+    /// Directory of the cluster. A new cluster needs a new or empty directory
+    #[arg(long, default_value = "paxos-etcd", value_name = "DIR")]
+    data: PathBuf,
+    /// Number of nodes of a new cluster [default: 3]
+    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_NODES)))]
+    nodes: Option<u8>,
+    /// Port at which the first node serves clients. The other nodes use the next ports [default: as at the last start, or
+    /// 2379, 22379, 32379, …]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65_000))]
+    port: Option<u16>,
+    /// Build the nodes with optimisation. They are then many times as fast, but the first build takes a few minutes
+    #[arg(long)]
+    release: bool,
+    /// Never compact the history without a request of a client. The store can then become full. Later starts keep this
+    /// option, until you remove it from options.toml
+    #[arg(long)]
+    keep_history: bool,
+    /// Each node serves its counters over HTTP at a free port, in the Prometheus text format
+    #[arg(long)]
+    metrics: bool,
+    /// Print each event as one JSON object
+    #[arg(long)]
+    json: bool,
+    /// Stop when stdin is closed, so that the cluster ends together with the program that started it
+    #[arg(long)]
+    stop_with_stdin: bool,
+}
+
+const EXAMPLES: &str = "Examples:
+  cargo paxos etcd --data here              run three nodes. Then, in another terminal:
+  etcdctl put colour blue
+  etcdctl --endpoints 127.0.0.1:22379 watch colour
+  etcdctl lock printer echo mine
+  etcdctl endpoint status --cluster -w table
+  cargo paxos etcd --data here --release    the same nodes with optimisation, for measurements
+  cargo paxos etcd --data two --port 4001   a second cluster, at the ports 4001 to 4003
+
+Exit code: 0 stopped on request; 2 invalid arguments; 4 the command failed.";
+
+impl Etcd {
+    pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
+        let Self { command, data, nodes, port, release, keep_history, metrics, json, stop_with_stdin } = self;
+        if command.is_some() {
+            return whole::replace_with(&program(IS_OPTIMISED)?, env::args_os().skip(2));
+        }
+        let (clients, has_kept) = stored_options(&data).map_err(invalid)?;
+        let keep_history = keep_history || has_kept;
+        let clients = port.map_or(clients, |port| Clients::From((Ipv4Addr::LOCALHOST, port).into()));
+        let mut cluster = Cluster::default();
+        cluster.etcd = Some(Nodes { clients, keep_history, is_optimised: release || IS_OPTIMISED });
+        (cluster.data, cluster.nodes, cluster.metrics) = (data, nodes, metrics);
+        (cluster.json, cluster.stop_with_stdin) = (json, stop_with_stdin);
+        cluster.run()
+    }
+}

@@ -1,0 +1,242 @@
+//! A node that serves the API of etcd. `paxos-etcd` has its process and its gRPC server. Its options are here, so that
+//! `paxos etcd` can check and explain them before that program is built.
+
+use std::{
+    any::Any,
+    fmt,
+    net::{Ipv4Addr, SocketAddr},
+    path::{Path, PathBuf},
+    process::ExitCode,
+    str::FromStr,
+};
+
+use paxos_catalogue::{Options, StoreNode, Visitor};
+use paxos_kv::client::{Client, Config};
+use paxos_node::{Address, Handle};
+use paxos_process::NodeId;
+use paxos_quorums::Quorums;
+
+pub use crate::serving::{Running, Start};
+use crate::{
+    Protocol, args,
+    cluster::DESCRIPTION,
+    ending,
+    lines::Log,
+    settings::{Flags, Settings, file},
+    words::Answering,
+};
+
+/// The commands of the program `paxos-etcd`.
+#[derive(clap::Subcommand)]
+pub enum Command {
+    /// Run one node that serves the API of etcd
+    ///
+    /// Nodes reach each other at the addresses in --peers, and clients reach this node at --clients. Clients need no key and
+    /// no password, so let only trusted machines reach that address.
+    #[command(after_help = NODE)]
+    Node(Box<Node>),
+    /// Load a file of `etcdctl snapshot save` into a new cluster
+    ///
+    /// The cluster must run, and no client may have written to it. The keys keep their revisions and leases. If the command
+    /// is interrupted, repeat it.
+    #[command(after_help = RESTORE)]
+    Restore {
+        /// The saved file
+        file: PathBuf,
+        /// Directory of the cluster, with its cluster.toml
+        #[arg(long, value_name = "DIR")]
+        cluster: PathBuf,
+    },
+}
+
+const NODE: &str = "Examples:
+  To start a stopped node of `cargo paxos etcd --data here`, use its file:
+    cargo paxos etcd node --config here/cluster.toml --id 2
+  To start the first of three machines for the first time:
+    cargo paxos etcd node --config cluster.toml --id 1 --new-cluster
+  Each machine has this cluster.toml, and the same key from `openssl rand -hex 32`:
+    cluster = \"shop\"
+    machine = \"etcd/1\"
+    key = \"key\"
+    clients = \"0.0.0.0:2379\"
+    [peers]
+    1 = \"10.0.0.1:2380\"
+    2 = \"10.0.0.2:2380\"
+    3 = \"10.0.0.3:2380\"
+
+Exit code: 0 stopped on request, or removed from the cluster; 2 invalid arguments; 4 the node failed.";
+
+const RESTORE: &str = "Examples:
+  While the old cluster runs:
+    etcdctl snapshot save backup
+  Start a new cluster, and restore the file from another terminal:
+    cargo paxos etcd --data new
+    cargo paxos etcd restore backup --cluster new
+
+Exit code: 0 all keys are loaded; 2 invalid arguments, or a damaged file; 4 the cluster has not loaded all keys.";
+
+/// The options of a node.
+#[derive(clap::Args)]
+#[group(id = "etcd-node")]
+#[command(mut_arg("protocol", |it| it.hide(true)), mut_arg("record", |it| it.hide(true)))]
+pub struct Node {
+    /// Serve clients at this address. With HOST:PORT+, node 2 uses the next port, and so on [default: port 2379 of
+    /// 127.0.0.1; if the peers are on this machine, node 2 uses 22379, node 3 uses 32379, …]
+    #[arg(long, env = "PAXOS_CLIENTS", value_name = "ADDR")]
+    clients: Option<Clients>,
+    /// Tell clients to use this address or URL, for example that of a proxy [default: that of --clients; instead of 0.0.0.0, the
+    /// host in --peers]
+    #[arg(long, env = "PAXOS_ADVERTISE", value_name = "URL")]
+    advertise: Option<String>,
+    /// Never compact the history without a request of a client. The store can then become full
+    #[arg(long)]
+    keep_history: bool,
+    #[command(flatten)]
+    flags: Flags,
+}
+
+/// Where nodes serve clients.
+#[derive(Clone, Copy, Debug, Default)]
+pub enum Clients {
+    /// At the ports of etcd's examples for one machine.
+    #[default]
+    Examples,
+    /// At this address.
+    At(SocketAddr),
+    /// Node 1 at this address, and the other nodes at the next ports.
+    From(SocketAddr),
+}
+
+impl Node {
+    /// Runs the node like [`Node::run`](crate::Node::run). `make` creates its process, and gets the option `keep-history`.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`Node::run`](crate::Node::run), and if `start` fails.
+    pub fn run<R: StoreNode>(
+        self,
+        make: fn(NodeId, Quorums, &Options, bool) -> R,
+        start: Start,
+    ) -> anyhow::Result<ExitCode> {
+        let Self { clients, advertise, keep_history, flags } = self;
+        ending::not_with_the_terminal();
+        let ended = flags.run(Some(MACHINE), |mut settings| {
+            let serve = |listen| Ok((start, listen, settings.client_url(advertise, listen)?));
+            settings.serve = match settings.client_address(clients).and_then(serve) {
+                Ok(serve) => Some(serve),
+                Err(problem) => return Ok(args::usage(problem)),
+            };
+            let (options, keep_history) = (settings.options(), keep_history || settings.keep_history);
+            Visitor::<String>::store(settings, move |id, quorums| make(id, quorums, &options, keep_history))
+        });
+        let _ = std::io::Write::flush(&mut Log); // this never fails
+        ended
+    }
+}
+
+impl Settings {
+    /// The URL at which clients reach this node. The error is for the user.
+    fn client_url(&self, given: Option<String>, listen: SocketAddr) -> Result<String, String> {
+        let own = self.own.to_string();
+        let host = own.rsplit_once(':').filter(|_| listen.ip().is_unspecified());
+        let default = host.map_or_else(|| listen.to_string(), |(host, _)| format!("{host}:{}", listen.port()));
+        let url = given.or_else(|| self.advertise.clone()).unwrap_or(default);
+        let (scheme, address) = url.split_once("://").unwrap_or(("http", &url));
+        match address.parse::<Address>() {
+            Ok(address) if ["http", "https"].contains(&scheme) => Ok(format!("{scheme}://{address}")),
+            _ => Err(format!("cannot advertise {url:?}: expected HOST:PORT, perhaps after http:// or https://")),
+        }
+    }
+
+    /// Checks the options that only such a node has. The error is for the user.
+    fn client_address(&self, given: Option<Clients>) -> Result<SocketAddr, String> {
+        if self.protocol != Protocol::Multi {
+            return Err("the API of etcd is served only with Multi-Paxos: leave out --protocol".into());
+        }
+        if self.id.0 == 0 {
+            return Err("clients of etcd take the ID 0 for a missing member: number the nodes from 1".into());
+        }
+        let written = self.clients.as_deref().map(str::parse).transpose();
+        let written = written.map_err(|error| format!("invalid `clients` in the --config file: {error}"))?;
+        let is_local = args::address(&self.own.to_string()).is_ok_and(|own| own.ip().is_loopback());
+        let default = if is_local { Clients::Examples } else { Clients::At(Clients::Examples.of(NodeId(1))) };
+        Ok(given.or(written).unwrap_or(default).of(self.id))
+    }
+
+    /// Starts the server for clients, if this node has one.
+    pub(super) fn serve_clients<R: StoreNode>(
+        &self,
+        handle: &Handle<R, Answering>,
+    ) -> anyhow::Result<Option<Box<dyn Any>>> {
+        let Some((start, listen, advertised)) = self.serve.clone() else { return Ok(None) };
+        let mut nodes = self.roll.as_ref().map(|roll| roll.peers.clone()).unwrap_or_default();
+        nodes.extend(self.peers.clone().into_iter().chain([(self.id, self.own.clone())]));
+        let client =
+            Client::at(nodes, Config { key: self.key.clone(), ..Config::new([].into(), self.cluster.clone()) });
+        let (id, cluster, handle) = (self.id, self.cluster.clone(), handle.clone());
+        start(Running { id, cluster, listen, advertised, ask: Box::new(move |ask| handle.ask(ask)), client }).map(Some)
+    }
+}
+
+/// Where the cluster in `directory` has served clients at its last start, and whether it has kept its history.
+///
+/// # Errors
+///
+/// If there is a cluster whose files are invalid. The error is for the user.
+pub fn stored_options(directory: &Path) -> Result<(Clients, bool), String> {
+    let file = directory.join(DESCRIPTION);
+    let written = if file.exists() { file::read(&file)? } else { file::Written::default() };
+    let clients = written.clients.map_or(Ok(Clients::Examples), |text| text.parse());
+    Ok((
+        clients.map_err(|error| format!("invalid `clients` in {}: {error}", directory.display()))?,
+        written.keep_history,
+    ))
+}
+
+/// Whether `directory` has a cluster with another state machine.
+pub fn is_other_cluster(directory: &Path) -> bool {
+    file::read(&directory.join(DESCRIPTION)).is_ok_and(|written| written.machine.as_deref() != Some(MACHINE))
+}
+
+impl Clients {
+    /// The address of this node.
+    #[must_use]
+    pub fn of(self, node: NodeId) -> SocketAddr {
+        let number = u16::from(node.0);
+        match self {
+            Self::Examples if (2..=6).contains(&number) => (Ipv4Addr::LOCALHOST, 10_000 * number + PORT).into(),
+            Self::Examples if number < 2 => (Ipv4Addr::LOCALHOST, PORT).into(),
+            Self::Examples => (Ipv4Addr::LOCALHOST, 60_000 + PORT + number - 6).into(),
+            Self::At(address) => address,
+            Self::From(first) => (first.ip(), first.port().saturating_add(number.saturating_sub(1))).into(),
+        }
+    }
+}
+
+impl FromStr for Clients {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let address = args::address(text.strip_suffix('+').unwrap_or(text))?;
+        if address.port() == 0 {
+            return Err("clients must know the port, so it cannot be 0".into());
+        }
+        Ok(if text.ends_with('+') { Self::From(address) } else { Self::At(address) })
+    }
+}
+
+/// The text that [`from_str`](Self::from_str) reads. It is empty for the default.
+impl fmt::Display for Clients {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Examples => Ok(()),
+            Self::At(address) => address.fmt(f),
+            Self::From(first) => write!(f, "{first}+"),
+        }
+    }
+}
+
+/// The name of the state machine, in `cluster.toml` and in the identity of the data.
+pub const MACHINE: &str = "etcd/1";
+/// The port that IANA has assigned to the clients of etcd.
+const PORT: u16 = 2379;

@@ -1,0 +1,16 @@
+#!/bin/sh
+# A double barrier: three workers begin when all are there, and end when all have finished.
+. "$(dirname "$0")/common.sh"
+
+worker() {
+    etcdctl put "job/entered/$1" "" > /dev/null
+    wait_for 3 job/entered/
+    echo "A worker works."
+    etcdctl put "job/finished/$1" "" > /dev/null
+    wait_for 3 job/finished/
+    echo "A worker ends."
+}
+
+for name in a b c; do worker "$name" & done
+wait
+etcdctl del --prefix job/ > /dev/null

@@ -1,0 +1,18 @@
+#!/bin/sh
+# Two operators change a setting at the same time, and a program follows it.
+. "$(dirname "$0")/common.sh"
+
+# ANCHOR: all
+# Changes the setting only if it is still the one that the operator has read: `change REVISION VALUE`.
+change() {
+    printf 'mod("config/workers") = "%s"\n\nput config/workers "%s"\n\n\n' "$1" "$2" | etcdctl txn | head -n 1
+}
+
+etcdctl put config/workers 4
+seen=$(field ModRevision get config/workers)
+echo "ann sets 8: $(change "$seen" 8)"
+echo "bob sets 2: $(change "$seen" 2)"
+
+echo "A program that has read the first value sees:"
+next_change "$seen" --prefix config/
+# ANCHOR_END: all

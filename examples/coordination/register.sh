@@ -1,0 +1,19 @@
+#!/bin/sh
+# A service registers its address, and vanishes when it dies.
+. "$(dirname "$0")/common.sh"
+
+# ANCHOR: all
+# The service: its key lasts as long as its lease, and it renews the lease while it runs.
+lease=$(etcdctl lease grant 5 | cut -d ' ' -f 2)
+etcdctl lease keep-alive "$lease" > /dev/null &
+service=$!
+etcdctl put --lease "$lease" services/web/a 10.0.0.7:80
+
+# A caller reads the list. It then watches from the next revision, so it misses no change.
+revision=$(field Revision get --prefix services/web/)
+etcdctl get --prefix services/web/ --rev "$revision"
+
+kill -9 "$service"
+echo "The service is dead. When its lease has ended, the caller sees:"
+next_change "$revision" --prefix services/web/
+# ANCHOR_END: all

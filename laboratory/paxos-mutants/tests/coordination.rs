@@ -1,0 +1,260 @@
+//! The mutants of the coordination service. Each one is a wrapper around the real `Store` or the real `Member`.
+//!
+//! The search of `claims::late_expiry` kills the first, a written run the second, and the simulation the others. The real
+//! service passes the same search, run and seeds. With `--nocapture`, the tests print how each mutant fails.
+
+use std::ops::Range;
+
+use paxos_check::{Limits, Verdict, check};
+use paxos_coordination::{
+    Call, Clerk, Events, Expire, Hosted, Member, Message, Request, Store, TICK,
+    api::{Id, KeyValue, LeaseGrantRequest, LeaseResponse, Watch, WatchRequest, WatchResponse, event},
+    decode,
+    prost::Message as Encoded,
+};
+use paxos_kv::{
+    Actions, Ask, Failure, Found, Operation, Outcome, Output, Query, Reply, Request::Campaign, State, Timer,
+};
+use paxos_messages::{Ballot, Bytes, Slot};
+use paxos_models::{
+    changed::{Change, Changed},
+    claims::{self, Protocol},
+    simulated::{OPTIONS, STORE, coordination},
+};
+use paxos_multi::Replica;
+use paxos_process::{EffectsOf, Event, EventOf, NodeId, Process as _};
+use paxos_sim::{
+    Choice, Happening, Invariant, World,
+    timed::{System, Violation, simulate},
+};
+
+#[test]
+fn an_expire_without_a_check_of_its_ballot_is_killed() {
+    let claim = claims::coordination().remove(0);
+    let real = claim.check(None, &Limits::default(), &mut |_| {}).expect("no file");
+    assert_eq!(claim.is_kept(&real), Some(true), "{real:?}");
+    let Protocol::LateExpiry(bounds) = &claim.protocol else { panic!("another claim") };
+    let limits = Limits { invariants: vec![Invariant::LogsArePrefixes], ..Limits::default() };
+    let report = check(&claims::late_expiry::<WrongStore<ANY_BALLOT>>(), bounds, &limits, |_| {});
+    let Verdict::Violated { path, .. } = report.verdict else { panic!("the mutant survives") };
+    println!("{} choices", path.len());
+}
+
+/// Random runs hardly show this mistake, because a leader stops leading soon after it has lost its quorum.
+#[test]
+fn a_renewal_without_confirmation_is_killed() {
+    let (setting, [n1, n2, n3]) = (claims::coordination()[0].setting, [1, 2, 3].map(NodeId));
+    let ask = |id, call| Choice::Request(n1, paxos_kv::Request::client(id, Request::new(id, call).ask()));
+    let ticks = |count| vec![Choice::Fire(n2, Timer::Own(TICK)); count];
+    let run = [
+        vec![Choice::Request(n1, Campaign), ask(1, Call::Grant(LeaseGrantRequest { ttl: 2, id: 7 }))],
+        vec![Choice::Cut(n1, n2), Choice::Cut(n1, n3), Choice::Cut(n2, n1), Choice::Request(n2, Campaign)],
+        ticks(10),
+        vec![ask(2, Call::KeepAlive(Id { id: 7 }))],
+        ticks(11), // much less than the two seconds of a renewal
+    ];
+    for mistake in [Mistake::None, Mistake::UnconfirmedRenewal] {
+        let member = |id| Member::new(Replica::new(id, setting.quorums, OPTIONS), STORE, false);
+        let (mut world, mut successes) = (World::new(setting, |id| Changed(member(id), mistake)), 0);
+        let watch: &mut dyn paxos_sim::Watch<_> = &mut |happening: Happening<'_, Changed<Member, Mistake>>| {
+            if let Happening::Told(_, Output::Answer { reply, .. }) = happening {
+                successes += u8::from(decode::<LeaseResponse>(reply).is_ok_and(|lease| lease.ttl == 2));
+            }
+        };
+        for choice in run.iter().flatten() {
+            world.apply(choice, watch);
+            world.stabilize(watch);
+        }
+        assert_eq!(world.process(n2).0.store().lease(7), None);
+        assert_eq!(successes, if mistake == Mistake::None { 1 } else { 2 }, "only the grant may succeed");
+    }
+}
+
+#[test]
+fn a_leader_that_keeps_old_deadlines_is_killed() {
+    kill(&coordination(3, |member: Member<WrongStore<OLD_DEADLINES>>| member), "lease");
+}
+
+#[test]
+fn progress_before_events_is_killed() {
+    kill(&coordination(3, around(Mistake::EarlyProgress(None))), "bookmarkable");
+}
+
+#[test]
+fn a_deletion_that_is_lost_at_the_compaction_is_killed() {
+    kill(&coordination(3, around(Mistake::LostDeletion)), "reliable");
+}
+
+#[test]
+fn a_read_before_the_confirmed_slot_is_killed() {
+    kill(&coordination(3, around(Mistake::EarlyRead)), "real time");
+}
+
+/// Finds the first seed in which the mutant breaks this rule. The real service must pass with this seed.
+fn kill(mutant: &impl System, rule: &str) {
+    let problem = |seed| match simulate(mutant, seed, &mut ()).violation {
+        Some(Violation::Complaint(problem)) if problem.starts_with(rule) => Some((seed, problem)),
+        _ => None,
+    };
+    let (seed, problem) = (0..100).find_map(problem).expect("the mutant survives");
+    println!("seed {seed}: {problem}");
+    assert_eq!(simulate(&coordination(3, around(Mistake::None)), seed, &mut ()).violation, None);
+}
+
+fn around(mistake: Mistake) -> impl Fn(Member) -> Changed<Member, Mistake> {
+    move |member| Changed(member, mistake)
+}
+
+/// A mistake in the answers of a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Mistake {
+    None,
+    /// A leader answers a renewal at once, although another node may lead by now.
+    UnconfirmedRenewal,
+    /// The report of progress comes before the waiting events. The number is a stream that has asked for it.
+    EarlyProgress(Option<u64>),
+    /// A compaction also removes the deletions *at* its revision.
+    LostDeletion,
+    /// A follower answers a read as soon as the leader has confirmed it.
+    EarlyRead,
+}
+
+impl Change<Member> for Mistake {
+    fn step(&mut self, member: &mut Member, mut event: EventOf<Member>, out: &mut EffectsOf<Member>) {
+        let (store, is_lost) = (member.store(), *self == Self::LostDeletion);
+        match (&mut *self, call(&event), &mut event) {
+            (Self::UnconfirmedRenewal, Some((token, Call::KeepAlive(lease))), _) => {
+                if let Some(ttl) = member.service().part().clone().renew(lease.id, store) {
+                    let reply = reply(&LeaseResponse { header: store.header(), id: lease.id, ttl });
+                    out.emit(Output::Answer { token, reply }); // the client ignores the later answer
+                }
+            }
+            (Self::EarlyProgress(asked), Some((_, Call::Watch(watch))), _) => {
+                if let Some(WatchRequest { request: Some(Watch::Progress(_)) }) = watch.request {
+                    *asked = Some(watch.stream);
+                }
+            }
+            (Self::EarlyProgress(asked), Some((token, Call::Poll(poll))), _) if *asked == Some(poll.stream) => {
+                let responses = vec![WatchResponse { header: store.header(), watch_id: -1, ..Default::default() }];
+                *asked = None;
+                return out.emit(Output::Answer { token, reply: reply(&Events { responses }) });
+            }
+            (Self::EarlyRead, _, Event::Receive { message: Message::Reply(.., slot), .. }) => *slot = Slot(0),
+            _ => {}
+        }
+        let is_poll = matches!(call(&event), Some((_, Call::Poll(_))));
+        member.step(event, out);
+        if let Some(Output::Answer { reply: answer, .. }) = out.outputs.last_mut().filter(|_| is_lost && is_poll)
+            && let Ok(mut events) = decode::<Events>(answer)
+        {
+            let is_compacted = |kv: &KeyValue| kv.mod_revision == member.store().compacted();
+            for response in &mut events.responses {
+                response.events.retain(|it| it.kind != event::DELETE || !it.kv.as_ref().is_some_and(is_compacted));
+            }
+            *answer = reply(&events);
+        }
+    }
+}
+
+/// The token and the call, if this event is the request of a client.
+fn call(event: &EventOf<Member>) -> Option<(u64, Call)> {
+    let Event::Request(paxos_kv::Request::Client { token, ask }) = event else { return None };
+    let Ask::ReadStale(Query::Custom { query }) = ask else { return None };
+    Some((*token, Request::decode(query.as_slice()).ok()?.call?))
+}
+
+fn reply(response: &impl Encoded) -> Reply {
+    Reply::Found(Found::Value(Some([vec![0], response.encode_to_vec()].concat().into())))
+}
+
+/// A store with the wrong rule [`ANY_BALLOT`] or [`OLD_DEADLINES`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct WrongStore<const RULE: u8>(Store);
+
+/// An `Expire` counts also if its leader was replaced.
+const ANY_BALLOT: u8 = 0;
+/// A node that leads again continues with its old deadlines, although other leaders may have renewed the leases.
+const OLD_DEADLINES: u8 = 1;
+
+impl<const RULE: u8> Hosted for WrongStore<RULE> {
+    fn store(&self) -> &Store {
+        &self.0
+    }
+}
+
+impl<const RULE: u8> State for WrongStore<RULE> {
+    type Saving = <Store as State>::Saving;
+    type Part = Clerk;
+    type Timer = Timer;
+
+    fn run_on_node(&mut self, operation: &Operation<&[u8]>, clerk: &mut Clerk, out: &mut Actions<Timer>) -> Outcome {
+        let Operation::Custom { command } = operation else { return self.0.run_on_node(operation, clerk, out) };
+        let mut request = Request::decode(*command).expect("a request");
+        if let (ANY_BALLOT, Some(Call::Expire(Expire { leader, .. }))) = (RULE, &mut request.call) {
+            *leader = Some(self.0.leader().clone());
+        }
+        let old = clerk.deadlines.clone().filter(|_| RULE == OLD_DEADLINES);
+        let outcome = self.0.run_on_node(&Operation::Custom { command: &request.encode_to_vec() }, clerk, out);
+        clerk.deadlines = clerk.deadlines.take().or(old);
+        outcome
+    }
+
+    fn leads(&self, ballot: Option<Ballot>, clerk: &mut Clerk, out: &mut Actions<Timer>) {
+        let old = clerk.deadlines.take().filter(|_| RULE == OLD_DEADLINES);
+        self.0.leads(ballot, clerk, out);
+        clerk.deadlines = old;
+    }
+
+    // The rest is correct.
+
+    fn check(operation: &Operation<&[u8]>) -> Result<(), Failure> {
+        Store::check(operation)
+    }
+
+    fn run(&mut self, operation: &Operation<&[u8]>) -> Outcome {
+        self.run_on_node(operation, &mut Clerk::default(), &mut Actions::default())
+    }
+
+    fn read(&self, query: &Query<&[u8]>) -> Result<Found, Failure> {
+        State::read(&self.0, query)
+    }
+
+    fn summary(&self) -> [u64; 2] {
+        self.0.summary()
+    }
+
+    fn bytes(&self) -> usize {
+        self.0.bytes()
+    }
+
+    fn save(&self) -> (Self::Saving, usize) {
+        self.0.save()
+    }
+
+    fn write(saving: &mut Self::Saving, out: &mut Vec<u8>, end: usize) -> bool {
+        Store::write(saving, out, end)
+    }
+
+    fn restore(keys: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
+        Store::restore(keys, snapshot, unread).map(Self)
+    }
+
+    fn read_on_node(
+        &self,
+        query: &Query<&[u8]>,
+        token: u64,
+        is_confirmed: bool,
+        clerk: &mut Clerk,
+        out: &mut Actions<Timer>,
+    ) -> Option<Result<Found, Failure>> {
+        self.0.read_on_node(query, token, is_confirmed, clerk, out)
+    }
+
+    fn timeout(&self, timer: Timer, clerk: &mut Clerk, out: &mut Actions<Timer>) {
+        self.0.timeout(timer, clerk, out);
+    }
+
+    fn restored(&self, clerk: &mut Clerk, out: &mut Actions<Timer>) {
+        self.0.restored(clerk, out);
+    }
+}
