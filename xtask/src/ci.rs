@@ -64,7 +64,10 @@ const STEPS: &[Step] = &[
     (None, "clippy --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-targets -- -D warnings"),
     (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target"),
     // Fails if our log has become clearly slower than `omnipaxos`.
-    (None, "bench --manifest-path laboratory/rivals/Cargo.toml --target-dir target --bench log_ratio"),
+    (
+        None,
+        "bench --manifest-path laboratory/rivals/Cargo.toml --target-dir target --no-default-features --bench log_ratio",
+    ),
     // With PAXOS_FULL, these two must also build the page as one file.
     (Some(("PAXOS_FULL", "1")), "xtask book"),
     (Some(("PAXOS_FULL", "1")), "xtask page"),

@@ -1,7 +1,5 @@
 //! The commands, the entries that contain them, and the application that receives them.
 
-use std::hint::black_box;
-
 use bytes::Bytes;
 
 use crate::load::Load;
@@ -15,14 +13,6 @@ pub(crate) fn command(number: u64, size: usize) -> Bytes {
     // commands are created before the measurement.
     drop(bytes.clone());
     bytes
-}
-
-/// Loads the parts of a command that a run uses into the cache, as they are in a node that has just received it.
-///
-/// Otherwise the first clone and the first application wait for the main memory, one command after the other. This
-/// time is the same for all libraries, so it makes them look more alike than they are.
-pub(crate) fn touch(command: &Bytes) {
-    black_box((command.is_unique(), command.first().copied(), command.last().copied()));
 }
 
 const fn filling(number: u64) -> u8 {

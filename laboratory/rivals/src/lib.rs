@@ -33,7 +33,9 @@ use std::path::Path;
 
 use bytes::Bytes;
 
-use libraries::{bare::Bare, omni_paxos::Omni, ours::Ours, raft_io::RaftIo, raft_rs::RaftRs};
+use libraries::{bare::Bare, omni_paxos::Omni, ours::Ours};
+#[cfg(feature = "rafts")]
+use libraries::{raft_io::RaftIo, raft_rs::RaftRs};
 
 pub use command::Application;
 pub use counters::{Counts, MESSAGES, WORK};
@@ -53,16 +55,20 @@ pub struct Library {
 }
 
 /// All libraries, and two rows without a library, with which the others are compared.
-pub static LIBRARIES: [Library; 8] = [
+pub static LIBRARIES: &[Library] = &[
     Library {
         name: OURS,
         in_memory: Some(memory::run::<Ours<paxos_multi::Replica<Bytes>>>),
         durable: Some(durable::run::<Ours<paxos_multi::Replica<Bytes>>>),
     },
+    #[cfg(feature = "rafts")]
     Library { name: RAFT, in_memory: Some(memory::run::<Ours<paxos_raft::Replica<Bytes>>>), durable: None },
     Library { name: OMNIPAXOS, in_memory: Some(memory::run::<Omni>), durable: Some(durable::run::<Omni>) },
+    #[cfg(feature = "rafts")]
     Library { name: "raft", in_memory: Some(memory::run::<RaftRs>), durable: Some(durable::run::<RaftRs>) },
+    #[cfg(feature = "rafts")]
     Library { name: "raft-io", in_memory: Some(memory::run::<RaftIo>), durable: None },
+    #[cfg(feature = "rafts")]
     Library { name: "openraft", in_memory: Some(memory::open_raft), durable: None },
     Library { name: NONE, in_memory: Some(memory::run::<Bare>), durable: Some(durable::run::<Bare>) },
     Library { name: IDEAL, in_memory: None, durable: Some(durable::ideal) },

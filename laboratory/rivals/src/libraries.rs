@@ -3,5 +3,7 @@
 pub(crate) mod bare;
 pub(crate) mod omni_paxos;
 pub(crate) mod ours;
+#[cfg(feature = "rafts")]
 pub(crate) mod raft_io;
+#[cfg(feature = "rafts")]
 pub(crate) mod raft_rs;

@@ -9,8 +9,9 @@
 //! - The run is void if the leader has not applied a group of `k` commands when it gets the next group.
 //!
 //! Creating the commands and electing the leader are not measured. Some commands come first as a warm-up. The measured
-//! time ends when all nodes have applied all commands. It includes loading each group of commands into the cache.
+//! time ends when all nodes have applied all commands.
 
+#[cfg(feature = "rafts")]
 mod open_raft;
 
 use std::{collections::VecDeque, ops::Range, time::Instant, vec::IntoIter};
@@ -19,7 +20,7 @@ use bytes::Bytes;
 
 use crate::{
     Application, Counts, Disk, Load, MESSAGES, Net, Node, Outcome,
-    command::{command, entries, touch},
+    command::{command, entries},
 };
 
 /// The nodes of one library.
@@ -47,6 +48,7 @@ pub fn run<N: Node>(load: Load) -> Outcome {
 }
 
 /// Runs `openraft`, which moves its messages itself.
+#[cfg(feature = "rafts")]
 pub fn open_raft(load: Load) -> Outcome {
     run_cluster::<open_raft::Nodes>(load)
 }
@@ -60,7 +62,6 @@ fn run_cluster<C: Cluster>(load: Load) -> Outcome {
     let mut work = |cluster: &mut C, commands: &mut IntoIter<Bytes>| {
         while commands.len() > 0 {
             offered += in_flight as u64;
-            commands.as_slice().iter().take(in_flight).for_each(touch);
             answered &= cluster.work(entries(commands.take(in_flight), load.together)) == offered;
         }
     };

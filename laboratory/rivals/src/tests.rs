@@ -19,7 +19,7 @@ const SMALL: Cell = (3, 32, 8);
 #[test]
 fn every_library_orders_all_commands_in_every_cell_in_memory() {
     for (cell, together) in CELLS.into_iter().flat_map(|cell| ways(cell).iter().map(move |way| (cell, *way))) {
-        for library in &LIBRARIES {
+        for library in LIBRARIES {
             let Some(run) = library.in_memory else { continue };
             let outcome = run(load(cell, 3, together));
             let name = format!("{} {together} {cell:?}", library.name);
@@ -39,7 +39,7 @@ fn every_library_orders_all_commands_in_every_way_on_disks() {
     let dir = tempfile::tempdir().expect("a directory");
     let many = [1, 4, usize::MAX].map(|pipeline| [false, true].map(|it| Load { pipeline, ..load(SMALL, 8, it) }));
     for load in many.concat().into_iter().chain([load((3, 32, 1), 64, false)]) {
-        for library in &LIBRARIES {
+        for library in LIBRARIES {
             let Some(run) = library.durable else { continue };
             let dir = tempfile::tempdir_in(&dir).expect("a directory");
             let outcome = run(load, dir.path());

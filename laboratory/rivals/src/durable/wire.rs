@@ -9,12 +9,14 @@ use std::{
 
 use bytes::{Buf, Bytes};
 use paxos_codec::{FRAME_HEADER, Frames, MAX_FRAME, close_frame, decode, encode};
+#[cfg(feature = "rafts")]
 use protobuf::Message as _;
 use serde::{Serialize, de::DeserializeOwned};
 
+#[cfg(feature = "rafts")]
+use crate::libraries::raft_rs::Letter;
 use crate::{
     counters::{Counters, MESSAGES, WRITES},
-    libraries::raft_rs::Letter,
     node::Net,
 };
 
@@ -46,6 +48,7 @@ impl<M: Serialize + DeserializeOwned> Encoded for M {
 }
 
 /// The entries that are read share the received bytes.
+#[cfg(feature = "rafts")]
 impl Encoded for Letter {
     fn write(&self, bytes: &mut Vec<u8>) {
         self.0.write_to_vec(bytes).expect("all fields are set");
