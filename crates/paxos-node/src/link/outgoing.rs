@@ -26,7 +26,7 @@ use paxos_process::{NodeId, NodeSet};
 #[cfg(any(target_os = "android", target_os = "linux"))]
 use socket2::SockRef;
 use tokio::{
-    net::{TcpStream, tcp::ReadHalf},
+    net::{TcpStream, tcp::OwnedReadHalf},
     select,
     time::{Instant, sleep, sleep_until, timeout},
 };
@@ -36,11 +36,12 @@ use super::{
     address::Address,
     backoff::Backoff,
     error::ReadError,
-    frames::{Inbound, Outbound},
+    frames::Inbound,
     handshake::{Caller, Channel, Own},
     hello::{Fields, Role, is_older},
     outbox::Queue,
     roster::Roster,
+    wire::Wire,
 };
 use crate::store::Identity;
 
@@ -189,24 +190,24 @@ impl Link {
 
     /// Writes the messages of the queue, until the connection breaks or the peer sends nothing for too long.
     async fn send(&self, channel: Channel<TcpStream>, queue: &Queue) -> Result<Infallible, ReadError> {
-        let Channel { mut stream, inbound, seal } = channel;
-        let (mut reader, mut writer) = stream.split();
-        let mut out = Outbound::new(seal);
+        let Channel { stream, inbound, seal } = channel;
+        let (mut reader, writer) = stream.into_split();
         let writing = async {
-            let mut messages = Vec::new();
+            let mut wire = Wire::new(writer, seal);
             // With a delay, each message is sent at its own time.
             let at_once = if self.delay.is_zero() { MESSAGES } else { 1 };
             loop {
-                let since = queue.take(at_once, &mut messages).await;
-                if !self.delay.is_zero() {
-                    sleep_until(since + self.delay).await;
+                match queue.take(at_once) {
+                    Some((since, messages)) => {
+                        if !self.delay.is_zero() {
+                            sleep_until(since + self.delay).await;
+                        }
+                        wire.push(messages);
+                    }
+                    None if self.delay.is_zero() => wire = queue.lend(wire).await,
+                    None => queue.filled().await,
                 }
-                self.own.stats.peer(self.peer, |counts| {
-                    counts.sent += messages.len() as u64;
-                    counts.bytes_sent += messages.iter().map(Vec::len).sum::<usize>() as u64;
-                });
-                messages.drain(..).for_each(|message| out.push_encoded(&message));
-                out.write_to(&mut writer).await?;
+                wire.write().await?;
             }
         };
         select! {
@@ -220,7 +221,7 @@ impl Link {
     /// write would detect it only after one message is lost.
     async fn receive_heartbeats(
         &self,
-        reader: &mut ReadHalf<'_>,
+        reader: &mut OwnedReadHalf,
         mut inbound: Inbound,
     ) -> Result<Infallible, ReadError> {
         loop {
