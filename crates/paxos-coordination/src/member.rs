@@ -43,6 +43,8 @@ pub enum Message {
     Ask(u64, Ask),
     /// The leader's reply to the request with this ID, and the first slot that the leader had not applied then.
     Reply(u64, Reply, Slot),
+    /// An early heartbeat, which only reports chosen slots. The leader needs no `Alive` for it.
+    News(multi::Message<Batch>),
 }
 
 /// A node of the coordination service. Send it a [`Request`] with [`Request::ask`].
@@ -234,7 +236,7 @@ impl<S: Hosted> Member<S> {
         let applied = self.service.machine().applied();
         let nodes: NodeSet = nodes.iter().filter(|node| self.told.insert(*node, applied) != Some(applied)).collect();
         if !nodes.is_empty() {
-            out.send(nodes, Message::Log(heartbeat));
+            out.send(nodes, Message::News(heartbeat));
         }
     }
 
@@ -298,6 +300,13 @@ impl<S: Hosted> Process for Member<S> {
             Event::Receive { from, message: Message::Log(message) } => {
                 self.drive(Event::Receive { from, message }, out);
             }
+            Event::Receive { from, message: Message::News(message) } => {
+                let earlier = out.sends.len();
+                self.drive(Event::Receive { from, message }, out);
+                let is_alive =
+                    |sent: &mut Outgoing<_>| matches!(sent.message, Message::Log(multi::Message::Alive { .. }));
+                out.sends.extract_if(earlier.., is_alive).for_each(drop);
+            }
             Event::Receive { from, message: Message::Ask(id, ask) } => self.serve(from, id, ask, out),
             Event::Receive { message: Message::Reply(id, reply, slot), .. } => self.answered(id, &reply, slot, out),
             Event::Timeout(Timer::Own(NEWS)) => {
@@ -350,7 +359,7 @@ impl Call {
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Log(message) => message.fmt(f),
+            Self::Log(message) | Self::News(message) => message.fmt(f),
             Self::Ask(id, Ask::Execute(_)) => write!(f, "order {id}"),
             Self::Ask(_, Ask::Transfer(node)) => write!(f, "hand over to {node}"),
             Self::Ask(id, _) => write!(f, "confirm {id}"),

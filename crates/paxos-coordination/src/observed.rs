@@ -58,7 +58,7 @@ impl<S: Hosted> Observed for Member<S> {
         match message {
             Message::Log(message) => Inner::<S>::phase(message),
             Message::Ask(..) => Phase::Decide,
-            Message::Reply(..) => Phase::Learn,
+            Message::Reply(..) | Message::News(_) => Phase::Learn,
         }
     }
 }

@@ -47,7 +47,7 @@ impl<S: Hosted> Change<Member<S>> for Holder {
         for sent in out.sends.iter_mut().chain(&mut out.sends_after_sync) {
             sent.to = match (id, &sent.message) {
                 (N1, Message::Ask(..) | Message::Log(Fetch { .. }))
-                | (N3, Message::Log(Heartbeat { .. } | Refused { .. })) => NodeSet::EMPTY,
+                | (N3, Message::News(_) | Message::Log(Heartbeat { .. } | Refused { .. })) => NodeSet::EMPTY,
                 (N2, _) => sent.to.without(N1),
                 (N3, Message::Log(Prepare { .. } | Accept { .. })) => sent.to.without(N2),
                 _ => sent.to,
