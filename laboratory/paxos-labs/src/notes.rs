@@ -2,6 +2,7 @@
 
 use std::{
     cell::RefCell,
+    collections::HashSet,
     hash::{DefaultHasher, Hash, Hasher as _},
     mem,
     sync::{
@@ -56,7 +57,7 @@ struct Run {
 }
 
 /// A mistake of a rule in one call.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Fault {
     /// The mistake in a sentence, without a full stop.
     pub(crate) text: String,
@@ -144,14 +145,22 @@ pub(crate) fn record<T>(allowed: Option<Vec<Fault>>, run: impl FnOnce() -> T) ->
 /// The mistake that explains a run. `fails` replays the run, and returns whether it fails. A run can also contain mistakes
 /// that make no difference. These are left out, one after the other, and the first mistake that remains is returned.
 pub(crate) fn cause(fails: impl Fn() -> bool) -> Option<Fault> {
-    let (_, mut needed) = record(None, &fails);
-    for fault in needed.clone().into_iter().rev() {
+    let (_, faults) = record(None, &fails);
+    // A long run repeats the same mistakes many times, and each attempt replays the whole run.
+    let mut needed = distinct(faults.iter());
+    for fault in distinct(faults.iter().rev()) {
         let others: Vec<Fault> = needed.iter().filter(|other| **other != fault).cloned().collect();
         if record(Some(others.clone()), &fails).0 {
             needed = others;
         }
     }
     needed.into_iter().next()
+}
+
+/// The first occurrence of each mistake.
+fn distinct<'a>(faults: impl Iterator<Item = &'a Fault>) -> Vec<Fault> {
+    let mut seen = HashSet::new();
+    faults.filter(|fault| seen.insert(*fault)).cloned().collect()
 }
 
 /// Notes that a node has called one of its parts. A search needs no such notes.
