@@ -130,9 +130,9 @@ pub(crate) const ETCD: Program = Program {
 /// The same nodes with optimisation.
 pub(crate) const FAST_ETCD: Program = Program {
     package: "paxos-etcd",
-    profile: "release",
-    path: "release/paxos-etcd",
-    first_use: "The optimised nodes with etcd's API are now built. This is necessary only once, and takes a few minutes.",
+    profile: "fastest",
+    path: "fastest/paxos-etcd",
+    first_use: "The optimised nodes with etcd's API are now built. This is necessary only once, and takes about six minutes on two cores.",
 };
 
 /// The manifest of the workspace.

@@ -78,3 +78,8 @@ fn the_command_line_overrides_the_environment() {
 fn a_client_without_nodes_says_why() {
     follow("without_nodes");
 }
+
+#[test]
+fn wrong_options_of_etcd_are_refused_before_its_build() {
+    follow("etcd");
+}
