@@ -264,7 +264,7 @@ impl<S: Hosted> Member<S> {
             self.asked = now;
             self.relay.repeat_all();
         }
-        self.relay.asks().into_iter().for_each(|(id, ask)| self.ask_leader(id, ask, out));
+        self.relay.asks(self.asked.0.is_some()).into_iter().for_each(|(id, ask)| self.ask_leader(id, ask, out));
         while let Some(Waiting { token, work: Work::Confirmed(call, _, seconds), .. }) =
             self.relay.next_read(self.service.machine().applied())
         {
@@ -300,6 +300,8 @@ impl<S: Hosted> Process for Member<S> {
             Event::Receive { from, message: Message::Log(message) } => {
                 self.drive(Event::Receive { from, message }, out);
             }
+            // A node that catches up counts heartbeats to decide when it asks again. Early ones would make it impatient.
+            Event::Receive { message: Message::News(_), .. } if self.service.replica().learner().is_fetching() => {}
             Event::Receive { from, message: Message::News(message) } => {
                 let earlier = out.sends.len();
                 self.drive(Event::Receive { from, message }, out);

@@ -75,7 +75,11 @@ mod catalogue {
 
     impl<S: Hosted> StoreNode for Member<S> {
         fn about(message: &Message) -> (Option<String>, Option<Slot>) {
-            if let Message::Log(message) = message { Inner::<S>::about(message) } else { (None, None) }
+            if let Message::Log(message) | Message::News(message) = message {
+                Inner::<S>::about(message)
+            } else {
+                (None, None)
+            }
         }
 
         fn recovers(record: &Self::Record) -> Option<bool> {

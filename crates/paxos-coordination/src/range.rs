@@ -10,7 +10,7 @@ use prost::bytes::Bytes;
 use crate::{
     Error, Store,
     api::{KeyValue, RangeRequest, RangeResponse, contains, sort},
-    history::{OVERHEAD, Version},
+    history::{OVERHEAD, Version, size},
 };
 
 impl Store {
@@ -36,12 +36,33 @@ impl Store {
         let mut response = if revision == self.revision {
             request.collect(history.range(start, end).map(|version| (&version.key, Some(version))), budget)
         } else {
-            let after = |key: &&Bytes| history.first_key(&[key, &[0][..]].concat().into());
-            let keys = successors(history.first_key(start), after).take_while(|key| contains(start, end, key));
-            request.collect(keys.map(|key| (key, history.at(key, revision))), budget)
+            request.collect(self.earlier(request, revision), budget)
         };
         response.header = self.header();
         Ok(response)
+    }
+
+    /// About the bytes that a node visits to read a range.
+    pub(crate) fn bytes_of(&self, request: &RangeRequest) -> Result<usize, Error> {
+        let bytes = |version: Option<&Version>| version.filter(|_| !request.count_only).map_or(OVERHEAD, |it| size(it));
+        Ok(match self.check_revision(request.revision)? {
+            now if now == self.revision => {
+                self.history.range(&request.key, &request.range_end).map(Some).map(bytes).sum()
+            }
+            revision => self.earlier(request, revision).map(|(_, version)| bytes(version)).sum(),
+        })
+    }
+
+    /// The keys of a range that have any version, each with the one that it had at `revision`.
+    fn earlier<'a>(
+        &'a self,
+        request: &'a RangeRequest,
+        revision: i64,
+    ) -> impl Iterator<Item = (&'a Bytes, Option<&'a Version>)> {
+        let (history, start, end) = (&self.history, &request.key, &request.range_end);
+        let after = |key: &&Bytes| history.first_key(&[key, &[0][..]].concat().into());
+        let keys = successors(history.first_key(start), after).take_while(|key| contains(start, end, key));
+        keys.map(move |key| (key, history.at(key, revision)))
     }
 }
 

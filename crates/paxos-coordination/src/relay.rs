@@ -97,9 +97,11 @@ impl Relay {
         Some(waiting)
     }
 
-    /// Takes what to ask the leader now. Writes wait while the session or the leader would have no room for them.
-    pub(crate) fn asks(&mut self) -> Vec<(u64, Ask)> {
-        while let Some((&first, &oldest)) = self.writes.first_key_value()
+    /// Takes what to ask the leader now. Writes wait while there is no leader, or while the session or the leader would have
+    /// no room for them.
+    pub(crate) fn asks(&mut self, has_leader: bool) -> Vec<(u64, Ask)> {
+        while has_leader
+            && let Some((&first, &oldest)) = self.writes.first_key_value()
             && let Some((&number, &id)) = self.writes.range(self.unsent..).next()
             && let Some(waiting) = self.waiting.get_mut(&id)
             && number < first + WINDOW

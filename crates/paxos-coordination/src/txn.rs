@@ -14,8 +14,17 @@ use crate::{
         Compare, Header, KeyValue, Operation, Outcome, RangeRequest, RangeResponse, RequestOp, ResponseOp, TxnRequest,
         TxnResponse, compare,
     },
-    history::size,
 };
+
+/// What a transaction will do.
+#[derive(Default)]
+struct Plan {
+    /// The result of the conditions of each chosen transaction.
+    path: Vec<bool>,
+    /// The bytes that the chosen operations add to the store, and those that they read.
+    added: usize,
+    read: usize,
+}
 
 impl TxnRequest {
     /// Whether no branch can change the store, and all ranges in it are of this kind.
@@ -46,8 +55,8 @@ impl TxnRequest {
 
 impl Store {
     pub(crate) fn txn(&mut self, txn: &TxnRequest, is_answered: bool) -> Result<TxnResponse, Error> {
-        let (mut path, next) = (Vec::new(), self.revision + 1);
-        self.check_room(self.plan(txn, &mut path, &mut 0)?)?;
+        let (Plan { path, added, .. }, next) = (self.plan(txn, Plan::default())?, self.revision + 1);
+        self.check_room(added)?;
         let response = txn.walk(&mut path.into_iter(), &mut |operation| match operation {
             Operation::Put(put) => Outcome::Put(self.put(put.clone(), next)),
             Operation::Delete(delete) => Outcome::Delete(self.delete(delete, next)),
@@ -58,8 +67,7 @@ impl Store {
     }
 
     pub(crate) fn read_txn(&self, txn: &TxnRequest) -> Result<TxnResponse, Error> {
-        let mut path = Vec::new();
-        self.plan(txn, &mut path, &mut 0)?;
+        let Plan { path, .. } = self.plan(txn, Plan::default())?;
         let response = txn.walk(&mut path.into_iter(), &mut |operation| self.read_operation(operation));
         Ok(TxnResponse { header: self.header(), ..response })
     }
@@ -69,24 +77,24 @@ impl Store {
         Outcome::Range(self.range(range).expect("the plan has checked the revision"))
     }
 
-    /// Adds the result of the conditions of each chosen transaction to `path`, and checks the chosen operations. Returns how
-    /// many bytes they add to the store, and adds to `read` how many they read.
-    fn plan(&self, txn: &TxnRequest, path: &mut Vec<bool>, read: &mut usize) -> Result<usize, Error> {
+    /// Evaluates the conditions, and checks the chosen operations.
+    fn plan(&self, txn: &TxnRequest, mut plan: Plan) -> Result<Plan, Error> {
         let succeeded = txn.compare.iter().all(|condition| self.holds(condition));
-        path.push(succeeded);
-        let bytes = txn.branch(succeeded).map(|operation| match operation {
-            Operation::Range(range) => {
-                let is_old = self.check_revision(range.revision)? < self.revision && !range.range_end.is_empty();
-                let current = self.history.range(&range.key, &range.range_end).map(|version| size(version));
-                *read += if is_old { self.size() } else { current.sum() };
-                // The node must have memory for the answer.
-                if *read <= 2 * MAX_STORE { Ok(0) } else { Err(Error::TooLarge) }
+        plan.path.push(succeeded);
+        for operation in txn.branch(succeeded) {
+            match operation {
+                // The range may also contain the earlier puts of this transaction.
+                Operation::Range(range) => plan.read += self.bytes_of(range)? + plan.added,
+                Operation::Put(put) => plan.added += self.check_put(put)?,
+                Operation::Delete(_) => {}
+                Operation::Txn(inner) => plan = self.plan(inner, plan)?,
             }
-            Operation::Put(put) => self.check_put(put),
-            Operation::Delete(_) => Ok(0),
-            Operation::Txn(inner) => self.plan(inner, path, read),
-        });
-        bytes.sum()
+            // The node must have memory for the answer.
+            if 2 * MAX_STORE < plan.read {
+                return Err(Error::TooLarge);
+            }
+        }
+        Ok(plan)
     }
 
     /// A missing key has the version, the revisions and the lease 0. It has no value, so no condition about its value holds.

@@ -156,6 +156,21 @@ fn a_transaction_that_would_read_the_store_many_times_is_refused() {
     };
     assert!(store.apply(txn(100), false).is_ok());
     assert_eq!(store.apply(txn(128), false), Err(Error::TooLarge));
+
+    // One long value, 2,048 times: before its deletion, or after its put in the same transaction.
+    let all = |success: Vec<Operation>| TxnRequest {
+        success: success.into_iter().map(Into::into).collect(),
+        ..Default::default()
+    };
+    let get = |revision| Operation::Range(RangeRequest { key: vec![0].into(), revision, ..Default::default() });
+    let often = |revision| Operation::Txn(all(vec![Operation::Txn(all(vec![get(revision); 64])); 32]));
+    store.apply(Call::Delete(DeleteRangeRequest { key: vec![0].into(), ..Default::default() }), false).unwrap();
+    assert!(store.apply(Call::Txn(all(vec![often(0)])), false).is_ok());
+    for operations in [vec![often(2)], vec![Operation::Put(put(vec![0], vec![0; 1_000_000], 0)), often(0)]] {
+        assert_eq!(store.apply(Call::Txn(all(operations)), false), Err(Error::TooLarge));
+    }
+    // At revision 2, the store had one key.
+    assert!(store.apply(Call::Txn(all(vec![Operation::Range(everything(2)); 128])), false).is_ok());
 }
 
 /// The file has the first version of the format. Keep it when the format changes.

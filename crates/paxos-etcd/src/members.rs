@@ -103,12 +103,15 @@ pub(crate) async fn introduce(node: Node) {
 }
 
 async fn change(node: &Node, goal: &Goal) -> Result<MemberListResponse, Status> {
-    let mut last = None;
+    // Each round reports `None`, and then its objection. So the last two reports have that of the last whole round.
+    let mut last = [None, None];
     let changed =
-        node.shared.running.client.change_members(goal, LIMIT, |_, why| last = why.cloned().or(last.take())).await;
-    let now = changed
-        .map_err(|error| last.map_or_else(|| unanswered(error), |objection| refusal(Some(objection))))?
-        .configuration;
+        node.shared.running.client.change_members(goal, LIMIT, |_, why| last = [last[1].take(), why.cloned()]).await;
+    let now = match (changed, last) {
+        (Ok(report), _) => report.configuration,
+        (Err(ChangeError::Unanswered(_)), [behind @ Some(Objection::Behind(_)), _]) => return Err(refusal(behind)),
+        (Err(error), _) => return Err(unanswered(error)),
+    };
     if goal.leaves == Some(node.shared.running.id) {
         return Ok(MemberListResponse { header: None, members: members(&now, &[]) }); // its process has stopped
     }

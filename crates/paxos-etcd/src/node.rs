@@ -21,7 +21,10 @@ use paxos_kv::{Ask, Fold, Reply};
 use paxos_node::AskError;
 use paxos_server::etcd::Running;
 use prost::{Message, bytes::Bytes};
-use tokio::{sync::mpsc, time::sleep};
+use tokio::{
+    sync::mpsc,
+    time::{Instant, sleep, sleep_until},
+};
 use tonic::{Code, Status};
 
 /// What all calls share.
@@ -82,14 +85,15 @@ impl Node {
 
     /// Like [`call`](Self::call), but waits while the node is busy. Clients give up a stream for ever after such an error.
     pub(crate) fn insist<T: Message + Default>(&self, call: Call) -> impl Future<Output = Result<T, Status>> + use<T> {
-        let (node, mut attempt) = (self.clone(), self.call(call.clone()));
+        // The pause counts from the attempt, so that requests that were refused together do not wait one after the other.
+        let (node, mut attempt, mut sent) = (self.clone(), self.call(call.clone()), Instant::now());
         async move {
             for _ in 0..LOOKS {
                 match attempt.await {
-                    Err(status) if status.code() == Code::ResourceExhausted => sleep(PAUSE).await,
+                    Err(status) if status.code() == Code::ResourceExhausted => sleep_until(sent + PAUSE).await,
                     answer => return answer,
                 }
-                attempt = node.call(call.clone());
+                (attempt, sent) = (node.call(call.clone()), Instant::now());
             }
             Err(status(Error::TimedOut))
         }

@@ -46,17 +46,16 @@ pub(crate) async fn unlock(node: &Node, UnlockRequest { key }: UnlockRequest) ->
 pub(crate) async fn campaign(node: &Node, request: Candidate) -> Result<CampaignResponse, Status> {
     let (node, (mut client, answer)) = (node.clone(), oneshot::channel());
     tokio::spawn(async move {
-        let (place, is_new) = match enter(&node, request).await {
-            Ok(entered) => entered,
+        let place = match enter(&node, request).await {
+            Ok(place) => place,
             Err(status) => return drop(client.send(Err(status))),
         };
         let result = select! {
             header = wait(&node, &place) => header.map(|header| CampaignResponse { header, leader: Some(place.clone()) }),
             () = client.closed() => Err(Status::cancelled("the client has gone")),
         };
-        if (result.is_err() | client.send(result).is_err()) && is_new {
-            // An earlier call with the same lease may hold the lock, and keeps it. If this fails, the key goes with its lease.
-            let _ = resign(&node, LeaderRequest { leader: Some(place), ..Default::default() }).await;
+        if result.is_err() | client.send(result).is_err() {
+            let _ = leave(&node, place).await; // if this fails, the key goes with its lease
         }
     });
     answer.await.unwrap_or_else(|_| Err(Status::unavailable("etcdserver: server stopped")))
@@ -111,21 +110,27 @@ pub(crate) async fn observe(node: &Node, request: Candidate, responses: &Respons
     }
 }
 
-/// Writes the key of a client, unless it is in the queue already. Also returns whether the key is new.
-async fn enter(node: &Node, Candidate { name, mut lease, value }: Candidate) -> Result<(Place, bool), Status> {
+/// Writes the key of a client. If the key is in the queue already, it keeps its place.
+async fn enter(node: &Node, Candidate { name, mut lease, value }: Candidate) -> Result<Place, Status> {
     if lease == 0 {
         lease = node.call::<LeaseResponse>(Call::Grant(LeaseGrantRequest { ttl: DEFAULT_TTL, id: 0 })).await?.id;
     }
     let key: Bytes = [&name[..], format!("/{lease:x}").as_bytes()].concat().into();
     let mut place = Place { name, key: key.clone(), revision: 0, lease };
-    let put = Operation::Put(PutRequest { key: key.clone(), value: value.clone(), lease, ..Default::default() });
+    let put = Operation::Put(PutRequest { key: key.clone(), value, lease, ..Default::default() });
     let get = Operation::Range(RangeRequest { key, ..Default::default() });
-    let response = if_created(node, &place, vec![put], vec![get]).await?;
+    let response = if_created(node, &place, vec![put.clone()], vec![get, put]).await?;
     place.revision = found(&response).map_or(revision(&response.header), |kv| kv.create_revision);
-    if found(&response).is_some_and(|kv| kv.value != value) {
-        proclaim(node, LeaderRequest { leader: Some(place.clone()), value }).await?;
-    }
-    Ok((place, response.succeeded))
+    Ok(place)
+}
+
+/// Removes the key of a call that has failed, unless another call with the same lease has written it too. That call may hold
+/// the lock.
+async fn leave(node: &Node, Place { key, revision, .. }: Place) -> Result<TxnResponse, Status> {
+    let compare =
+        vec![Compare { key: key.clone(), mod_revision: revision, target: compare::MOD, ..Default::default() }];
+    let success = vec![Operation::Delete(DeleteRangeRequest { key, ..Default::default() }).into()];
+    node.call(Call::Txn(TxnRequest { compare, success, failure: Vec::new() })).await
 }
 
 // ANCHOR: wait

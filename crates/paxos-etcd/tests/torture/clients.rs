@@ -255,3 +255,34 @@ fn version(KeyValue { key, value, mod_revision, create_revision, version, .. }: 
 pub(crate) const LONG_WRITES: u64 = 128;
 /// The key that only the holder of the lock writes. Its value begins with the `create_revision` of the holder's key.
 pub(crate) const FENCED: &str = "fenced";
+
+/// A client repeats its call for a lock at another node, and the first call fails only then. The repetition must get the lock.
+/// This runs without faults.
+pub(crate) async fn repeat_lock([mut holder, mut first, mut second]: [Client; 3]) {
+    async fn call<T: Message + Default>(client: &mut Client, path: &str, request: impl Message) -> T {
+        client.patience = HANGS;
+        client.call(path, &request).await.expect(path)
+    }
+    let lock = |lease| LockRequest { name: "again".into(), lease };
+    let written = async |client: &mut Client, times| loop {
+        let key = RangeRequest { key: "again/2".into(), ..RangeRequest::default() };
+        if call::<RangeResponse>(client, "KV/Range", key).await.kvs.iter().any(|kv| kv.version == times) {
+            break;
+        }
+    };
+    for id in [1, 2] {
+        call::<Done>(&mut holder, "Lease/LeaseGrant", LeaseGrantRequest { ttl: 3_600, id }).await;
+    }
+    call::<Done>(&mut holder, "Lock/Lock", lock(1)).await;
+    let mut failing = Box::pin(call::<Done>(&mut first, "Lock/Lock", lock(2)));
+    tokio::select! { _ = &mut failing => panic!("two clients have the lock"), () = written(&mut holder, 1) => {} }
+    tokio::join!(call::<Done>(&mut second, "Lock/Lock", lock(2)), async {
+        written(&mut holder, 2).await;
+        drop(failing);
+        // The first node tries to remove the key before these writes are done.
+        for _ in 0..20 {
+            call::<Done>(&mut holder, "KV/Put", put(&("other".into(), Some(String::new())))).await;
+        }
+        call::<Done>(&mut holder, "Lease/LeaseRevoke", Id { id: 1 }).await;
+    });
+}

@@ -113,6 +113,8 @@ async fn torture(seed: u64, time: Duration) {
     cluster.wait("the hashes of all nodes", |cluster| cluster.clients.len() == 1).await;
     run.is_judged.set(true);
     cluster.wait("the last changes", |cluster| cluster.clients.is_empty()).await;
+    cluster.clients.spawn_local(clients::repeat_lock([1, 2, 3].map(|node| client(NodeId(node)))));
+    cluster.wait("a repeated lock", |cluster| cluster.clients.is_empty()).await;
     cluster.stop();
 
     let seen = run.seen.take();
