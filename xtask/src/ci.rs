@@ -3,33 +3,59 @@
 //! Each step is a command, and is printed in the form in which a user can type it. So after a failed run, you can
 //! repeat only the failed step. The run stops at the first failure, because the steps after a broken build would report
 //! nothing new.
+//!
+//! Many tests wait for a cluster, or use only one core. So the steps that only compile run beside the tests, with the lowest
+//! priority.
 
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 
 use crate::execute;
 
 pub(crate) fn run(root: &Path) -> Result<()> {
-    let mut times: Vec<(String, Duration)> = Vec::new();
-    for step @ (variable, arguments) in STEPS {
-        let typed = as_typed(step);
-        println!("\n=== {typed}");
-        let start = Instant::now();
-        let mut command = Command::new(cargo());
-        let result = execute(command.args(arguments.split(' ')).envs(*variable).current_dir(root));
-        let time = start.elapsed();
-        result.with_context(|| format!("`{typed}` failed after {time:.1?}"))?;
-        println!("=== passed in {time:.1?}");
-        times.push((typed, time));
-    }
-    println!("\n=== all {} steps passed", times.len());
+    let (start, has_failed) = (Instant::now(), AtomicBool::new(false));
+    let lane = |steps: &[Step], run: fn(&mut Command) -> Result<()>| -> Result<Vec<(String, Duration)>> {
+        let steps = steps.iter().take_while(|_| !has_failed.load(Relaxed));
+        steps.map(|step| timed(root, step, run).inspect_err(|_| has_failed.store(true, Relaxed))).collect()
+    };
+    let first = lane(FIRST, execute)?;
+    let (tests, beside) = thread::scope(|scope| {
+        let beside = scope.spawn(|| lane(BESIDE, in_background));
+        (lane(TESTS, execute), beside.join().expect("a step does not panic"))
+    });
+    let times = [first, tests?, beside?, lane(LAST, execute)?].concat();
+    println!("\n=== all {} steps passed in {:.1?}", times.len(), start.elapsed());
     for (typed, time) in times {
         println!("{time:>10.1?}  {typed}");
     }
+    Ok(())
+}
+
+fn timed(root: &Path, step: &Step, run: fn(&mut Command) -> Result<()>) -> Result<(String, Duration)> {
+    let (typed, start, (variable, arguments)) = (as_typed(step), Instant::now(), step);
+    println!("\n=== {typed}");
+    let result = run(Command::new(cargo()).args(arguments.split(' ')).envs(*variable).current_dir(root));
+    let time = start.elapsed();
+    result.with_context(|| format!("`{typed}` failed after {time:.1?}"))?;
+    println!("=== passed in {time:.1?}: {typed}");
+    Ok((typed, time))
+}
+
+/// Runs a command with the lowest priority. Its output is shown only in the error, so that it does not mix with that of the
+/// tests.
+fn in_background(command: &mut Command) -> Result<()> {
+    let mut nice = Command::new("nice");
+    nice.args(["-n", "19"]).arg(command.get_program()).args(command.get_args());
+    nice.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    nice.current_dir(command.get_current_dir().unwrap_or(Path::new(".")));
+    let output = if cfg!(unix) { nice.output() } else { command.output() }.context("it cannot be started")?;
+    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
     Ok(())
 }
 
@@ -47,29 +73,45 @@ fn as_typed((variable, arguments): &Step) -> String {
     format!("{variable}cargo {arguments}")
 }
 
-/// In each workspace, the quick steps come first. The workspace `rivals` is compiled into the folder of the main
-/// workspace, so that shared dependencies are compiled only once.
-const STEPS: &[Step] = &[
+/// The quick steps.
+const FIRST: &[Step] = &[
     (None, "fmt --all --check"),
+    (None, "fmt --manifest-path laboratory/rivals/Cargo.toml --check"),
     (None, "clippy --workspace --all-targets --all-features -- -D warnings"),
-    (Some(("RUSTDOCFLAGS", "-D warnings")), "doc --workspace --no-deps --all-features"),
+];
+
+const TESTS: &[Step] = &[
     // The README's test command.
     (None, "test"),
     // With PAXOS_FULL, the tests run all seeds, claims and scenarios. Without it, they run only a part of them.
     (Some(("PAXOS_FULL", "1")), "test --workspace"),
     (None, "test --workspace --features paxos-check/stateright --test second_opinion"),
-    // Imports the crates into programs outside this folder: 140 CPU seconds.
+    // Imports the crates into programs outside this folder.
     (None, "test --package xtask --test outside -- --ignored"),
-    (None, "fmt --manifest-path laboratory/rivals/Cargo.toml --check"),
+];
+
+/// The steps that run beside [`TESTS`]. None of them has a deadline, so they can wait for a core. The workspace `rivals` is
+/// compiled into the folder of the main workspace, so that shared dependencies are compiled only once.
+const BESIDE: &[Step] = &[
+    (
+        None,
+        "bench --manifest-path laboratory/rivals/Cargo.toml --target-dir target --no-default-features --bench log_ratio --no-run",
+    ),
+    (Some(("RUSTDOCFLAGS", "-D warnings")), "doc --workspace --no-deps --all-features"),
+    // With PAXOS_FULL, the book must also have the page as one file.
+    (Some(("PAXOS_FULL", "1")), "xtask book"),
     (None, "clippy --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-targets -- -D warnings"),
+    (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --no-run"),
+];
+
+/// The steps that use what [`BESIDE`] has built.
+const LAST: &[Step] = &[
     (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target"),
     // Fails if our log has become clearly slower than `omnipaxos`.
     (
         None,
         "bench --manifest-path laboratory/rivals/Cargo.toml --target-dir target --no-default-features --bench log_ratio",
     ),
-    // With PAXOS_FULL, these two must also build the page as one file.
-    (Some(("PAXOS_FULL", "1")), "xtask book"),
     (Some(("PAXOS_FULL", "1")), "xtask page"),
 ];
 
@@ -79,7 +121,14 @@ mod tests {
 
     #[test]
     fn a_step_reads_as_it_is_typed() {
-        assert_eq!(as_typed(&STEPS[0]), "cargo fmt --all --check");
-        assert_eq!(as_typed(&STEPS[2]), "RUSTDOCFLAGS=\"-D warnings\" cargo doc --workspace --no-deps --all-features");
+        assert_eq!(as_typed(&FIRST[0]), "cargo fmt --all --check");
+        assert_eq!(as_typed(&BESIDE[1]), "RUSTDOCFLAGS=\"-D warnings\" cargo doc --workspace --no-deps --all-features");
+    }
+
+    #[test]
+    fn a_step_in_the_background_fails_with_its_output() {
+        let error = timed(Path::new("."), &(Some(("CARGO_TERM_COLOR", "pink")), "check"), in_background).unwrap_err();
+        assert!(format!("{error:#}").contains("pink`"), "{error:#}");
+        assert!(timed(Path::new("."), &(None, "--version"), in_background).is_ok());
     }
 }
