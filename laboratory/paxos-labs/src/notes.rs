@@ -146,16 +146,18 @@ pub(crate) fn record<T>(allowed: Option<Vec<Fault>>, run: impl FnOnce() -> T) ->
 /// that make no difference. These are left out, one after the other, and the first mistake that remains is returned.
 pub(crate) fn cause(fails: impl Fn() -> bool) -> Option<Fault> {
     let (_, faults) = record(None, &fails);
-    // A long run repeats the same mistakes many times, and each attempt replays the whole run.
-    let mut needed = distinct(faults.iter());
-    for fault in distinct(faults.iter().rev()) {
-        let others: Vec<Fault> = needed.iter().filter(|other| **other != fault).cloned().collect();
+    let (mut needed, last_first) = (distinct(faults.iter()), distinct(faults.iter().rev()));
+    for group in last_first.chunks(last_first.len().div_ceil(REPLAYS).max(1)) {
+        let others: Vec<Fault> = needed.iter().filter(|other| !group.contains(other)).cloned().collect();
         if record(Some(others.clone()), &fails).0 {
             needed = others;
         }
     }
     needed.into_iter().next()
 }
+
+/// How often [`cause`] replays a run. A long run can have thousands of mistakes, which are then left out in groups.
+const REPLAYS: usize = 64;
 
 /// The first occurrence of each mistake.
 fn distinct<'a>(faults: impl Iterator<Item = &'a Fault>) -> Vec<Fault> {
