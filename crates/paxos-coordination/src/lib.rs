@@ -18,6 +18,11 @@
 //!
 //! The store without a cluster:
 //!
+//! ```toml
+//! [dependencies]
+//! paxos-coordination = { git = "URL", rev = "COMMIT" }
+//! ```
+//!
 //! ```
 //! use paxos_coordination::{Call, Store, api::{PutRequest, RangeRequest}};
 //!

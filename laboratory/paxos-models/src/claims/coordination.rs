@@ -25,7 +25,7 @@ use crate::changed::{Change, Changed};
 pub fn coordination() -> Vec<Claim> {
     let bounds: Bounds<_> = asks(&[(3, ask(RENEWAL, Call::KeepAlive(Id { id: LEASE }))), (3, Campaign)]);
     vec![
-        Claim::new("late-expiry-short", short(majority(3)), Protocol::LateExpiry(bounds), 14_543)
+        Claim::new("late-expiry-short", short(majority(3)), Protocol::LateExpiry(bounds), 9_419)
             .about("a late `Expire`: 1 renewal, a third leader *"),
     ]
 }
