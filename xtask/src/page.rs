@@ -26,7 +26,9 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     let sources = ["laboratory/paxos-play/page", "laboratory/paxos-play/tests", "docs/theme"];
     let config = ["--config", "laboratory/paxos-play/eslint.config.mjs"];
     execute(tool("eslint").args(config).args(sources).current_dir(root))?;
-    execute(Command::new(cargo()).args(["build", "--workspace", "--bin", "paxos-play"]).current_dir(root))?;
+    // With a test, cargo selects the same features as for `cargo test --workspace`, and reuses that build.
+    let play = ["build", "--workspace", "--bin", "paxos-play", "--test", "board"];
+    execute(Command::new(cargo()).args(play).current_dir(root))?;
     // The tests use the program and the file that were just built.
     let mut tests = Command::new("node");
     tests.args(["--test", "tests/page.mjs"]).env("PLAY", root.join("target/debug/paxos-play")).current_dir(&page);

@@ -376,7 +376,7 @@ testPage("each lesson can be solved, and leads to the next one", "", async (page
 testPage("only a right answer about this moment reaches a goal", hash(HEAD), async (page) => {
   await page.click("Lessons");
   await page.click("A value is chosen");
-  await page.until(isAt(0));
+  await page.until(`${goal}.startsWith("A value is chosen") && ${isAt(0)}`); // the run before the lesson is at step 0 too
   await page.click("Ask n1 to propose blue");
   await page.until(isAt(1));
   await page.click("Finish");
