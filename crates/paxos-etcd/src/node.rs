@@ -83,7 +83,7 @@ impl Node {
         self.call(Call::Status(Empty {})).await
     }
 
-    /// Like [`call`](Self::call), but waits while the node is busy. Clients give up a stream for ever after such an error.
+    /// Like [`call`](Self::call), but waits while the node is busy. A client does not reopen its stream after such an error.
     pub(crate) fn insist<T: Message + Default>(&self, call: Call) -> impl Future<Output = Result<T, Status>> + use<T> {
         // The pause counts from the attempt, so that requests that were refused together do not wait one after the other.
         let (node, mut attempt, mut sent) = (self.clone(), self.call(call.clone()), Instant::now());

@@ -192,7 +192,7 @@ where
                     _ = ended => {}
                 }
             });
-            // Dropping the runtime closes every connection.
+            // Dropping the runtime closes the connections. Those that are lent close when the other thread ends.
         })?;
 
         stats.lock().log_bytes = disk.len_bytes();

@@ -156,7 +156,7 @@ pub(crate) fn cause(fails: impl Fn() -> bool) -> Option<Fault> {
     needed.into_iter().next()
 }
 
-/// How often [`cause`] replays a run. A long run can have thousands of mistakes, which are then left out in groups.
+/// How often [`cause`] tries to leave out mistakes. A long run can have thousands, and it then leaves them out in groups.
 const REPLAYS: usize = 64;
 
 /// The first occurrence of each mistake.
