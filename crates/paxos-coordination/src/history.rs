@@ -1,7 +1,6 @@
 //! The keys with all their versions. Each change has a *revision*, and all changes of one command have the same.
 
-use alloc::{sync::Arc, vec::Vec};
-use core::cmp::Reverse;
+use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 
 use paxos_kv::{Fold, Map};
 use prost::bytes::Bytes;
@@ -11,13 +10,17 @@ use crate::api::{KeyValue, contains};
 /// A version of a key. All maps share its memory.
 pub(crate) type Version = Arc<KeyValue>;
 
+/// The versions of one key, the oldest first. There is at least one. So a write finds its key in a map whose size does not
+/// depend on the length of the history.
+pub(crate) type Versions = Arc<VecDeque<Version>>;
+
 /// The versions of all keys, in the order of the keys and in the order of the changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct History {
     /// The keys that exist now.
-    pub(crate) current: Map<Bytes, Version>,
-    /// The versions that were replaced, and the deletions. The newest version of a key comes first.
-    pub(crate) past: Map<(Bytes, Reverse<i64>), Version>,
+    pub(crate) current: Map<Bytes, Versions>,
+    /// The keys whose newest version is a deletion. They are apart, so that a range need not skip them.
+    pub(crate) deleted: Map<Bytes, Versions>,
     /// The changes from the revision `freed` on, by their revision and their position in it. Each has the hash of the changes
     /// before it.
     pub(crate) changes: Map<(i64, u32), (Version, u64)>,
@@ -44,46 +47,53 @@ impl History {
 
     /// Adds the newest version of a key without a change, because it is older than `freed`.
     pub(crate) fn insert(&mut self, new: Version) -> Option<Version> {
-        let old = match new.version {
-            0 => self.current.remove(&new.key),
-            _ => self.current.insert(new.key.clone(), Arc::clone(&new)),
+        let (is_deletion, bytes) = (new.version == 0, size(&new));
+        let old = match self.current.get_mut(&new.key).filter(|_| !is_deletion) {
+            Some(versions) => push(versions, Arc::clone(&new)),
+            None => {
+                let Self { current, deleted, .. } = self;
+                let (from, to) = if is_deletion { (current, deleted) } else { (deleted, current) };
+                let mut versions = from.remove(&new.key).unwrap_or_default();
+                let old = push(&mut versions, Arc::clone(&new));
+                to.insert(new.key.clone(), versions);
+                old.filter(|_| is_deletion)
+            }
         };
         if let Some(old) = &old {
             self.current_bytes -= size(old);
+            self.past_bytes += size(old);
+        }
+        if let Some(old) = old.as_ref().filter(|old| old.lease != 0) {
             self.attached.remove(&(old.lease, old.key.clone()));
-            self.add_past(Arc::clone(old));
         }
         if new.lease != 0 {
             self.attached.insert((new.lease, new.key.clone()), ());
         }
-        match new.version {
-            0 => self.add_past(new),
-            _ => self.current_bytes += size(&new),
-        }
+        *(if is_deletion { &mut self.past_bytes } else { &mut self.current_bytes }) += bytes;
         old
     }
 
-    fn add_past(&mut self, version: Version) {
-        self.past_bytes += size(&version);
-        self.past.insert((version.key.clone(), Reverse(version.mod_revision)), version);
+    /// The version that `key` has now, if it exists.
+    pub(crate) fn now(&self, key: &Bytes) -> Option<&Version> {
+        self.current.get(key)?.back()
     }
 
     /// The version that `key` had at `revision`, if it existed then.
     pub(crate) fn at(&self, key: &Bytes, revision: i64) -> Option<&Version> {
-        let current = self.current.get(key).filter(|current| current.mod_revision <= revision);
-        let past = || self.past.from(&(key.clone(), Reverse(revision))).next().map(|(_, version)| version);
-        current.or_else(|| past().filter(|past| past.key == key && past.version != 0))
+        let versions = self.current.get(key).or_else(|| self.deleted.get(key))?;
+        let later = versions.partition_point(|version| version.mod_revision <= revision);
+        versions.get(later.checked_sub(1)?).filter(|version| version.version != 0)
     }
 
     /// The keys of a range that exist now, in order.
     pub(crate) fn range<'a>(&'a self, start: &'a [u8], end: &'a [u8]) -> impl Iterator<Item = &'a Version> {
-        self.current.from(start).map(|(_, version)| version).take_while(|version| contains(start, end, &version.key))
+        let within = self.current.from(start).take_while(|(key, _)| contains(start, end, key));
+        within.filter_map(|(_, versions)| versions.back())
     }
 
     /// The first key from `start` on that has any version.
     pub(crate) fn first_key(&self, start: &Bytes) -> Option<&Bytes> {
-        let past = self.past.from(&(start.clone(), Reverse(i64::MAX))).next().map(|((key, _), _)| key);
-        past.into_iter().chain(self.current.from(start).next().map(|(key, _)| key)).min()
+        [&self.current, &self.deleted].into_iter().filter_map(|keys| Some(keys.from(start).next()?.0)).min()
     }
 
     /// The changes from this revision on, in order.
@@ -110,18 +120,35 @@ impl History {
         self.freed = self.freed.max(revision.min(later));
         let changes = self.changes.iter().take_while(|((revision, _), _)| *revision <= self.freed);
         for (stamp, change) in changes.map(|(stamp, (change, _))| (*stamp, Arc::clone(change))).collect::<Vec<_>>() {
-            let replaced = self.at(&change.key, stamp.0 - 1).map(|replaced| replaced.mod_revision);
             let is_gone = stamp.0 < self.freed && self.changes.remove(&stamp).is_some();
-            for revision in replaced.into_iter().chain((is_gone && change.version == 0).then_some(stamp.0)) {
-                let removed = self.past.remove(&(change.key.clone(), Reverse(revision)));
-                self.past_bytes -= removed.map_or(0, |removed| size(&removed));
-            }
+            self.remove_before(&change.key, stamp.0 + i64::from(is_gone && change.version == 0));
         }
         if self.changes.is_empty() {
             self.last = (0, 0); // as after a snapshot
         }
     }
     // ANCHOR_END: free
+
+    /// Removes the versions of `key` that are older than `revision`. None of them is the current one.
+    fn remove_before(&mut self, key: &Bytes, revision: i64) {
+        let Some(versions) = self.current.get_mut(key).or_else(|| self.deleted.get_mut(key)) else { return };
+        let versions = Arc::make_mut(versions);
+        while let Some(old) = versions.pop_front_if(|version| version.mod_revision < revision) {
+            self.past_bytes -= size(&old);
+        }
+        if versions.is_empty() {
+            self.deleted.remove(key);
+        } else if 4 * versions.len() < versions.capacity() {
+            versions.shrink_to_fit();
+        }
+    }
+}
+
+/// Adds the newest version of a key, and returns the one before it.
+fn push(versions: &mut Versions, new: Version) -> Option<Version> {
+    let old = versions.back().cloned();
+    Arc::make_mut(versions).push_back(new);
+    old
 }
 
 /// The hash of a change, and of all changes before it.

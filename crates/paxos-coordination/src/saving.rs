@@ -2,18 +2,17 @@
 //!
 //! 1. the numbers of the store, and the published members,
 //! 2. the leases,
-//! 3. the versions whose changes were freed: first the current ones, then the past ones,
+//! 3. the versions whose changes were freed: at most one of each key,
 //! 4. the changes, in order. They are recorded again when the store is restored.
 
 use alloc::vec::Vec;
-use core::cmp::Reverse;
 
 use prost::{Message, bytes::Bytes, encoding::message};
 
 use crate::{
     Lead, Lease, Store,
     api::{KeyValue, Member},
-    history::{OVERHEAD, Version, size},
+    history::{OVERHEAD, Versions, size},
     messages,
 };
 
@@ -44,7 +43,7 @@ enum Next {
     Head,
     Lease(i64),
     Current(Bytes),
-    Past((Bytes, Reverse<i64>)),
+    Deleted(Bytes),
     Change((i64, u32)),
     End,
 }
@@ -57,12 +56,13 @@ impl Saving {
     /// Appends about `budget` bytes. Returns whether the snapshot is complete.
     pub(crate) fn write(&mut self, out: &mut Vec<u8>, mut budget: usize) -> bool {
         let Self(store, next) = self;
-        let history = &store.history;
-        let base = |version: &Version, out: &mut Vec<u8>| match version.mod_revision < history.freed {
-            true => put_version(version, out),
-            false => SKIPPED,
+        let freed = store.history.freed;
+        let base = |versions: &Versions, out: &mut Vec<u8>| {
+            let oldest = versions.front().filter(|oldest| oldest.mod_revision < freed);
+            oldest.map_or(SKIPPED, |oldest| put_version(oldest, out))
         };
         while 0 < budget && *next != Next::End {
+            let history = &store.history;
             *next = match &*next {
                 Next::Head => {
                     put(Saved { head: Some(store.head()), ..Saved::default() }, out);
@@ -75,16 +75,20 @@ impl Saving {
                     };
                     each(store.leases.from(id), &mut budget, lease).map_or(Next::Current(Bytes::new()), Next::Lease)
                 }
-                Next::Current(key) => each(history.current.from(key), &mut budget, |_, version| base(version, out))
-                    .map_or(Next::Past((Bytes::new(), Reverse(i64::MAX))), Next::Current),
-                Next::Past(key) => each(history.past.from(key), &mut budget, |_, version| base(version, out))
-                    .map_or(Next::Change((0, 0)), Next::Past),
+                Next::Current(key) => each(history.current.from(key), &mut budget, |_, versions| base(versions, out))
+                    .map_or(Next::Deleted(Bytes::new()), Next::Current),
+                Next::Deleted(key) => each(history.deleted.from(key), &mut budget, |_, versions| base(versions, out))
+                    .map_or(Next::Change((0, 0)), Next::Deleted),
                 Next::Change(stamp) => {
                     each(history.changes.from(stamp), &mut budget, |_, (new, _)| put_version(new, out))
                         .map_or(Next::End, Next::Change)
                 }
                 Next::End => Next::End,
             };
+        }
+        if let Next::Change(_) = next {
+            // As long as this clone shares a key, the next write to this key copies the list of its versions.
+            (store.history.current, store.history.deleted) = Default::default();
         }
         *next == Next::End
     }

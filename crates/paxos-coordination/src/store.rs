@@ -185,7 +185,7 @@ impl Store {
     /// Returns how many bytes a put adds, if it is possible.
     pub(crate) fn check_put(&self, put: &PutRequest) -> Result<usize, Error> {
         let kept = match put.ignore_value || put.ignore_lease {
-            true => self.history.current.get(&put.key).ok_or(Error::KeyNotFound)?.value.len(),
+            true => self.history.now(&put.key).ok_or(Error::KeyNotFound)?.value.len(),
             false => 0,
         };
         self.check_lease(put.lease)?;
@@ -204,10 +204,9 @@ impl Store {
 
     /// Executes a checked put as a part of the revision `next`.
     pub(crate) fn put(&mut self, put: PutRequest, next: i64) -> PutResponse {
-        let (mut key, mut value, mut lease, mut create_revision, mut version) =
-            (put.key, put.value, put.lease, next, 1);
-        if let Some(old) = self.history.current.get(&key) {
-            (key, create_revision, version) = (old.key.clone(), old.create_revision, old.version + 1);
+        let (key, mut value, mut lease, mut create_revision, mut version) = (put.key, put.value, put.lease, next, 1);
+        if let Some(old) = self.history.now(&key) {
+            (create_revision, version) = (old.create_revision, old.version + 1);
             value = if put.ignore_value { old.value.clone() } else { value };
             lease = if put.ignore_lease { old.lease } else { lease };
         }
@@ -279,7 +278,7 @@ impl Store {
         if !self.history.changes.is_empty() || ![1, revision + 1].contains(&self.revision) {
             return Err(Error::NotEmpty);
         }
-        kvs.retain(|kv| self.history.current.get(&kv.key).is_none()); // an interrupted restore begins again
+        kvs.retain(|kv| self.history.now(&kv.key).is_none()); // an interrupted restore begins again
         self.check_room(kvs.iter().map(crate::history::size).sum())?;
         [self.revision, self.compacted, self.history.freed] = [revision + 1; 3];
         leases.iter().for_each(|lease| _ = self.grant(&LeaseGrantRequest { id: lease.id, ttl: lease.ttl }));

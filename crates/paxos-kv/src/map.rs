@@ -62,7 +62,8 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         K: Borrow<Q>,
     {
         let chunk = self.chunk(key)?.1;
-        if chunk.contains_key(key) { Arc::make_mut(chunk).get_mut(key) } else { None }
+        let is_shared = 1 < Arc::strong_count(chunk);
+        if is_shared && !chunk.contains_key(key) { None } else { Arc::make_mut(chunk).get_mut(key) }
     }
 
     /// Sets the value of a key, and returns the former one.
