@@ -52,7 +52,9 @@ pub(crate) fn start(running: Running) -> anyhow::Result<Box<dyn Any>> {
     let listener = TcpListener::bind(address);
     let listener = listener.with_context(|| format!("cannot serve clients at {address}: use another --clients"))?;
     listener.set_nonblocking(true)?;
-    let runtime = Builder::new_current_thread().enable_all().build()?;
+    // The thread of the process wakes the calls that have an answer. If they run before the tasks of the connections, one
+    // write to a connection contains many answers. By default, each answer would be a write of its own.
+    let runtime = Builder::new_current_thread().global_queue_interval(1).enable_all().build()?;
     let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
     let (stop, mut stopped) = watch::channel(false);
     let shared = Arc::new(Shared::new(running));

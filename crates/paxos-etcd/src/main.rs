@@ -25,6 +25,11 @@ mod queue;
 mod routes;
 mod streams;
 
+/// Each call allocates dozens of times, and one thread frees what another one has allocated.
+#[cfg(feature = "mimalloc")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// A node of a coordination service on Multi-Paxos, for etcdctl and the clients of etcd
 #[derive(Parser)]
 #[command(version, max_term_width = 100)]
