@@ -6,7 +6,7 @@ use paxos::{
 };
 use paxos_run::Header;
 
-use crate::{Entry, Options, Protocol, entry};
+use crate::{Entry, Options, Protocol, Purpose, entry};
 
 impl Options {
     /// The options that `header` sets. The others have the same values as in `paxos node`.
@@ -18,7 +18,7 @@ impl Options {
         let known = match find(&header.protocol) {
             Some((entry, true)) if entry.is_log() => [LOG, STORE, entry.options].concat(),
             Some((entry, false)) if entry.is_log() => [LOG, entry.options].concat(),
-            Some((entry, false)) => entry.options.to_vec(),
+            Some((entry, is_store)) if !is_store || entry.purpose == Purpose::Graph => entry.options.to_vec(),
             _ => Vec::new(),
         };
         if let Some(name) = header.options.keys().find(|name| !known.contains(&name.as_str())) {
@@ -61,8 +61,9 @@ pub fn find(name: &str) -> Option<(&'static Entry, bool)> {
 ///
 /// # Errors
 ///
-/// If there are no acceptors, or more than nodes.
+/// If there are no acceptors, or more than nodes, or if the protocol cannot use the quorums.
 pub fn acceptors<I>(header: &Header<I>) -> Result<Quorums, String> {
+    find(&header.protocol).map_or(Ok(()), |(entry, _)| entry.allows(header.quorums.rule()))?;
     let Some(first) = header.options.get("acceptors").or(header.options.get("members")) else {
         return Ok(header.quorums);
     };

@@ -1,6 +1,6 @@
 //! The catalogue: the only list of all protocols, with their names and their processes.
 //!
-//! A protocol makes one decision, keeps a log, or keeps registers: see [`Purpose`]. A store on a protocol is a process
+//! A protocol makes one decision, keeps a log, keeps registers or orders conflicts: see [`Purpose`]. A store on a protocol is a process
 //! too. [`enter`] finds a protocol by its name, and gives a [`Visitor`] the function that creates its processes. So a
 //! script, a simulation, the model checker and a real node work with every protocol, and none of them has a list of its
 //! own.
@@ -42,18 +42,18 @@ mod processes;
 mod visitor;
 
 use paxos::{
-    basic, cas, fast,
+    basic, cas, epaxos, fast,
     instances::{OfBasic, OfFast},
     multi,
     quorums::Rule,
     raft,
 };
 use paxos_kv::{Batch, Service, State, Store};
-use paxos_registers::Registers;
+use paxos_registers::{Egalitarian, Registers};
 use serde::Deserialize;
 
 pub use header::{acceptors, find};
-pub use visitor::{Decision, Log, Make, Register, Registered, StoreNode, Subject, Visitor, Word};
+pub use visitor::{Decision, Graph, Log, Make, Register, Registered, StoreNode, Subject, Visitor, Word};
 
 /// A protocol without a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +71,20 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// Checks that the protocol can use quorums with this rule.
+    ///
+    /// # Errors
+    ///
+    /// If it cannot. The error is for the user.
+    pub const fn allows(&self, rule: Rule) -> Result<(), &'static str> {
+        match (self.purpose, rule) {
+            (Purpose::Graph, rule) if !matches!(rule, Rule::Majority) => {
+                Err("Egalitarian Paxos derives its quorums from the number of nodes: leave out the quorums")
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Whether the protocol keeps a log.
     #[must_use]
     pub const fn is_log(&self) -> bool {
@@ -89,11 +103,13 @@ pub enum Purpose {
     LogWithoutLeader,
     /// It changes registers in place.
     Registers,
+    /// It orders only commands that conflict, by a graph of dependencies.
+    Graph,
 }
 
 /// All protocols. [`Protocol`] lists the stores on them.
 pub const ENTRIES: &[Entry] = {
-    use Purpose::{Decision, Log, LogWithoutLeader, Registers};
+    use Purpose::{Decision, Graph, Log, LogWithoutLeader, Registers};
     const OF_BASIC: &str = "paxos_instances::OfBasic as Replica";
     const OF_FAST: &str = "paxos_instances::OfFast as Replica";
     &[
@@ -113,6 +129,13 @@ pub const ENTRIES: &[Entry] = {
             Registers,
             "paxos_cas::{Edit, Replica}",
             &["acceptors"],
+        ),
+        entry_of(
+            "epaxos",
+            "Egalitarian Paxos: an order only between conflicts",
+            Graph,
+            "paxos_epaxos::{Note, Replica}",
+            &["retain"],
         ),
         entry_of("log-basic", "Basic Paxos for each slot of a log", LogWithoutLeader, OF_BASIC, &[]),
         entry_of("log-fast", "Fast Paxos for each slot of a log", LogWithoutLeader, OF_FAST, &[]),
@@ -151,11 +174,13 @@ pub enum Protocol {
     Fast,
     /// CASPaxos: registers without a log. Ranges of keys are not supported
     Cas,
+    /// Egalitarian Paxos: no leader, and an order only between commands on the same key
+    Epaxos,
 }
 
 impl Protocol {
     /// All protocols of the store.
-    pub const ALL: [Self; 5] = [Self::Multi, Self::Raft, Self::Basic, Self::Fast, Self::Cas];
+    pub const ALL: [Self; 6] = [Self::Multi, Self::Raft, Self::Basic, Self::Fast, Self::Cas, Self::Epaxos];
 
     /// The results of `name`, `title`, `words`, `world` and `entry`.
     const fn names(self) -> [&'static str; 5] {
@@ -165,6 +190,7 @@ impl Protocol {
             Self::Basic => ["basic", "Basic Paxos for each slot", "basic-log/1", "kv-basic", "log-basic"],
             Self::Fast => ["fast", "Fast Paxos for each slot", "fast-log/1", "kv-fast", "log-fast"],
             Self::Cas => ["cas", "CASPaxos", "cas-registers/1", "kv-cas", "cas"],
+            Self::Epaxos => ["epaxos", "Egalitarian Paxos", "epaxos-keys/1", "kv-epaxos", "epaxos"],
         }
     }
 
@@ -217,10 +243,15 @@ impl Protocol {
         matches!(self, Self::Multi | Self::Raft)
     }
 
-    /// Whether the protocol keeps a log. Without a log, two nodes may never have the same state, not even when no
-    /// client sends requests.
+    /// Whether the protocol keeps a log. Only then can it run a state machine of your own.
     #[must_use]
     pub const fn has_log(self) -> bool {
+        !matches!(self, Self::Cas | Self::Epaxos)
+    }
+
+    /// Whether all nodes come to the same state when no client sends requests. Registers need not.
+    #[must_use]
+    pub const fn converges(self) -> bool {
         !matches!(self, Self::Cas)
     }
 }
@@ -253,11 +284,16 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
         }
         "raft" => visitor.log(move |id, quorums| raft::Replica::<V>::new(id, quorums, log).leased(leases)),
         "cas" => visitor.registers(cas::Replica::<char, cas::Edit, Vec<cas::Edit>>::new),
+        "epaxos" => visitor.graph(move |id, quorums| epaxos::Replica::new(id, quorums).retaining(log.retain)),
         "log-basic" => visitor.log_without_leader(move |id, quorums| OfBasic::<V>::new(id, quorums, log)),
         "log-fast" => visitor.log_without_leader(move |id, quorums| OfFast::<V>::new(id, quorums, log)),
         "kv-cas" => visitor.store(move |id, quorums| match answers {
             None => Registers::new(id, quorums),
             Some(answers) => Registers::new(id, quorums).remembering(answers),
+        }),
+        "kv-epaxos" => visitor.store(move |id, quorums| {
+            let store = Egalitarian::new(id, quorums).retaining(log.retain);
+            if let Some(answers) = answers { store.remembering(answers) } else { store }
         }),
         _ => return enter_with::<Store, V, W>(name, options, visitor),
     })
@@ -333,6 +369,10 @@ mod tests {
 
         fn registers<P: Registered>(self, _: impl Make<P>) -> Purpose {
             Purpose::Registers
+        }
+
+        fn graph<P: Graph>(self, _: impl Make<P>) -> Purpose {
+            Purpose::Graph
         }
     }
 

@@ -3,7 +3,7 @@
 use paxos::{
     basic,
     cas::{self, Edit},
-    fast,
+    epaxos, fast,
     instances::{self, OfBasic, OfFast},
     members::{Changeable, Commands, Configuration, Report},
     messages::{
@@ -13,9 +13,9 @@ use paxos::{
     multi, raft,
 };
 use paxos_kv::{Batch, Service, State};
-use paxos_registers::Registers;
+use paxos_registers::{Egalitarian, Registers};
 
-use crate::{Decision, Log, Registered, StoreNode, Subject, Word};
+use crate::{Decision, Graph, Log, Registered, StoreNode, Subject, Word};
 
 impl<V: Word> Subject for basic::Replica<V> {}
 impl<V: Word> Decision<V> for basic::Replica<V> {}
@@ -53,6 +53,9 @@ impl<V: Word> Log<V> for OfFast<V> {}
 
 impl Subject for cas::Replica<char, Edit, Vec<Edit>> {}
 impl Registered for cas::Replica<char, Edit, Vec<Edit>> {}
+
+impl Subject for epaxos::Replica<epaxos::Note> {}
+impl Graph for epaxos::Replica<epaxos::Note> {}
 
 impl<S: State> Subject for Service<multi::Replica<Batch>, S> {}
 impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
@@ -194,5 +197,13 @@ impl StoreNode for Registers {
             Message::Settled { .. } => None,
         };
         (ballot.map(ToString::to_string), None)
+    }
+}
+
+impl Subject for Egalitarian {}
+impl StoreNode for Egalitarian {
+    /// Returns no slot. The text of a message contains the ID of its command.
+    fn about(message: &Self::Message) -> (Option<String>, Option<Slot>) {
+        (message.ballot().map(|ballot| ballot.to_string()), None)
     }
 }

@@ -4,6 +4,7 @@ use std::{fmt::Display, str::FromStr};
 
 use paxos::{
     cas::{self, Edit, RegisterOf},
+    epaxos::{self, Note},
     members::{Configuration, Report},
     messages::{
         Ballot, Observed, Slot, Timed,
@@ -42,6 +43,11 @@ pub trait Visitor<V: Word>: Sized {
 
     /// Runs the task with registers. Their keys are letters.
     fn registers<P: Registered>(self, make: impl Make<P>) -> Self::Output {
+        self.any(make)
+    }
+
+    /// Runs the task with a protocol that orders only conflicting commands.
+    fn graph<P: Graph>(self, make: impl Make<P>) -> Self::Output {
         self.any(make)
     }
 
@@ -139,6 +145,12 @@ pub trait Registered:
         Request = cas::Request<char, Edit>,
         Output = cas::Output<char, Edit, String, Register>,
     >
+{
+}
+
+/// A process that orders only conflicting commands.
+pub trait Graph:
+    Subject + Observed<Timer = epaxos::Timer, Request = epaxos::Request<Note>, Output = epaxos::Output<Note>>
 {
 }
 

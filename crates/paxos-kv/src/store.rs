@@ -62,26 +62,6 @@ impl Store {
         self.entries.get(key).map(|cell| &cell.value)
     }
 
-    fn page(&self, start: &[u8], end: Option<&[u8]>, limit: u32) -> Page {
-        let mut page = Page { entries: Vec::new(), next: None };
-        if end.is_some_and(|end| end <= start) {
-            return page;
-        }
-        let limit = usize::try_from(limit).map_or(MAX_PAGE, |limit| limit.min(MAX_PAGE));
-        let within = |(key, _): &(&Bytes, _)| end.is_none_or(|end| key.as_slice() < end);
-        let mut bytes = 0;
-        for (key, cell) in self.entries.from(start).take_while(within) {
-            bytes += key.len() + cell.value.len();
-            let full = MAX_PAGE_BYTES < bytes && !page.entries.is_empty();
-            if full || page.entries.len() == limit {
-                page.next = Some(key.clone());
-                break;
-            }
-            page.entries.push((key.clone(), cell.value.clone()));
-        }
-        page
-    }
-
     pub(crate) fn put(&mut self, key: &[u8], value: Bytes) {
         let hash = Fold::new().bytes(key).bytes(value.as_slice()).finish();
         self.sum = self.sum.wrapping_add(hash);
@@ -113,6 +93,25 @@ impl Store {
     }
 }
 
+impl Page {
+    /// The first page of the keys below `end`, with at most `limit` entries. `entries` are sorted, and begin at the start of
+    /// the range.
+    pub fn of<'a>(entries: impl Iterator<Item = (&'a Bytes, &'a Bytes)>, end: Option<&[u8]>, limit: u32) -> Self {
+        let (mut page, mut bytes) = (Self { entries: Vec::new(), next: None }, 0);
+        let limit = usize::try_from(limit).map_or(MAX_PAGE, |limit| limit.min(MAX_PAGE));
+        for (key, value) in entries.take_while(|(key, _)| end.is_none_or(|end| key.as_slice() < end)) {
+            bytes += key.len() + value.len();
+            let full = MAX_PAGE_BYTES < bytes && !page.entries.is_empty();
+            if full || page.entries.len() == limit {
+                page.next = Some(key.clone());
+                break;
+            }
+            page.entries.push((key.clone(), value.clone()));
+        }
+        page
+    }
+}
+
 /// A snapshot contains for each entry, in the order of the keys: length of the key `u16`, key, length of the value
 /// `u32`, value.
 impl State for Store {
@@ -135,7 +134,9 @@ impl State for Store {
     fn read(&self, query: &Query<&[u8]>) -> Result<Found, Failure> {
         match *query {
             Query::Get { key } => Ok(Found::Value(self.get(key).cloned())),
-            Query::Range { start, end, limit } => Ok(Found::Page(self.page(start, end, limit))),
+            Query::Range { start, end, limit } => {
+                Ok(Found::Page(Page::of(self.entries.from(start).map(|(key, cell)| (key, &cell.value)), end, limit)))
+            }
             Query::Custom { .. } => Err(Failure::Unreadable),
         }
     }

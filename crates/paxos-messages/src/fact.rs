@@ -7,7 +7,7 @@ use alloc::{string::String, vec::Vec};
 
 use paxos_process::{NodeSet, Process, Value};
 
-use crate::{Ballot, Phase, Slot, Vote};
+use crate::{Ballot, CommandId, Phase, Slot, Vote};
 
 /// What a message or an output of a node shows to a checker. The phases are those of Lamport's specification.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -74,6 +74,24 @@ pub enum Fact<V> {
         /// The number of the read.
         read: u64,
     },
+    /// With [owners](Observed::HAS_OWNERS): a node considers a command committed with these dependencies.
+    Depends {
+        /// The slot of the command.
+        slot: Slot,
+        /// Its key as text, or `None` if it reads all keys.
+        key: Option<String>,
+        /// Whether it can change its key.
+        writes: bool,
+        /// The highest dependency of each owner. It also covers the earlier commands of this owner.
+        deps: Vec<CommandId>,
+    },
+    /// With [owners](Observed::HAS_OWNERS): a node has executed a command.
+    Executed {
+        /// The slot of the command.
+        slot: Slot,
+        /// Its result as text.
+        answer: String,
+    },
 }
 
 /// The durable state of an acceptor: everything that its safety depends on.
@@ -128,6 +146,11 @@ pub trait Observed: Process {
     /// covers the whole log, a promise is valid in all slots.
     const PROMISES_EACH_SLOT: bool = false;
 
+    /// Whether each slot is a [command of one node](CommandId::of), as in Egalitarian Paxos. Then the slots have no order,
+    /// and the fast ballot chooses a value only with the vote of this node. [`memory_of`](Self::memory_of) must show by its
+    /// `from` whether a slot is known to be chosen.
+    const HAS_OWNERS: bool = false;
+
     /// The fact that becomes true when `message` is sent. Called right after the step that creates the message. The
     /// message may leave later, after the sync. `None` for messages without such a fact, such as refusals.
     fn said(&self, message: &Self::Message) -> Option<Fact<Self::Decree>>;
@@ -137,6 +160,11 @@ pub trait Observed: Process {
 
     /// The value that `request` proposes. `None` for requests that propose nothing, such as reads.
     fn wanted(request: &Self::Request) -> Option<Self::Decree>;
+
+    /// If the nodes add something to a requested value, such as dependencies, returns `value` without it.
+    fn as_requested(_value: &Self::Decree) -> Option<Self::Decree> {
+        None
+    }
 
     /// The number of the read that `request` starts, if it is a read: see [`Fact::Answered`].
     fn read(_request: &Self::Request) -> Option<u64> {
@@ -216,6 +244,7 @@ impl<W: Wrapper> Observed for W {
 
     const GIVES_UP_VOTES: bool = W::Inner::GIVES_UP_VOTES;
     const PROMISES_EACH_SLOT: bool = W::Inner::PROMISES_EACH_SLOT;
+    const HAS_OWNERS: bool = W::Inner::HAS_OWNERS;
 
     fn said(&self, message: &Self::Message) -> Option<Fact<Self::Decree>> {
         self.inner().said(message)
@@ -227,6 +256,10 @@ impl<W: Wrapper> Observed for W {
 
     fn wanted(request: &Self::Request) -> Option<Self::Decree> {
         W::Inner::wanted(request)
+    }
+
+    fn as_requested(value: &Self::Decree) -> Option<Self::Decree> {
+        W::Inner::as_requested(value)
     }
 
     fn read(request: &Self::Request) -> Option<u64> {

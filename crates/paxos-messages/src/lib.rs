@@ -47,6 +47,7 @@ extern crate alloc;
 
 mod ballot;
 mod bytes;
+mod command_id;
 mod fact;
 mod phase;
 mod shared_slots;
@@ -58,6 +59,7 @@ pub mod multi;
 
 pub use ballot::{Ballot, Slot, Vote};
 pub use bytes::Bytes;
+pub use command_id::CommandId;
 pub use fact::{Fact, Memory, Observed, Wrapper};
 pub use paxos_process as process;
 pub use phase::Phase;

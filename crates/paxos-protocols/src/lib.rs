@@ -17,6 +17,7 @@
 //! 12. [`multi`]: Multi-Paxos, a log with a leader, built from the same roles.
 //! 13. [`raft`]: Raft, for comparison.
 //! 14. [`cas`]: CASPaxos, registers without a log.
+//! 15. [`epaxos`]: Egalitarian Paxos. It has no leader, and orders only commands that conflict.
 //!
 //! # A cluster in a `for` loop
 //!
@@ -70,6 +71,7 @@
 pub use paxos_acceptor as acceptor;
 pub use paxos_basic as basic;
 pub use paxos_cas as cas;
+pub use paxos_epaxos as epaxos;
 pub use paxos_fast as fast;
 pub use paxos_instances as instances;
 pub use paxos_leader as leader;

@@ -105,6 +105,9 @@ fn protocols() -> String {
 
 /// The Rust expression that creates a replica. `acceptors` is the expression for its quorums.
 fn replica(entry: &Entry, options: &Options, acceptors: &str) -> String {
+    if entry.purpose == Purpose::Graph {
+        return format!("Replica::new(id, {acceptors}).retaining({})", options.log.retain);
+    }
     if !entry.is_log() {
         return format!("Replica::new(id, {acceptors})");
     }
@@ -118,8 +121,11 @@ fn replica(entry: &Entry, options: &Options, acceptors: &str) -> String {
 
 /// The Rust code for this replica, without a store.
 fn of_replica(entry: &Entry, replica: String) -> Kind {
-    let is_registers = entry.purpose == Purpose::Registers;
-    let process = if is_registers { "Replica<char, Edit, Vec<Edit>>" } else { "Replica<String>" };
+    let process = match entry.purpose {
+        Purpose::Registers => "Replica<char, Edit, Vec<Edit>>",
+        Purpose::Graph => "Replica<Note>",
+        Purpose::Decision | Purpose::Log | Purpose::LogWithoutLeader => "Replica<String>",
+    };
     Kind::new(vec![entry.replica], process, replica)
 }
 
@@ -131,13 +137,21 @@ fn of_store(entry: &Entry, replica: &str, options: &Options) -> Kind {
     let mut uses = vec!["paxos_kv::{Batch, Options, Service}", entry.replica];
     uses.sort_unstable();
     let changeable = if replica.contains(".changeable(") { ".changeable()" } else { "" };
+    let kind = match entry.purpose {
+        Purpose::Graph => {
+            Kind::new(vec!["paxos_registers::Egalitarian"], "Egalitarian", replica.replace("Replica", "Egalitarian"))
+        }
+        _ => Kind::new(
+            uses,
+            "Service<Replica<Batch>>",
+            format!("Service::new({replica}, {:?}){changeable}", options.store),
+        ),
+    };
     Kind {
-        uses,
-        process: "Service<Replica<Batch>>",
-        make: format!("Service::new({replica}, {:?}){changeable}", options.store),
         // A chosen value can be a batch of several commands, and no client has proposed this batch. So validity is not
         // checked.
         judged_by: "Invariant::ALL.map(|all| if all == Invariant::Validity { Invariant::Agreement } else { all })",
         judged: Invariant::ALL.into_iter().filter(|invariant| *invariant != Invariant::Validity).collect(),
+        ..kind
     }
 }

@@ -40,6 +40,7 @@
 //! Callers pass *sets of distinct nodes*. Nodes that are not members never count.
 #![no_std]
 
+mod egalitarian;
 mod error;
 mod joint;
 mod rule;
@@ -47,6 +48,7 @@ mod weights;
 
 use core::fmt;
 
+pub use egalitarian::Egalitarian;
 pub use error::QuorumError;
 pub use joint::Joint;
 pub use paxos_process::{NodeId, NodeSet};

@@ -15,8 +15,12 @@
 //! `Registers` is a [`Process`](paxos_process::Process), so write and sync its `records` first, and send
 //! `sends_after_sync` only then. After a restart, create a new value and call `replay` for each record on disk.
 //!
+//! [`Egalitarian`] is the same store on Egalitarian Paxos. Its keys have the same state, but its nodes know which commands
+//! are executed. So it can also read ranges, and old values without a quorum. The other limits below apply to it too.
+//!
 //! Files, in reading order: `registers` is the node. `state` defines the content of a register and how it changes.
-//! `once` makes sure that a repeated write is executed once. `observed` defines what checkers can see.
+//! `once` makes sure that a repeated write is executed once. `waiting` groups the operations on a key. `observed`
+//! defines what checkers can see. `egalitarian` is the other node.
 //!
 //! # Example
 //!
@@ -85,9 +89,13 @@ mod registers;
 mod state;
 
 mod once;
+mod waiting;
+
+mod egalitarian;
 
 mod observed;
 
+pub use egalitarian::{Egalitarian, Operations};
 pub use once::Answers;
 pub use paxos_kv as kv;
 pub use paxos_process as process;

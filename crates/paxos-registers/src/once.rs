@@ -12,7 +12,7 @@
 
 use alloc::collections::BTreeMap;
 
-use paxos_kv::{Failure, Outcome, SessionId};
+use paxos_kv::{Failure, Outcome, SessionId, WINDOW};
 
 /// The answers that a register has given to writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -64,6 +64,11 @@ impl Answers {
     }
     // ANCHOR_END: once
 
+    /// About the size of the answers in bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.sessions.values().map(|session| 32 * (1 + session.answers.len())).sum()
+    }
+
     /// Lets the oldest sessions expire until there is room for one more answer. Stops when `id` has expired, because
     /// then no answer has to be stored.
     fn make(&mut self, room: usize, id: SessionId) {
@@ -73,6 +78,9 @@ impl Answers {
         }
     }
 }
+
+/// The default number of answers that a register keeps: the maximum number of open operations of one client.
+pub(crate) const ROOM: usize = WINDOW as usize;
 
 impl Session {
     fn acknowledge(&mut self, below: u64) {

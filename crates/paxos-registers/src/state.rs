@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use paxos_cas::Change;
-use paxos_kv::{Command, Found, Next, Operation, Outcome, Reply, SessionId};
+use paxos_kv::{Command, Failure, Found, Next, Operation, Outcome, Query, Reply, SessionId};
 use paxos_messages::Bytes;
 
 use crate::once::Answers;
@@ -39,6 +39,8 @@ pub enum Wish {
     Read,
     /// Execute this command.
     Execute(Command),
+    /// Read a range. A register cannot do this.
+    Range(Query),
 }
 
 impl Wish {
@@ -70,7 +72,8 @@ impl Wishes {
         let mut state = before.cloned().unwrap_or_default();
         let answer = |wish: &Wish| match wish {
             Wish::Read => Reply::Found(Found::Value(state.value.clone())),
-            Wish::Execute(command) => Reply::Done(state.execute(command, self.room)),
+            Wish::Execute(command) => Reply::Done(state.execute(&command.borrowed(), self.room)),
+            Wish::Range(_) => Reply::Failed(Failure::NoRanges),
         };
         let replies = self.wishes.iter().map(answer).collect();
         // A read of a key that was never written must not create its register.
@@ -88,7 +91,7 @@ impl Change for Wishes {
 }
 
 impl State {
-    fn execute(&mut self, command: &Command, room: usize) -> Outcome {
+    pub(crate) fn execute(&mut self, command: &Command<&[u8]>, room: usize) -> Outcome {
         let (session, sequence, acknowledged, operation) = match command {
             Command::Do { session, sequence, acknowledged, operation } => (session, sequence, acknowledged, operation),
             Command::Open { .. } => {
@@ -98,7 +101,7 @@ impl State {
         };
         let Self { value, answers, .. } = self;
         let mut run = || {
-            let (outcome, next) = operation.borrowed().on(value.as_ref());
+            let (outcome, next) = operation.on(value.as_ref());
             match next {
                 Next::Same => {}
                 Next::Value(new) => *value = Some(new),

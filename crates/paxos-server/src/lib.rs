@@ -146,7 +146,7 @@ const EXAMPLES: &str = "Examples:
     PAXOS_ID=1 PAXOS_CONFIG=here/cluster.toml cargo paxos node --metrics 127.0.0.1:9001
   To use the same store with Raft, add this to each node:
     --protocol raft                        (or PAXOS_PROTOCOL=raft, or `protocol` in the file)
-  With basic or fast, there is no leader: each slot is decided separately. With cas, there is no log.
+  With basic or fast, there is no leader: each slot is decided separately. With cas or epaxos, there is no log.
   For a single decision, see:
     cargo paxos node basic --help
   With a state machine of your own, use the name of your program instead of `cargo paxos`.

@@ -280,7 +280,7 @@ impl Flags {
         } else if self.join && !protocol.has_leader() {
             Err("--join works only with --protocol multi or raft: the members of the other protocols cannot change")
         } else if is_custom && !protocol.has_log() {
-            Err("--protocol cas works only with the key-value store: use a protocol with a log")
+            Err("--protocol cas and epaxos work only with the key-value store: use a protocol with a log")
         } else if is_custom && self.common.record.is_some() {
             Err("--record works only with the key-value store")
         } else {

@@ -2,9 +2,11 @@
 //!
 //! - The first three are the requirements of consensus (*Paxos Made Simple*, §2.1).
 //! - `LogsArePrefixes` and `FreshReads` are requirements of a log.
+//! - `Visibility` and `SameOrder` are requirements of Egalitarian Paxos, which has no log.
 //! - The others are steps of the proof that Paxos is safe (§2.2). Each can fail before the requirement that it
 //!   protects. Its name says which rule was broken.
 
+mod graph;
 mod history;
 mod voters;
 
@@ -48,12 +50,16 @@ pub enum Invariant {
     /// The answer to a read includes everything that any application had received when the read was requested. So what
     /// a client has seen is visible to every later read.
     FreshReads,
+    /// Of two committed commands that conflict, at least one depends on the other.
+    Visibility,
+    /// All nodes execute conflicting commands in the same order, so each command has the same answer everywhere.
+    SameOrder,
 }
 // ANCHOR_END: invariant
 
 impl Invariant {
-    /// All invariants: first those of consensus, then the steps of its proof, then those of a log.
-    pub const ALL: [Self; 9] = [
+    /// All invariants: first those of consensus, then the steps of its proof, then those of a log and of dependencies.
+    pub const ALL: [Self; 11] = [
         Self::Agreement,
         Self::Validity,
         Self::OnlyChosenIsLearned,
@@ -63,6 +69,8 @@ impl Invariant {
         Self::DurableBeforeVote,
         Self::LogsArePrefixes,
         Self::FreshReads,
+        Self::Visibility,
+        Self::SameOrder,
     ];
 
     /// The requirements of consensus, on which applications rely.
@@ -81,6 +89,8 @@ impl Invariant {
             Self::DurableBeforeVote => "DurableBeforeVote",
             Self::LogsArePrefixes => "LogsArePrefixes",
             Self::FreshReads => "FreshReads",
+            Self::Visibility => "Visibility",
+            Self::SameOrder => "SameOrder",
         }
     }
 
@@ -97,16 +107,18 @@ impl Invariant {
         self.holds_for(&history.part_of(Some((Slot(0), Slot(u64::MAX)))), quorums)
     }
 
-    /// Whether the invariant holds in some slots, and for facts that do not concern a slot. No invariant compares two
-    /// slots, so after new messages it is enough to check the slots that they concern.
+    /// Whether the invariant holds in some slots, and for facts that do not concern a slot. After new messages,
+    /// it is enough to check the slots that they concern. `Visibility` compares these with all others.
     pub(crate) fn holds_for<V: Value>(self, part: &HistoryPart<'_, V>, quorums: &Quorums) -> bool {
-        let HistoryPart { history, proposals, votes, learned } = *part;
+        let HistoryPart { history, proposals, votes, learned, range } = *part;
         match self {
             Self::Agreement => {
                 // The chosen values are in slot order. If each value equals the next value of the same slot, all values
                 // of a slot are equal.
                 let all = || chosen(history, votes, quorums);
                 all().zip(all().skip(1)).all(|(one, next)| one.0 != next.0 || one.2 == next.2)
+                    // The commit of an owner is itself a decision, even if it has counted wrongly.
+                    && (!history.voters.have_owners || learned.windows(2).all(|two| two[0].0 != two[1].0))
             }
             Self::Validity => {
                 chosen(history, votes, quorums).all(|(_, _, value)| history.wanted.binary_search(value).is_ok())
@@ -132,6 +144,8 @@ impl Invariant {
                         || higher.all(|(_, _, proposed)| proposed == value)
                 })
             }
+            Self::Visibility => range.is_none_or(|range| history.graph.unordered(range).is_none()),
+            Self::SameOrder => range.is_none_or(|range| history.graph.two_answers(range).is_none()),
             Self::PromisesOnlyGrow | Self::DurableBeforeVote | Self::LogsArePrefixes | Self::FreshReads => {
                 self.violators(history).is_empty()
             }
@@ -354,7 +368,7 @@ mod tests {
         ] {
             let mut history = History::new(Vec::new());
             history.note(NodeId(1), fact.clone(), || sent.clone());
-            restarted.into_iter().for_each(|disk| history.restarted(NodeId(1), disk));
+            restarted.into_iter().for_each(|disk| history.restarted(NodeId(1), disk, |_| false));
             let expected = if is_durable { vec![] } else { vec![Invariant::DurableBeforeVote] };
             assert_eq!(failed(&history), expected, "{fact:?}, sent with {sent:?}, restarted with {restarted:?}");
         }
@@ -378,7 +392,7 @@ mod tests {
             leads
                 .into_iter()
                 .for_each(|fact| history.note(NodeId(2), fact, || unreachable!("a proposal promises nothing")));
-            history.restarted(NodeId(1), &disk(2, 0, &[]));
+            history.restarted(NodeId(1), &disk(2, 0, &[]), |_| false);
             assert_eq!(failed(&history), expected);
         }
     }
@@ -396,7 +410,7 @@ mod tests {
             let (mut lower, mut restarted) = (before.clone(), before.clone());
             lower.note(NodeId(1), promised(slot, 1), || each.clone());
             assert_eq!(failed(&lower), is_broken.then_some(Invariant::PromisesOnlyGrow).as_slice());
-            restarted.restarted(NodeId(1), &disk(0, slot, &[]));
+            restarted.restarted(NodeId(1), &disk(0, slot, &[]), |_| false);
             assert_eq!(failed(&restarted), is_broken.then_some(Invariant::DurableBeforeVote).as_slice());
         }
     }

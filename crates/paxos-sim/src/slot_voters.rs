@@ -35,7 +35,9 @@ impl SlotVoters {
         let members = all.members().iter().find_map(|node| world.process(node).first_members()?.parse().ok());
         let configuration = members.map(|members| Configuration { members, ..Configuration::first(all, 1) });
         let first = configuration.as_ref().map_or(all, |first| first.members.quorums);
-        Self { configuration, gives_up_votes: P::GIVES_UP_VOTES, ..Self::fixed(first) }
+        let mut new = Self { configuration, gives_up_votes: P::GIVES_UP_VOTES, ..Self::fixed(first) };
+        new.voters.have_owners = P::HAS_OWNERS;
+        new
     }
 
     /// `nodes` are all that have voted so far for the value with this text. Returns the slots in which

@@ -241,7 +241,9 @@ impl Names {
             Fact::Voted { slot, vote } => self.vote(vote.ballot, *slot, &vote.value),
             Fact::Learned { slot, value } => json!({"ev": "chosen", "slot": slot.0, "val": self.of(value)}),
             // Snapshots and reads are not steps of the specification.
-            Fact::Installed { .. } | Fact::Answered { .. } => return None,
+            Fact::Installed { .. } | Fact::Answered { .. } | Fact::Depends { .. } | Fact::Executed { .. } => {
+                return None;
+            }
             Fact::VotedAll { .. } | Fact::All(_) => return None, // each part has its own line
         })
     }

@@ -45,6 +45,7 @@ impl<P: Observed + Clone + Hash> World<P> {
         let first = nodes[0].process.first_members().and_then(|text| text.parse::<Members>().ok());
         history.voters.first = first.filter(|first| first.voters() != setting.quorums.members());
         (history.gives_up_votes, history.promises_each_slot) = (P::GIVES_UP_VOTES, P::PROMISES_EACH_SLOT);
+        history.voters.have_owners = P::HAS_OWNERS;
         let (setting, network, history) = (Arc::new(setting), Vec::new(), Arc::new(history));
         let mut world = Self { setting, nodes, network, history, spent: Spent::default(), flying: 0, unchecked: None };
         for position in 0..world.nodes.len() {

@@ -155,7 +155,7 @@ impl Run {
             reading.cancel();
         }
         let last = reading.join()?;
-        let (mut state, has_log) = (None, self.nemesis.supervisor.cluster.protocol.has_log());
+        let (mut state, has_log) = (None, self.nemesis.supervisor.cluster.protocol.converges());
         self.wait("all nodes to have the same state", |run| {
             state = same_state(&inspect(&run.config(), Instant::now() + Duration::from_secs(1)));
             !has_log || state.is_some()

@@ -26,6 +26,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Pure, "paxos-multi", "process quorums messages acceptor proposer learner leader members"),
     (Pure, "paxos-raft", "process quorums messages leader members"),
     (Pure, "paxos-cas", "process quorums messages acceptor"),
+    (Pure, "paxos-epaxos", "process quorums messages acceptor"),
     // paxos-instances runs a complete instance of a single-decision protocol in each slot, and it uses the learner of a
     // log.
     (Pure, "paxos-instances", "process quorums messages learner leader basic fast"),
@@ -49,7 +50,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // encodes the state machines of other programs, and `history` translates client histories.
     (Both, "paxos-kv", "process messages members codec node text judge"),
     // paxos-registers keeps the same store in registers. It is pure, and so is the part of paxos-kv that it uses.
-    (Both, "paxos-registers", "process messages quorums cas kv"),
+    (Both, "paxos-registers", "process messages quorums cas epaxos kv"),
     // paxos-coordination is pure too. Its feature `catalogue` lets a node run it.
     (Both, "paxos-coordination", "process messages multi kv catalogue"),
     // The catalogue gives every protocol, and a store on it, to code that works with any process.
@@ -69,7 +70,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (
         Both,
         "paxos-mutants",
-        "process messages quorums basic fast multi raft cas catalogue sim check models kv judge text mistakes",
+        "process messages quorums basic fast multi raft cas epaxos catalogue sim check models kv judge text mistakes",
     ),
     // paxos-labs contains its own compact node of Basic Paxos, so that a student waits for few crates.
     (Both, "paxos-labs", "process messages quorums sim check trace mistakes board"),
@@ -108,7 +109,7 @@ const ANYTHING: &str = "*";
 
 /// The pure crates that `paxos-protocols` exports: all others.
 pub(crate) const ALL_PURE: &str =
-    "process quorums messages acceptor proposer learner leader members basic fast multi raft cas instances";
+    "process quorums messages acceptor proposer learner leader members basic fast multi raft cas epaxos instances";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Layer {

@@ -11,7 +11,7 @@ use paxos_quorums::Quorums;
 
 pub(crate) use sorted::Sorted;
 
-use super::{Invariant, voters::Voters};
+use super::{Invariant, graph::Graph, voters::Voters};
 
 /// All messages and outputs of a run that matter for safety. Only checkers can read this, not the processes.
 ///
@@ -22,6 +22,7 @@ pub struct History<V> {
     pub(crate) proposals: Sorted<(Slot, Ballot, V)>,
     pub(crate) votes: Sorted<(Slot, Vote<V>, NodeSet)>,
     pub(crate) learned: Sorted<(Slot, V)>,
+    pub(crate) graph: Graph,
     /// The voters of each slot. They follow from the votes, so they are not part of the hash.
     pub(crate) voters: Voters<V>,
     /// The highest promise of each node: one for all slots, or one for each slot.
@@ -48,6 +49,9 @@ impl<V> Hash for History<V> {
         (&self.promised, violators(Invariant::PromisesOnlyGrow), violators(Invariant::DurableBeforeVote)).hash(state);
         (violators(Invariant::LogsArePrefixes), self.lost).hash(state);
         (&self.reads, violators(Invariant::FreshReads)).hash(state);
+        if self.voters.have_owners {
+            self.graph.hash(state);
+        }
     }
 }
 
@@ -59,6 +63,7 @@ impl<V: Value> History<V> {
             proposals: Sorted::new(),
             votes: Sorted::new(),
             learned: Sorted::new(),
+            graph: Graph { committed: Sorted::new(), answers: Sorted::new() },
             voters: Voters::new(),
             promised: Sorted::new(),
             reads: Sorted::new(),
@@ -95,13 +100,27 @@ impl<V: Value> History<V> {
         &self.learned
     }
 
+    /// Two commands that violate [`Invariant::Visibility`], if there are any.
+    #[must_use]
+    pub fn unordered(&self) -> Option<[Slot; 2]> {
+        self.graph.unordered((Slot(0), Slot::END))
+    }
+
+    /// A command that violates [`Invariant::SameOrder`] and two of its answers, if there is one.
+    #[must_use]
+    pub fn two_answers(&self) -> Option<(Slot, [&str; 2])> {
+        self.graph.two_answers((Slot(0), Slot::END))
+    }
+
     /// The part of the history that concerns the slots from the first to the last of `range`. `None` means no slots.
     pub(crate) fn part_of(&self, range: Option<(Slot, Slot)>) -> HistoryPart<'_, V> {
-        let Some(range) = range else { return HistoryPart { history: self, proposals: &[], votes: &[], learned: &[] } };
+        let Some(range) = range else {
+            return HistoryPart { history: self, proposals: &[], votes: &[], learned: &[], range };
+        };
         let proposals = slots(&self.proposals, range, |(slot, ..)| *slot);
         let votes = slots(&self.votes, range, |(slot, ..)| *slot);
         let learned = slots(&self.learned, range, |(slot, _)| *slot);
-        HistoryPart { history: self, proposals, votes, learned }
+        HistoryPart { history: self, proposals, votes, learned, range: Some(range) }
     }
 
     pub(crate) fn want(&mut self, value: V) {
@@ -115,6 +134,8 @@ impl<V: Value> History<V> {
             Fact::Opened { .. } | Fact::Installed { .. } | Fact::Answered { .. } => {}
             Fact::Proposed { slot, ballot, value, .. } => self.proposals.insert((slot, ballot, value)),
             Fact::Learned { slot, value } => self.learned.insert((slot, value)),
+            Fact::Depends { slot, key, writes, deps } => self.graph.committed.insert((slot, key, writes, deps)),
+            Fact::Executed { slot, answer } => self.graph.answers.insert((slot, answer)),
             Fact::Promised { ballot, from, .. } => {
                 self.promise(node, from, ballot);
                 self.must_be_durable(node, self.keeps_promise(&on_disk(), from, ballot));
@@ -202,17 +223,18 @@ impl<V: Value> History<V> {
     }
 
     /// A node has restarted with the state `memory`. This state must contain all promises and votes of the node, unless
-    /// the node has lost a disk.
-    pub(crate) fn restarted(&mut self, node: NodeId, memory: &Memory<V>) {
+    /// the node has lost a disk. `is_settled` names further slots that the node knows to be chosen.
+    pub(crate) fn restarted(&mut self, node: NodeId, memory: &Memory<V>, is_settled: impl Fn(Slot) -> bool) {
         if self.lost.contains(node) {
             return;
         }
-        let mut promises = self.promised.iter().filter(|(_, of, _)| *of == node);
+        let mut promises = self.promised.iter().filter(|(slot, of, _)| *of == node && !slot.is_some_and(&is_settled));
         let kept = promises.all(|(slot, _, ballot)| self.keeps_promise(memory, slot.unwrap_or(Slot(0)), *ballot));
         self.must_be_durable(node, kept);
         let settled = self.votes.partition_point(|(slot, ..)| *slot < memory.from);
-        let mut others = self.votes[settled..].iter();
-        let kept = others.all(|(slot, vote, voters)| !voters.contains(node) || self.keeps(memory, *slot, vote.ballot));
+        let mut others =
+            self.votes[settled..].iter().filter(|(slot, _, voters)| voters.contains(node) && !is_settled(*slot));
+        let kept = others.all(|(slot, vote, _)| self.keeps(memory, *slot, vote.ballot));
         self.must_be_durable(node, kept);
     }
 
@@ -277,6 +299,7 @@ pub(crate) struct HistoryPart<'a, V> {
     pub(crate) proposals: &'a [(Slot, Ballot, V)],
     pub(crate) votes: &'a [(Slot, Vote<V>, NodeSet)],
     pub(crate) learned: &'a [(Slot, V)],
+    pub(crate) range: Option<(Slot, Slot)>,
 }
 
 /// The items of a list that concern the slots from `first` to `last`. The list must be sorted by slot.

@@ -6,15 +6,17 @@
 //! after it. A leader of Raft waits for both sets, because it cannot know which of them the next election will ask.
 
 use paxos_members::{Change, Configuration, Members};
-use paxos_messages::{Ballot, Slot, Vote};
+use paxos_messages::{Ballot, CommandId, Slot, Vote};
 use paxos_process::{NodeSet, Value};
-use paxos_quorums::Quorums;
+use paxos_quorums::{Egalitarian, Quorums};
 
 /// The changes of members in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Voters<V> {
     /// The first voters, if some nodes of the world are not among them.
     pub(crate) first: Option<Members>,
+    /// See [`Observed::HAS_OWNERS`](paxos_messages::Observed::HAS_OWNERS).
+    pub(crate) have_owners: bool,
     /// The changes with a vote, in slot order.
     changes: Vec<(Slot, V, Change)>,
     /// The chosen changes of voters: their first slot, the lowest ballot that has chosen the change, and the voters.
@@ -23,7 +25,7 @@ pub(crate) struct Voters<V> {
 
 impl<V: Value> Voters<V> {
     pub(crate) const fn new() -> Self {
-        Self { first: None, changes: Vec::new(), switches: Vec::new() }
+        Self { first: None, have_owners: false, changes: Vec::new(), switches: Vec::new() }
     }
 
     /// Whether these votes choose a value in `slot`. `all` are the quorums of all nodes of the world.
@@ -40,6 +42,9 @@ impl<V: Value> Voters<V> {
     ) -> bool {
         match self.switches.iter().rfind(|(switch, ..)| *switch <= slot) {
             Some((_, since, quorums)) => quorums.is_phase2(nodes) && (*since <= ballot || !gives_up_votes),
+            None if ballot == Ballot::FAST && self.have_owners => {
+                nodes.contains(CommandId::of(slot).owner) && Egalitarian::of(all).is_fast(nodes)
+            }
             None if ballot == Ballot::FAST => all.is_fast(nodes),
             None => self.first.as_ref().map_or(all, |first| &first.quorums).is_phase2(nodes),
         }

@@ -186,7 +186,7 @@ impl<P: Observed<Record: Serialize>> NewEvents<P> {
                 Fact::Learned { .. } => Kind::Learned,
                 Fact::Installed { .. } => Kind::Installed,
                 Fact::Answered { .. } => Kind::Answered,
-                Fact::All(_) => return,
+                Fact::All(_) | Fact::Depends { .. } | Fact::Executed { .. } => return,
             }),
             _ => {}
         }

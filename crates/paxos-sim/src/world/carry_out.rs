@@ -55,7 +55,10 @@ impl<P: Observed + Clone + Hash> World<P> {
     pub(super) fn restart(&mut self, position: usize, watch: &mut (impl Watch<P> + ?Sized)) {
         let (id, memory) = (self.nodes[position].id, self.nodes[position].disk.memory());
         watch.see(Happening::Restarted(id, &memory));
-        self.record().restarted(id, &memory);
+        let node = P::HAS_OWNERS.then(|| Arc::clone(&self.nodes[position]));
+        let is_settled = |slot| node.as_ref().is_some_and(|node| slot < node.disk.memory_of(slot, slot).from);
+        self.record().restarted(id, &memory, is_settled);
+        drop(node); // otherwise the next line would copy it
         self.node(position).up = true;
         self.step(position, Event::Start, watch);
     }
@@ -211,12 +214,15 @@ impl<'a, P: Observed + Clone + Hash, W: Watch<P> + ?Sized> Driver<'a, P, W> {
                 let delivered = self.world.nodes[self.position].delivered;
                 return self.world.record().answered(self.id, *read, delivered);
             }
-            Fact::Learned { .. } | Fact::Installed { .. } if !self.node().delivered.add(&fact) => {
+            Fact::Learned { .. } | Fact::Installed { .. } if !P::HAS_OWNERS && !self.node().delivered.add(&fact) => {
                 self.world.record().accuse(self.id, Invariant::LogsArePrefixes);
             }
             _ => {}
         }
         self.world.must_check(&fact);
+        if let Fact::Proposed { value, .. } = &fact {
+            self.allow(value);
+        }
         let node = Arc::clone(&self.world.nodes[self.position]);
         // A disk can contain many slots, but the fact concerns only a few of them.
         let (first, last) = if let Fact::Promised { from, .. } = &fact {
@@ -234,6 +240,13 @@ impl<'a, P: Observed + Clone + Hash, W: Watch<P> + ?Sized> Driver<'a, P, W> {
         }
     }
 
+    /// A proposed value is valid if the nodes have only added something to a requested one.
+    fn allow(&mut self, value: &P::Decree) {
+        if P::as_requested(value).is_some_and(|requested| self.world.history.wanted.binary_search(&requested).is_ok()) {
+            self.world.record().want(value.clone());
+        }
+    }
+
     /// CASPaxos reports a register as a log, and each message proposes this whole log. Its proposals are recorded
     /// together, because recording them one by one would be slow.
     fn establish_all(&mut self, facts: Vec<Fact<P::Decree>>) {
@@ -242,6 +255,7 @@ impl<'a, P: Observed + Clone + Hash, W: Watch<P> + ?Sized> Driver<'a, P, W> {
             if let Fact::Proposed { slot, ballot, value, .. } = &fact {
                 self.watch.see(Happening::Fact(self.id, &fact));
                 self.world.must_check(&fact);
+                self.allow(value);
                 proposals.push((*slot, *ballot, value.clone()));
             } else {
                 self.establish(fact);
@@ -268,7 +282,11 @@ fn changes<P: Observed>(process: &P, fact: &Fact<P::Decree>) -> Vec<(Slot, P::De
 /// The first and the last slot that a fact concerns. `None` if it concerns no particular slots.
 const fn slots<V>(fact: &Fact<V>) -> Option<(Slot, Slot)> {
     match fact {
-        Fact::Proposed { slot, .. } | Fact::Voted { slot, .. } | Fact::Learned { slot, .. } => Some((*slot, *slot)),
+        Fact::Proposed { slot, .. }
+        | Fact::Voted { slot, .. }
+        | Fact::Learned { slot, .. }
+        | Fact::Depends { slot, .. }
+        | Fact::Executed { slot, .. } => Some((*slot, *slot)),
         Fact::VotedAll { from, values, .. } if !values.is_empty() => {
             Some((*from, Slot(from.0 + values.len() as u64 - 1)))
         }

@@ -45,7 +45,7 @@ pub(super) fn warnings(named: &Named, inspected: &Inspected, deadline: Instant) 
     };
     let states = inspected.iter().filter_map(|(node, found)| {
         let status = found.as_ref().ok()?.status;
-        Some((*node, status.applied, status.digest))
+        (status.digest != 0).then_some((*node, status.applied, status.digest))
     });
     let silent = inspected.iter().filter(|(_, found)| found.is_err()).map(|(node, _)| *node);
     let gone = silent.filter_map(|node| is_gone(named.local.as_ref()?, node));

@@ -1,0 +1,80 @@
+//! The commands of scripts and examples. A text shows the order in which its parts were appended.
+
+use alloc::{borrow::ToOwned as _, format, string::String, vec::Vec};
+use core::{fmt, str::FromStr};
+
+use crate::{Access, Command, Keys};
+
+/// A command for texts whose keys are letters. Its answer is the text after the command.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub enum Note {
+    /// Appends to a text: `x append a`.
+    Append(char, String),
+    /// Reads a text: `x get`.
+    Get(char),
+    /// Reads all texts at one moment: `all get`.
+    GetAll,
+}
+
+impl Command for Note {
+    type Key = char;
+    type State = String;
+    type Answer = String;
+
+    fn access(&self) -> Access<char> {
+        match *self {
+            Self::Append(key, _) => Access::Writes(key),
+            Self::Get(key) => Access::Reads(key),
+            Self::GetAll => Access::ReadsAll,
+        }
+    }
+
+    fn write(&self, text: &mut String) -> String {
+        if let Self::Append(_, suffix) = self {
+            text.push_str(suffix);
+        }
+        text.clone()
+    }
+
+    fn read(&self, keys: &Keys<Self>) -> String {
+        if let Self::Get(key) = self {
+            return keys.get(key).cloned().unwrap_or_default();
+        }
+        keys.range(..).map(|(key, text)| format!("{key}={text}")).collect::<Vec<_>>().join(" ")
+    }
+
+    fn bytes(&self) -> usize {
+        if let Self::Append(_, suffix) = self { suffix.len() } else { 0 }
+    }
+
+    fn bytes_of(_: &char, text: &String) -> usize {
+        text.len()
+    }
+}
+
+impl fmt::Display for Note {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Append(key, suffix) => write!(f, "{key} append {suffix}"),
+            Self::Get(key) => write!(f, "{key} get"),
+            Self::GetAll => f.write_str("all get"),
+        }
+    }
+}
+
+impl FromStr for Note {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (key, rest) = text.trim().split_once(' ').unwrap_or_default();
+        match (key.parse(), rest.trim_start().split_once(' ').unwrap_or((rest.trim(), ""))) {
+            (Ok(key), ("append", suffix)) if !suffix.is_empty() => Ok(Self::Append(key, suffix.trim().to_owned())),
+            (Ok(key), ("get", "")) => Ok(Self::Get(key)),
+            (Err(_), ("get", "")) if key == "all" => Ok(Self::GetAll),
+            _ => Err(format!(
+                "invalid command {text:?}: expected `x append TEXT`, `x get` or `all get`. A key is one letter"
+            )),
+        }
+    }
+}

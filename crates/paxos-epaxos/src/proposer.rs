@@ -1,0 +1,196 @@
+//! The owner of a command: the fast path and the slow path. A recovery ends with the slow path too.
+
+use alloc::{
+    collections::{BTreeMap, VecDeque},
+    vec::Vec,
+};
+
+use paxos_messages::{Ballot, CommandId, multi::Patience, single};
+use paxos_process::{NodeId, NodeSet};
+
+use crate::{Command, Content, Deps, Effects, Message, Record, Replica, Report, recovery::Validation};
+
+/// The work of this node to commit a command, in one ballot.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Attempt<C> {
+    pub(crate) ballot: Ballot,
+    pub(crate) stage: Stage<C>,
+    /// The nodes that have answered the request of this stage.
+    pub(crate) answered: NodeSet,
+    /// When to repeat this request. `None` until the timer has fired once.
+    patience: Option<Patience>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Stage<C> {
+    /// It has sent `PreAccept`, and has the union of the answers.
+    PreAccepting(Deps),
+    /// It has voted, and waits for the other votes.
+    Accepting,
+    /// It has sent `Recover`, and has these reports.
+    Recovering(BTreeMap<NodeId, Report<C>>),
+    /// It has sent `Validate`.
+    Validating(Validation),
+}
+
+/// The commands of this node's application that are not executed yet.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Own<C: Command> {
+    /// Those without an ID, by their keys.
+    queues: BTreeMap<Option<C::Key>, VecDeque<C>>,
+    /// The keys whose next command may begin now.
+    free: Vec<Option<C::Key>>,
+    pub(crate) asked: BTreeMap<CommandId, C>,
+}
+
+impl<C: Command> Own<C> {
+    pub(crate) const fn new() -> Self {
+        Self { queues: BTreeMap::new(), free: Vec::new(), asked: BTreeMap::new() }
+    }
+
+    pub(crate) fn add(&mut self, command: C) {
+        self.queue(&command).push_back(command);
+    }
+
+    /// A command has become a no-op, so it begins again, before the later ones on its key.
+    pub(crate) fn repeat(&mut self, command: C) {
+        self.queue(&command).push_front(command);
+    }
+
+    fn queue(&mut self, command: &C) -> &mut VecDeque<C> {
+        let key = command.access().key().cloned();
+        self.free.push(key.clone());
+        self.queues.entry(key).or_default()
+    }
+
+    /// A command of this node on this key is no longer open.
+    pub(crate) fn release(&mut self, key: Option<C::Key>) {
+        self.free.extend(self.queues.contains_key(&key).then_some(key));
+    }
+}
+
+impl<C: Command> Replica<C> {
+    /// Begins the next command on each key on which this node has no open command.
+    pub(crate) fn propose(&mut self, out: &mut Effects<C>) {
+        for key in core::mem::take(&mut self.own.free) {
+            if !self.instances.is_busy(&key, self.id)
+                && let Some(mut queue) = self.own.queues.remove(&key)
+                && let Some(command) = queue.pop_front()
+            {
+                self.own.queues.extend((!queue.is_empty()).then_some((key, queue)));
+                self.begin(command, out);
+            }
+        }
+    }
+
+    // ANCHOR: paths
+    /// Gives a command its ID and its first dependencies (lines 8–10).
+    pub(crate) fn begin(&mut self, command: C, out: &mut Effects<C>) {
+        let id = self.instances.known.next(self.id);
+        let deps = self.keys.conflicts(&command.access(), |numbers| &numbers.seen);
+        self.own.asked.insert(id, command.clone());
+        self.write(
+            Record::Seen { id, command: command.clone(), first: deps.clone(), answered: Some(deps.clone()) },
+            out,
+        );
+        // A recovery relies on the owner to know its own command, also after a restart (mutant E6).
+        out.send_after_sync(self.others(), Message::PreAccept { id, command, deps: deps.clone() });
+        self.enter(id, Ballot::FAST, Stage::PreAccepting(deps.clone()));
+        self.pre_accepted(self.id, id, &deps, out);
+    }
+
+    /// The first answers decide which path the command takes (lines 19–25).
+    pub(crate) fn pre_accepted(&mut self, from: NodeId, id: CommandId, deps: &Deps, out: &mut Effects<C>) {
+        let Some(Attempt { stage: Stage::PreAccepting(union), answered, patience, .. }) = self.attempts.get_mut(&id)
+        else {
+            return;
+        };
+        let Some((command, first)) = &self.instances.open[&id].first else { return };
+        answered.insert(from);
+        union.merge(deps);
+        // From seven nodes on, a fast quorum is more than a majority. The owner does not wait for it in vain.
+        let is_late = patience.is_some_and(|patience| patience != Patience::default());
+        let may_be_fast = union == first && !is_late && self.quorums.is_fast(self.suspicion.running(self.id));
+        let ballot = if union == first && self.quorums.is_fast(*answered) {
+            Ballot::FAST
+        } else if !may_be_fast && self.quorums.is_majority(*answered) {
+            Ballot { round: 0, node: self.id }
+        } else {
+            return;
+        };
+        let content = Content::Command(command.clone(), union.clone());
+        self.accept(id, ballot, content, out);
+    }
+
+    /// Votes for `content`, and asks the other nodes for their votes. In the fast ballot, their answers were their votes.
+    pub(crate) fn accept(&mut self, id: CommandId, ballot: Ballot, content: Content<C>, out: &mut Effects<C>) {
+        if ballot != Ballot::FAST {
+            out.send(self.others(), Message::Accept { id, ballot, content: content.clone() });
+        }
+        self.enter(id, ballot, Stage::Accepting);
+        self.vote(self.id, id, ballot, content, out);
+    }
+
+    /// Counts a vote (lines 34–36). The vote of this node arrives when it is on the disk. In the fast ballot it is the last
+    /// one, so the owner cannot forget that it has committed (mutant E5).
+    pub(crate) fn voted(&mut self, from: NodeId, id: CommandId, ballot: Ballot, out: &mut Effects<C>) {
+        let Some(attempt) = self.attempts.get_mut(&id) else { return };
+        if attempt.ballot != ballot || attempt.stage != Stage::Accepting {
+            return;
+        }
+        attempt.answered.insert(from);
+        let is_chosen =
+            if ballot == Ballot::FAST { from == self.id } else { self.quorums.is_majority(attempt.answered) };
+        if let Some(vote) = self.instances.open[&id].acceptor.accepted().filter(|_| is_chosen) {
+            let content = vote.value.clone();
+            out.send(self.others(), Message::Commit { id, content: content.clone() });
+            self.commit(id, content, out);
+        }
+    }
+    // ANCHOR_END: paths
+
+    pub(crate) fn enter(&mut self, id: CommandId, ballot: Ballot, stage: Stage<C>) {
+        self.attempts.insert(id, Attempt { ballot, stage, answered: NodeSet::EMPTY, patience: None });
+    }
+
+    /// Ends the attempt of this node if its ballot is below `promised`.
+    pub(crate) fn give_way(&mut self, id: CommandId, promised: Ballot) {
+        if self.attempts.get(&id).is_some_and(|attempt| attempt.ballot < promised) {
+            self.attempts.remove(&id);
+        }
+    }
+
+    /// Another node recovers the command. This node promises that ballot too, so that its next ballot is higher.
+    pub(crate) fn refused(&mut self, id: CommandId, promised: Ballot, out: &mut Effects<C>) {
+        if self.attempts.contains_key(&id) && self.instances.promised(id) < Some(promised) {
+            self.write(Record::Of(id, single::Record::Promised(promised)), out);
+            self.give_way(id, promised);
+        }
+    }
+
+    /// Repeats the requests without an answer, with growing pauses.
+    pub(crate) fn retry(&mut self, out: &mut Effects<C>) {
+        let is_due = |(id, attempt): (&CommandId, &mut Attempt<C>)| {
+            let is_new = attempt.patience.is_none();
+            let patience = attempt.patience.get_or_insert_default();
+            (!is_new && patience.is_over(false)).then_some(*id)
+        };
+        for id in self.attempts.iter_mut().filter_map(is_due).collect::<Vec<_>>() {
+            let (Attempt { ballot, stage, answered, .. }, instance) = (&self.attempts[&id], &self.instances.open[&id]);
+            let (ballot, silent) = (*ballot, self.quorums.members().difference(*answered));
+            match (stage, instance.first.clone(), instance.acceptor.accepted()) {
+                (Stage::PreAccepting(_), Some((command, deps)), _) => {
+                    out.send_after_sync(silent, Message::PreAccept { id, command, deps: deps.clone() });
+                    self.pre_accepted(self.id, id, &deps, out);
+                }
+                (Stage::Accepting, _, Some(vote)) => {
+                    let to = if ballot == Ballot::FAST { NodeSet::only(self.id) } else { silent };
+                    out.send(to, Message::Accept { id, ballot, content: vote.value.clone() });
+                }
+                (Stage::Recovering(_), ..) => out.send_after_sync(silent, Message::Recover { id, ballot }),
+                (Stage::Validating(validation), Some(first), _) => self.repeat_validation(id, validation, first, out),
+                _ => unreachable!("a node stores the content of its request before it sends it"),
+            }
+        }
+    }
+}

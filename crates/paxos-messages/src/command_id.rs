@@ -1,0 +1,57 @@
+//! The ID of a command in a protocol without a log.
+
+use alloc::{format, string::String};
+use core::{fmt, ops::RangeInclusive, str::FromStr};
+
+use paxos_process::NodeId;
+
+use crate::Slot;
+
+/// A command of Egalitarian Paxos. Shown like a ballot: `c3.1` is command 3 of node 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct CommandId {
+    /// The node that has proposed the command.
+    pub owner: NodeId,
+    /// The position among the commands of this node, from 1.
+    pub number: u64,
+}
+
+impl CommandId {
+    /// The slot in which checkers see the decision about this command.
+    #[must_use]
+    pub const fn slot(self) -> Slot {
+        Slot(self.number.wrapping_mul(NodeId::LIMIT as u64).wrapping_add(self.owner.0 as u64))
+    }
+
+    /// The command in this [`slot`](Self::slot).
+    #[must_use]
+    pub const fn of(slot: Slot) -> Self {
+        Self { owner: NodeId((slot.0 % NodeId::LIMIT as u64) as u8), number: slot.0 / NodeId::LIMIT as u64 }
+    }
+
+    /// The commands of `owner` up to this number.
+    #[must_use]
+    pub const fn upto(owner: NodeId, number: u64) -> RangeInclusive<Self> {
+        Self { owner, number: 0 }..=Self { owner, number }
+    }
+}
+
+impl fmt::Display for CommandId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "c{}.{}", self.number, self.owner.0)
+    }
+}
+
+impl FromStr for CommandId {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let parse = |(number, owner): (&str, &str)| {
+            let number = number.parse::<u32>().ok().filter(|number| 0 < *number)?.into();
+            Some(Self { owner: NodeId::try_from(owner.parse::<u8>().ok()?).ok()?, number })
+        };
+        let id = text.strip_prefix('c').and_then(|rest| rest.split_once('.')).and_then(parse);
+        id.ok_or_else(|| format!("invalid command ID {text:?}: expected one such as c3.1, for command 3 of n1"))
+    }
+}

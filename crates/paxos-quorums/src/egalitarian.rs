@@ -1,0 +1,66 @@
+//! The quorums of Egalitarian Paxos.
+
+use crate::{NodeSet, Quorums};
+
+/// Majorities, and fast quorums that are smaller than those of Fast Paxos: 2 of 3, 3 of 5, 5 of 7.
+///
+/// In Fast Paxos, several values compete in the fast ballot. Here it has only the value of its owner, and a recovery can ask
+/// whether this value is safe. With `n` nodes, of which `f` may be outside a majority and `e` outside a fast quorum, the
+/// protocol needs `2e + f - 1 <= n` (Ryabinin, Gotsman and Sutra, OPODIS 2025).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Egalitarian(NodeSet);
+
+impl Egalitarian {
+    /// The quorums for the members of `quorums`.
+    #[must_use]
+    pub const fn of(quorums: &Quorums) -> Self {
+        Self(quorums.members())
+    }
+
+    /// All nodes.
+    #[must_use]
+    pub const fn members(self) -> NodeSet {
+        self.0
+    }
+
+    /// The size of a majority, `n - f`.
+    #[must_use]
+    pub const fn majority(self) -> u8 {
+        self.0.len() as u8 / 2 + 1
+    }
+
+    /// The number of nodes that a fast quorum does not need, `e`.
+    #[must_use]
+    pub const fn outside_fast(self) -> u8 {
+        let (outside, most) = (self.0.len() as u8 - self.majority(), self.majority().div_ceil(2));
+        if outside < most { outside } else { most }
+    }
+
+    /// Whether `nodes` are a majority. Nodes that are not members do not count.
+    #[must_use]
+    pub const fn is_majority(self, nodes: NodeSet) -> bool {
+        self.majority() as usize <= nodes.intersection(self.0).len()
+    }
+
+    /// Whether `nodes` are a fast quorum. Nodes that are not members do not count.
+    #[must_use]
+    pub const fn is_fast(self, nodes: NodeSet) -> bool {
+        self.0.difference(nodes).len() <= self.outside_fast() as usize
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fast_quorums_are_as_small_as_the_paper_allows() {
+        for n in 1..20 {
+            let quorums = Egalitarian::of(&Quorums::majority(NodeSet::first(n)).unwrap());
+            let (f, e) = (n - quorums.majority(), quorums.outside_fast());
+            let is_allowed = |e: u8| e <= f && 2 * e + f <= n + 1;
+            assert!(is_allowed(e) && !is_allowed(e + 1), "{n} nodes");
+            assert!(quorums.is_fast(NodeSet::first(n - e)) && !quorums.is_fast(NodeSet::first(n - e - 1)));
+        }
+    }
+}

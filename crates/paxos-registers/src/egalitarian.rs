@@ -1,0 +1,273 @@
+//! The store on Egalitarian Paxos. Each key has the same state as a register, and a command is a group of operations on it.
+
+use alloc::vec::Vec;
+use core::fmt;
+
+use paxos_epaxos::{self as epaxos, Access, Content, Keys, Message, Record, Replica, Timer};
+use paxos_kv::{
+    Ask, Batch, Command, Failure, Fold, Found, Operation, Outcome, Output, Page, Query, Reply, Request, SessionId,
+    Status,
+};
+use paxos_messages::{Fact, Memory, Observed, Phase, Slot, multi::Entry};
+use paxos_process::{BulkId, EffectsOf, Event, EventOf, NodeId, Process};
+use paxos_quorums::Quorums;
+
+use crate::{
+    Key, State, Wish,
+    once::ROOM,
+    waiting::{Waiting, wish},
+};
+
+/// A node of the key-value store on Egalitarian Paxos.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Egalitarian {
+    replica: Replica<Operations>,
+    waiting: Waiting,
+    room: u32,
+}
+
+/// The operations of one node on one key, or its ranges, as one command.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct Operations {
+    access: Access<Key>,
+    batch: Batch,
+    /// The maximum number of answers that the key keeps. It is in the command, so that all nodes use the same number.
+    room: u32,
+}
+
+impl epaxos::Command for Operations {
+    type Key = Key;
+    type State = State;
+    type Answer = Vec<Outcome>;
+
+    fn access(&self) -> Access<Key> {
+        self.access.clone()
+    }
+
+    fn write(&self, state: &mut State) -> Vec<Outcome> {
+        self.batch.commands().flatten().map(|command| state.execute(&command, self.room as usize)).collect()
+    }
+
+    fn read(&self, keys: &Keys<Self>) -> Vec<Outcome> {
+        let outcome = |command| match command {
+            Command::Do { operation: Operation::Read(query), .. } => Outcome::Found(find(keys, &query)),
+            _ => Outcome::Failed(Failure::Unreadable),
+        };
+        self.batch.commands().flatten().map(outcome).collect()
+    }
+
+    fn bytes(&self) -> usize {
+        self.batch.len() + self.access.key().map_or(0, length)
+    }
+
+    fn bytes_of(key: &Key, state: &State) -> usize {
+        length(key) + state.value.as_ref().map_or(0, |value| value.len()) + state.answers.bytes()
+    }
+}
+
+fn length(key: &Key) -> usize {
+    if let Key::Of(key) = key { key.len() } else { 0 }
+}
+
+fn find(keys: &Keys<Operations>, query: &Query<&[u8]>) -> Found {
+    match *query {
+        Query::Get { key } => Found::Value(keys.get(&Key::Of(key.into())).and_then(|state| state.value.clone())),
+        Query::Range { start, end, limit } => {
+            let entries = keys.range(Key::Of(start.into())..).filter_map(|(key, state)| match key {
+                Key::Of(key) => Some((key, state.value.as_ref()?)),
+                Key::Sessions => None,
+            });
+            Found::Page(Page::of(entries, end, limit))
+        }
+        Query::Custom { .. } => Found::Value(None), // refused before
+    }
+}
+
+impl Egalitarian {
+    /// Creates node `id` of a cluster, without data. After a restart, replay its records before you use it.
+    #[must_use]
+    pub fn new(id: NodeId, quorums: Quorums) -> Self {
+        Self { replica: Replica::new(id, quorums), waiting: Waiting::new(), room: ROOM as u32 }
+    }
+
+    /// Limits the answers that a key stores to `room`, for the commands of this node.
+    ///
+    /// # Panics
+    ///
+    /// If `room` is 0, because no write could ever be finished, or more than the default of 1,024.
+    #[must_use]
+    pub fn remembering(self, room: usize) -> Self {
+        assert!((1..=ROOM).contains(&room), "a key must store 1 to {ROOM} answers");
+        Self { room: room as u32, ..self }
+    }
+
+    /// See [`Replica::retaining`].
+    #[must_use]
+    pub fn retaining(self, commands: u64) -> Self {
+        Self { replica: self.replica.retaining(commands), ..self }
+    }
+
+    /// The replica of this node.
+    #[must_use]
+    pub const fn replica(&self) -> &Replica<Operations> {
+        &self.replica
+    }
+
+    /// The status of this node. `applied` is the number of executed commands. The digest is 0 unless the node is [at
+    /// rest](Replica::is_at_rest), because only then can two states be compared.
+    #[must_use]
+    pub fn status(&self) -> Status {
+        let (states, applied) = (|| self.replica.keys().range(..), Slot(self.replica.executed()));
+        let add = |fold: Fold, (key, state): (&Key, &State)| match (key, &state.value) {
+            (Key::Of(key), Some(value)) => fold.bytes(key.as_slice()).bytes(value.as_slice()),
+            _ => fold.word(state.opened),
+        };
+        let digest = if self.replica.is_at_rest() { states().fold(Fold::new(), add).finish() } else { 0 };
+        Status { chosen: applied, applied, digest, ..self.waiting.status(states()) }
+    }
+
+    /// Handles a client request. Returns the answer if there is one at once.
+    fn ask(&mut self, token: u64, ask: Ask, out: &mut EffectsOf<Self>) -> Result<(), Option<Reply>> {
+        let stale = if let Ask::ReadStale(query) = &ask { Some(query.clone()) } else { None };
+        let (key, wish) = wish(ask, || self.status())?;
+        if let Some(query) = stale {
+            return Err(Some(Reply::Found(find(self.replica.keys(), &query.borrowed()))));
+        }
+        self.waiting.add(key.clone(), token, wish)?;
+        self.propose(key, out);
+        Ok(())
+    }
+
+    /// Proposes the operations that wait for this key as one command, unless the last one is not executed yet.
+    fn propose(&mut self, key: Option<Key>, out: &mut EffectsOf<Self>) {
+        // A range has up to two keys, and its answer can be long.
+        let (each, mut bytes) = (key.as_ref().map_or(BATCH / 16, |key| 64 + length(key)), 0);
+        let has_room = |wish: &Wish| {
+            bytes += each + wish.bytes();
+            bytes <= BATCH
+        };
+        let Some(wishes) = self.waiting.begin(&key, has_room) else { return };
+        let read = |query| Command::Do {
+            session: SessionId::NONE,
+            sequence: 0,
+            acknowledged: 0,
+            operation: Operation::Read(query),
+        };
+        let command = |wish| match (wish, &key) {
+            (Wish::Execute(command), _) => command,
+            (Wish::Range(query), _) => read(query),
+            (Wish::Read, Some(Key::Of(key))) => read(Query::Get { key: key.clone() }),
+            (Wish::Read, _) => unreachable!("a read has a key"),
+        };
+        let commands: Vec<_> = wishes.into_iter().map(command).collect();
+        let reads = commands.iter().all(|command| matches!(command, Command::Do { operation: Operation::Read(_), .. }));
+        let access = key.map_or(Access::ReadsAll, if reads { Access::Reads } else { Access::Writes });
+        let operations = Operations { access, batch: Batch::of(&commands), room: self.room };
+        self.drive(Event::Request(epaxos::Request::Propose(operations)), out);
+    }
+
+    /// Passes an event to the replica, answers the clients of executed commands, and proposes the next ones.
+    fn drive(&mut self, event: EventOf<Replica<Operations>>, out: &mut EffectsOf<Self>) {
+        for output in out.inside(|out| self.replica.step(event, out)) {
+            let (command, mut outcomes) = match output {
+                epaxos::Output::Executed { command, answer, is_asked: true, .. } => (command, answer.into_iter()),
+                // The clients can safely repeat their requests, because the key stores the answers.
+                epaxos::Output::Unknown(command) => (command, Vec::new().into_iter()),
+                epaxos::Output::Installed => {
+                    out.emit(Output::Restored { upto: Slot(self.replica.executed()) });
+                    continue;
+                }
+                epaxos::Output::Executed { .. } | epaxos::Output::Committed(..) => continue,
+            };
+            let key = command.access.key().cloned();
+            for (token, wish) in self.waiting.end(&key) {
+                let reply = match (wish, outcomes.next()) {
+                    (Wish::Read | Wish::Range(_), Some(Outcome::Found(found))) => Reply::Found(found),
+                    (_, outcome) => outcome.map_or(Reply::Unknown, Reply::Done),
+                };
+                out.emit(Output::Answer { token, reply });
+            }
+            self.propose(key, out);
+        }
+    }
+}
+
+impl Process for Egalitarian {
+    type Message = Message<Operations>;
+    type Record = Record<Operations>;
+    type Timer = Timer;
+    type Request = Request;
+    type Output = Output;
+
+    fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
+        match event {
+            Event::Request(Request::Client { token, ask }) => {
+                let reply = self.ask(token, ask, out).err().flatten();
+                out.outputs.extend(reply.map(|reply| Output::Answer { token, reply }));
+            }
+            // There is no leader, and a checkpoint is always a snapshot.
+            Event::Request(Request::Campaign | Request::Transfer(_) | Request::Snapshot) => {}
+            Event::Start => self.drive(Event::Start, out),
+            Event::Receive { from, message } => self.drive(Event::Receive { from, message }, out),
+            Event::Timeout(timer) => self.drive(Event::Timeout(timer), out),
+        }
+    }
+
+    fn replay(&mut self, record: Self::Record) {
+        self.replica.replay(record);
+    }
+
+    fn checkpoint(&self) -> Vec<Self::Record> {
+        self.replica.checkpoint()
+    }
+
+    fn bulk(message: &Self::Message) -> Option<BulkId> {
+        Replica::bulk(message)
+    }
+}
+
+/// The checkers see the batches as values, and the dependencies. The client history shows the order of execution.
+impl Observed for Egalitarian {
+    type Decree = Entry<Batch>;
+
+    const PROMISES_EACH_SLOT: bool = true;
+    const HAS_OWNERS: bool = true;
+
+    fn said(&self, message: &Self::Message) -> Option<Fact<Entry<Batch>>> {
+        self.replica.said_as(message, entry)
+    }
+
+    fn told(&self, output: &Output) -> Option<Fact<Entry<Batch>>> {
+        if let Output::Restored { upto } = *output { Some(Fact::Installed { upto }) } else { None }
+    }
+
+    fn wanted(_: &Request) -> Option<Entry<Batch>> {
+        None
+    }
+
+    fn memory(&self) -> Memory<Entry<Batch>> {
+        self.replica.memory_as(None, entry)
+    }
+
+    fn memory_of(&self, first: Slot, last: Slot) -> Memory<Entry<Batch>> {
+        self.replica.memory_as((first == last).then_some(first), entry)
+    }
+
+    fn phase(message: &Self::Message) -> Phase {
+        message.phase()
+    }
+}
+
+fn entry(content: Content<Operations>) -> Entry<Batch> {
+    if let Content::Command(operations, _) = content { Entry::Command(operations.batch) } else { Entry::Noop }
+}
+
+impl fmt::Display for Operations {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.batch.fmt(f)
+    }
+}
+
+/// The size at which a command is full, in bytes. One operation can be longer.
+const BATCH: usize = 256 << 10;
