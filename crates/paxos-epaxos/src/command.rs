@@ -1,11 +1,13 @@
 //! Commands, their conflicts and their dependencies.
 
+mod keys;
+
 use alloc::vec::Vec;
 
 use paxos_messages::CommandId;
 use paxos_process::{NodeId, Value};
 
-use crate::Keys;
+pub use keys::{Cell, Highest, Keys, Numbers};
 
 // ANCHOR: command
 /// A command of the application. All functions must give the same result on every node.

@@ -25,12 +25,14 @@
 //!
 //! # Files
 //!
-//! - `command.rs` defines conflicts and dependencies, and `note.rs` has the commands of the examples.
-//! - `replica.rs` passes each message to the rule that needs it. `instance.rs` has what a node stores about one command.
-//! - `acceptor.rs` answers requests, and `proposer.rs` is the fast and the slow path of the owner.
-//! - `execution.rs` finds the order, and `keys.rs` has the state and finds conflicts.
-//! - `recovery.rs` finishes the command of a node that has stopped, and `suspicion.rs` decides when.
-//! - `catch_up.rs` and `snapshot.rs` help a node that has missed commands.
+//! - `command.rs` defines conflicts and dependencies. `command/keys.rs` has the state and finds conflicts.
+//! - `message.rs` has the messages and records, and `note.rs` the commands of the examples.
+//! - `instance.rs` has what a node stores about one command.
+//! - `replica.rs` passes each message to the rule that needs it. The rules are in `replica/`:
+//!   - `acceptor.rs` answers requests, and `proposer.rs` is the fast and the slow path of the owner.
+//!   - `execution.rs` finds the order.
+//!   - `recovery.rs` finishes the command of a node that has stopped, and `suspicion.rs` decides when.
+//!   - `catch_up.rs` and `snapshot.rs` help a node that has missed commands.
 //! - `observed.rs` defines what checkers can see.
 //!
 //! # Example
@@ -75,6 +77,7 @@
 //! - **The owner votes last in the fast ballot.** It commits only when this vote is on its disk. So an owner that reports
 //!   no vote to a recovery has not committed, even if it has restarted.
 //! - **Requests are repeated** until they have an answer. A node that knows the result answers every request with it.
+//! - **A late report ends a validation at once**, if it has a vote or comes from the owner. The paper first waits.
 //! - **A no-op conflicts with nothing.** Instead, a node never forgets that it has seen a command on a key.
 //! - **An owner has one open command on each key.** Without this rule, a command can wait for ever: see `execution.rs`.
 //! - **A snapshot is merged** with the state of its receiver, because neither needs to contain the other.
@@ -90,35 +93,19 @@
 extern crate alloc;
 
 mod command;
+mod instance;
 mod message;
 mod note;
-
-mod instance;
+mod observed;
 mod replica;
 
-mod acceptor;
-mod proposer;
-
-mod execution;
-mod keys;
-
-mod recovery;
-mod suspicion;
-
-mod catch_up;
-mod snapshot;
-
-mod observed;
-
-pub use command::{Access, Command, Content, Deps};
-pub use keys::{Cell, Highest, Keys, Numbers};
-pub use message::{Effects, Event, Message, Output, Record, Report, Request, Timer};
+pub use command::{Access, Cell, Command, Content, Deps, Highest, Keys, Numbers};
+pub use message::{Effects, Event, Message, Output, Page, Record, Report, Request, Timer};
 pub use note::Note;
 pub use paxos_messages::{self as messages, CommandId};
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 pub use replica::Replica;
-pub use snapshot::Page;
 
 #[cfg(test)]
 mod tests;

@@ -6,14 +6,13 @@ use alloc::{boxed::Box, vec::Vec};
 use core::{ops::RangeInclusive, time::Duration};
 
 use paxos_messages::{Ballot, CommandId, Phase, Timed, Timeouts, Vote, single};
-use paxos_process::{EffectsOf, EventOf};
 
-use crate::{Command, Content, Deps, Page, Replica};
+use crate::{Cell, Command, Content, Deps, Numbers};
 
 /// An event of a replica.
-pub type Event<C> = EventOf<Replica<C>>;
+pub type Event<C> = paxos_process::Event<Message<C>, Timer, Request<C>>;
 /// The effects of a replica.
-pub type Effects<C> = EffectsOf<Replica<C>>;
+pub type Effects<C> = paxos_process::Effects<Message<C>, Record<C>, Timer, Output<C>>;
 
 /// A message between nodes. In each, `id` is the command that it is about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -198,7 +197,8 @@ pub enum Request<C> {
     /// Execute this command on all nodes. It waits until the earlier commands of this node on its key are executed here.
     /// The replica does not limit the waiting commands.
     Propose(C),
-    /// Recover this command now, and not only after a timeout.
+    /// Recover this command now, and not only after a timeout. It is ignored if the node does not know of the command
+    /// before it, because all skipped numbers would need a recovery too.
     Recover(CommandId),
     /// Forget the contents of all executed commands. A node that lacks one of them then needs a snapshot.
     Compact,
@@ -224,4 +224,20 @@ pub enum Output<C: Command> {
     Installed,
     /// A command of this application was decided in a snapshot. It was executed, or it has become a no-op.
     Unknown(C),
+}
+
+/// A part of a snapshot that fits into a message.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct Page<K, S> {
+    /// The number of executed commands in the snapshot. One node never sends two different snapshots with the same number.
+    pub snapshot: u64,
+    /// The position of this page, from 0.
+    pub index: u32,
+    /// Some of the keys.
+    pub keys: Vec<(K, Cell<S>)>,
+    /// Some of the executed commands after a gap.
+    pub later: Vec<CommandId>,
+    /// Only in the last page: the executed commands until the first gap, and the commands that concern all keys.
+    pub end: Option<(Deps, Numbers)>,
 }

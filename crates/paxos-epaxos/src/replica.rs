@@ -1,20 +1,27 @@
 //! A node. This file passes each event to the rule that needs it, and applies the records.
 
+mod acceptor;
+mod catch_up;
+mod execution;
+mod proposer;
+mod recovery;
+mod snapshot;
+mod suspicion;
+
 use alloc::{collections::BTreeMap, vec::Vec};
 
 use paxos_messages::{CommandId, Vote, single};
 use paxos_process::{BulkId, NodeId, NodeSet, Process};
 use paxos_quorums::{Egalitarian, Quorums};
 
-use crate::{
-    Command, Content, Effects, Event, Keys, Message, Output, Record, Request, Timer,
+use self::{
     catch_up::{Fetching, Kept},
     execution::Blocked,
-    instance::Instances,
     proposer::{Attempt, Own},
     snapshot::Transfers,
     suspicion::Suspicion,
 };
+use crate::{Command, Content, Effects, Event, Keys, Message, Output, Record, Request, Timer, instance::Instances};
 
 /// A node of EPaxos\*, for commands of the type `C`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -108,7 +115,7 @@ impl<C: Command> Replica<C> {
             | Message::Validate { id, .. }
                 if self.is_committed(id) =>
             {
-                self.remind(from, id, out)
+                self.remind(from, id, out);
             }
             _ if message.id().is_some_and(|id| self.is_committed(id)) => {}
             Message::PreAccept { id, command, deps } => self.pre_accept(from, id, command, deps, out),
@@ -216,10 +223,14 @@ impl<C: Command> Process for Replica<C> {
                 }
             }
             Event::Request(Request::Propose(command)) => self.own.add(command),
-            Event::Request(Request::Recover(id)) if self.is_valid(id) && !self.is_committed(id) => {
-                self.recover(id, out)
+            Event::Request(Request::Recover(id)) => {
+                if self.is_valid(id)
+                    && !self.is_committed(id)
+                    && id.number <= self.instances.known.next(id.owner).number
+                {
+                    self.recover(id, out);
+                }
             }
-            Event::Request(Request::Recover(_)) => {}
             Event::Request(Request::Compact) => self.kept.clear(),
             Event::Timeout(Timer::Heartbeat) => self.heartbeat(out),
             Event::Timeout(Timer::Retry) => self.retry(out),

@@ -153,6 +153,65 @@ fn only_the_next_running_node_recovers_a_command() {
     assert_eq!(promised.collect::<Vec<_>>(), ["c1.1 Promised b1.3"]);
 }
 
+/// Node 1 sends, but hears nothing. Nodes 2 and 3 are a majority, so they must execute a command of node 2.
+fn continues_beside_a_deaf_node(mut cluster: Cluster) {
+    cluster.ask(2, "x append b");
+    for timer in [Timer::Heartbeat, Timer::Retry, Timer::Heartbeat, Timer::Suspicion].repeat(40) {
+        (1..=3).for_each(|id| cluster.step(id, Event::Timeout(timer)));
+        cluster.deliver(|_, to, _| to != 1);
+        cluster.flying.clear();
+    }
+    assert_eq!([cluster.text(2, 'x'), cluster.text(3, 'x')], ["ab"; 2]);
+}
+
+#[test]
+fn a_command_is_recovered_if_the_node_that_offers_it_never_answers() {
+    let mut cluster = Cluster::new(3);
+    cluster.ask(1, "x append a");
+    cluster.deliver(|_, _, message| !matches!(message, Message::Commit { .. }));
+    cluster.flying.clear();
+    continues_beside_a_deaf_node(cluster);
+}
+
+#[test]
+fn an_owner_without_a_quorum_does_not_interrupt_the_recoveries_of_others() {
+    let mut cluster = Cluster::new(3);
+    cluster.ask(1, "x append a");
+    cluster.ask(1, "recover c1.1");
+    continues_beside_a_deaf_node(cluster);
+}
+
+#[test]
+fn a_snapshot_that_never_arrives_is_given_up() {
+    let mut cluster = Cluster::new(3);
+    cluster.ask(1, "x append a");
+    cluster.among(&[1, 2]);
+    cluster.step(3, Event::Receive { from: NodeId(1), message: Message::Gone { id: "c1.1".parse().unwrap() } });
+    for timer in [Timer::Heartbeat, Timer::Suspicion].repeat(20) {
+        (1..=3).for_each(|id| cluster.step(id, Event::Timeout(timer)));
+        cluster.deliver(|_, to, _| to != 1);
+    }
+    assert!(!cluster.nodes[2].transfers.is_receiving() && cluster.text(3, 'x') == "a");
+}
+
+/// The slow ballot of node 0 must differ from the fast ballot, in which the vote of the owner is the last one.
+#[test]
+fn node_0_needs_a_majority_on_the_slow_path() {
+    let members = NodeSet::first(2).with(NodeId(0));
+    let (mut node, mut out) = (Replica::<Note>::new(NodeId(0), Quorums::majority(members).unwrap()), Effects::new());
+    node.step(Event::Request("x append a".parse().unwrap()), &mut out);
+    let (id, deps) = (CommandId { owner: NodeId(0), number: 1 }, ["c1.1".parse().unwrap()].into_iter().collect());
+    node.step(Event::Receive { from: NodeId(1), message: Message::PreAcceptOk { id, deps } }, &mut out);
+    assert!(out.sends.iter().any(|sent| matches!(sent.message, Message::Accept { .. })));
+}
+
+#[test]
+fn a_request_cannot_invent_commands() {
+    let mut cluster = Cluster::new(3);
+    cluster.ask(2, "recover c4000000000.1");
+    assert!(cluster.flying.is_empty() && cluster.logs[1].is_empty());
+}
+
 /// Four of seven nodes are a majority, but no fast quorum.
 #[test]
 fn without_a_fast_quorum_the_owner_waits_only_until_it_knows() {

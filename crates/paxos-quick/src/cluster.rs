@@ -92,6 +92,7 @@ impl Cluster {
         self.check(existing.as_ref()).map_err(invalid)?;
         let (protocol, nodes) = (self.protocol.unwrap_or_default(), self.nodes.unwrap_or(3));
         let rule = self.quorums.unwrap_or(protocol.quorums());
+        protocol.entry().allows(rule).map_err(invalid)?;
         let is_new = existing.is_none();
         if is_new {
             rule.of(NodeSet::first(nodes)).map_err(|problem| invalid(format_args!("--quorums {rule}: {problem}")))?;

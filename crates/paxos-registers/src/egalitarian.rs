@@ -1,7 +1,7 @@
 //! The store on Egalitarian Paxos. Each key has the same state as a register, and a command is a group of operations on it.
 
 use alloc::vec::Vec;
-use core::fmt;
+use core::{fmt, ops::Bound};
 
 use paxos_epaxos::{self as epaxos, Access, Content, Keys, Message, Record, Replica, Timer};
 use paxos_kv::{
@@ -74,10 +74,13 @@ fn find(keys: &Keys<Operations>, query: &Query<&[u8]>) -> Found {
     match *query {
         Query::Get { key } => Found::Value(keys.get(&Key::Of(key.into())).and_then(|state| state.value.clone())),
         Query::Range { start, end, limit } => {
-            let entries = keys.range(Key::Of(start.into())..).filter_map(|(key, state)| match key {
-                Key::Of(key) => Some((key, state.value.as_ref()?)),
-                Key::Sessions => None,
-            });
+            // Without an end, the search for the next key with a value could pass millions of deleted ones.
+            let last = end.map_or(Bound::Unbounded, |end| Bound::Excluded(Key::Of(end.max(start).into())));
+            let entries =
+                keys.range((Bound::Included(Key::Of(start.into())), last)).filter_map(|(key, state)| match key {
+                    Key::Of(key) => Some((key, state.value.as_ref()?)),
+                    Key::Sessions => None,
+                });
             Found::Page(Page::of(entries, end, limit))
         }
         Query::Custom { .. } => Found::Value(None), // refused before

@@ -221,6 +221,7 @@ impl Flags {
             return Ok(None);
         }
         let rule = rule.filter(|_| !self.join).unwrap_or(protocol.quorums());
+        protocol.entry().allows(rule)?;
         let quorums = roll.as_ref().map_or_else(|| rule.of(members), |roll| Ok(roll.first));
         let quorums = quorums.map_err(|error| error.to_string())?;
         let own = peers.remove(&id).ok_or_else(|| format!("--peers must name this node too: {}=HOST:PORT", id.0))?;

@@ -57,10 +57,10 @@ impl<Q> Bounds<Q> {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Spent {
     /// The number of requests at the beginning of [`Bounds::requests`] that have all been made.
-    first: u32,
+    pub(crate) first: u32,
     /// The later requests that have been made, as bits. The position of a bit is the distance from `first`. The lowest
     /// bit is always 0, because the request at `first` was not made yet.
-    requests: u64,
+    pub(crate) requests: u64,
     pub(crate) fires: u32,
     pub(crate) duplicates: u16,
     pub(crate) drops: u16,

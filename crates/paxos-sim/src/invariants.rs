@@ -6,7 +6,6 @@
 //! - The others are steps of the proof that Paxos is safe (§2.2). Each can fail before the requirement that it
 //!   protects. Its name says which rule was broken.
 
-mod graph;
 mod history;
 mod voters;
 
@@ -119,6 +118,7 @@ impl Invariant {
                 all().zip(all().skip(1)).all(|(one, next)| one.0 != next.0 || one.2 == next.2)
                     // The commit of an owner is itself a decision, even if it has counted wrongly.
                     && (!history.voters.have_owners || learned.windows(2).all(|two| two[0].0 != two[1].0))
+                    && range.is_none_or(|range| history.graph.agrees(range))
             }
             Self::Validity => {
                 chosen(history, votes, quorums).all(|(_, _, value)| history.wanted.binary_search(value).is_ok())

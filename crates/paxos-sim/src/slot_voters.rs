@@ -3,7 +3,7 @@
 use std::{hash::Hash, ops::RangeInclusive};
 
 use paxos_members::Configuration;
-use paxos_messages::{Ballot, Observed, Slot, Vote};
+use paxos_messages::{Ballot, CommandId, Observed, Slot, Vote};
 use paxos_process::NodeSet;
 use paxos_quorums::Quorums;
 
@@ -62,6 +62,12 @@ impl SlotVoters {
     #[must_use]
     pub fn is_quorum(&self, slot: Slot, ballot: Ballot, nodes: NodeSet) -> bool {
         self.voters.choose(slot, ballot, nodes, &self.first, self.gives_up_votes)
+    }
+
+    /// The name of a slot for a reader: `s3`, or the command if the slots have owners.
+    #[must_use]
+    pub fn name(&self, slot: Slot) -> String {
+        if self.voters.have_owners { CommandId::of(slot).to_string() } else { slot.to_string() }
     }
 
     /// The voters of `slot`, as far as changes are chosen.

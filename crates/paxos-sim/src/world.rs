@@ -294,6 +294,13 @@ impl<P: Observed + Clone + Hash> World<P> {
         self.apply(choice, watch);
     }
 
+    /// The same world as the beginning of a search: earlier choices no longer count against the bounds. Cut links stay
+    /// cut, unless the search may cut one itself.
+    #[must_use]
+    pub fn with_nothing_spent(self) -> Self {
+        Self { spent: Spent { losses: self.spent.losses, ..Spent::default() }, ..self }
+    }
+
     fn position(&self, id: NodeId) -> Option<usize> {
         self.nodes.iter().position(|node| node.id == id)
     }

@@ -62,6 +62,7 @@ pub const fn contenders() -> &'static [Contender] {
         of(Protocol::Basic, 4, "no leader: both phases for each slot"),
         of(Protocol::Fast, 5, "no leader: any node asks for votes at once, and a coordinator resolves collisions"),
         of(Protocol::Cas, 6, "no log: any node can change any register"),
+        of(Protocol::Epaxos, 8, "no leader: an order only between commands on the same key"),
     ];
     ALL
 }

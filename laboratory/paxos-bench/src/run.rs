@@ -23,8 +23,12 @@ pub struct Run {
     /// The time from when an operation was sent until its client received the answer. Many benchmarks measure only this
     /// time. It does not show how long an operation waited before it was sent.
     pub from_sending: Times,
-    /// The time from when an operation was due until a quorum had voted for it. Empty where this is unknown.
+    /// The time from when an operation was due until a quorum had voted for it, or in Egalitarian Paxos until a node had
+    /// committed it. Empty where this is unknown.
     pub until_chosen: Times,
+    /// The same in each region.
+    #[serde(default)]
+    pub places_until_chosen: Vec<Times>,
     /// The number of answers in each tenth of a second.
     pub timeline: Vec<u64>,
     /// The work of the nodes and the clients.
@@ -93,6 +97,10 @@ impl Run {
         let waited = |operation: &&Operation| operation.answered.unwrap_or(outcome.given_up) - operation.intended;
         let never_begun = never_begun(outcome).map(|intended| outcome.given_up - intended);
         let of_place = |place: &usize| all.iter().filter(|operation| operation.place == *place).map(waited).collect();
+        let until_chosen = |place: Option<usize>| {
+            let there = all.iter().filter(|operation| place.is_none_or(|place| operation.place == place));
+            there.filter_map(|operation| Some(operation.chosen? - operation.intended)).collect()
+        };
         let mut answers: Vec<Time> = outcome.operations.iter().filter_map(|operation| operation.answered).collect();
         answers.sort_unstable();
         let mut timeline = vec![0; usize::try_from((until - from).div_ceil(SECOND / 10)).unwrap_or(0)];
@@ -104,7 +112,8 @@ impl Run {
             latency: all.iter().map(waited).chain(never_begun).collect(),
             places: setting.clients.iter().map(of_place).collect(),
             from_sending: all.iter().filter_map(|operation| Some(operation.answered? - operation.sent)).collect(),
-            until_chosen: all.iter().filter_map(|operation| Some(operation.chosen? - operation.intended)).collect(),
+            until_chosen: until_chosen(None),
+            places_until_chosen: setting.clients.iter().map(|place| until_chosen(Some(*place))).collect(),
             timeline,
             did: outcome.did.clone(),
             numbers: numbers(outcome, &all, &answers),

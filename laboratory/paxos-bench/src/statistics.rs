@@ -11,7 +11,7 @@ use paxos_plot::Bar;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::{Metric, Run, run::histogram};
+use crate::{Metric, Run, Times, run::histogram};
 
 /// A value with its 95 % confidence interval. If the whole experiment were repeated 100 times, about 95 of the
 /// intervals would contain the true value. With few runs, the intervals of `estimate` are too short: with five runs,
@@ -99,9 +99,9 @@ fn over_runs(metric: Metric, percent: f64) -> impl Fn(&[&Run]) -> f64 {
 
 /// The mean of the mean latencies of the regions. So each region has the same weight, although clients near the leader
 /// send more requests.
-fn mean_of_regions(runs: &[&Run]) -> f64 {
-    let places = runs.first().map_or(0, |run| run.places.len());
-    let means = (0..places).map(|place| mean_of(|run| &run.places[place])(runs)).filter(|mean| 0.0 < *mean);
+fn mean_of_regions(runs: &[&Run], times: fn(&Run) -> &[Times]) -> f64 {
+    let places = runs.iter().map(|run| times(run).len()).min().unwrap_or(0);
+    let means = (0..places).map(|place| mean_of(|run| &times(run)[place])(runs)).filter(|mean| 0.0 < *mean);
     let (count, sum) = means.fold((0, 0.0), |(count, sum), mean| (count + 1, sum + mean));
     sum / f64::from(count)
 }
@@ -111,6 +111,7 @@ fn mean_of_regions(runs: &[&Run]) -> f64 {
 /// - a metric such as `answered`: its median over the runs,
 /// - a metric with a percentile, such as `gap-p99`: this percentile over the runs,
 /// - a percentile of the latency such as `p99`,
+/// - `committed`: the mean time of the regions until a command is chosen,
 /// - or `mean`: the mean latency of the regions.
 pub fn statistic(name: &str) -> Number {
     let metric = |name: &str| Metric::ALL.into_iter().find(|metric| metric.name() == name);
@@ -120,7 +121,8 @@ pub fn statistic(name: &str) -> Number {
         (Some(metric), ..) => Box::new(median(metric)),
         (_, Some((metric, percent)), _) => Box::new(over_runs(metric, percent)),
         (.., Some(percent)) => Box::new(percentile(percent)),
-        _ => Box::new(mean_of_regions),
+        _ if name == "committed" => Box::new(|runs| mean_of_regions(runs, |run| &run.places_until_chosen)),
+        _ => Box::new(|runs| mean_of_regions(runs, |run| &run.places)),
     }
 }
 

@@ -198,7 +198,7 @@ fn carry_out<S: Runner>(runner: &mut S, setting: &Setting, outcome: &mut Outcome
 /// Checks that nodes that have applied the same slots have the same state.
 pub(crate) fn compare_digests<'a>(statuses: impl IntoIterator<Item = (&'a NodeId, &'a Status)>, verdict: &mut Verdict) {
     let mut digests = BTreeMap::new();
-    for (id, Status { applied, digest, .. }) in statuses {
+    for (id, Status { applied, digest, .. }) in statuses.into_iter().filter(|(_, status)| status.digest != 0) {
         let Some((first, known)) = digests.get(applied) else {
             digests.insert(*applied, (*id, *digest));
             continue;

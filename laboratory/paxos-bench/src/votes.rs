@@ -1,4 +1,6 @@
 //! Counts the votes of all nodes. So the simulator knows when a value is chosen, before any node does.
+//!
+//! In Egalitarian Paxos, a command counts when a node has committed it, as in the papers.
 
 use std::collections::BTreeMap;
 
@@ -14,6 +16,7 @@ type Cast = BTreeMap<Vote<Entry<Batch>>, NodeSet>;
 #[derive(Clone, Debug)]
 pub(crate) struct Votes {
     members: Configuration,
+    has_owners: bool,
     /// For each slot, the votes and the nodes that have cast them. `None` if a value is chosen there.
     slots: BTreeMap<Slot, Option<Cast>>,
     /// The number of slots that were chosen in a fast ballot, and in any ballot.
@@ -21,8 +24,8 @@ pub(crate) struct Votes {
 }
 
 impl Votes {
-    pub(crate) const fn new(quorums: Quorums) -> Self {
-        Self { members: Configuration::first(quorums, 1), slots: BTreeMap::new(), chosen: (0, 0) }
+    pub(crate) const fn new(quorums: Quorums, has_owners: bool) -> Self {
+        Self { members: Configuration::first(quorums, 1), has_owners, slots: BTreeMap::new(), chosen: (0, 0) }
     }
 
     /// Counts the votes of a node. Returns the session and the number of each command that is chosen with these votes.
@@ -33,6 +36,14 @@ impl Votes {
                 let votes = values.iter().map(|value| Vote { ballot: *ballot, value: value.clone() });
                 (from.0..).map(Slot).zip(votes).flat_map(|(slot, vote)| self.vote(node, slot, vote)).collect()
             }
+            Fact::Learned { slot, value } if self.has_owners => {
+                let Some(Some(votes)) = self.slots.insert(*slot, None) else { return Vec::new() };
+                self.chosen = (
+                    self.chosen.0 + u64::from(votes.keys().all(|vote| vote.ballot == Ballot::FAST)),
+                    self.chosen.1 + 1,
+                );
+                commands(value)
+            }
             _ => Vec::new(),
         }
     }
@@ -42,7 +53,7 @@ impl Votes {
         let voters = votes.entry(vote.clone()).or_default();
         voters.insert(node);
         let (is_fast, quorums) = (vote.ballot == Ballot::FAST, self.members.voters(slot));
-        if !(if is_fast { quorums.is_fast(*voters) } else { quorums.is_phase2(*voters) }) {
+        if self.has_owners || !(if is_fast { quorums.is_fast(*voters) } else { quorums.is_phase2(*voters) }) {
             return Vec::new();
         }
         self.chosen = (self.chosen.0 + u64::from(is_fast), self.chosen.1 + 1);

@@ -13,8 +13,8 @@ fn run(setting: &Setting, look: impl Fn(&str, &Outcome) + Sync) {
     let one = |contender: &Contender| {
         let (name, outcome) = (contender.name, contender.on_threads(setting, 1).expect("threads can use this"));
         assert!(outcome.verdict.holds(), "{name}: {:?}", outcome.verdict);
-        let has_log = name != "cas";
-        assert_eq!(outcome.verdict.digests, has_log.then_some(true), "{name}");
+        // Nodes of Egalitarian Paxos report their digests only when they are at rest.
+        assert!(name == "epaxos" || outcome.verdict.digests == (name != "cas").then_some(true), "{name}");
         look(name, &outcome);
     };
     for pair in contenders().chunks(2) {

@@ -95,7 +95,7 @@ fn shortest(Setting { network, nodes, clients, leader, costs, .. }: &Setting) ->
 
 #[test]
 fn throughput_latency_and_messages_are_those_of_a_longer_run() {
-    let without_leader = ["basic", "fast", "cas"].into_iter();
+    let without_leader = ["basic", "fast", "cas", "epaxos"].into_iter();
     let without_leader =
         without_leader.flat_map(|name| ["", "disk=5ms", "network=2ms rate=40"].map(|change| vec![name, change]));
     let overloaded = vec!["raft", "batch=1 pipeline=1 disk=5ms rate=300"];

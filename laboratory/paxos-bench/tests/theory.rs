@@ -83,6 +83,8 @@ fn a_command_costs_what_the_papers_say() {
     check("basic", |nodes| (5 * (nodes - 1) + 2, [6, 6], 3, 2 * nodes + 1));
     // So does the first change of a register.
     check("cas", |nodes| (4 * (nodes - 1) + 2, [6, 6], 2, 2 * nodes));
+    // The fast path has one round trip, but the owner syncs before it and after it.
+    check("epaxos", |nodes| (3 * (nodes - 1) + 2, [4, 4], 3, nodes + 1));
 }
 
 /// The node that answers a read first asks the others: whether it still leads, or which slots they know. Without a

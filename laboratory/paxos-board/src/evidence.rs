@@ -32,6 +32,8 @@ pub(crate) fn says(invariant: Invariant, is_log: bool, promises_each_slot: bool)
         Invariant::DurableBeforeVote => "When a promise or a vote is sent, it is already on the disk.".to_owned(),
         Invariant::LogsArePrefixes => "Every node learns the log in order and without gaps.".to_owned(),
         Invariant::FreshReads => "A read returns everything that a client has seen before.".to_owned(),
+        Invariant::Visibility => "Of two committed commands that conflict, one depends on the other.".to_owned(),
+        Invariant::SameOrder => "All nodes execute conflicting commands in the same order.".to_owned(),
     }
 }
 
@@ -42,7 +44,7 @@ pub(crate) fn chosen<P: Scriptable>(seen: &Seen<P>) -> Vec<Chosen> {
 
 fn described<P: Scriptable>(seen: &Seen<P>, ((slot, ballot, value), voters, since): Decision<'_, P::Decree>) -> Chosen {
     Chosen {
-        slot: seen.kind.is_log().then(|| slot.to_string()),
+        slot: seen.kind.is_log().then(|| seen.voters.name(*slot)),
         value: value.to_string(),
         ballot: seen.kind.ballot(*ballot),
         voters: names(voters),
@@ -82,7 +84,22 @@ pub(crate) fn contradiction<P: Scriptable>(
     let who = list(violators);
     let now = |text: String| seen.evidence(violators, text);
     let facts = match invariant {
-        Invariant::Agreement => two_are_chosen(seen),
+        Invariant::Agreement => two_are_chosen(seen).or_else(|| {
+            let two = history.learned().windows(2).find(|two| two[0].0 == two[1].0)?;
+            Some(
+                [&two[0], &two[1]]
+                    .map(|(slot, value)| now(format!("A node has committed {} as {value}.", seen.voters.name(*slot)))),
+            )
+        }),
+        Invariant::Visibility => history.unordered().map(|[one, other]| {
+            let [one, other] = [one, other].map(|slot| seen.voters.name(slot));
+            [(&one, &other), (&other, &one)]
+                .map(|(one, other)| now(format!("{one} is committed, and does not depend on {other}.")))
+        }),
+        Invariant::SameOrder => history.two_answers().map(|(slot, answers)| {
+            answers
+                .map(|answer| now(format!("A node has executed {} with the result {answer}.", seen.voters.name(slot))))
+        }),
         Invariant::Validity => a_stranger_is_chosen(history, seen),
         Invariant::OnlyChosenIsLearned => seen.early.clone(),
         Invariant::OneValuePerBallot => two_in_one_ballot(seen),

@@ -4,11 +4,9 @@ mod hint;
 mod members;
 mod requests;
 
-use std::fmt::Display;
-
 use paxos_check::Checkable;
 use paxos_judge::Explanation;
-use paxos_messages::{Ballot, Fact};
+use paxos_messages::{Ballot, Fact, Slot};
 use paxos_process::NodeId;
 use paxos_sim::{
     Choice, ChoiceOf, Happening, Header, Invariant, Packet, Script, Scriptable, Watch as _, World, write_path,
@@ -230,7 +228,9 @@ impl<P: Shown> Game<P> {
     fn member(&self, id: NodeId) -> Member {
         let process = self.world.process(id);
         let (memory, known) = (process.memory(), &self.seen.nodes[&id]);
-        let within = |slot: &dyn Display| if self.kind.is_log() { format!("{slot}: ") } else { String::new() };
+        let within = |slot: &Slot| {
+            if self.kind.is_log() { format!("{}: ", self.seen.voters.name(*slot)) } else { String::new() }
+        };
         let promised = memory.promised.iter().map(|ballot| self.kind.ballot(*ballot));
         let promises = memory.promises.iter().map(|(at, ballot)| within(at) + &self.kind.ballot(*ballot));
         // When a slot is learned, a node no longer needs its promise and its vote for this slot.

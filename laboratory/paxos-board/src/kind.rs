@@ -34,6 +34,8 @@ pub enum Decides {
     },
     /// Changes of registers.
     Registers,
+    /// The dependencies of commands.
+    Graph,
 }
 
 impl Kind {
@@ -66,6 +68,10 @@ impl Kind {
                 "The nodes must agree on one value, although messages can be lost and nodes can crash. A node that proposes a \
                  value first collects promises, and then collects votes."
             }
+            "epaxos" => {
+                "The nodes must agree on the dependencies of each command: the conflicting commands that may come before it. \
+                 A node executes a command when its dependencies are committed too."
+            }
             _ => "The nodes must agree, although messages can be lost and nodes can crash.",
         };
         format!("{agree} You decide what happens, step by step.")
@@ -76,12 +82,14 @@ impl Kind {
         if self.name == "raft" { format!("t{}", ballot.round) } else { ballot.to_string() }
     }
 
-    /// The invariants that can fail. Two of them apply only to logs. A store can choose a batch of several commands,
+    /// The invariants that can fail. Two of them apply only to logs, and two only to dependencies. A store can choose a batch of several commands,
     /// which no client has proposed.
     pub(crate) fn judged(&self) -> Vec<Invariant> {
-        let has_batches = self.is_store && self.broken_rule.is_none() && self.keeps_log();
+        let has_batches = self.is_store && self.broken_rule.is_none() && self.decides != Decides::Registers;
         let concerns = |invariant: &Invariant| match invariant {
             Invariant::LogsArePrefixes | Invariant::FreshReads => self.keeps_log(),
+            Invariant::Visibility => self.decides == Decides::Graph,
+            Invariant::SameOrder => self.decides == Decides::Graph && !self.is_store,
             Invariant::Validity => !has_batches,
             _ => true,
         };

@@ -1,6 +1,8 @@
 //! Collects what has happened in a run. A world contains only its current state, but the page also shows the records on
 //! each disk, the learned values, the costs and the drawing.
 
+mod sentences;
+
 use std::collections::{BTreeMap, VecDeque};
 
 use paxos_messages::{Ballot, Fact, Phase, Slot};
@@ -12,7 +14,7 @@ use crate::{
     Cost, Evidence, Moved, Record,
     attempts::{Attempts, Proposed, Shows},
     kind::Kind,
-    words::{list, names, shown},
+    words::{list, shown},
 };
 
 /// A value that is proposed in a slot, in a ballot.
@@ -129,11 +131,6 @@ impl<P: Scriptable> Seen<P> {
         }
     }
 
-    /// A fact that the current command has made true.
-    pub(crate) fn evidence(&self, nodes: NodeSet, text: String) -> Evidence {
-        Evidence { text, nodes: names(nodes), at: self.steps }
-    }
-
     /// Every value that is chosen. A value can be chosen in several ballots.
     pub(crate) fn chosen(&self) -> impl Iterator<Item = Decision<'_, P::Decree>> {
         self.votes.iter().filter_map(|(what, votes)| Some((what, votes.voters, votes.chosen?)))
@@ -150,37 +147,9 @@ impl<P: Scriptable> Seen<P> {
         self.votes.iter().max_by_key(order).map(|(what, votes)| (what, votes.voters, votes.last))
     }
 
-    pub(crate) fn is_chosen(&self, ((slot, ballot, value), voters, at): Decision<'_, P::Decree>) -> Evidence {
-        let ballot = self.kind.ballot(*ballot);
-        let text =
-            format!("{} have voted for {value} in {ballot}, so {value} is chosen{}.", list(voters), self.within(*slot));
-        Evidence { at, ..self.evidence(voters, text) }
-    }
-
-    pub(crate) fn is_proposed(
-        &self,
-        (_, ballot, value): &Proposal<P::Decree>,
-        (node, at): (NodeId, usize),
-    ) -> Evidence {
-        let text = format!("{node} has proposed {value} in {}.", self.kind.ballot(*ballot));
-        Evidence { at, ..self.evidence(NodeSet::only(node), text) }
-    }
-
     /// The position of the command with the last promise or vote of these nodes.
     pub(crate) fn last_promise(&self, nodes: NodeSet) -> Option<usize> {
         nodes.iter().flat_map(|node| self.nodes[&node].promises.values()).map(|sent| sent.at).max()
-    }
-
-    /// The end of a sentence about a slot. Empty if the protocol has no slots.
-    fn within(&self, slot: Slot) -> String {
-        if self.kind.is_log() { format!(" in {slot}") } else { String::new() }
-    }
-
-    /// A sentence that names the voters of `slot`, after a space. Empty if all nodes are voters.
-    pub(crate) fn voters_of(&self, slot: Slot) -> String {
-        let voters = self.voters.of_slot(slot).members();
-        let are_all = voters.len() == self.nodes.len();
-        if are_all { String::new() } else { format!(" Only votes of {} count in {slot}.", list(voters)) }
     }
 
     fn node(&mut self, node: NodeId) -> &mut Known {
@@ -274,6 +243,10 @@ impl<P: Scriptable> Seen<P> {
                 slots.zip(values).for_each(|(slot, value)| self.voted(node, slot, *ballot, value.clone()));
             }
             Fact::Learned { slot, value } => self.learned(node, *slot, value),
+            Fact::Executed { slot, answer } => {
+                *self.node(node).learned.entry(*slot).or_default() += &format!(", executed: {answer}");
+            }
+            Fact::Installed { .. } if P::HAS_OWNERS => {}
             Fact::Installed { upto } => {
                 let known = self.node(node);
                 known.learned.retain(|slot, _| upto <= slot);
@@ -285,7 +258,10 @@ impl<P: Scriptable> Seen<P> {
 
     /// Records a learned value, and checks that it is chosen.
     fn learned(&mut self, node: NodeId, slot: Slot, value: &P::Decree) {
-        self.node(node).learned.insert(slot, value.to_string());
+        // A replica of Egalitarian Paxos also repeats a value after its execution.
+        if !P::HAS_OWNERS || !self.node(node).learned.contains_key(&slot) {
+            self.node(node).learned.insert(slot, value.to_string());
+        }
         self.attempts.ended(node);
         let now = Cost { delays: self.node(node).chain, ..self.cost };
         self.cost_until_learned.get_or_insert(now);

@@ -190,7 +190,9 @@ fn consequence(invariant: Invariant, world: &World<Node>) -> String {
             misleads.unwrap_or_else(|| "The proposer of the higher ballot relies on this promise.".to_owned())
         }
         Invariant::Validity => "So a value is chosen for which no client has asked.".to_owned(),
-        Invariant::LogsArePrefixes | Invariant::FreshReads => String::new(),
+        Invariant::LogsArePrefixes | Invariant::FreshReads | Invariant::Visibility | Invariant::SameOrder => {
+            String::new()
+        }
     }
 }
 

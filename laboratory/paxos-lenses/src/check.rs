@@ -15,6 +15,8 @@ use serde_json::json;
 
 use paxos_play::{mutants::mutant, worlds::visit};
 
+mod epaxos;
+
 mod exhaustive;
 
 mod known;
@@ -28,6 +30,7 @@ pub(crate) fn run(check: &Check) -> anyhow::Result<ExitCode> {
         What::Fast(fast) => decision(fast, "fast"),
         What::Multi(flags) => log(flags, Protocol::Multi),
         What::Raft(flags) => log(flags, Protocol::Raft),
+        What::Epaxos(flags) => epaxos::run(flags),
         What::Lamport(flags) => Ok(lamport(flags)),
         What::Members(flags) => Ok(members(flags)),
         What::Claims(flags) => claims(flags),
@@ -42,7 +45,7 @@ fn decision(flags: &Basic, name: &'static str) -> anyhow::Result<ExitCode> {
         "mutant": flags.mutant.map(names::Mutant::name),
     });
     let (search, mutant) = (&flags.search, mutant(flags.mutant));
-    visit(name, mutant, &Options::default(), Searching { search, name, mutant, about, setting, bounds })
+    visit(name, mutant, &Options::default(), Searching { search, name, mutant, about, setting, bounds, from: None })
 }
 
 fn log(flags: &Multi, log: Protocol) -> anyhow::Result<ExitCode> {
@@ -58,5 +61,5 @@ fn log(flags: &Multi, log: Protocol) -> anyhow::Result<ExitCode> {
         "losses": flags.losses, "mutant": flags.mutant.map(names::Mutant::name),
     });
     let (search, mutant, name) = (&flags.search, mutant(flags.mutant), log.name());
-    visit(name, mutant, &Options::default(), Searching { search, name, mutant, about, setting, bounds })
+    visit(name, mutant, &Options::default(), Searching { search, name, mutant, about, setting, bounds, from: None })
 }

@@ -4,13 +4,14 @@ mod kv;
 
 use std::{collections::BTreeMap, fmt::Display, hash::Hash, process::ExitCode, str::FromStr, sync::atomic::Ordering};
 
-use paxos_catalogue::{Decision, Make, Protocol, Visitor};
+use paxos_catalogue::{Decision, Graph, Make, Protocol, Visitor};
+use paxos_epaxos::Note;
 use paxos_messages::{multi, single};
-use paxos_models::claims;
+use paxos_models::{claims, simulated::graph_bounds};
 use paxos_mutants::Mutant;
 use paxos_process::{NodeId, NodeSet, Value};
 use paxos_quick::{
-    flags::sim::{Basic, Kv, Log, Options, Sim, What},
+    flags::sim::{Basic, Epaxos, Kv, Log, Options, Sim, What},
     output::{UNDECIDED, say},
     progress,
 };
@@ -41,6 +42,7 @@ pub(crate) fn run(sim: &Sim) -> anyhow::Result<ExitCode> {
         What::Fast(fast) => decision(fast, "fast"),
         What::Multi(flags) => log(flags, Protocol::Multi),
         What::Raft(flags) => log(flags, Protocol::Raft),
+        What::Epaxos(flags) => graph(flags),
         What::Kv(kv) => kv::run(kv),
     }
 }
@@ -91,6 +93,24 @@ fn log(flags: &Log, protocol: Protocol) -> anyhow::Result<ExitCode> {
     let chooser = |seed| Random::new(seed).ticking();
     let simulation = Simulation { protocol: protocol.name(), mutant, told, options, steps, quorums, bounds, chooser };
     visit(protocol.name(), mutant, &paxos_catalogue::Options { log, ..Default::default() }, simulation)
+}
+
+fn graph(flags: &Epaxos) -> anyhow::Result<ExitCode> {
+    let (protocol, options, mutant) = ("epaxos", &flags.options, mutant(flags.mutant));
+    let (quorums, bounds) =
+        (Quorums::majority(NodeSet::first(options.nodes))?, graph_bounds(options.nodes, flags.commands));
+    let (told, steps, chooser) =
+        (BTreeMap::new(), options.steps.unwrap_or(3_000) as usize, |seed| Random::new(seed).ticking());
+    let simulation = Simulation { protocol, mutant, told, options, steps, quorums, bounds, chooser };
+    visit(protocol, mutant, &paxos_catalogue::Options::default(), simulation)
+}
+
+impl Visitor<String> for Simulation<'_, paxos_epaxos::Request<Note>> {
+    type Output = anyhow::Result<ExitCode>;
+
+    fn graph<P: Graph>(self, make: impl Make<P>) -> Self::Output {
+        self.run(make)
+    }
 }
 
 impl Visitor<char> for Simulation<'_, single::Request<char>> {

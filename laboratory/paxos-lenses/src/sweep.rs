@@ -17,7 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_catalogue::{Decision, Log, Make, Options, Registered, Visitor};
+use paxos_catalogue::{Decision, Graph, Log, Make, Options, Registered, Visitor};
 use paxos_coordination::Member;
 use paxos_kv::Batch;
 use paxos_models::simulated;
@@ -28,6 +28,7 @@ use paxos_quick::{
     output::invalid,
     progress,
 };
+use paxos_registers::Egalitarian;
 use paxos_sim::timed::{Conditions, System, simulate_under};
 
 use self::{
@@ -53,6 +54,10 @@ pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
             simulated::kv(nodes, simulated::STORE, wrong)
         }),
         ("etcd", _) => sweep(flags, |nodes| simulated::coordination(nodes, |member: Member| member).spare(flags.spare)),
+        ("epaxos", None) => sweep(flags, |nodes| {
+            let store = |id, quorums, _| Egalitarian::new(id, quorums).retaining(simulated::OPTIONS.retain);
+            simulated::kv(nodes, simulated::STORE, store)
+        }),
         (protocol, _) => {
             let options = Options { log: simulated::OPTIONS, ..Options::default() };
             visit(protocol, mutant, &options, Sweeping(flags))
@@ -60,7 +65,7 @@ pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// A sweep of a protocol without a store, or of one of its mutants.
+/// A sweep of a protocol of the catalogue, or of one of its mutants.
 struct Sweeping<'a>(&'a Sweep);
 
 impl Visitor<String> for Sweeping<'_> {
@@ -80,6 +85,10 @@ impl Visitor<String> for Sweeping<'_> {
 
     fn registers<P: Registered>(self, make: impl Make<P>) -> Self::Output {
         sweep(self.0, |nodes| simulated::cas(nodes, make))
+    }
+
+    fn graph<P: Graph>(self, make: impl Make<P>) -> Self::Output {
+        sweep(self.0, |nodes| simulated::graph(nodes, make))
     }
 }
 

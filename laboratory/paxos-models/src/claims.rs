@@ -2,6 +2,7 @@
 
 #[cfg(feature = "coordination")]
 mod coordination;
+mod epaxos;
 mod log;
 mod members;
 
@@ -16,6 +17,7 @@ use paxos_sim::{Bounds, Disk, Loopback, Setting, World};
 
 #[cfg(feature = "coordination")]
 pub use coordination::{Holder, coordination, late_expiry};
+pub use epaxos::epaxos;
 pub use log::{instances, multi, raft};
 pub use members::{Unanswered, changeable, members};
 
@@ -47,6 +49,8 @@ pub enum Protocol {
     Joint(Bounds<multi::Request<String>>),
     /// CASPaxos.
     Cas(Bounds<paxos::cas::Request<char, Edit>>),
+    /// Egalitarian Paxos, after these commands of a script.
+    Epaxos(&'static str, Bounds<paxos::epaxos::Request<paxos::epaxos::Note>>),
     /// The coordination service, from the state [`late_expiry`] on.
     #[cfg(feature = "coordination")]
     LateExpiry(Bounds<paxos_kv::Request>),
@@ -145,6 +149,7 @@ impl Claim {
                 raft::Replica::new(id, majority(1), options).changeable(raft::members::Commands::text())
             }),
             Protocol::Cas(bounds) => search.run("cas", bounds, Register::new),
+            Protocol::Epaxos(start, bounds) => search.run_from("epaxos", bounds, &epaxos::after(start, self.setting)),
             #[cfg(feature = "coordination")]
             Protocol::LateExpiry(bounds) => {
                 let mut search = search;
@@ -235,11 +240,11 @@ pub fn rivals(proposers: u8) -> Bounds<Request<char>> {
     Bounds::requests((1..=proposers.min(26)).map(request).collect())
 }
 
-/// All claims: those of Basic Paxos, Fast Paxos, Multi-Paxos and its changes, logs without a leader, Raft, CASPaxos and
-/// the coordination service.
+/// All claims: those of Basic Paxos, Fast Paxos, Multi-Paxos and its changes, logs without a leader, Raft, CASPaxos,
+/// Egalitarian Paxos and the coordination service.
 #[must_use]
 pub fn all() -> Vec<Claim> {
-    let all = [basic(), fast(), multi(), members(), instances(), raft(), cas()].concat();
+    let all = [basic(), fast(), multi(), members(), instances(), raft(), cas(), epaxos()].concat();
     #[cfg(feature = "coordination")]
     let all = [all, coordination()].concat();
     all

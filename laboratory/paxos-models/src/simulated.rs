@@ -23,6 +23,7 @@ mod cas;
 #[cfg(feature = "coordination")]
 mod coordination;
 mod custom;
+mod graph;
 mod kv;
 mod multi;
 
@@ -39,6 +40,7 @@ pub use cluster::{Clocked, Cluster};
 #[cfg(feature = "coordination")]
 pub use coordination::{CoordinationLoad, Coordinator, coordination};
 pub use custom::{CustomLoad, Example, custom, custom_with_part};
+pub use graph::{GraphLoad, graph, graph_bounds};
 pub use kv::{Kv, KvLoad, STORE, Tally, kv, service};
 pub use multi::{Multi, MultiLoad, OPTIONS, multi};
 pub use schedule::{Requests, Schedule};

@@ -11,7 +11,7 @@ use paxos_cas::Edit;
 use paxos_messages::{Observed, multi, single};
 use paxos_models::theory::{Price, price};
 use paxos_multi::Options;
-use paxos_process::{NodeId, NodeSet};
+use paxos_process::{NodeId, NodeSet, Process as _};
 use paxos_quorums::Quorums;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -177,4 +177,27 @@ fn a_register_costs_two_phases_and_then_one() {
 fn a_read_with_a_leader_needs_no_sync() {
     let requests = [(ASKED, multi::Request::Campaign), (ASKED, multi::Request::Read(2))];
     row("Multi-Paxos, a read", cost(majority, multi_paxos, &requests, is_readable), read);
+}
+
+/// The client waits for three syncs on both paths, where the papers count none: the command at its owner, the answers, and
+/// the last votes. All nodes also record the commit. No message waits for this record, so a node syncs it together with its
+/// next vote, or when it is idle, as here. `paxos-bench` shows that a stream of commands needs only N+1 syncs for each.
+#[test]
+fn egalitarian_paxos_takes_one_round_trip_or_two() {
+    use paxos::epaxos::{CommandId, Content, Deps, Note, Output, Record, Replica, Request};
+    let asked = [(ASKED, Request::Propose(Note::Append('x', "a".to_owned())))];
+    let is_answer = |output: &Output<Note>| matches!(output, Output::Executed { is_asked: true, .. });
+    let fast = |nodes| Price { syncs: 3, all_syncs: nodes + 1 + nodes, ..fast_ballot(nodes, 3) };
+    row("Egalitarian Paxos, fast path", cost(majority, Replica::new, &asked, is_answer), fast);
+    // Only the other nodes know a conflicting command. The owner knows that it has become a no-op.
+    let with_conflict = |id, quorums| {
+        let (mut replica, other) = (Replica::new(id, quorums), CommandId { owner: NodeId(2), number: 1 });
+        if id != ASKED {
+            replica.replay(Record::Seen { id: other, command: Note::Get('x'), first: Deps::default(), answered: None });
+        }
+        replica.replay(Record::Committed(other, Content::Noop));
+        replica
+    };
+    let slow = |nodes| Price { all_syncs: 2 * nodes + nodes, ..two_phases(nodes) };
+    row("Egalitarian Paxos, slow path", cost(majority, with_conflict, &asked, is_answer), slow);
 }

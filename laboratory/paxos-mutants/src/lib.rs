@@ -18,14 +18,14 @@
 //!
 //! - **Basic Paxos**: [`Wrong`] is a second, compact version of the protocol. All its rules are in one file,
 //!   `wrong/rules.rs`.
-//! - **Fast Paxos, CASPaxos, Multi-Paxos and Raft**: [`WrongReplica`] contains the real replica and changes its inputs
+//! - **Fast Paxos, CASPaxos, Egalitarian Paxos, Multi-Paxos and Raft**: [`WrongReplica`] contains the real replica and changes its inputs
 //!   and outputs.
 //! - **The key-value store**: [`WrongService`] does the same with the real service.
 //! - **Disks**: [`WrongStore`] is one node with a simulated disk. The code that writes to this disk has the wrong
 //!   rules.
 //!
 //! The file `rules.rs` of each group contains its changes. If no rule is wrong, a mutant must behave exactly like the
-//! correct version. For the five protocols, a test runs both side by side, and each step must have the same effects in
+//! correct version. For the six protocols, a test runs both side by side, and each step must have the same effects in
 //! both. So if a mutant fails, its one wrong rule is the reason.
 //!
 //! # The catalogue
@@ -95,6 +95,13 @@
 //! | CASPaxos: a deleted register is removed when only a quorum has voted for the empty value | C1 |
 //! | CASPaxos: the promise for a register is removed together with the register | C2 |
 //! | CASPaxos: a proposer skips the first phase, although no acceptor has promised its next ballot | C3 |
+//! | EPaxos: a recovery does not know the ballots of the votes, does not validate, or gives up at any `Waiting` | E1, E3, E4 |
+//! | EPaxos: the fast path needs only equal answers of the other nodes | E2 |
+//! | EPaxos: the owner commits, or proposes, before its record is on disk | E5, E6 |
+//! | EPaxos: a late `Validate` overwrites a vote | E7 |
+//! | EPaxos: a node forgets that an executed command, or a no-op, has named a key | E8, E12 |
+//! | EPaxos: a snapshot replaces the state | E9 |
+//! | EPaxos: a cycle is executed by arrival, or an unknown dependency is ignored | E10, E11 |
 //! | a watcher misses an event when the log is compacted | none: the store has no watchers |
 //!
 //! The coordination service has six further mutants, of its client leases, watches and reads. They have no scripts, and are
@@ -120,6 +127,7 @@ mod unit;
 mod worlds;
 mod wrong;
 mod wrong_cas;
+mod wrong_epaxos;
 mod wrong_fast;
 mod wrong_log;
 mod wrong_raft;
@@ -139,6 +147,7 @@ pub use unit::unit;
 pub use worlds::{Make, Options, Subject, Visitor, Word, enter_wrong, in_rust, visit};
 pub use wrong::Wrong;
 pub use wrong_cas::WrongCas;
+pub use wrong_epaxos::WrongEpaxos;
 pub use wrong_fast::WrongFast;
 pub use wrong_log::WrongLog;
 pub use wrong_raft::WrongRaft;

@@ -281,9 +281,12 @@ impl Mutant {
 
 /// Runs that show these mistakes are too rare for the number of seeds in the tests. (Four of the seeds kill L9. This is
 /// too few to rely on.)
-const SURVIVE_SIMULATION: [Mutant; 6] = [Mutant::M19, Mutant::L7, Mutant::L8, Mutant::L9, Mutant::G9, Mutant::R1];
+const SURVIVE_SIMULATION: &[Mutant] = {
+    use Mutant::{E1, E4, E12, G9, L7, L8, L9, M19, R1};
+    &[M19, L7, L8, L9, G9, R1, E1, E4, E12]
+};
 /// These mutants break a rule, but hardly any seed of the tests gives a client a wrong answer.
-const SURVIVE_CLIENTS: [Mutant; 11] = {
-    use Mutant::{B2, L7, L8, M2, M2b, M6b, M8, M19, R1, R3, R5};
-    [B2, L7, L8, M2, M2b, M6b, M8, M19, R1, R3, R5]
+const SURVIVE_CLIENTS: &[Mutant] = {
+    use Mutant::{B2, E1, E3, E4, E5, E6, E7, L7, L8, M2, M2b, M6b, M8, M19, R1, R3, R5};
+    &[B2, L7, L8, M2, M2b, M6b, M8, M19, R1, R3, R5, E1, E3, E4, E5, E6, E7]
 };

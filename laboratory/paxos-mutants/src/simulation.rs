@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+use paxos_models::simulated::graph_bounds;
 use paxos_process::NodeId;
 use paxos_sim::{Bounds, Choice, Invariant, Random, World};
 
@@ -43,6 +44,7 @@ impl Visitor<char> for Simulate {
             let mut world = scenario.random_world(make);
             let violated = unless_stopped(|| match scenario.protocol {
                 "cas" => one_register(seed, &mut world),
+                "epaxos" => one_graph(seed, &mut world),
                 _ if scenario.is_log => one_log(seed, &scenario, &mut world),
                 _ => pushed::decision(seed, &mut world, (&Invariant::ALL, true), &mut ()),
             });
@@ -65,6 +67,15 @@ fn one_register<P: Subject>(seed: u64, world: &mut World<P>) -> Option<Invariant
     let (fires, duplicates, drops, crashes, cuts) = (20, 20, 20, 2, 10);
     let all = Bounds::requests((0..4).flat_map(round).collect());
     let bounds = Bounds { ahead: 1, fires, duplicates, drops, crashes, cuts, may_crash: members, ..all };
+    Random::new(seed).run(world, &bounds, &Invariant::ALL, 800, &mut Vec::new(), &mut ()).violated
+}
+
+/// Runs eight commands of Egalitarian Paxos, with recoveries and all faults.
+fn one_graph<P: Subject>(seed: u64, world: &mut World<P>) -> Option<Invariant> {
+    let Bounds { requests, ahead, fires, duplicates, drops, crashes, cuts, may_crash, .. } =
+        graph_bounds(world.setting().quorums.members().len() as u8, 8);
+    let all = Bounds::requests(requests.iter().map(|(id, request)| (*id, parse_request(request))).collect());
+    let bounds = Bounds { ahead, fires, duplicates, drops, crashes, cuts, may_crash, ..all };
     Random::new(seed).run(world, &bounds, &Invariant::ALL, 800, &mut Vec::new(), &mut ()).violated
 }
 

@@ -48,6 +48,8 @@ fn texts_of(protocol: &str) -> &'static [&'static str] {
         "cas" => texts!("paxos-cas":
             "cached_ballot" "change" "collect" "crash" "duel" "kept_promise" "lost_cache" "shrink_in_haste"
             "tried_twice" "unknown"),
+        "epaxos" => texts!("paxos-epaxos":
+            "catching_up" "cycle" "fast_path" "no_op" "recovered" "refuted" "restart" "three_syncs" "two_owners_stop"),
         "multi" => texts!("paxos-multi":
             "lagging_node" "leader_change_with_a_gap" "lost_acceptor_memory" "lost_disk_under_a_leader" "no_quorum"
             "overtaken_leader" "read_confirmed" "restart_of_everything" "snapshot_install" "stable_leader"

@@ -9,13 +9,14 @@ mod bench;
 mod cas;
 mod decision;
 mod disk;
+mod epaxos;
 mod fast;
 mod log;
 mod members;
 mod raft;
 mod service;
 
-use crate::{Mutant, Wrong, WrongCas, WrongFast, WrongLog, WrongRaft};
+use crate::{Mutant, Wrong, WrongCas, WrongEpaxos, WrongFast, WrongLog, WrongRaft};
 
 /// The name of a check, and whether it succeeds.
 type Check = (&'static str, bool);
@@ -32,6 +33,7 @@ fn checks(wrong: Option<Mutant>) -> Vec<Check> {
         Some("basic") => decision::checks(|id, quorums| Wrong::new(wrong, id, quorums)),
         Some("fast") => fast::checks(|id, quorums| WrongFast::new(wrong, id, quorums)),
         Some("cas") => cas::checks(|id, quorums| WrongCas::new(wrong, id, quorums)),
+        Some("epaxos") => epaxos::checks(|id, quorums| WrongEpaxos::new(wrong, id, quorums)),
         Some("multi") if wrong.is_some_and(Mutant::has_leases) => {
             log::leases(|id, quorums| WrongLog::new(wrong, id, quorums))
         }
@@ -53,6 +55,7 @@ fn checks(wrong: Option<Mutant>) -> Vec<Check> {
                 decision::checks(paxos_basic::Replica::new),
                 fast::checks(paxos_fast::Replica::new),
                 cas::checks(paxos_cas::Replica::new),
+                epaxos::checks(paxos_epaxos::Replica::new),
                 log::checks(log),
                 log::leases(|id, quorums| log(id, quorums).leased(true)),
                 members::checks(paxos_multi::Replica::new),

@@ -10,7 +10,7 @@
 //! - a file with checks in `unit/`, and a line for it in `unit.rs`
 //! - a line for each mutant in `mutant/entries.rs`, and its script
 
-use paxos_catalogue::{Decision, Log, Registered};
+use paxos_catalogue::{Decision, Graph, Log, Registered};
 use paxos_check::Checkable;
 use paxos_messages::{Ballot, Observed};
 use paxos_sim::Scriptable;
@@ -18,7 +18,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 pub use paxos_catalogue::{Make, Options, Subject, Visitor, Word};
 
-use crate::{Mutant, Wrong, WrongCas, WrongFast, WrongLog, WrongRaft, WrongReplica};
+use crate::{Mutant, Wrong, WrongCas, WrongEpaxos, WrongFast, WrongLog, WrongRaft, WrongReplica};
 
 /// A task for the protocols that have mutants. It is not compiled for all others, which would take long.
 pub(crate) struct OfMutants<W>(pub(crate) W);
@@ -35,6 +35,10 @@ impl<V: Word, W: Visitor<V>> Visitor<V> for OfMutants<W> {
     }
 
     fn registers<P: Registered>(self, make: impl Make<P>) -> W::Output {
+        self.0.any(make)
+    }
+
+    fn graph<P: Graph>(self, make: impl Make<P>) -> W::Output {
         self.0.any(make)
     }
 }
@@ -95,6 +99,7 @@ fn enter_with<V: Word, W: Visitor<V>>(
         "basic" => what.decision(move |id, quorums| Wrong::<V>::new(wrong, id, quorums)),
         "fast" => what.decision(move |id, quorums| WrongFast::<V>::new(wrong, id, quorums)),
         "cas" => what.registers(move |id, quorums| WrongCas::new(wrong, id, quorums)),
+        "epaxos" => what.graph(move |id, quorums| WrongEpaxos::new(wrong, id, quorums)),
         "multi" => what.log(move |id, quorums| WrongLog::<V>::with_options(wrong, id, quorums, log)),
         "raft" => what.log(move |id, quorums| WrongRaft::<V>::new(wrong, id, quorums)),
         _ => unreachable!("{protocol} has no mutants"),
@@ -109,6 +114,7 @@ pub fn in_rust(protocol: &str) -> Option<(&'static [&'static str], &'static str)
         "basic" => Some((&["paxos_mutants::{Mutant, Wrong}"], "Wrong<String>")),
         "fast" => Some((&["paxos_mutants::{Mutant, WrongFast}"], "WrongFast<String>")),
         "cas" => Some((&["paxos_mutants::{Mutant, WrongCas}"], "WrongCas")),
+        "epaxos" => Some((&["paxos_mutants::{Mutant, WrongEpaxos}"], "WrongEpaxos")),
         "multi" => Some((&["paxos_mutants::{Mutant, WrongLog}"], "WrongLog<String>")),
         "raft" => Some((&["paxos_mutants::{Mutant, WrongRaft}"], "WrongRaft<String>")),
         _ => None,
@@ -121,6 +127,7 @@ impl<V: Word> Decision<V> for WrongFast<V> {}
 impl<V: Word> Log<V> for WrongLog<V> {}
 impl<V: Word> Log<V> for WrongRaft<V> {}
 impl Registered for WrongCas {}
+impl Graph for WrongEpaxos {}
 
 impl<R: Subject, N: 'static> Subject for WrongReplica<R, N>
 where

@@ -9,7 +9,7 @@
 
 use std::{borrow::Borrow, collections::VecDeque, hash::Hash};
 
-use paxos_messages::{Fact, Memory, Observed, Phase};
+use paxos_messages::{Fact, Memory, Observed, Phase, Slot};
 use paxos_process::{BulkId, Effects, EffectsOf, Event, EventOf, Process, Value};
 use paxos_quorums::Quorums;
 
@@ -115,6 +115,8 @@ where
     type Decree = R::Decree;
 
     const GIVES_UP_VOTES: bool = R::GIVES_UP_VOTES;
+    const PROMISES_EACH_SLOT: bool = R::PROMISES_EACH_SLOT;
+    const HAS_OWNERS: bool = R::HAS_OWNERS;
 
     fn said(&self, message: &R::Message) -> Option<Fact<R::Decree>> {
         self.replica.said(message)
@@ -126,6 +128,10 @@ where
 
     fn wanted(request: &Self::Request) -> Option<R::Decree> {
         R::wanted(request.borrow())
+    }
+
+    fn as_requested(value: &R::Decree) -> Option<R::Decree> {
+        R::as_requested(value)
     }
 
     fn read(request: &Self::Request) -> Option<u64> {
@@ -150,6 +156,10 @@ where
 
     fn memory(&self) -> Memory<R::Decree> {
         self.replica.memory()
+    }
+
+    fn memory_of(&self, first: Slot, last: Slot) -> Memory<R::Decree> {
+        self.replica.memory_of(first, last)
     }
 
     fn is_searched(timer: R::Timer) -> bool {

@@ -17,10 +17,11 @@ fn read(file: &str) -> String {
 }
 
 /// The groups of the catalogue: the protocol in the header of the scripts, and a heading.
-const GROUPS: [(&str, &str); 7] = [
+const GROUPS: [(&str, &str); 8] = [
     ("basic", "Basic Paxos"),
     ("fast", "Fast Paxos"),
     ("cas", "CASPaxos"),
+    ("epaxos", "Egalitarian Paxos"),
     ("multi", "A replicated log"),
     ("kv", "The store"),
     ("raft", "Raft"),
@@ -91,7 +92,7 @@ fn rows(text: &str) -> Vec<Vec<String>> {
 fn names(cell: &str) -> impl Iterator<Item = &str> {
     let is_name = |word: &&str| {
         let digits = word.get(1..).map(|rest| rest.trim_end_matches(['b', 'c', 'd']));
-        word.starts_with(['A', 'B', 'C', 'D', 'F', 'G', 'J', 'L', 'M', 'R', 'S', 'V'])
+        word.starts_with(['A', 'B', 'C', 'D', 'E', 'F', 'G', 'J', 'L', 'M', 'R', 'S', 'V'])
             && digits.is_some_and(|digits| !digits.is_empty() && digits.chars().all(|digit| digit.is_ascii_digit()))
     };
     cell.split(|c: char| !c.is_alphanumeric()).filter(is_name)
@@ -133,7 +134,7 @@ fn the_book_has_the_numbers_of_the_matrix() {
 /// two, a client asks for the chosen value, and `Wrong` does not answer this request.
 #[test]
 fn without_a_wrong_rule_all_but_two_stories_are_replayed() {
-    for (protocol, skipped) in [("basic", 2), ("fast", 0), ("cas", 0), ("multi", 0), ("raft", 0)] {
+    for (protocol, skipped) in [("basic", 2), ("fast", 0), ("cas", 0), ("epaxos", 0), ("multi", 0), ("raft", 0)] {
         let folder = format!("crates/paxos-{protocol}/tests/scripts");
         let files = fs::read_dir(path(&folder)).expect("a folder").map(|entry| entry.expect("an entry").path());
         let texts = files.map(|file| fs::read_to_string(file).expect("a script"));

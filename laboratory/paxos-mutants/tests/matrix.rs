@@ -6,10 +6,13 @@
 
 use std::{collections::BTreeMap, env, fs, path::PathBuf, sync::atomic::AtomicBool, thread};
 
+use paxos_check::{Limits, Verdict, check};
 use paxos_mutants::{
-    Effort, Home, Kill, Layer, Mutant, death_by, deaths, in_order, put, put_references, shortest_run, spare, tell,
+    Effort, Home, Kill, Layer, Mutant, WrongEpaxos, death_by, deaths, in_order, put, put_references, shortest_run,
+    spare, tell,
 };
-use paxos_sim::{Invariant, Script};
+use paxos_process::NodeId;
+use paxos_sim::{Bounds, Invariant, Script, World};
 
 /// The checker must find the stored script of each mutant. With `PAXOS_FULL=1`, the correct replicas must also survive
 /// in the same scenarios, up to the length of the counterexamples. Without it, the longest searches are skipped, but
@@ -172,8 +175,11 @@ fn stored_scripts_show_their_mistakes() {
         if tell(mutant, mutant.script(), false).is_ok() && matches!(mutant.home(), Home::World(..)) {
             use Mutant::*;
             assert!(
-                [A1, A2, M7, M8, M9, M9b, F1, M14, M15, M16, M17, L6, R3, R4, R6, R7, R8, C2, G1, G7, G8, J1, J2, J3]
-                    .contains(&mutant),
+                [
+                    A1, A2, M7, M8, M9, M9b, F1, M14, M15, M16, M17, L6, R3, R4, R6, R7, R8, C2, G1, G7, G8, J1, J2,
+                    J3, E1, E2, E5, E10, E11
+                ]
+                .contains(&mutant),
                 "{mutant}: a wrong acceptor, proposer or driver sends a message that the correct one does not send. So \
                  the script stops, unless the mistake is in a learner or in an answer, or comes at the very end"
             );
@@ -193,5 +199,29 @@ fn reads_and_writes_reveal_a_lost_change() {
         );
         let tale = tell(Mutant::C3, &script, true).expect("the script can be replayed");
         assert!(tale.text.contains("violates ChosenStaysChosen"), "{}", tale.text);
+    }
+}
+
+/// Five nodes have too many runs. So the checker begins where the script of each mutant makes its last requests, when the
+/// owners are cut off. It must find the mistake there, and no violation in any run of the correct replica.
+#[test]
+fn the_checker_continues_the_scripts_with_five_nodes() {
+    for mutant in [Mutant::E3, Mutant::E4, Mutant::E6, Mutant::E7, Mutant::E12] {
+        let lines: Vec<_> = mutant.script().lines().collect();
+        let end = lines.iter().rposition(|line| line.starts_with("cut ")).expect("a node is cut off") + 1;
+        let requests = lines[end..].iter().filter_map(|line| line.strip_prefix("request n")?.split_once(' '));
+        let requests = requests.map(|(id, request)| (NodeId(id.parse().unwrap()), request.parse().unwrap())).collect();
+        let bounds = Bounds { duplicates: (mutant == Mutant::E7).into(), ..Bounds::requests(requests) };
+        let wrong = Script::parse(mutant.script()).unwrap().before(end + 1);
+        let world = |rule| World::new(wrong.header.setting(), |id| WrongEpaxos::new(rule, id, wrong.header.quorums));
+        let search = |script: &Script, rule, invariants| {
+            let begun = script.replay(world(rule), &mut ()).unwrap().world.with_nothing_spent();
+            check(&begun, &bounds, &Limits { invariants, ..Limits::default() }, |_| {})
+        };
+        let found = search(&wrong, Some(mutant), Vec::from_iter(mutant.breaks()));
+        assert!(matches!(found.verdict, Verdict::Violated { .. }), "{mutant}");
+        let correct = search(&wrong.corrected(world(None)), None, Invariant::ALL.to_vec());
+        println!("{mutant}: found in {} states; {} states hold", found.progress.states, correct.progress.states);
+        assert_eq!(correct.verdict, Verdict::Holds, "{mutant}");
     }
 }

@@ -9,8 +9,8 @@ use std::{
 
 use paxos_cas::Edit;
 use paxos_check::{Checkable, Limits, Verdict, check};
-use paxos_messages::{Fact, Memory, Observed, Phase};
-use paxos_mutants::{Home, Mutant, Subject as _, Wrong, WrongCas, WrongFast, WrongLog, WrongRaft};
+use paxos_messages::{Fact, Memory, Observed, Phase, Slot};
+use paxos_mutants::{Home, Mutant, Subject as _, Wrong, WrongCas, WrongEpaxos, WrongFast, WrongLog, WrongRaft};
 use paxos_process::{Effects, EffectsOf, EventOf, NodeId, Process};
 use paxos_quorums::Quorums;
 
@@ -60,6 +60,8 @@ where
     type Decree = R::Decree;
 
     const GIVES_UP_VOTES: bool = R::GIVES_UP_VOTES;
+    const PROMISES_EACH_SLOT: bool = R::PROMISES_EACH_SLOT;
+    const HAS_OWNERS: bool = R::HAS_OWNERS;
 
     fn said(&self, message: &R::Message) -> Option<Fact<R::Decree>> {
         same(self.0.said(message), self.1.said(message))
@@ -69,6 +71,9 @@ where
     }
     fn wanted(request: &R::Request) -> Option<R::Decree> {
         same(R::wanted(request), W::wanted(request))
+    }
+    fn as_requested(value: &R::Decree) -> Option<R::Decree> {
+        same(R::as_requested(value), W::as_requested(value))
     }
     fn read(request: &R::Request) -> Option<u64> {
         same(R::read(request), W::read(request))
@@ -87,6 +92,9 @@ where
     }
     fn memory(&self) -> Memory<R::Decree> {
         same(self.0.memory(), self.1.memory())
+    }
+    fn memory_of(&self, first: Slot, last: Slot) -> Memory<R::Decree> {
+        self.0.memory_of(first, last)
     }
     fn is_searched(timer: R::Timer) -> bool {
         R::is_searched(timer)
@@ -108,6 +116,9 @@ fn compare(mutant: Mutant, wrong: Option<Mutant>, depth: usize) -> bool {
         }),
         "cas" => search(mutant, depth, |id, quorums| {
             Both(paxos_cas::Replica::<char, Edit, Vec<Edit>>::new(id, quorums), WrongCas::new(wrong, id, quorums))
+        }),
+        "epaxos" => search(mutant, depth, |id, quorums| {
+            Both(paxos_epaxos::Replica::new(id, quorums), WrongEpaxos::new(wrong, id, quorums))
         }),
         "multi" if mutant.changes_members() => search(mutant, depth, |id, quorums| {
             let window = mutant.scenario().and_then(|scenario| scenario.window()).expect("a window");
@@ -162,7 +173,7 @@ fn without_a_wrong_rule_logs_and_registers_are_the_same() {
     for mutant in Mutant::all().filter(|mutant| matches!(mutant.home(), Home::World(..))) {
         let depth = match mutant.protocol() {
             "cas" => 12,
-            "multi" => 9,
+            "multi" | "epaxos" => 9,
             "raft" => 10,
             _ => continue,
         };

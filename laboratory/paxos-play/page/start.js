@@ -39,11 +39,11 @@ export function choose(dialog, { protocols, rules }, begin) {
   const chosen = () => rules.find(({ mutant }) => mutant === broken.value);
   const named = (/** @type {Rule} */ { mutant, rule }) => option(mutant, rule);
 
-  /** Offers the rules of the protocol. The quorums of Fast Paxos must be larger. */
+  /** Offers the rules of the protocol. Fast Paxos and Egalitarian Paxos have their own quorums. */
   const offer = () => {
     fill(broken, option("", "none: the protocol is correct"), rules.filter((rule) => rule.script === null && rule.protocol === protocol.value).map(named),
       el("optgroup", { label: "Stored runs of a store, a disk, or a leader with a lease" }, rules.filter((rule) => rule.script !== null).map(named)));
-    quorums.disabled = protocol.value.endsWith("fast");
+    quorums.disabled = protocol.value.endsWith("fast") || protocol.value === "epaxos";
     prepare();
   };
   /** Selects a cluster in which the broken rule can do harm. */

@@ -61,6 +61,7 @@ fn kind(entry: &'static Entry, is_store: bool, mutant: Option<Mutant>) -> Kind {
         Purpose::Log => Decides::Log { has_leader: true },
         Purpose::LogWithoutLeader => Decides::Log { has_leader: false },
         Purpose::Registers => Decides::Registers,
+        Purpose::Graph => Decides::Graph,
     };
     let (name, about, broken_rule) = (entry.name, entry.about, mutant.map(Mutant::rule));
     Kind { name, about, decides, is_store, broken_rule, values: COLOURS }

@@ -42,7 +42,8 @@ fn mutant(name: &str) -> String {
 #[test]
 fn the_board_has_the_effects_that_scripts_contain() {
     let mut replayed = 0;
-    let protocols = ["basic", "fast", "multi", "raft", "cas"].map(|name| format!("crates/paxos-{name}/tests/scripts"));
+    let protocols =
+        ["basic", "fast", "multi", "raft", "cas", "epaxos"].map(|name| format!("crates/paxos-{name}/tests/scripts"));
     let logs = ["basic", "fast"].map(|name| format!("crates/paxos-instances/tests/scripts/{name}"));
     for text in protocols.into_iter().chain(logs).chain([MUTANTS.to_owned()]).flat_map(|folder| scripts(&folder)) {
         replayed += 1;
@@ -369,7 +370,7 @@ fn a_run_becomes_a_test() {
 /// Random commands that the board offers have the same effects as in a world of its own, and every position has a view.
 #[test]
 fn random_boards_do_what_a_world_does() {
-    let protocols = ["basic", "fast", "multi", "raft", "cas", "log-basic", "log-fast", "kv"];
+    let protocols = ["basic", "fast", "multi", "raft", "cas", "epaxos", "log-basic", "log-fast", "kv"];
     for (protocol, seed) in protocols.into_iter().flat_map(|it| (0..20).map(move |seed| (it, seed))) {
         let quorums = if protocol.ends_with("fast") { "quorums fast\n" } else { "" };
         let head = format!("protocol {protocol}\nnodes 3\n{quorums}");

@@ -213,7 +213,10 @@ impl Sheet {
         let votes = cast.range((slot, Ballot::FAST, String::new())..).take_while(|((at, ..), _)| slots.contains(at));
         let enough = votes.filter(|((slot, ballot, _), nodes)| voters.is_quorum(*slot, *ballot, **nodes));
         let decisions = enough.map(|((slot, _, value), _)| (*slot, value.clone()));
-        let new: Vec<_> = decisions.filter(|decision| chosen.insert(decision.clone())).collect();
+        let new: Vec<_> = decisions
+            .filter(|decision| chosen.insert(decision.clone()))
+            .map(|(slot, value)| (voters.name(slot), value))
+            .collect();
         if !is_log {
             self.mark(node, "✔", "decide", &format!("votes for {value}"));
         }

@@ -1,5 +1,7 @@
 //! The flags of `paxos check`.
 
+mod epaxos;
+
 use std::{num::NonZero, path::PathBuf, thread};
 
 use clap::{Args, Subcommand, ValueEnum};
@@ -8,6 +10,7 @@ use paxos_quorums::Rule;
 use paxos_server::Protocol;
 use paxos_sim::{Disk, Invariant, Loopback, Setting};
 
+pub use self::epaxos::Epaxos;
 use super::names::{self, Mutant, name_of};
 
 /// Search all runs within given limits, the shortest runs first
@@ -28,6 +31,7 @@ pub enum What {
     Multi(Multi),
     #[command(about = "Search all runs of a replicated log with Raft", after_help = format!("{RAFT_EXAMPLES}{LIMITS}{EXIT_CODES}"))]
     Raft(Multi),
+    Epaxos(Epaxos),
     Lamport(Lamport),
     Members(Members),
     Claims(Claims),
@@ -37,6 +41,7 @@ const EXAMPLES: &str = "\
 Examples:
   cargo paxos check basic                           one decision: 3 acceptors, 2 proposers
   cargo paxos check multi --leaders 2 --depth 12    a replicated log: two nodes try to lead
+  cargo paxos check epaxos --own at-once            Egalitarian Paxos: two commands on one key
   cargo paxos check members                         the member changes of Raft
   cargo paxos check claims --quick                  the numbers in the documentation
 
@@ -100,6 +105,7 @@ impl Check {
             What::Fast(flags) => flags.setting("fast").map(drop),
             What::Multi(flags) => flags.setting(Protocol::Multi).map(drop),
             What::Raft(flags) => flags.setting(Protocol::Raft).map(drop),
+            What::Epaxos(flags) => flags.setting().map(drop),
             What::Claims(flags) if flags.state_file.is_some() && flags.names.len() != 1 => {
                 Err("--state-file works with one search only: name one claim".to_owned())
             }

@@ -28,6 +28,7 @@ pub enum What {
     Multi(Log),
     #[command(about = "Simulate Raft, with the same faults as `multi` but no lost disks", after_help = format!("{RAFT_EXAMPLES}{OF_CHECKS}"))]
     Raft(Log),
+    Epaxos(Epaxos),
     Kv(Kv),
 }
 
@@ -55,6 +56,7 @@ impl Sim {
             What::Fast(flags) => flags.check("fast"),
             What::Multi(flags) => flags.options.check(flags.mutant, "multi"),
             What::Raft(flags) => flags.options.check(flags.mutant, "raft"),
+            What::Epaxos(flags) => flags.options.check(flags.mutant, "epaxos"),
             What::Kv(flags) => flags.check(),
         }
     }
@@ -171,6 +173,27 @@ pub struct Log {
     /// then simulates a key-value store on this log, as `sim kv` does
     #[arg(long, value_name = "FILE", conflicts_with_all = ["commands", "window", "mutant", "steps", "record"])]
     pub history: Option<PathBuf>,
+}
+
+const EPAXOS_EXAMPLES: &str = "\
+Examples:
+  cargo paxos sim epaxos --seed 1 --runs 200               two hundred runs, seeds 1 to 200
+  cargo paxos sim epaxos --seed 1 --runs 2000 --nodes 5 --mutant E3
+                                                           see how many runs it takes to find a bug
+  cargo paxos sim kv --seed 1 --runs 100 --protocol epaxos the store on it, with clients";
+
+/// Simulate Egalitarian Paxos, with the faults of `basic`, cut links, recoveries and snapshots
+#[derive(Args)]
+#[command(after_help = format!("{EPAXOS_EXAMPLES}{OF_INVARIANTS}"))]
+pub struct Epaxos {
+    #[command(flatten)]
+    pub options: Options,
+    /// Number of commands. The nodes propose them in turn, and most of them conflict
+    #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(..=100_000))]
+    pub commands: u32,
+    /// Run a mutant, which has one wrong rule, instead of the protocol: see `cargo paxos mutants`
+    #[arg(long)]
+    pub mutant: Option<Mutant>,
 }
 
 const KV_EXAMPLES: &str = "\

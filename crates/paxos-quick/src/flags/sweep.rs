@@ -73,7 +73,7 @@ pub struct Sweep {
     /// How long faults happen, such as 500ms [default and maximum: 2s for basic and fast, 4s for other protocols]
     #[arg(long, value_name = "TIME", value_parser = args::duration)]
     pub failing: Option<Duration>,
-    /// Write the client history to this file, in the format paxos-history/1. Only for kv and cas
+    /// Write the client history to this file, in the format paxos-history/1. Only for kv, cas and epaxos
     #[arg(long, value_name = "FILE")]
     pub history: Option<PathBuf>,
     /// Write all promises, proposals, votes and learned values to this file, in the format paxos-trace/1
@@ -94,8 +94,8 @@ impl Sweep {
     /// Checks that the flags can be combined.
     pub(super) fn check(&self) -> Result<(), String> {
         names::check_protocol(self.mutant, &self.protocol)?;
-        if self.history.is_some() && !["kv", "cas"].contains(&self.protocol.as_str()) {
-            return Err("--history needs clients: use it with --protocol kv or --protocol cas".to_owned());
+        if self.history.is_some() && !["kv", "cas", "epaxos"].contains(&self.protocol.as_str()) {
+            return Err("--history needs clients: use it with --protocol kv, cas or epaxos".to_owned());
         }
         if 0 < self.spare && !["multi", "raft", "kv", "etcd"].contains(&self.protocol.as_str()) {
             return Err(
@@ -115,7 +115,8 @@ impl Sweep {
     }
 }
 
-/// The names of the protocols that can be simulated, with their descriptions. `kv` is a store on Multi-Paxos.
+/// The names of the protocols that can be simulated, with their descriptions. `kv` is a store on Multi-Paxos. `epaxos`
+/// is a store too, but its mutants have only the commands of scripts.
 fn protocols() -> PossibleValuesParser {
     let entries = ENTRIES.iter().filter(|entry| entry.purpose != Purpose::LogWithoutLeader);
     let names = entries.map(|entry| PossibleValue::new(entry.name).help(entry.about));

@@ -41,7 +41,8 @@ Columns:
   sync     The average and the longest time of a disk sync.
   digest   Nodes with equal digests at the same slot have the same state.
 
-The protocols basic, fast and cas have no leader. With cas, there is no log, so there are no slots and no digests.
+The protocols basic, fast, cas and epaxos have no leader. With cas, there is no log, so there are no slots and no digests. \
+With epaxos, chosen and applied count the executed commands, and a node has a digest only while all nodes run and are idle.
 
 The last lines name nodes that are catching up, and how long they still need. They also name nodes that have lost their \
 data, and say what to do. Nodes with different states at the same slot \

@@ -1,5 +1,6 @@
 //! The messages and outputs of a run, and the nodes that sent them: the ghost state that the invariants check.
 
+mod graph;
 mod sorted;
 
 use std::hash::{Hash, Hasher};
@@ -11,7 +12,8 @@ use paxos_quorums::Quorums;
 
 pub(crate) use sorted::Sorted;
 
-use super::{Invariant, graph::Graph, voters::Voters};
+use self::graph::Graph;
+use super::{Invariant, voters::Voters};
 
 /// All messages and outputs of a run that matter for safety. Only checkers can read this, not the processes.
 ///

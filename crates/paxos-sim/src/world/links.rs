@@ -67,7 +67,9 @@ impl<P: Observed + Clone + Hash> World<P> {
 
     /// The links that may be cut or healed next.
     pub(super) fn link_choices(&self, bounds: &BoundsOf<P>, choices: &mut Vec<ChoiceOf<P>>) {
-        choices.extend(self.cut_links().into_iter().map(|(from, to)| Choice::Heal(from, to)));
+        if 0 < self.spent.cuts {
+            choices.extend(self.cut_links().into_iter().map(|(from, to)| Choice::Heal(from, to)));
+        }
         if bounds.cuts <= self.spent.cuts {
             return;
         }

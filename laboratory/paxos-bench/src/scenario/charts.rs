@@ -20,6 +20,8 @@ pub(super) enum Form {
     OverThroughput,
     /// The same, with the most that the leader's network link can send.
     Limited,
+    /// The same, with the time until Egalitarian Paxos commits, and the theory of its fast path.
+    Paths,
     /// A bar for each point, with the prediction of the simulator if there is one.
     Bars,
     /// The predictions, divided by the measured values.
@@ -58,6 +60,7 @@ pub(super) fn draw(
             curves(results.curves_over(&|measured| measured.number(&answered), of), Vec::new())
         }
         Form::Limited => curves(results.curves(of).into_iter().chain([limit(results)]).collect(), Vec::new()),
+        Form::Paths => curves(results.curves(of).into_iter().chain(regions::paths(results)).collect(), Vec::new()),
         Form::Distribution => {
             curves(steps(results, |runs| distribution(runs, of)), marks.chain(timeouts(results)).collect())
         }

@@ -59,7 +59,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
     }
 
     fn load(&self, _: u64) -> Gauges {
-        Gauges::new(self.quorums, self.setting.nodes.len())
+        Gauges::new(self.quorums, P::HAS_OWNERS, self.setting.nodes.len())
     }
 
     /// They are checked at the end of the run.

@@ -36,11 +36,11 @@ pub(super) struct Gauges {
 }
 
 impl Gauges {
-    pub(super) fn new(quorums: Quorums, nodes: usize) -> Self {
+    pub(super) fn new(quorums: Quorums, has_owners: bool, nodes: usize) -> Self {
         Self {
             answers: Vec::new(),
             chosen: Vec::new(),
-            votes: Votes::new(quorums),
+            votes: Votes::new(quorums, has_owners),
             traffic: vec![Traffic::none(); nodes],
             progress: Progress::new(nodes),
             leaders: NodeSet::EMPTY,

@@ -44,7 +44,8 @@ impl Progress {
     /// A node has applied all slots below this one, from values or from a snapshot.
     pub(super) fn reached(&mut self, now: Time, node: usize, end: usize) {
         self.nodes[node].applied = end;
-        let (length, is_new) = (self.length(self.log.len()), end == 0 || now <= self.log[end - 1].0 + LAG);
+        let (length, is_new) =
+            (self.length(self.log.len()), self.log.get(end.wrapping_sub(1)).is_none_or(|(at, _)| now <= at + LAG));
         if let Some(open) = self.open(node).filter(|_| is_new) {
             (open.caught_up, open.added) = (Some(now), length - open.added);
         }

@@ -259,10 +259,11 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
             return; // registers have no log, and report no facts
         }
         // A client requests single commands, and the store proposes batches of them. So no value is valid for `Validity`.
+        // `Visibility` compares all pairs of commands, which would take too long. The client history shows their order.
         // A guest does not show its votes, so only the order of its deliveries can be checked.
         let is_checked = |invariant: &Invariant| match self.contender.kind {
             Kind::Own { .. } => *invariant == Invariant::LogsArePrefixes,
-            Kind::Catalogued | Kind::Wrong(_) => *invariant != Invariant::Validity,
+            Kind::Catalogued | Kind::Wrong(_) => ![Invariant::Validity, Invariant::Visibility].contains(invariant),
         };
         let checked: Vec<_> = Invariant::ALL.into_iter().filter(is_checked).collect();
         let violated = self.engine.world().violated(&checked);

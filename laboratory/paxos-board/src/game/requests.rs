@@ -38,6 +38,18 @@ impl<P: Shown> Game<P> {
                 request("Delete x", "delete x", "x delete", None),
                 request("Collect x", "remove the deleted x from all nodes", "collect x", None),
             ],
+            Kind { decides: Decides::Graph, .. } => {
+                // The oldest command that this node has seen, but does not know to be committed.
+                let open =
+                    self.world.process(id).memory().promises.first().map(|(slot, _)| self.seen.voters.name(*slot));
+                vec![
+                    request("Append to x", "append to x", "x append", Some(self.kind.value(id))),
+                    request("Append to y", "append to y", "y append", Some(self.kind.value(id))),
+                    request("Read x", "read x", "x get", None),
+                    request("Recover", "recover the command", "recover", Some(open.as_deref().unwrap_or("c1.1"))),
+                    request("Forget", "forget its executed commands", "compact", None),
+                ]
+            }
             _ => vec![request("Propose", "propose", "propose", Some(self.kind.value(id)))],
         };
         if self.kind.has_leader() {

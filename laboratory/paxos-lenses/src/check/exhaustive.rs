@@ -1,18 +1,18 @@
 //! Searches all runs of one protocol, and prints the limits and the verdict.
 
-use std::{collections::BTreeMap, fmt::Display, process::ExitCode, str::FromStr};
+use std::{fmt::Display, process::ExitCode, str::FromStr};
 
-use paxos_catalogue::{Decision, Log, Make, Subject, Visitor};
+use paxos_catalogue::{Decision, Graph, Log, Make, Subject, Visitor};
 use paxos_check::{Limits, Report, Verdict, check, check_with_file};
 use paxos_messages::{multi, single};
 use paxos_mutants::Mutant;
 use paxos_process::Value;
 use paxos_quick::{
     flags::check::{Own, Search},
-    output::{UNDECIDED, grouped, say},
+    output::{UNDECIDED, grouped, invalid, say},
     progress,
 };
-use paxos_sim::{Bounds, Header, Invariant, Setting, World};
+use paxos_sim::{Bounds, Header, Invariant, Loopback, Script, Setting, World, write_path};
 use serde_json::json;
 
 use crate::search::{self, Line};
@@ -26,6 +26,8 @@ pub(super) struct Searching<'a, Q> {
     pub(super) about: serde_json::Value,
     pub(super) setting: Setting,
     pub(super) bounds: Bounds<Q>,
+    /// The script at whose end the search begins.
+    pub(super) from: Option<Script>,
 }
 
 impl Visitor<char> for Searching<'_, single::Request<char>> {
@@ -44,10 +46,21 @@ impl Visitor<String> for Searching<'_, multi::Request<String>> {
     }
 }
 
+impl Visitor<String> for Searching<'_, paxos_epaxos::Request<paxos_epaxos::Note>> {
+    type Output = anyhow::Result<ExitCode>;
+
+    fn graph<P: Graph>(self, make: impl Make<P>) -> Self::Output {
+        self.run(make)
+    }
+}
+
 impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> {
     fn run<P: Subject<Request = Q>>(&self, make: impl Make<P>) -> anyhow::Result<ExitCode> {
         let Self { search: flags, name, mutant, setting, .. } = self;
-        let world = World::new(*setting, |id| make(id, setting.quorums));
+        let fresh = World::new(*setting, |id| make(id, setting.quorums));
+        let begun = self.from.as_ref().map(|script| script.replay(fresh.clone(), &mut ())).transpose();
+        let begun = begun.map_err(|error| invalid(format_args!("--from: {error}")))?;
+        let world = begun.map_or_else(|| fresh.clone(), |begun| begun.world.with_nothing_spent());
         let bounds = Bounds {
             duplicates: flags.duplicates.into(),
             crashes: flags.crashes.into(),
@@ -73,10 +86,18 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
             Verdict::Violated { invariant, path } => {
                 let Setting { quorums, disk, loopback } = *setting;
                 let (protocol, mutant) = ((*name).to_owned(), mutant.map(|mutant| mutant.to_string()));
-                let (options, expect) = (BTreeMap::new(), Some(*invariant));
+                let (options, expect) =
+                    (self.from.as_ref().map(|from| from.header.options.clone()).unwrap_or_default(), Some(*invariant));
                 let header = Header { protocol, quorums, disk, loopback, mutant, options, expect };
                 let about = format!("A shortest run that violates {invariant}: {} choices.", path.len());
-                (Some(search::script(&header, &about, &world, path)?), 1)
+                // The commands of the first script come between the head and the choices that were found.
+                let first = self.from.iter().flat_map(|from| from.texts().1).map(|command| format!("{command}\n"));
+                let text = write_path(&header, &about, world, path).replacen(
+                    "\n\n",
+                    &format!("\n\n{}", first.collect::<String>()),
+                    1,
+                );
+                (Some(Script::parse(&text)?.replay(fresh, &mut ())?.text), 1)
             }
             Verdict::Holds => (None, 0),
             Verdict::NotExhaustive => (None, UNDECIDED),
@@ -91,14 +112,18 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
 
     fn print<C>(&self, report: &Report<C>, script: Option<&str>) {
         let (flags, progress) = (self.search, &report.progress);
+        let own = if self.setting.loopback == Loopback::AtOnce { Own::AtOnce } else { Own::InFlight };
         let (verdict, invariant, length, text) = match &report.verdict {
             Verdict::Violated { invariant, path } => {
                 let text = format!("violated: {invariant}, after {} choices", path.len());
                 ("violated", Some(invariant.name()), Some(path.len()), text)
             }
             Verdict::Holds => {
-                let only = match flags.own {
+                let only = match own {
                     Own::InFlight => "",
+                    Own::AtOnce if self.from.is_some() => {
+                        " in which a node receives its own messages at once, as the line `loopback` of the script says"
+                    }
                     Own::AtOnce => {
                         " in which a node receives its own messages at once; use --own in-flight to search all other \
                          runs too"
@@ -118,7 +143,7 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
         if flags.json {
             let mut found = json!({
                 "protocol": self.name, "crashes": flags.crashes, "duplicates": flags.duplicates,
-                "quorums": self.setting.quorums.to_string(), "own": flags.own.name(), "depth_limit": flags.depth,
+                "quorums": self.setting.quorums.to_string(), "own": own.name(), "depth_limit": flags.depth,
                 "verdict": verdict, "invariant": invariant, "length": length, "script": script,
                 "states": progress.states, "choices": progress.choices, "depth": progress.depth,
                 "seconds": progress.elapsed.as_secs_f64(), "states_per_second": progress.states_per_second(),

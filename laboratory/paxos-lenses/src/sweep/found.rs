@@ -174,7 +174,8 @@ impl<S: Swept, F: Fn(u8) -> S> Search<'_, F> {
         let Failing { nodes, conditions, run, again } = failing;
         let system = (self.system)(*nodes);
         let violation = run.violation.as_ref().context("the seed did not fail again")?;
-        let mut header = Header::new(&flags.protocol, *nodes)?;
+        let is_store = flags.protocol == "epaxos" && flags.mutant.is_none();
+        let mut header = Header::new(if is_store { "kv-epaxos" } else { &flags.protocol }, *nodes)?;
         header.quorums = system.setting().quorums;
         header.mutant = flags.mutant.map(|mutant| mutant.to_string());
         header.options = options(flags);
@@ -221,18 +222,14 @@ fn options(flags: &Sweep) -> std::collections::BTreeMap<String, u64> {
         ("queue_bytes", queue_bytes as u64),
         ("compact_after", compact_after),
     ];
-    let count = match entry(&flags.protocol) {
-        _ if flags.mutant.is_some() => 0,
-        None => all.len(), // a store
-        Some(protocol) => {
-            if protocol.is_log() {
-                2
-            } else {
-                0
-            }
-        }
+    let wanted = match entry(&flags.protocol) {
+        _ if flags.mutant.is_some() => &[][..],
+        None => &all, // a store
+        Some(protocol) if protocol.is_log() => &all[..2],
+        Some(protocol) if protocol.options.contains(&"retain") => &all[1..2],
+        Some(_) => &[],
     };
-    all[..count].iter().map(|(name, value)| ((*name).to_owned(), *value)).collect()
+    wanted.iter().map(|(name, value)| ((*name).to_owned(), *value)).collect()
 }
 
 const fn is_fault<T, Q>(choice: &Choice<T, Q>) -> bool {

@@ -7,7 +7,7 @@ use std::{
 };
 
 use paxos_judge::{Call, write_history};
-use paxos_models::simulated::{BasicLoad, CasLoad, CoordinationLoad, KvLoad, MultiLoad, Tally};
+use paxos_models::simulated::{BasicLoad, CasLoad, CoordinationLoad, GraphLoad, KvLoad, MultiLoad, Tally};
 use paxos_process::NodeSet;
 use paxos_quick::flags::sweep::Sweep;
 use paxos_sim::{
@@ -50,6 +50,16 @@ impl ClientResults for MultiLoad {
 }
 
 impl ClientResults for CasLoad {
+    fn tally(&self) -> Vec<(&'static str, u64)> {
+        vec![(UNDECIDED, self.undecided())]
+    }
+
+    fn calls(&self) -> Vec<Call> {
+        self.history()
+    }
+}
+
+impl ClientResults for GraphLoad {
     fn tally(&self) -> Vec<(&'static str, u64)> {
         vec![(UNDECIDED, self.undecided())]
     }

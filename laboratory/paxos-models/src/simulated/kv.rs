@@ -282,7 +282,9 @@ impl<P: Observed<Request: From<Request>, Output = Output> + Clone + Hash> Load<P
         let Happening::Told(id, output) = happening else { return };
         match output {
             Output::Answer { token: STATUS, reply: Reply::Status(status) } => {
-                self.record.has_applied(*id, status.applied, status.digest);
+                if status.digest != 0 {
+                    self.record.has_applied(*id, status.applied, status.digest);
+                }
                 if self.mended {
                     self.applied.insert(*id, status.applied);
                 }

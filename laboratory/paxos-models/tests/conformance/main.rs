@@ -53,6 +53,8 @@ conformance!(joined_multi, joined(paxos_multi::Replica::<String>::new), 0..few()
 conformance!(joined_raft, joined(paxos_raft::Replica::<String>::new), 0..few());
 conformance!(raft, simulated::multi(3, paxos_raft::Replica::<String>::new), 0..few());
 conformance!(cas, simulated::cas(3, Registers::new), 0..few());
+conformance!(epaxos, simulated::graph(3, Epaxos::new), 0..few());
+conformance!(kv_on_epaxos, store_on_epaxos(3), 0..few());
 conformance!(log_of_basic, simulated::multi(3, paxos_instances::OfBasic::<String>::new).without_leader(), 0..few());
 conformance!(
     log_of_fast,
@@ -73,6 +75,15 @@ fn store<L: Log>(log: fn(NodeId, Quorums, Options) -> L) -> Kv<impl Fn(NodeId, Q
 fn store_on_registers() -> Kv<impl Fn(NodeId, Quorums) -> paxos_registers::Registers> {
     simulated::kv(3, simulated::STORE, |id, quorums, _| paxos_registers::Registers::new(id, quorums).remembering(3))
 }
+
+/// The same on Egalitarian Paxos. Each node keeps few executed commands, so that others need snapshots.
+fn store_on_epaxos(nodes: u8) -> Kv<impl Fn(NodeId, Quorums) -> paxos_registers::Egalitarian> {
+    simulated::kv(nodes, simulated::STORE, |id, quorums, _| {
+        paxos_registers::Egalitarian::new(id, quorums).remembering(3).retaining(8)
+    })
+}
+
+type Epaxos = paxos::epaxos::Replica<paxos::epaxos::Note>;
 
 type Replica = paxos_basic::Replica<String>;
 

@@ -11,7 +11,7 @@ use paxos_sim::{
     write_path,
 };
 
-use crate::{Registers, fast_quorums, is_full, part_of, store, store_on_registers};
+use crate::{Epaxos, Registers, fast_quorums, is_full, part_of, store, store_on_epaxos, store_on_registers};
 
 /// The kinds of events that a sweep must have: all except these, which must not happen, or at least these. Without an event
 /// of some kind, the sweep would not test this kind.
@@ -139,6 +139,19 @@ fn kv_on_registers_holds_and_recovers() {
     let Tally { answered, refused, unknown, asked_again, expired, .. } = tally;
     assert!(17 * seeds < answered && 25 < unknown && 25 < asked_again && 25 < expired, "{tally:?}");
     assert_eq!(refused, 0);
+}
+
+/// From five nodes on, a validation can fail. From seven on, a fast quorum is more than a majority.
+#[test]
+fn egalitarian_paxos_holds_and_recovers() {
+    for (nodes, seeds) in [(3, 120), (5, 80), (7, 24)] {
+        let expected = Expected::Some(if nodes < 7 { WITHOUT_A_LEADER } else { &[] });
+        sweep(&simulated::graph(nodes, Epaxos::new), part_of(seeds), expected, |run| {
+            assert_eq!(run.load.undecided(), 0);
+        });
+    }
+    let (_, tally) = sweep_store(&store_on_epaxos(3), part_of(120), Expected::Some(WITHOUT_A_LEADER));
+    assert!(500 < tally.answered && 25 < tally.asked_again, "{tally:?}");
 }
 
 /// Writes the run of each seed from 0 on as a script, as a sweep does with a run that fails. The replay of this script

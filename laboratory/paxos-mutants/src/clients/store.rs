@@ -11,7 +11,9 @@ use paxos_quorums::Quorums;
 use paxos_sim::{Bounds, Choice, Happening, Random, Setting, World, timed};
 
 use super::first;
-use crate::{Asked, Keeper, Mutant, WrongCas, WrongLog, WrongRaft, WrongService, pushed, scenario::parse_request};
+use crate::{
+    Asked, Keeper, Mutant, WrongCas, WrongEpaxos, WrongLog, WrongRaft, WrongService, pushed, scenario::parse_request,
+};
 
 /// The first of `seeds` in which clients of a store get wrong answers, or in which a node stops at an assertion.
 /// `wrong` selects the wrong rule, either in the service or in the log that `protocol` keeps. If the protocol keeps no
@@ -27,6 +29,10 @@ pub(crate) fn serve(protocol: &str, wrong: Option<Mutant>, seeds: Range<u64>) ->
             let registers = registers.without_invariants(1_000);
             first(seeds, |seed| timed::simulate(&registers, seed, &mut ()).load.history())
         }
+        "epaxos" => first(seeds, |seed| {
+            let graph = simulated::graph(3 + 2 * (seed % 2) as u8, |id, quorums| WrongEpaxos::new(wrong, id, quorums));
+            timed::simulate(&graph.without_invariants(1_500), seed, &mut ()).load.history()
+        }),
         "raft" => first(seeds, |seed| run::<WrongRaft<Batch>>(seed, wrong).1.calls()),
         _ => first(seeds, |seed| run::<WrongLog<Batch>>(seed, wrong).1.calls()),
     }

@@ -2,7 +2,7 @@
 
 use paxos_sim::Invariant::{
     Agreement, ChosenStaysChosen, DurableBeforeVote, FreshReads, LogsArePrefixes, OneValuePerBallot,
-    OnlyChosenIsLearned, PromisesOnlyGrow,
+    OnlyChosenIsLearned, PromisesOnlyGrow, SameOrder, Visibility,
 };
 
 use super::{
@@ -77,6 +77,10 @@ const fn raft(requests: Asks) -> Scenario {
     Scenario::log("raft", requests)
 }
 
+const fn epaxos(nodes: u8, requests: Asks) -> Scenario {
+    Scenario { nodes, ..Scenario::log("epaxos", requests) }
+}
+
 /// Defines the type [`Mutant`] and the catalogue. Each line contains a mutant and its [`Home`](super::Home).
 macro_rules! mutants {
     ($($name:ident => $home:expr,)*) => {
@@ -87,6 +91,7 @@ macro_rules! mutants {
         /// - B, D: a driver and its disk
         /// - F: Fast Paxos
         /// - C: CASPaxos
+        /// - E: Egalitarian Paxos
         /// - L: the implementation of a log
         /// - G: a change of the members of Multi-Paxos
         /// - R: Raft
@@ -141,6 +146,19 @@ mutants! {
     C1 => Story(Scenario::log("cas", &[]), Agreement),
     C2 => World(Scenario::log("cas", &[(1, "x put a"), (1, "x delete"), (1, "collect x")]), PromisesOnlyGrow),
     C3 => World(Scenario::log("cas", &[(1, "x put a"), (2, "x put b"), (1, "x put c")]), ChosenStaysChosen),
+    // Egalitarian Paxos. With three nodes, a validation cannot fail, so its mistakes need five.
+    E1 => World(epaxos(3, &[(1, "x append a"), (3, "x append b"), (2, "recover c1.3"), (3, "recover c1.3")]), ChosenStaysChosen),
+    E2 => World(epaxos(3, &[(3, "x append b"), (1, "x append a"), (2, "recover c1.1")]), Agreement),
+    E3 => Story(epaxos(5, &[]), Visibility),
+    E4 => Story(epaxos(5, &[]), Agreement),
+    E5 => World(Scenario { crash: Crash::AnyMoment, ..epaxos(3, &[(1, "x append a")]) }, Agreement),
+    E6 => Story(Scenario { crash: Crash::AnyMoment, ..epaxos(5, &[]) }, Agreement),
+    E7 => Story(epaxos(5, &[]), Agreement),
+    E8 => World(epaxos(3, &[(1, "x append a"), (2, "compact"), (3, "x append b")]), Visibility),
+    E9 => Story(epaxos(3, &[]), SameOrder),
+    E10 => World(epaxos(3, &[(1, "x append a"), (3, "x append b")]), SameOrder),
+    E11 => World(epaxos(3, &[(1, "x append a"), (1, "x append b")]), SameOrder),
+    E12 => Story(epaxos(5, &[]), Agreement),
     // A log. The mutants with an M are common misconceptions about a log. L1 to L9 are mistakes in its implementation.
     M13 => World(log(NEAR), Agreement),
     M14 => World(log(PAIR), LogsArePrefixes),

@@ -38,7 +38,7 @@ fn cells(inspection: &Inspection) -> [String; 8] {
         format!("{}+{}+{}", status.queued, status.under_way, status.reads),
         format!("{} / {}", short(mean_sync(inspection)), short(inspection.longest_sync)),
         format!("{}K", inspection.log_bytes.div_ceil(1024)),
-        format!("{:016x}", status.digest),
+        if status.digest == 0 { "-".to_owned() } else { format!("{:016x}", status.digest) },
     ]
 }
 

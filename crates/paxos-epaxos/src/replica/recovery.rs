@@ -13,21 +13,8 @@ use alloc::{collections::BTreeSet, vec::Vec};
 use paxos_messages::{Ballot, CommandId};
 use paxos_process::{NodeId, NodeSet};
 
-use crate::{
-    Command, Content, Deps, Effects, Message, Replica, Report,
-    proposer::{Attempt, Stage},
-};
-
-/// A recovery that has found no vote, but enough nodes for a fast path.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Validation {
-    /// The majority that has reported. All of these nodes must answer.
-    reporters: NodeSet,
-    /// How many of them have added nothing to the first dependencies.
-    matching: u8,
-    is_refuted: bool,
-    doubts: BTreeSet<CommandId>,
-}
+use super::proposer::{Attempt, Stage, Validation};
+use crate::{Command, Content, Deps, Effects, Message, Replica, Report};
 
 impl<C: Command> Replica<C> {
     /// Opens a ballot above those of the owner (lines 43–45).

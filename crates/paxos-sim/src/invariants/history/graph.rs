@@ -2,7 +2,7 @@
 
 use paxos_messages::{CommandId, Slot};
 
-use super::history::{Sorted, slots};
+use super::{Sorted, slots};
 
 /// A committed command: its slot, its key or `None` for all keys, whether it writes, and its dependencies.
 pub(crate) type Committed = (Slot, Option<String>, bool, Vec<CommandId>);
@@ -28,6 +28,11 @@ impl Graph {
                 |other: &&Committed| !depends(one, other) && !depends(other, one) && conflict(one, other);
             Some([one.0, self.committed.iter().find(is_unordered)?.0])
         })
+    }
+
+    /// Whether each command in these slots is committed with only one set of dependencies.
+    pub(crate) fn agrees(&self, range: (Slot, Slot)) -> bool {
+        slots(&self.committed, range, |(slot, ..)| *slot).windows(2).all(|two| two[0].0 != two[1].0)
     }
 
     /// A command in these slots with two different answers.

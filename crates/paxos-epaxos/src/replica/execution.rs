@@ -83,7 +83,8 @@ impl<C: Command> Replica<C> {
     }
 
     // ANCHOR: edges
-    /// The commands that `id` points to, without those that are executed.
+    /// The commands that `id` points to, without those that are executed. The search takes the last one first. This is
+    /// the oldest, so its path stays short.
     fn edges(&self, id: CommandId) -> Result<Vec<CommandId>, Need> {
         self.blocked.needs.get(&id).map_or(Ok(()), |need| Err(*need))?;
         let Content::Command(command, deps) = self.instances.content(id).ok_or(Need::Committed(id))? else {
@@ -91,7 +92,7 @@ impl<C: Command> Replica<C> {
         };
         match deps.iter().find(|last| !self.instances.gapless.covers(*last)) {
             Some(last) => Err(Need::Known(last)),
-            None => Ok(self.instances.conflicts(id, &command.access(), deps)),
+            None => Ok(self.instances.conflicts(id, &command.access(), deps).into_iter().rev().collect()),
         }
     }
     // ANCHOR_END: edges

@@ -10,27 +10,8 @@ use alloc::{boxed::Box, vec::Vec};
 use paxos_messages::{CommandId, multi::Patience};
 use paxos_process::{NodeId, NodeSet};
 
-use crate::{
-    Cell, Command, Deps, Effects, Message, Numbers, Output, Record, Replica,
-    catch_up::{AROUND, chunks},
-    instance::Executed,
-};
-
-/// A part of a snapshot that fits into a message.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct Page<K, S> {
-    /// The number of executed commands in the snapshot. One node never sends two different snapshots with the same number.
-    pub snapshot: u64,
-    /// The position of this page, from 0.
-    pub index: u32,
-    /// Some of the keys.
-    pub keys: Vec<(K, Cell<S>)>,
-    /// Some of the executed commands after a gap.
-    pub later: Vec<CommandId>,
-    /// Only in the last page: the executed commands until the first gap, and the commands that concern all keys.
-    pub end: Option<(Deps, Numbers)>,
-}
+use super::catch_up::{AROUND, chunks};
+use crate::{Cell, Command, Effects, Message, Numbers, Output, Page, Record, Replica, instance::Executed};
 
 type PageOf<C> = Page<<C as Command>::Key, <C as Command>::State>;
 
@@ -52,6 +33,8 @@ struct Incoming<C: Command> {
     pages: Vec<PageOf<C>>,
     has_progressed: bool,
     patience: Patience,
+    /// The periods since the last page.
+    silent: u8,
 }
 
 impl<C: Command> Incoming<C> {
@@ -70,9 +53,12 @@ impl<C: Command> Transfers<C> {
         self.incoming.is_some()
     }
 
-    /// Frees the memory of transfers whose other side has stopped.
+    /// Ends the transfers whose other side has stopped, or does not hear this node.
     pub(crate) fn end_unused(&mut self, running: NodeSet) {
-        self.incoming.take_if(|incoming| !running.contains(incoming.from));
+        self.incoming.take_if(|incoming| {
+            incoming.silent += 1;
+            UNUSED < incoming.silent || !running.contains(incoming.from)
+        });
         self.outgoing.take_if(|(.., unused)| {
             *unused += 1;
             UNUSED < *unused
@@ -103,8 +89,14 @@ impl<C: Command> Replica<C> {
 
     pub(crate) fn begin_transfer(&mut self, from: NodeId, id: CommandId, out: &mut Effects<C>) {
         if !self.transfers.is_receiving() {
-            let incoming =
-                Incoming { from, id, pages: Vec::new(), has_progressed: true, patience: Patience::default() };
+            let incoming = Incoming {
+                from,
+                id,
+                pages: Vec::new(),
+                has_progressed: true,
+                patience: Patience::default(),
+                silent: 0,
+            };
             self.transfers.incoming.insert(incoming).ask(out);
         }
     }
@@ -138,7 +130,7 @@ impl<C: Command> Replica<C> {
         let is_last = page.end.is_some();
         incoming.pages.truncate(expected);
         incoming.pages.push(page);
-        incoming.has_progressed = true;
+        (incoming.has_progressed, incoming.silent) = (true, 0);
         if !is_last {
             return incoming.ask(out);
         }
@@ -182,5 +174,5 @@ impl<C: Command> Replica<C> {
     }
 }
 
-/// A node frees a snapshot that no other node has read for this many periods of suspicion.
+/// A transfer ends after this many periods of suspicion without a request or a page.
 const UNUSED: u8 = 16;

@@ -1,14 +1,14 @@
 //! The owner of a command: the fast path and the slow path. A recovery ends with the slow path too.
 
 use alloc::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     vec::Vec,
 };
 
 use paxos_messages::{Ballot, CommandId, multi::Patience, single};
 use paxos_process::{NodeId, NodeSet};
 
-use crate::{Command, Content, Deps, Effects, Message, Record, Replica, Report, recovery::Validation};
+use crate::{Command, Content, Deps, Effects, Message, Record, Replica, Report};
 
 /// The work of this node to commit a command, in one ballot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -31,6 +31,17 @@ pub(crate) enum Stage<C> {
     Recovering(BTreeMap<NodeId, Report<C>>),
     /// It has sent `Validate`.
     Validating(Validation),
+}
+
+/// A recovery that has found no vote, but enough nodes for a fast path.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Validation {
+    /// The majority that has reported. All of these nodes must answer.
+    pub(crate) reporters: NodeSet,
+    /// How many of them have added nothing to the first dependencies.
+    pub(crate) matching: u8,
+    pub(crate) is_refuted: bool,
+    pub(crate) doubts: BTreeSet<CommandId>,
 }
 
 /// The commands of this node's application that are not executed yet.
@@ -114,7 +125,7 @@ impl<C: Command> Replica<C> {
         let ballot = if union == first && self.quorums.is_fast(*answered) {
             Ballot::FAST
         } else if !may_be_fast && self.quorums.is_majority(*answered) {
-            Ballot { round: 0, node: self.id }
+            Ballot { round: 0, node: self.id.max(NodeId(1)) } // only the owner uses round 0, and `FAST` has node 0
         } else {
             return;
         };
@@ -122,7 +133,7 @@ impl<C: Command> Replica<C> {
         self.accept(id, ballot, content, out);
     }
 
-    /// Votes for `content`, and asks the other nodes for their votes. In the fast ballot, their answers were their votes.
+    /// Votes for `content`, and asks the other nodes for their votes. The fast ballot needs no other vote.
     pub(crate) fn accept(&mut self, id: CommandId, ballot: Ballot, content: Content<C>, out: &mut Effects<C>) {
         if ballot != Ballot::FAST {
             out.send(self.others(), Message::Accept { id, ballot, content: content.clone() });

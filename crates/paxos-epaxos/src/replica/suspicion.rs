@@ -64,14 +64,15 @@ impl<C: Command> Replica<C> {
             if owner != self.id && running.contains(owner) && advanced.contains(owner) {
                 continue;
             }
-            let overdue = self.instances.missing(&due, owner).take(AT_ONCE);
-            for id in overdue.filter(|id| !self.fetching.is_offered(*id, running)).collect::<Vec<_>>() {
+            for id in self.instances.missing(&due, owner).take(AT_ONCE).collect::<Vec<_>>() {
                 let promised = self.instances.promised(id);
                 let age = ages.get(&id).filter(|(ballot, _)| *ballot == promised).map_or(1, |(_, age)| age + 1);
                 self.suspicion.ages.insert(id, (promised, age));
-                // Each ballot gets more time than the one before. The owner repeats the requests of round 0 without end.
-                let periods = self.turn(owner, running).saturating_add(promised.map_or(0, |ballot| ballot.round));
-                if periods <= age && self.attempts.get(&id).is_none_or(|attempt| 0 < attempt.ballot.round) {
+                // The owner repeats the requests of round 0 without end. A node without a majority would only interrupt.
+                if self.turn(id, promised, running) <= age
+                    && self.attempts.get(&id).is_none_or(|attempt| 0 < attempt.ballot.round)
+                    && self.quorums.is_majority(running)
+                {
                     self.recover(id, out);
                 }
             }
@@ -79,15 +80,22 @@ impl<C: Command> Replica<C> {
         self.transfers.end_unused(running);
     }
 
-    /// After how many periods this node recovers a command of `owner`.
-    fn turn(&self, owner: NodeId, running: NodeSet) -> u64 {
-        let in_turn = running.iter().filter(|node| owner <= *node).chain(running);
-        let before = in_turn.take_while(|node| *node != self.id).count() as u64;
-        let no_ops = self.suspicion.no_ops.get(&owner).copied().unwrap_or(0);
-        1 + if running.contains(owner) { (4 * before) << no_ops } else { 2 * before }
+    /// After how many periods in the ballot `promised` this node recovers the command. The turns go round, from the node
+    /// that has tried last, so that a node with bad links cannot take all of them. Each ballot gets more time.
+    fn turn(&self, id: CommandId, promised: Option<Ballot>, running: NodeSet) -> u64 {
+        let recovery = promised.filter(|ballot| 0 < ballot.round);
+        let (round, last) = recovery.map_or((0, id.owner), |ballot| (ballot.round, ballot.node));
+        let in_turn = running.iter().filter(|node| last <= *node).chain(running);
+        let before = in_turn.take_while(|node| *node != self.id).count();
+        let before = if last == self.id && 0 < round { running.len() } else { before } as u64;
+        let no_ops = self.suspicion.no_ops.get(&id.owner).copied().unwrap_or(0);
+        let turn = 1 + if running.contains(id.owner) { (4 * before) << no_ops } else { 2 * before };
+        round.saturating_add(turn + if self.fetching.is_offered(id, running) { FOR_FETCHING } else { 0 })
     }
 }
 
+/// The additional periods for a command that this node can fetch. The node that offers it may never answer.
+const FOR_FETCHING: u64 = 8;
 /// The maximum number of commands of one owner that a node begins to recover in one period.
 const AT_ONCE: usize = 1_024;
 /// Each no-op doubles the patience with a running owner, but only this often.

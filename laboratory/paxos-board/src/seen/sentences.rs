@@ -1,0 +1,49 @@
+//! What the board has seen, as sentences for the reader.
+
+use paxos_messages::{CommandId, Slot};
+use paxos_process::{NodeId, NodeSet};
+use paxos_sim::Scriptable;
+
+use super::{Decision, Proposal, Seen};
+use crate::{
+    Evidence,
+    words::{list, names},
+};
+
+impl<P: Scriptable> Seen<P> {
+    /// A fact that the current command has made true.
+    pub(crate) fn evidence(&self, nodes: NodeSet, text: String) -> Evidence {
+        Evidence { text, nodes: names(nodes), at: self.steps }
+    }
+
+    pub(crate) fn is_chosen(&self, ((slot, ballot, value), voters, at): Decision<'_, P::Decree>) -> Evidence {
+        let ballot = self.kind.ballot(*ballot);
+        let text =
+            format!("{} have voted for {value} in {ballot}, so {value} is chosen{}.", list(voters), self.within(*slot));
+        Evidence { at, ..self.evidence(voters, text) }
+    }
+
+    pub(crate) fn is_proposed(
+        &self,
+        (_, ballot, value): &Proposal<P::Decree>,
+        (node, at): (NodeId, usize),
+    ) -> Evidence {
+        let text = format!("{node} has proposed {value} in {}.", self.kind.ballot(*ballot));
+        Evidence { at, ..self.evidence(NodeSet::only(node), text) }
+    }
+
+    /// The end of a sentence about a slot. Empty if the protocol has no slots.
+    pub(super) fn within(&self, slot: Slot) -> String {
+        if self.kind.is_log() { format!(" in {}", self.voters.name(slot)) } else { String::new() }
+    }
+
+    /// A sentence that names the voters of `slot`, after a space. Empty if all nodes are voters.
+    pub(crate) fn voters_of(&self, slot: Slot) -> String {
+        if P::HAS_OWNERS {
+            return format!(" In b0.0, the last vote must be that of the owner, {}.", CommandId::of(slot).owner);
+        }
+        let voters = self.voters.of_slot(slot).members();
+        let are_all = voters.len() == self.nodes.len();
+        if are_all { String::new() } else { format!(" Only votes of {} count in {slot}.", list(voters)) }
+    }
+}
