@@ -11,7 +11,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-const SCRIPTS: [&str; 9] = [
+const SCRIPTS: [&str; 10] = [
     "docs/scripts",
     "crates/paxos-basic/tests/scripts",
     "crates/paxos-fast/tests/scripts",
@@ -20,6 +20,7 @@ const SCRIPTS: [&str; 9] = [
     "crates/paxos-multi/tests/scripts",
     "crates/paxos-raft/tests/scripts",
     "crates/paxos-cas/tests/scripts",
+    "crates/paxos-epaxos/tests/scripts",
     "laboratory/paxos-mutants/scripts",
 ];
 

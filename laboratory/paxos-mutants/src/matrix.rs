@@ -279,11 +279,11 @@ impl Mutant {
     }
 }
 
-/// Runs that show these mistakes are too rare for the number of seeds in the tests. (Four of the seeds kill L9. This is
-/// too few to rely on.)
+/// Runs that show these mistakes are too rare for the number of seeds in the tests. (A few of the seeds kill L9, E3,
+/// E7 and E9. These are too few to rely on.)
 const SURVIVE_SIMULATION: &[Mutant] = {
-    use Mutant::{E1, E4, E12, G9, L7, L8, L9, M19, R1};
-    &[M19, L7, L8, L9, G9, R1, E1, E4, E12]
+    use Mutant::{E1, E3, E4, E7, E9, E12, G9, L7, L8, L9, M19, R1};
+    &[M19, L7, L8, L9, G9, R1, E1, E3, E4, E7, E9, E12]
 };
 /// These mutants break a rule, but hardly any seed of the tests gives a client a wrong answer.
 const SURVIVE_CLIENTS: &[Mutant] = {

@@ -2,7 +2,7 @@
 //! Nodes also recover commands without a reason, and forget executed ones.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     hash::Hash,
     time::Duration,
 };
@@ -70,9 +70,22 @@ impl GraphLoad {
     }
 
     /// The client history. The outcome of calls that have not ended is unknown.
+    ///
+    /// Such an append is left out if no answer contains its suffix, which is unique. It can come after all other calls, so
+    /// it does not change the verdict, but the checker would try it at every position.
     #[must_use]
     pub fn history(&self) -> Vec<Call> {
-        self.history.calls.iter().chain(self.waiting.values().flatten()).cloned().collect()
+        let texts = self.history.calls.iter().filter_map(|call| match &call.action {
+            Action::Get { result } => result.as_deref(),
+            Action::Append { before, .. } => before.value.as_ref()?.as_deref(),
+            _ => None,
+        });
+        let seen: BTreeSet<_> = texts.flat_map(|text| text.split_inclusive('.')).collect();
+        let matters = |call: &&Call| match &call.action {
+            Action::Append { suffix, .. } => call.end != End::Unknown || seen.contains(suffix.as_str()),
+            _ => true,
+        };
+        self.history.calls.iter().chain(self.waiting.values().flatten()).filter(matters).cloned().collect()
     }
 
     /// 1 if the check of the client history was given up, otherwise 0.
