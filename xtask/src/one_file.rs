@@ -1,14 +1,13 @@
 //! Joins the page of `paxos play` into one HTML file, which works from a web server and from the disk.
 //!
-//! The page consists of modules, a style sheet, and the engine. The file contains the engine as WebAssembly, compressed and in base64.
-//! Each module becomes a function that returns what the module exports.
+//! The page consists of modules, a style sheet, and the engine. The file contains the engine as WebAssembly, compressed and as
+//! text. Each module becomes a function that returns what the module exports.
 
 use std::fs;
 use std::num::NonZeroU64;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use zopfli::{Format, Options};
 
 /// Returns the HTML file. `page` is the folder with the files of the page, and `wasm` is its engine.
@@ -17,7 +16,7 @@ pub(crate) fn join(page: &Path, wasm: &Path) -> Result<String> {
     let mut modules = Vec::new();
     visit("main.js", &read, &mut modules)?;
     let scripts: Vec<String> = modules.iter().map(|(name, text)| as_function(name, text)).collect();
-    let engine = STANDARD.encode(packed(&fs::read(wasm).with_context(|| format!("cannot read {}", wasm.display()))?)?);
+    let engine = as_text(&packed(&fs::read(wasm).with_context(|| format!("cannot read {}", wasm.display()))?)?);
     // The text of a script must not contain the end of its element.
     let scripts = scripts.concat().replace("</", "<\\/");
     let head = format!(
@@ -37,6 +36,16 @@ fn packed(bytes: &[u8]) -> Result<Vec<u8>> {
     let (options, mut packed) = (Options { iteration_count: NonZeroU64::MIN, ..Options::default() }, Vec::new());
     zopfli::compress(options, Format::Gzip, bytes, &mut packed)?;
     Ok(packed)
+}
+
+/// Writes four bytes as five digits of base 85, like Ascii85, which is 6 % shorter than base64. The digits begin at `(`, and
+/// `~` replaces `<`, so the text cannot end its element. `program.js` reads it.
+fn as_text(bytes: &[u8]) -> String {
+    let digits = bytes.chunks(4).flat_map(|chunk| {
+        let number = (0..4).fold(0, |number, at| number << 8 | u32::from(chunk.get(at).copied().unwrap_or(0)));
+        (0..5).rev().map(move |place| number / 85_u32.pow(place) % 85).take(chunk.len() + 1)
+    });
+    digits.map(|digit| char::from(b'(' + digit as u8)).collect::<String>().replace('<', "~")
 }
 
 /// Adds the module `name`, after all modules that it imports.

@@ -22,9 +22,11 @@ pub(crate) fn build(root: &Path) -> Result<Option<PathBuf>> {
     } else {
         return Ok(None);
     };
-    build.args(["build", "--package", "paxos-page", "--profile", "page", "--target", TARGET]);
+    build.args(["rustc", "--package", "paxos-page", "--profile", "page", "--target", TARGET]);
     // The page uses no random numbers.
     build.args(["--target-dir", "target/wasm"]).env("RUSTFLAGS", "--cfg getrandom_backend=\"unsupported\"");
+    // Otherwise the linker leaves five bytes for the number of each called function.
+    build.args(["--", "-C", "link-arg=--compress-relocations"]);
     let failed = "the engine of the page does not compile to WebAssembly: see the messages above";
     execute(build.current_dir(root)).context(failed)?;
     Ok(Some(root.join("target/wasm").join(TARGET).join("page/paxos_page.wasm")))

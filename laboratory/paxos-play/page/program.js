@@ -99,9 +99,24 @@ export class Program {
   }
 }
 
+/**
+ * Reads the digits of base 85 that `xtask/src/one_file.rs` writes. A short last group is filled with the highest digit.
+ * @param {string} text
+ */
+function bytesOf(text) {
+  const digits = text.replaceAll("~", "<") + "||||";
+  const bytes = new Uint8Array(Math.floor((text.length * 4) / 5));
+  for (let group = 0; group * 4 < bytes.length; group += 1) {
+    let number = 0;
+    for (let at = 0; at < 5; at += 1) number = number * 85 + digits.charCodeAt(group * 5 + at) - 40;
+    for (let at = 0; at < 4; at += 1) bytes[group * 4 + at] = number >>> (24 - 8 * at);
+  }
+  return bytes;
+}
+
 /** @param {string} wasm */
 function begin(wasm) {
   const worker = new Worker(URL.createObjectURL(new Blob([`(${work})()`], { type: "text/javascript" })));
-  worker.postMessage(Uint8Array.from(atob(wasm), (letter) => letter.charCodeAt(0)).buffer);
+  worker.postMessage(bytesOf(wasm).buffer);
   return worker;
 }
