@@ -116,7 +116,7 @@ pub use observed::JUDGED;
 pub use paxos_messages as messages;
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;
-pub use register::{Change, Lineage, Register};
+pub use register::{Change, Lineage, Listed, Recent, Register};
 pub use replica::Replica;
 
 #[cfg(test)]

@@ -40,7 +40,7 @@ use paxos_acceptor::single::Acceptor;
 use paxos_messages::{Ballot, Fact, Memory, Observed, Phase, Slot, Vote, multi::Entry};
 
 use crate::{
-    Change, Register, Replica,
+    Change, Listed, Register, Replica,
     message::{Message, Output, RegisterOf, Request},
 };
 
@@ -53,23 +53,30 @@ fn first(since: Option<Ballot>) -> Slot {
     Slot(since.map_or(0, |Ballot { round, node }| (round << 6 | u64::from(node.0)) << 16))
 }
 
+/// The slot of the first change that a register still lists. If it lists all of them, the slot of the no-op before them.
+fn begin<S, C, H: Listed<C>>(register: &Register<S, H>) -> Slot {
+    let (earlier, _) = register.lineage.listed();
+    Slot(first(register.since).0 + earlier + u64::from(0 < earlier))
+}
+
 /// The changes that made a register, after a no-op for its beginning.
-fn changes<S, C: Clone>(register: &Register<S, Vec<C>>) -> impl Iterator<Item = Entry<C>> {
-    [Entry::Noop].into_iter().chain(register.lineage.iter().cloned().map(Entry::Command))
+fn changes<'a, S, C: Clone + 'a, H: Listed<C>>(register: &'a Register<S, H>) -> impl Iterator<Item = Entry<C>> {
+    let (earlier, changes) = register.lineage.listed();
+    (earlier == 0).then_some(Entry::Noop).into_iter().chain(changes.iter().cloned().map(Entry::Command))
 }
 
 /// The same changes, each with its slot.
-fn slots<S, C: Clone>(register: &Register<S, Vec<C>>) -> impl Iterator<Item = (Slot, Entry<C>)> {
-    (first(register.since).0..).map(Slot).zip(changes(register))
+fn slots<'a, S, C: Clone + 'a, H: Listed<C>>(register: &'a Register<S, H>) -> impl Iterator<Item = (Slot, Entry<C>)> {
+    begin(register).and_later().zip(changes(register))
 }
 
-impl<C: Change> Observed for Replica<char, C, Vec<C>> {
+impl<C: Change, H: Listed<C>> Observed for Replica<char, C, H> {
     type Decree = Entry<C>;
 
     const GIVES_UP_VOTES: bool = true;
 
     // ANCHOR: facts
-    fn said(&self, message: &Message<char, RegisterOf<C, Vec<C>>>) -> Option<Fact<Entry<C>>> {
+    fn said(&self, message: &Message<char, RegisterOf<C, H>>) -> Option<Fact<Entry<C>>> {
         match message {
             Message::Prepare { key: JUDGED, ballot } => Some(Fact::Opened { ballot: *ballot }),
             Message::Promise { key: JUDGED, ballot, .. } => {
@@ -80,14 +87,14 @@ impl<C: Change> Observed for Replica<char, C, Vec<C>> {
             | Message::AcceptEmpty { key: JUDGED, ballot, register, .. } => {
                 let (ballot, quorum) = (*ballot, self.proposer.elected_by(&JUDGED));
                 let whole = changes(register).chain([Entry::Noop]); // nothing follows the last change
-                let slots = (first(register.since).0..).map(Slot);
+                let slots = begin(register).and_later();
                 let propose = |(slot, value)| Fact::Proposed { slot, ballot, value, quorum };
                 Some(Fact::All(slots.zip(whole).map(propose).collect()))
             }
             Message::Accepted { key: JUDGED, ballot } => {
                 let Vote { value: register, .. } = self.acceptors().of(&JUDGED)?.accepted()?;
                 let values = changes(register).collect();
-                let vote = Fact::VotedAll { ballot: *ballot, from: first(register.since), values };
+                let vote = Fact::VotedAll { ballot: *ballot, from: begin(register), values };
                 // The vote also contains a promise of the next ballot, which is as binding as any other promise.
                 let Memory { promised, from, votes, .. } = self.memory();
                 let next = promised.filter(|promised| ballot < promised);
@@ -99,9 +106,9 @@ impl<C: Change> Observed for Replica<char, C, Vec<C>> {
     }
     // ANCHOR_END: facts
 
-    fn told(&self, output: &Output<char, C, C::State, RegisterOf<C, Vec<C>>>) -> Option<Fact<Entry<C>>> {
+    fn told(&self, output: &Output<char, C, C::State, RegisterOf<C, H>>) -> Option<Fact<Entry<C>>> {
         let Output::Changed { key: JUDGED, register, .. } = output else { return None };
-        let before = register.since.map(|_| Fact::Installed { upto: first(register.since) });
+        let before = Some(begin(register)).filter(|upto| Slot(0) < *upto).map(|upto| Fact::Installed { upto });
         let learned = slots(register).map(|(slot, value)| Fact::Learned { slot, value });
         Some(Fact::All(before.into_iter().chain(learned).collect()))
     }
@@ -125,10 +132,10 @@ impl<C: Change> Observed for Replica<char, C, Vec<C>> {
             };
         };
         let votes = slots(register).map(|(slot, value)| (slot, Vote { ballot: *ballot, value }));
-        Memory { promised, promises: Vec::new(), from: first(register.since), votes: votes.collect() }
+        Memory { promised, promises: Vec::new(), from: begin(register), votes: votes.collect() }
     }
 
-    fn phase(message: &Message<char, RegisterOf<C, Vec<C>>>) -> Phase {
+    fn phase(message: &Message<char, RegisterOf<C, H>>) -> Phase {
         message.phase()
     }
 }

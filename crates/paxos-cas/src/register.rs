@@ -68,6 +68,12 @@ pub trait Lineage<C>: Value + Default {
     fn add(&mut self, change: &C);
 }
 
+/// A lineage that a checker can read.
+pub trait Listed<C>: Lineage<C> {
+    /// The number of changes that are no longer listed, and the changes after them.
+    fn listed(&self) -> (u64, &[C]);
+}
+
 impl<C> Lineage<C> for () {
     fn add(&mut self, _: &C) {}
 }
@@ -77,3 +83,46 @@ impl<C: Value> Lineage<C> for Vec<C> {
         self.push(change.clone());
     }
 }
+
+impl<C: Value> Listed<C> for Vec<C> {
+    fn listed(&self) -> (u64, &[C]) {
+        (0, self)
+    }
+}
+
+/// The last changes of a register, for runs of any length. With `Vec<C>`, each change costs as much as all changes before it.
+///
+/// A checker finds a value that does not descend from a chosen one, as long as the change that makes the difference is listed.
+/// It can miss one whose last twelve changes all come after this change and were never chosen. Until a register has more
+/// changes, the checks are the same as with `Vec<C>`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct Recent<C> {
+    earlier: u64,
+    last: Vec<C>,
+}
+
+impl<C> Default for Recent<C> {
+    fn default() -> Self {
+        Self { earlier: 0, last: Vec::new() }
+    }
+}
+
+impl<C: Value> Lineage<C> for Recent<C> {
+    fn add(&mut self, change: &C) {
+        if self.last.len() == RECENT {
+            self.last.remove(0);
+            self.earlier += 1;
+        }
+        self.last.push(change.clone());
+    }
+}
+
+impl<C: Value> Listed<C> for Recent<C> {
+    fn listed(&self) -> (u64, &[C]) {
+        (self.earlier, &self.last)
+    }
+}
+
+/// The number of changes in [`Recent`].
+const RECENT: usize = 12;

@@ -52,6 +52,7 @@ impl<V: Word> Subject for OfFast<V> {}
 impl<V: Word> Log<V> for OfFast<V> {}
 
 impl Subject for cas::Replica<char, Edit, Vec<Edit>> {}
+impl Subject for cas::Replica<char, Edit, cas::Recent<Edit>> {}
 impl Registered for cas::Replica<char, Edit, Vec<Edit>> {}
 
 impl Subject for epaxos::Replica<epaxos::Note> {}

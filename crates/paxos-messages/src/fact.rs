@@ -207,6 +207,13 @@ pub trait Observed: Process {
         true
     }
 
+    /// Whether a search leaves `message` in flight for now, because this process would ignore it. By default, a search
+    /// delivers every message, which also tests that late messages do no harm.
+    fn ignores(&self, message: &Self::Message) -> bool {
+        let _ = message;
+        false
+    }
+
     /// The state of the acceptor that a restart would restore if all records of this process were stable.
     fn memory(&self) -> Memory<Self::Decree>;
 

@@ -2,6 +2,7 @@
 
 use std::hash::Hash;
 
+use paxos_cas as cas;
 use paxos_catalogue::{ENTRIES, Entry, Make, Options, Protocol, Purpose, Subject, Visitor, acceptors, find};
 use paxos_quorums::{Quorums, Rule};
 use paxos_sim::{Header, Invariant, Scriptable, Setting, World};
@@ -72,6 +73,10 @@ pub fn enter<W: InWorld>(header: &Header, what: W) -> Result<W::Output, String> 
     let replica = replica(entry, &options, &acceptors) + changeable;
     let kind = if is_store { of_store(entry, &replica, &options) } else { of_replica(entry, replica) };
     let inside = Inside { what, setting, quorums, kind };
+    if entry.purpose == Purpose::Registers && !is_store && !cfg!(target_family = "wasm") {
+        // A script can have any length. The runs of the catalogue and of the page are short, and list all changes.
+        return Ok(inside.any(cas::Replica::<char, cas::Edit, cas::Recent<cas::Edit>>::new));
+    }
     Ok(paxos_catalogue::enter(name, &options, inside).expect("the protocol is in the catalogue"))
 }
 

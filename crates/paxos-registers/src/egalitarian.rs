@@ -46,7 +46,8 @@ impl epaxos::Command for Operations {
     }
 
     fn write(&self, state: &mut State) -> Vec<Outcome> {
-        self.batch.commands().flatten().map(|command| state.execute(&command, self.room as usize)).collect()
+        let mut room = state.answers.room(self.room as usize);
+        self.batch.commands().flatten().map(|command| state.execute(&command, &mut room)).collect()
     }
 
     fn read(&self, keys: &Keys<Self>) -> Vec<Outcome> {

@@ -34,12 +34,24 @@ struct Session {
     answers: BTreeMap<u64, Outcome>,
 }
 
+/// How many answers a register may store, and how many it has. They are counted once for all writes of a change.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Room {
+    most: usize,
+    used: usize,
+}
+
 impl Answers {
+    /// The room of a register that may store `most` answers.
+    pub(crate) fn room(&self, most: usize) -> Room {
+        Room { most, used: self.sessions.values().map(|session| session.answers.len()).sum() }
+    }
+
     // ANCHOR: once
-    /// Executes a write with `run`, or returns the answer of the first execution. At most `room` answers are stored.
+    /// Executes a write with `run`, or returns the answer of the first execution. The stored answers fit into `room`.
     pub(crate) fn once(
         &mut self,
-        room: usize,
+        room: &mut Room,
         (id, sequence, acknowledged): (SessionId, u64, u64),
         run: impl FnOnce() -> Outcome,
     ) -> Outcome {
@@ -53,13 +65,14 @@ impl Answers {
         if let Some(answer) = known.and_then(|session| session.answers.get(&sequence)) {
             return answer.clone();
         }
-        self.sessions.entry(id).or_default().acknowledge(acknowledged);
+        room.used -= self.sessions.entry(id).or_default().acknowledge(acknowledged);
         self.make(room, id);
         if id.0 <= self.expired {
             return Outcome::Failed(Failure::SessionExpired); // this session was the oldest one
         }
         let outcome = run();
         self.sessions.entry(id).or_default().answers.insert(sequence, outcome.clone());
+        room.used += 1;
         outcome
     }
     // ANCHOR_END: once
@@ -71,10 +84,10 @@ impl Answers {
 
     /// Lets the oldest sessions expire until there is room for one more answer. Stops when `id` has expired, because
     /// then no answer has to be stored.
-    fn make(&mut self, room: usize, id: SessionId) {
-        while self.expired < id.0 && room <= self.sessions.values().map(|session| session.answers.len()).sum() {
-            let Some((oldest, _)) = self.sessions.pop_first() else { return };
-            self.expired = oldest.0;
+    fn make(&mut self, room: &mut Room, id: SessionId) {
+        while self.expired < id.0 && room.most <= room.used {
+            let Some((oldest, session)) = self.sessions.pop_first() else { return };
+            (self.expired, room.used) = (oldest.0, room.used - session.answers.len());
         }
     }
 }
@@ -83,9 +96,10 @@ impl Answers {
 pub(crate) const ROOM: usize = WINDOW as usize;
 
 impl Session {
-    fn acknowledge(&mut self, below: u64) {
+    /// Returns the number of answers that are removed.
+    fn acknowledge(&mut self, below: u64) -> usize {
         self.acknowledged = self.acknowledged.max(below);
-        self.answers = self.answers.split_off(&self.acknowledged);
+        self.answers.extract_if(..self.acknowledged, |_, _| true).count()
     }
 }
 
@@ -110,9 +124,11 @@ mod tests {
                 for asked in &asked {
                     let (mut answers, mut done) = (before.clone(), done.clone());
                     let number = done.len() as u64;
-                    let outcome = answers.once(room, *asked, || Outcome::Wrote(Written::Appended { length: number }));
+                    let mut counted = answers.room(room);
+                    let outcome =
+                        answers.once(&mut counted, *asked, || Outcome::Wrote(Written::Appended { length: number }));
                     let kept: usize = answers.sessions.values().map(|session| session.answers.len()).sum();
-                    assert!(kept <= room, "{answers:?}");
+                    assert!(kept <= room && kept == counted.used, "{answers:?}");
                     match outcome {
                         Outcome::Wrote(written) => {
                             let first = *done.entry((asked.0, asked.1)).or_insert(written);
@@ -137,14 +153,19 @@ mod tests {
     fn a_refused_session_removes_no_answer_of_another_one() {
         let write = || Outcome::Wrote(Written::Appended { length: 1 });
         let mut answers = Answers::default();
-        assert_eq!(answers.once(1, (SessionId(7), 0, 0), write), write());
-        assert_eq!(answers.once(1, (SessionId(5), 0, 0), write), Outcome::Failed(Failure::SessionExpired));
-        assert_eq!(answers.once(1, (SessionId(7), 0, 0), || panic!("the write must not be executed again")), write());
+        let room = &mut answers.room(1);
+        assert_eq!(answers.once(room, (SessionId(7), 0, 0), write), write());
+        assert_eq!(answers.once(room, (SessionId(5), 0, 0), write), Outcome::Failed(Failure::SessionExpired));
+        assert_eq!(
+            answers.once(room, (SessionId(7), 0, 0), || panic!("the write must not be executed again")),
+            write()
+        );
     }
 
     #[test]
     fn a_session_that_was_never_opened_has_expired() {
-        let outcome = Answers::default().once(1, (SessionId(0), 0, 0), || panic!("the write must not be executed"));
+        let room = &mut Room { most: 1, used: 0 };
+        let outcome = Answers::default().once(room, (SessionId(0), 0, 0), || panic!("the write must not be executed"));
         assert_eq!(outcome, Outcome::Failed(Failure::SessionExpired));
     }
 }

@@ -7,7 +7,7 @@ use paxos_cas::Change;
 use paxos_kv::{Command, Failure, Found, Next, Operation, Outcome, Query, Reply, SessionId};
 use paxos_messages::Bytes;
 
-use crate::once::Answers;
+use crate::once::{Answers, Room};
 
 /// The key of a register.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -70,9 +70,10 @@ impl Wishes {
     /// only one of the results.
     pub(crate) fn run(&self, before: Option<&State>) -> (Option<State>, Vec<Reply>) {
         let mut state = before.cloned().unwrap_or_default();
+        let mut room = state.answers.room(self.room);
         let answer = |wish: &Wish| match wish {
             Wish::Read => Reply::Found(Found::Value(state.value.clone())),
-            Wish::Execute(command) => Reply::Done(state.execute(&command.borrowed(), self.room)),
+            Wish::Execute(command) => Reply::Done(state.execute(&command.borrowed(), &mut room)),
             Wish::Range(_) => Reply::Failed(Failure::NoRanges),
         };
         let replies = self.wishes.iter().map(answer).collect();
@@ -91,7 +92,7 @@ impl Change for Wishes {
 }
 
 impl State {
-    pub(crate) fn execute(&mut self, command: &Command<&[u8]>, room: usize) -> Outcome {
+    pub(crate) fn execute(&mut self, command: &Command<&[u8]>, room: &mut Room) -> Outcome {
         let (session, sequence, acknowledged, operation) = match command {
             Command::Do { session, sequence, acknowledged, operation } => (session, sequence, acknowledged, operation),
             Command::Open { .. } => {

@@ -115,6 +115,9 @@ impl<P: Observed + Clone + Hash> World<P> {
 
     /// The same as [`newly_violated`](Self::newly_violated), but returns all violated invariants.
     pub(crate) fn all_newly_violated(&mut self, invariants: &[Invariant]) -> impl Iterator<Item = Invariant> {
+        if let Some(slots) = self.unchecked.filter(|slots| self.history.is_crowded(*slots)) {
+            Arc::make_mut(&mut self.history).thin_out(slots, &self.setting.quorums);
+        }
         let (part, quorums) = (self.history.part_of(self.unchecked.take()), &self.setting.quorums);
         invariants.iter().copied().filter(move |invariant| !invariant.holds_for(&part, quorums))
     }
@@ -240,7 +243,8 @@ impl<P: Observed + Clone + Hash> World<P> {
         }
         for (index, packet) in self.network.iter().enumerate() {
             let repeated = index > 0 && self.network[index - 1] == *packet;
-            if repeated || !self.arrives(packet) {
+            let ignores = |node: &Arc<Node<P>>| node.id == packet.to && node.process.ignores(&packet.message);
+            if repeated || !self.arrives(packet) || self.nodes.iter().any(ignores) {
                 continue;
             }
             choices.push(Choice::Deliver(index));
@@ -344,10 +348,19 @@ impl<P: Observed> Clone for World<P> {
     /// Use this to create many copies of one world, one after the other. It keeps the shared parts and the allocated
     /// memory.
     fn clone_from(&mut self, source: &Self) {
-        self.setting.clone_from(&source.setting);
-        self.nodes.clone_from(&source.nodes);
+        // Most parts are already shared. To count them again would make the threads of a search wait for each other.
+        fn share<T>(part: &mut Arc<T>, source: &Arc<T>) {
+            if !Arc::ptr_eq(part, source) {
+                *part = Arc::clone(source);
+            }
+        }
+        share(&mut self.setting, &source.setting);
+        if self.nodes.len() != source.nodes.len() {
+            self.nodes.clone_from(&source.nodes);
+        }
+        self.nodes.iter_mut().zip(&source.nodes).for_each(|(node, source)| share(node, source));
         self.network.clone_from(&source.network);
-        self.history.clone_from(&source.history);
+        share(&mut self.history, &source.history);
         (self.spent, self.flying, self.unchecked) = (source.spent, source.flying, source.unchecked);
     }
 }

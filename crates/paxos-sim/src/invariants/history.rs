@@ -125,6 +125,42 @@ impl<V: Value> History<V> {
         HistoryPart { history: self, proposals, votes, learned, range: Some(range) }
     }
 
+    /// Whether one of these slots has so many ballots that [`thin_out`](Self::thin_out) is worth its time.
+    pub(crate) fn is_crowded(&self, range: (Slot, Slot)) -> bool {
+        let is_crowded = |window: &[(Slot, Ballot, V)]| window[0].0 == window[2 * BALLOTS].0;
+        2 * BALLOTS < self.proposals.len()
+            && slots(&self.proposals, range, |(slot, ..)| *slot).windows(2 * BALLOTS + 1).any(is_crowded)
+    }
+
+    /// Forgets old ballots of these slots that only repeat a value. Otherwise each ballot would make the check of its
+    /// slot longer. Each read of a CASPaxos register is such a ballot.
+    ///
+    /// What is left violates the same invariants, except `OneValuePerBallot` in a forgotten ballot. A second value there is
+    /// found only if a lower ballot has chosen another one.
+    pub(crate) fn thin_out(&mut self, range: (Slot, Slot), quorums: &Quorums) {
+        let mut repeated = Vec::new();
+        for votes in slots(&self.votes, range, |(slot, ..)| *slot).chunk_by(|one, next| one.0 == next.0) {
+            let (old, recent) = votes.split_at(votes.len().saturating_sub(BALLOTS));
+            let mut old = old.iter().skip_while(|(slot, vote, by)| !self.is_quorum(*slot, vote.ballot, *by, quorums));
+            let Some((slot, chosen, _)) = old.next() else { continue };
+            // The last vote of each acceptor stays, because it must be on its disk after a restart.
+            let later = recent.iter().fold(NodeSet::EMPTY, |all, (.., by)| all.union(*by));
+            let repeats = old.filter(|(_, vote, by)| chosen.ballot < vote.ballot && by.is_subset(later));
+            repeated.extend(
+                repeats.filter(|(_, vote, _)| vote.value == chosen.value).map(|(_, vote, _)| (*slot, vote.clone())),
+            );
+        }
+        for (slot, vote) in repeated {
+            self.votes.remove(|(at, cast, _)| (at, cast).cmp(&(&slot, &vote)));
+        }
+        // Of several proposals with the same value, the highest one shows every violation.
+        let proposals = slots(&self.proposals, range, |(slot, ..)| *slot).windows(BALLOTS + 1);
+        let repeated = proposals.filter(|next| next[0].0 == next[BALLOTS].0 && next[0].2 == next[1].2);
+        for proposal in repeated.map(|next| next[0].clone()).collect::<Vec<_>>() {
+            self.proposals.remove(|other| other.cmp(&proposal));
+        }
+    }
+
     pub(crate) fn want(&mut self, value: V) {
         self.wanted.insert(value);
     }
@@ -293,6 +329,9 @@ impl<V: Value> History<V> {
         }
     }
 }
+
+/// The number of the last ballots of a slot that a history always keeps.
+const BALLOTS: usize = 32;
 
 /// The part of a history that concerns some slots.
 pub(crate) struct HistoryPart<'a, V> {

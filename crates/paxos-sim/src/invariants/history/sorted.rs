@@ -2,6 +2,7 @@
 //! items of a history.
 
 use std::{
+    cmp::Ordering,
     hash::{Hash, Hasher},
     ops::Deref,
 };
@@ -39,6 +40,13 @@ impl<T: Ord + Hash> Sorted<T> {
         let position = self.items.partition_point(|item| item < first);
         self.items.extend(items);
         self.items[position..].sort(); // merges two sorted parts
+    }
+
+    /// Removes the item that `compare` finds, as in a binary search.
+    pub(crate) fn remove(&mut self, compare: impl Fn(&T) -> Ordering) {
+        if let Ok(position) = self.items.binary_search_by(compare) {
+            self.sum = self.sum.wrapping_sub(fingerprint(&self.items.remove(position)));
+        }
     }
 
     /// Removes all items for which `keep` returns false.
