@@ -338,6 +338,10 @@ impl<S: Hosted> Process for Member<S> {
     fn bulk(message: &Message) -> Option<BulkId> {
         if let Message::Log(message) = message { Replica::<Batch>::bulk(message) } else { None }
     }
+
+    fn awaited(&self, timer: Timer) -> Option<NodeId> {
+        self.service.awaited(timer)
+    }
 }
 
 impl Call {

@@ -87,8 +87,9 @@ impl Generator {
     }
 
     fn value(&self, number: u64) -> String {
-        let mut value = format!("{number}{END}");
-        value.extend((value.len()..self.value_size).map(|_| END));
+        let number = number.to_string();
+        let mut value = END.encode_utf8(&mut [0; 4]).repeat(self.value_size.max(number.len() + 1));
+        value.replace_range(..number.len(), &number);
         value
     }
 }

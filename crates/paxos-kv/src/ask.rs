@@ -4,7 +4,7 @@ use alloc::{boxed::Box, string::String};
 use core::fmt;
 
 use paxos_members::{Members, Objection, Report};
-use paxos_messages::{Ballot, Slot, multi::Entry};
+use paxos_messages::{Ballot, Slot, multi::Entry, multi::Refusal};
 use paxos_process::NodeId;
 
 use crate::{Batch, Command, Failure, Found, Inspection, Outcome, Query, Status};
@@ -181,6 +181,15 @@ impl fmt::Display for Output {
             Self::Leads { ballot } => write!(f, "leads in {ballot}"),
             Self::Follows { leader: Some(leader) } => write!(f, "follows {leader}"),
             Self::Follows { leader: None } => f.write_str("knows no leader"),
+        }
+    }
+}
+
+impl From<Refusal> for Reply {
+    fn from(why: Refusal) -> Self {
+        match why {
+            Refusal::NotLeader(leader) => Self::NotLeader { leader },
+            Refusal::Busy => Self::Busy,
         }
     }
 }

@@ -15,13 +15,14 @@
 mod members;
 mod node_part;
 mod snapshots;
+mod together;
 
 use alloc::vec::Vec;
 
 use paxos_members::{Function, Report};
 use paxos_messages::{
     Ballot, Slot,
-    multi::{self, Entry, Heartbeat, Refusal, Timer},
+    multi::{self, Entry, Heartbeat, Timer},
 };
 use paxos_process::{BulkId, Effects, EffectsOf, Event, EventOf, NodeId, Process};
 
@@ -356,6 +357,10 @@ impl<R: Log, S: State> Process for Service<R, S> {
         self.drive(event, out);
     }
 
+    fn step_all(&mut self, events: impl IntoIterator<Item = EventOf<Self>>, out: &mut EffectsOf<Self>) {
+        self.step_together(events, out);
+    }
+
     fn replay(&mut self, record: R::Record) {
         self.replica.replay(record);
     }
@@ -367,20 +372,15 @@ impl<R: Log, S: State> Process for Service<R, S> {
     fn bulk(message: &R::Message) -> Option<BulkId> {
         R::bulk(message)
     }
+
+    fn awaited(&self, timer: S::Timer) -> Option<NodeId> {
+        self.replica.awaited(timer.try_into().ok()?)
+    }
 }
 
 fn answer_all<M, R, T>(tokens: impl IntoIterator<Item = u64>, reply: &Reply, out: &mut Effects<M, R, T, Output>) {
     let clients = tokens.into_iter().filter(|token| *token != OWN);
     out.outputs.extend(clients.map(|token| Output::Answer { token, reply: reply.clone() }));
-}
-
-impl From<Refusal> for Reply {
-    fn from(why: Refusal) -> Self {
-        match why {
-            Refusal::NotLeader(leader) => Self::NotLeader { leader },
-            Refusal::Busy => Self::Busy,
-        }
-    }
 }
 
 /// Instead of the token of a client: the part of this node has proposed the command.

@@ -7,7 +7,7 @@ use paxos_messages::{Bytes, multi};
 
 use crate::{
     Failure, Found, MAX_KEY, MAX_PAGE, MAX_PAGE_BYTES, MAX_STORE, MAX_VALUE, Next, Operation, Outcome, Page, Query,
-    State,
+    State, Written,
     hash::Fold,
     map::Map,
     wire::{Reader, put_bytes, put_key},
@@ -47,6 +47,12 @@ impl Store {
         }
         if let Operation::Read(query) = operation {
             return self.read(query).map_or_else(Outcome::Failed, Outcome::Found);
+        }
+        if let Operation::Put { key, value } = *operation {
+            // The most common write needs no former value, so one search for its key is enough.
+            let keys = self.entries.len();
+            self.put(key, value.into());
+            return Outcome::Wrote(Written::Put { existed: keys == self.entries.len() });
         }
         let key = operation.key();
         let (outcome, next) = operation.on(key.and_then(|key| self.get(key)));

@@ -101,6 +101,15 @@ impl Detector {
         self.leader.filter(|leader| *leader != self.id)
     }
 
+    // ANCHOR: awaited
+    /// The leader, if `timer` measures its silence: see [`Process::awaited`](paxos_process::Process::awaited). With leases,
+    /// the timers must keep their lengths, because the leader may still run and answer reads.
+    #[must_use]
+    pub fn awaited(&self, timer: Timer) -> Option<NodeId> {
+        self.other_leader().filter(|_| !self.leased && matches!(timer, Timer::Election | Timer::Suspicion))
+    }
+    // ANCHOR_END: awaited
+
     // ANCHOR: suspicion
     /// Whether this node would help to elect another leader. A leader would not, and a follower would not for the
     /// shortest election timeout after each message from its leader (Ongaro's dissertation, 2014, §4.2.3 and §9.6).

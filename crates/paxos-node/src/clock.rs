@@ -11,7 +11,7 @@ use std::{
 };
 
 use chacha20::{ChaCha8Rng, rand_core::SeedableRng};
-use paxos_process::{TimerOp, Value};
+use paxos_process::{NodeId, Silence, TimerOp, Value};
 use rand::RngExt;
 
 /// The length of each timer, as a range for a random choice. This is a function and not a map, so that no timer can be
@@ -23,13 +23,17 @@ pub struct Clock<T> {
     durations: Durations<T>,
     rng: ChaCha8Rng,
     deadlines: BTreeMap<T, Instant>,
+    silence: Silence,
+    /// The origin of the times in `silence`.
+    origin: Option<Instant>,
 }
 
 impl<T: Value + Copy> Clock<T> {
     /// Creates a clock without running timers. The same `seed` and the same calls always give the same durations.
     #[must_use]
     pub fn new(seed: u64, durations: Durations<T>) -> Self {
-        Self { durations, rng: ChaCha8Rng::seed_from_u64(seed), deadlines: BTreeMap::new() }
+        let rng = ChaCha8Rng::seed_from_u64(seed);
+        Self { durations, rng, deadlines: BTreeMap::new(), silence: Silence::default(), origin: None }
     }
 
     /// Sets or cancels a timer. If a timer is already set, setting it again restarts it. Cancelling a timer that is not
@@ -39,14 +43,31 @@ impl<T: Value + Copy> Clock<T> {
     ///
     /// If the range of the timer is empty.
     pub fn apply(&mut self, operation: TimerOp<T>, now: Instant) {
+        self.apply_awaiting(operation, |_| None, now);
+    }
+
+    /// The same as [`apply`](Self::apply), but a timer is longer if the node that it waits for is slow. `awaited` is
+    /// [`Process::awaited`](paxos_process::Process::awaited).
+    pub fn apply_awaiting(&mut self, operation: TimerOp<T>, awaited: impl Fn(T) -> Option<NodeId>, now: Instant) {
         match operation {
             TimerOp::Set(timer) => {
-                let length = self.rng.random_range((self.durations)(timer));
-                self.deadlines.insert(timer, now + length);
+                let mut length = (self.durations)(timer);
+                if let Some(node) = awaited(timer) {
+                    length = self.silence.length(node, now - *self.origin.get_or_insert(now), length);
+                }
+                self.deadlines.insert(timer, now + self.rng.random_range(length));
             }
             TimerOp::Cancel(timer) => {
                 self.deadlines.remove(&timer);
             }
+        }
+    }
+
+    /// The connection of `node` was closed, so the timers that wait for it fire soon.
+    pub fn hurry(&mut self, node: NodeId, awaited: impl Fn(T) -> Option<NodeId>, now: Instant) {
+        for (timer, deadline) in self.deadlines.iter_mut().filter(|(timer, _)| awaited(**timer) == Some(node)) {
+            let length = self.rng.random_range(Silence::hurried(&(self.durations)(*timer)));
+            *deadline = (now + length).min(*deadline);
         }
     }
 
@@ -102,6 +123,18 @@ mod tests {
         clock.apply(TimerOp::Cancel('a'), start + 14 * MS);
         clock.apply(TimerOp::Cancel('b'), start + 14 * MS);
         assert_eq!((clock.pop_due(start + 99 * MS), clock.next_deadline()), (None, None));
+    }
+
+    #[test]
+    fn only_timers_that_wait_for_a_node_follow_its_silence_and_its_connection() {
+        let (mut clock, start, awaited) = (clock(0), Instant::now(), |timer| (timer == 'a').then_some(NodeId(1)));
+        for (timer, at) in [('a', 0), ('b', 0), ('a', 9), ('b', 9)] {
+            clock.apply_awaiting(TimerOp::Set(timer), awaited, start + at * MS);
+        }
+        clock.hurry(NodeId(2), awaited, start + 10 * MS);
+        assert_eq!(clock.deadlines, [('a', start + 36 * MS), ('b', start + 29 * MS)].into());
+        clock.hurry(NodeId(1), awaited, start + 10 * MS);
+        assert_eq!(clock.deadlines, [('a', start + 10 * MS), ('b', start + 29 * MS)].into());
     }
 
     #[test]

@@ -40,6 +40,9 @@ pub fn drive<P: Process, D: Disk<P::Record>, A: Answers<P>>(
     let mut around = Around { id, disk, net, local, observer, next: Vec::new(), timers: Vec::new(), unsynced: None };
     loop {
         batch.iter().for_each(|event| around.observer.stepping(event));
+        if around.observer.is_replayed() {
+            batch.drain(..).for_each(|event| process.step(event, &mut out));
+        }
         turn(process, batch.drain(..), &mut out, &mut around)?;
         if around.observer.stepped(process) {
             around.disk.raise_version()?;
@@ -49,19 +52,20 @@ pub fn drive<P: Process, D: Disk<P::Record>, A: Answers<P>>(
         if around.disk.wants_snapshot() {
             around.local.snapshot(&mut batch);
         }
-        around.local.timers(&mut around.timers);
+        around.local.timers(&mut around.timers, process);
 
         if around.local.is_stopping() {
             return around.sync(); // also sync the records that no vote waits for
         }
-        around.local.take(&mut batch);
         if batch.is_empty() {
-            // The loop is idle. A sync that no vote needs would delay the next request, so it waits for a quiet moment.
+            // A sync that no vote needs would delay the next request, so it waits for a quiet moment.
             let quiet = around.unsynced.map(|since: Instant| QUIET.saturating_sub(since.elapsed()));
             around.local.wait(&mut batch, quiet);
             if batch.is_empty() {
                 around.sync()?;
             }
+        } else {
+            around.local.take(&mut batch);
         }
     }
 }
@@ -93,17 +97,22 @@ where
     type Error = D::Error;
 
     fn send(&mut self, messages: &mut Vec<Outgoing<P::Message>>) {
+        let mut has_sent = false;
         for Outgoing { to, message } in messages.drain(..) {
             self.observer.sending(to, &message);
             let others = to.without(self.id);
             if !others.is_empty() {
                 pass::<P>(others, &message, self.net);
+                has_sent = true;
             }
             if to.contains(self.id) {
                 self.next.push(Event::Receive { from: self.id, message });
             }
         }
         self.net.flush();
+        if has_sent {
+            self.local.write();
+        }
     }
 
     fn deliver(&mut self, outputs: &mut Vec<P::Output>) {

@@ -35,8 +35,7 @@ pub trait Disk<R> {
     /// Whether the log is so long that it should be replaced by a checkpoint.
     fn is_long(&self) -> bool;
 
-    /// Whether the application should make a snapshot now, so that a checkpoint is shorter. The disk needs this when it
-    /// is nearly full. The default is false.
+    /// Whether the application should make a snapshot now, so that a checkpoint is shorter. The default is false.
     fn wants_snapshot(&mut self) -> bool {
         false
     }
@@ -124,6 +123,11 @@ pub trait Outbox<M> {
 
 /// Observes everything that a process does, without changing it. The default of each method does nothing.
 pub trait Observer<P: Process> {
+    /// Whether the events will be replayed with [`Process::step`]. The process then gets them in the same way, because
+    /// [`Process::step_all`] can send other messages. The default is false.
+    fn is_replayed(&self) -> bool {
+        false
+    }
     /// The process will now handle this event.
     fn stepping(&mut self, event: &EventOf<P>) {
         let _ = event;

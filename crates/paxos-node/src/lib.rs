@@ -24,6 +24,7 @@
 //! - `local` combines the inputs of the process, its timers ([`Clock`]) and the requests that wait for an answer.
 //! - `clients` has both sides of a client's connection. On the node, it passes requests to the process and returns the
 //!   answers.
+//! - `network` runs the connections on the thread of the process.
 //! - `listen` accepts the connections of peers and clients.
 //! - `link` has the handshake and the frames of all connections, and the messages for other nodes.
 //! - `leases` limits the leases of a leader by the settings of all nodes.
@@ -172,6 +173,8 @@ mod local;
 mod clock;
 
 mod clients;
+
+mod network;
 
 mod listen;
 

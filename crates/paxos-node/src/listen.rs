@@ -32,7 +32,7 @@ use tracing::{debug, info, warn};
 
 use crate::{
     Answers, Postbox,
-    clients::{TimeLimits, serve},
+    clients::{Input, TimeLimits, serve},
     link::{Channel, Fields, HEARTBEAT, Hello, Outbound, Own, ReadError, Role},
 };
 
@@ -248,12 +248,14 @@ where
                 inbound.read_from(&mut reader).await?;
             }
         };
-        select! {
+        let end = select! {
             end = receiving => end,
             end = heartbeats => end,
-            _ = replaced => Ok(()),
-            () = self.own.parted(peer) => Ok(()),
-        }
+            _ = replaced => return Ok(()),
+            () = self.own.parted(peer) => return Ok(()),
+        };
+        self.postbox.put_always(Input::Closed { from: peer });
+        end
     }
 }
 

@@ -6,11 +6,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_process::{Event, EventOf, Process, TimerOp};
+use paxos_process::{Event, EventOf, NodeSet, Process, TimerOp};
+use tokio::time::timeout;
 
 use crate::{
     Answers, Clock, Inbox,
     clients::{ClientRequest, Input, PendingRequests, Place, Posted},
+    network::Network,
 };
 
 /// The inbox, the timers and the waiting clients of one process.
@@ -25,6 +27,10 @@ pub struct Local<P: Process, A: Answers<P>> {
     pending: PendingRequests<A::Reply>,
     batch_limit: usize,
     stopping: bool,
+    /// The nodes whose connections were closed after their last messages in the current batch.
+    closed: NodeSet,
+    /// The connections of a [`Node`](crate::Node), which the thread of the process serves.
+    network: Option<Network>,
 }
 
 impl<P: Process, A: Answers<P>> Local<P, A> {
@@ -38,7 +44,18 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
     pub fn new(inbox: Inbox<P, A>, clock: Clock<P::Timer>, answers: A, batch_limit: usize) -> Self {
         assert!(batch_limit > 0, "a batch holds at least one event");
         let (arrived, taken, pending) = (VecDeque::new(), Vec::new(), PendingRequests::new());
-        Self { inbox, arrived, taken, clock, answers, pending, batch_limit, stopping: false }
+        let (closed, network) = (NodeSet::EMPTY, None);
+        Self { inbox, arrived, taken, clock, answers, pending, batch_limit, stopping: false, closed, network }
+    }
+
+    /// Serves `network` while the process waits for inputs.
+    pub(crate) fn serving(self, network: Network) -> Self {
+        Self { network: Some(network), ..self }
+    }
+
+    /// Lets the connections write the messages and answers that were passed to them.
+    pub(crate) fn write(&self) {
+        self.network.iter().for_each(Network::write);
     }
 
     /// Whether the process must end, because a caller has stopped it, or because no caller is left that could send an
@@ -47,12 +64,14 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         self.stopping
     }
 
-    /// Sets and cancels timers for the process.
-    pub(crate) fn timers(&mut self, operations: &mut Vec<TimerOp<P::Timer>>) {
-        if !operations.is_empty() {
-            let now = Instant::now();
-            operations.drain(..).for_each(|operation| self.clock.apply(operation, now));
+    /// Sets and cancels timers for the process, which has handled a batch.
+    pub(crate) fn timers(&mut self, operations: &mut Vec<TimerOp<P::Timer>>, process: &P) {
+        if operations.is_empty() && self.closed.is_empty() {
+            return;
         }
+        let (now, awaited) = (Instant::now(), |timer| process.awaited(timer));
+        operations.drain(..).for_each(|operation| self.clock.apply_awaiting(operation, awaited, now));
+        std::mem::take(&mut self.closed).iter().for_each(|node| self.clock.hurry(node, awaited, now));
     }
 
     /// Sends each output to the clients whose requests it answers.
@@ -61,7 +80,9 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         for output in outputs.drain(..) {
             answers.answered(output, &mut |token, reply| pending.answer(token, reply));
         }
-        pending.flush();
+        if pending.flush() {
+            self.write();
+        }
     }
 
     /// Adds the request for a snapshot to `batch`, if the process can make one.
@@ -95,12 +116,17 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
             self.taken.clear();
         }
         if self.arrived.is_empty() {
-            match limit.map_or_else(|| Ok(self.inbox.0.recv()?), |limit| self.inbox.0.recv_timeout(limit)) {
+            match self.receive(limit) {
                 Ok(posted) => self.arrived.push_back(posted),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => self.stopping = true,
             }
+        } else {
+            self.network.iter().for_each(Network::read);
         }
+        // A request that arrives after this look at the clock must wait for the next one: a lease may have ended by then.
+        let room = self.batch_limit.saturating_sub(self.arrived.len());
+        self.arrived.extend(self.inbox.0.try_iter().take(room));
         let now = Instant::now();
         if let Some(timer) = self.clock.pop_due(now) {
             batch.insert(0, Event::Timeout(timer));
@@ -108,8 +134,10 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         let more = self.clock.next_deadline().is_some_and(|deadline| deadline <= now);
         let mut waiting = VecDeque::new();
         while !self.stopping && batch.len() < self.batch_limit {
-            match self.arrived.pop_front().or_else(|| self.inbox.0.try_recv().ok()) {
-                Some(posted) if more && !matches!(posted.input, Input::Messages { .. }) => waiting.push_back(posted),
+            match self.arrived.pop_front() {
+                Some(posted) if more && !matches!(posted.input, Input::Messages { .. } | Input::Closed { .. }) => {
+                    waiting.push_back(posted)
+                }
                 Some(Posted { input, place }) => {
                     self.taken.push(place);
                     self.admit(input, batch);
@@ -123,9 +151,33 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         pending.sweep(|token| answers.forget(token));
     }
 
+    /// Waits for the next input, but not longer than `limit`.
+    fn receive(&self, limit: Option<Duration>) -> Result<Posted<P, A>, RecvTimeoutError> {
+        let inbox = &self.inbox;
+        match (&self.network, limit) {
+            (None, None) => Ok(inbox.0.recv()?),
+            (None, Some(limit)) => inbox.0.recv_timeout(limit),
+            (Some(network), Some(Duration::ZERO)) => {
+                network.read();
+                inbox.0.try_recv().map_err(|_| RecvTimeoutError::Timeout)
+            }
+            // Inputs of this program can arrive without a pause, and the connections must be read nevertheless.
+            (Some(network), _) if let Ok(posted) = inbox.0.try_recv() => {
+                network.read();
+                Ok(posted)
+            }
+            (Some(network), None) => Ok(network.serve_until(inbox.next())),
+            (Some(network), Some(limit)) => {
+                network.serve_until(async { timeout(limit, inbox.next()).await }).map_err(|_| RecvTimeoutError::Timeout)
+            }
+        }
+    }
+
     fn admit(&mut self, input: Input<P, A>, batch: &mut Vec<EventOf<P>>) {
         match input {
+            Input::Closed { from } => _ = self.closed.insert(from),
             Input::Messages { from, messages } => {
+                self.closed = self.closed.without(from);
                 batch.extend(messages.into_iter().map(|message| Event::Receive { from, message }));
             }
             Input::Requests { connection, requests } => {

@@ -1,4 +1,4 @@
-//! A node: a thread for its process, a thread for its connections, and a handle for both.
+//! A node: a thread for its process and its connections, and a handle for it.
 
 use std::{
     any::Any,
@@ -13,7 +13,7 @@ use std::{
 
 use paxos_process::{NodeId, Process};
 use serde::{Serialize, de::DeserializeOwned};
-use tokio::{runtime::Builder, sync::oneshot};
+use tokio::sync::oneshot;
 
 use tracing::{debug, warn};
 
@@ -23,6 +23,7 @@ use crate::{
     link::{Link, Own, Queues, SILENCE},
     listen::Listener,
     mailbox,
+    network::Network,
 };
 
 /// The settings of a node.
@@ -92,7 +93,7 @@ pub struct Node<P: Process, A: Answers<P>> {
     address: SocketAddr,
     handle: Handle<P, A>,
     driving: JoinHandle<Result<(), Box<dyn Error + Send + Sync>>>,
-    networking: JoinHandle<()>,
+    relief: JoinHandle<()>,
 }
 
 /// A handle for the process of a running node. You can use it from any thread.
@@ -147,7 +148,6 @@ where
         let listener = TcpListener::bind(config.listen)?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
-        let runtime = Builder::new_current_thread().enable_io().enable_time().build()?;
         let (postbox, inbox) = mailbox(INBOX);
         let (Peers { addresses, known, leases, roster: changing }, id) = (peers, config.identity.node);
         let places = config.peers.into_iter().map(|(id, at)| (id, at.into())).chain(addresses);
@@ -175,36 +175,26 @@ where
         let (delay, seed) = (config.delay, config.seed);
         let link = move |peer, address| Link { own: own.clone(), peer, address, delay, silence: SILENCE, seed };
         let links = Link::run_all(roster.clone(), queues.into_iter().collect(), link);
-        let (driving_ends, ended) = oneshot::channel::<()>();
         let stopping = postbox.clone();
-        let networking = thread::Builder::new().name(format!("{id} net")).spawn(move || {
-            runtime.block_on(async {
-                let listener = tokio::net::TcpListener::from_std(listener).expect("the runtime supports sockets");
-                tokio::spawn(stop_if_lost(known, stopping.clone()));
-                tokio::spawn(stop_if_removed(roster, id, stopping));
-                let connected = async {
-                    leases.earlier_have_ended().await;
-                    tokio::spawn(links);
-                    incoming.run(listener).await;
-                };
-                tokio::select! {
-                    () = connected => {}
-                    _ = ended => {}
-                }
-            });
-            // Dropping the runtime closes the connections. Those that are lent close when the other thread ends.
+        let (network, relief) = Network::start(format!("{id} relief"), async move {
+            let listener = tokio::net::TcpListener::from_std(listener).expect("the runtime supports sockets");
+            tokio::spawn(stop_if_lost(known, stopping.clone()));
+            tokio::spawn(stop_if_removed(roster, id, stopping));
+            leases.earlier_have_ended().await;
+            tokio::spawn(links);
+            incoming.run(listener).await;
         })?;
 
         stats.lock().log_bytes = disk.len_bytes();
         let measured = stats.measure(disk);
         let clock = Clock::new(config.seed, config.durations);
-        let mut local = Local::new(inbox, clock, config.answers, BATCH);
+        let local = Local::new(inbox, clock, config.answers, BATCH).serving(network);
         let driving = thread::Builder::new().name(format!("{id} drive")).spawn(move || {
-            let _driving_ends = driving_ends; // also dropped by a panic: this closes the connections
-            let mut disk = measured;
+            // Also a panic drops `local`, which closes the connections.
+            let (mut local, mut disk) = (local, measured);
             drive(id, &mut process, recovered, &mut disk, &mut net, &mut local, &mut observer).map_err(Into::into)
         })?;
-        Ok(Self { address, handle: Handle { postbox, stats }, driving, networking })
+        Ok(Self { address, handle: Handle { postbox, stats }, driving, relief })
     }
 }
 
@@ -229,9 +219,7 @@ impl<P: Process, A: Answers<P>> Node<P, A> {
     /// If the disk has failed, or if the process has panicked.
     pub fn join(self) -> Result<(), NodeError> {
         drop(self.handle);
-        let driven = self.driving.join();
-        let networked = self.networking.join();
-        match (driven, networked) {
+        match (self.driving.join(), self.relief.join()) {
             (Ok(Ok(())), Ok(())) => Ok(()),
             (Ok(Err(error)), _) => Err(NodeError::Disk(error)),
             (Err(panic), _) | (_, Err(panic)) => Err(NodeError::Panicked(message_of(&*panic))),

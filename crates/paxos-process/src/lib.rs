@@ -101,6 +101,7 @@ extern crate alloc;
 mod backlog;
 mod effects;
 mod node;
+mod silence;
 mod turn;
 
 use alloc::vec::Vec;
@@ -109,6 +110,7 @@ use core::{fmt::Debug, hash::Hash, iter::Empty, time::Duration};
 pub use backlog::{Backlog, BulkId, Waiting};
 pub use effects::{Effects, Outgoing, TimerOp};
 pub use node::{NodeId, NodeIdOutOfRange, NodeSet, NodeSetIter};
+pub use silence::Silence;
 pub use turn::{Environment, turn};
 
 /// Plain data, such as messages and the values of an application. Implemented for all types that have these traits.
@@ -189,6 +191,14 @@ pub trait Process {
         Self: Sized,
     {
         let _ = message;
+        None
+    }
+
+    /// The node for whose messages `timer` waits now, such as the leader. The process sets this timer again at each sign of
+    /// life of that node. A driver may then make the timer shorter or longer: see [`Silence`]. So never name a node for a timer
+    /// on whose length safety depends. By default, no timer waits for a node.
+    fn awaited(&self, timer: Self::Timer) -> Option<NodeId> {
+        let _ = timer;
         None
     }
 }

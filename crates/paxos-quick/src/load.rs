@@ -6,9 +6,10 @@
 //! its place, because the format of a history requires this.
 
 use std::{
-    io,
+    io, mem,
+    pin::{Pin, pin},
     sync::{
-        Arc,
+        Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     thread::{self, JoinHandle},
@@ -19,7 +20,7 @@ use anyhow::Context;
 use hdrhistogram::Histogram;
 use paxos_judge::{Action, Call};
 use paxos_kv::client::{Client, Config, Error};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, futures::Notified};
 
 mod work;
 
@@ -58,6 +59,7 @@ struct Shared {
     clients: AtomicU64,
     /// The time of the last acknowledged write, in nanoseconds since the start.
     acknowledged: AtomicU64,
+    seen: Mutex<Seen>,
 }
 
 /// An operation that has ended. Times are nanoseconds since the start of the history.
@@ -105,6 +107,7 @@ impl Load {
             cancelled: Notify::new(),
             done: AtomicU64::new(0),
             acknowledged: AtomicU64::new(0),
+            seen: Mutex::default(),
         });
         let clients = Arc::clone(&shared);
         let running = thread::Builder::new().name("clients".into()).spawn(move || {
@@ -112,14 +115,12 @@ impl Load {
                 let started = Instant::now();
                 let plan = &clients.plan;
                 let shared: Vec<_> = (0..plan.connections.max(1)).map(|_| Client::new(plan.config.clone())).collect();
-                let mut seen = Seen::default();
                 let handles = shared.iter().cycle().take(usize::try_from(plan.clients)?).cloned();
                 let all: Vec<_> = handles.map(|client| tokio::spawn(Arc::clone(&clients).run(client))).collect();
                 for client in all {
-                    seen.add(client.await.context("a client has panicked")?);
+                    client.await.context("a client has panicked")?;
                 }
-                seen.took = started.elapsed();
-                Ok(seen)
+                Ok(Seen { took: started.elapsed(), ..mem::take(&mut clients.seen()) })
             })
         })?;
         Ok(Self { shared, running })
@@ -178,28 +179,31 @@ impl Shared {
 
     /// Runs a client as long as there are operations. After an unknown outcome, the next operation has a new client in
     /// the history.
-    async fn run(self: Arc<Self>, client: Client) -> Seen {
-        let (mut seen, mut name) = (Seen::default(), self.next_name());
-        while let Some(done) = self.execute(&client, name).await {
+    async fn run(self: Arc<Self>, client: Client) {
+        // Create this before the first check of `stop`. Otherwise, a cancellation between the check and the wait would have
+        // no effect.
+        let (mut cancelled, mut name) = (pin!(self.cancelled.notified()), self.next_name());
+        while let Some(done) = self.execute(&client, name, cancelled.as_mut()).await {
             if matches!(done.result, Err(Error::Unknown(_))) {
                 name = self.next_name();
             }
-            seen.count(done, self.plan.history);
+            self.seen().count(done, self.plan.history);
         }
-        seen
+    }
+
+    fn seen(&self) -> MutexGuard<'_, Seen> {
+        self.seen.lock().expect("the lock is never poisoned")
     }
 
     /// Executes the next operation. Returns `None` if there are no more operations, or if the clients were stopped.
-    async fn execute(&self, client: &Client, name: u64) -> Option<Done> {
-        // Create this before the check of `stop`. Otherwise, a cancellation between the check and the wait would have
-        // no effect.
-        let cancelled = self.cancelled.notified();
+    async fn execute(&self, client: &Client, name: u64, cancelled: Pin<&mut Notified<'_>>) -> Option<Done> {
         if self.stop.load(Relaxed) {
             return None;
         }
         let step = self.plan.work.next()?;
         let invoke = self.now();
         let result = tokio::select! {
+            biased;
             result = step.execute(client) => result,
             () = cancelled => Err(Error::Unknown("interrupted".into())),
         };

@@ -377,4 +377,8 @@ impl<V: Value> Process for Replica<V> {
     fn bulk(message: &Message<V>) -> Option<BulkId> {
         message.bulk()
     }
+
+    fn awaited(&self, timer: Timer) -> Option<NodeId> {
+        self.detector.awaited(timer)
+    }
 }

@@ -102,6 +102,10 @@ where
     P: Observed<Message: Display + Serialize, Record: Display, Timer: Display, Request: Display, Output: Display>,
     O: Observer<P>,
 {
+    fn is_replayed(&self) -> bool {
+        self.recorder.is_some()
+    }
+
     fn stepping(&mut self, event: &EventOf<P>) {
         self.record(|recorder, node| recorder.input::<P>(node, event));
         self.then.stepping(event);

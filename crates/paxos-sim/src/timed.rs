@@ -76,6 +76,12 @@ pub trait System {
         self.clock(timer)
     }
 
+    /// Whether timers become longer if the node that they wait for is slow, as on a real node: see
+    /// [`Silence`](paxos_process::Silence). Without this, a run has more elections.
+    fn measures_delays(&self) -> bool {
+        false
+    }
+
     /// The requests for the run of this seed.
     fn load(&self, seed: u64) -> Self::Load;
 

@@ -189,6 +189,19 @@ impl LogFile {
         self.file.sync_data()
     }
 
+    /// Frees the blocks of a log that was replaced, a few at a time. On many disks, all syncs wait while blocks are freed, about
+    /// a millisecond for each megabyte. A file that still has a name, such as a hard link in a backup, is only closed.
+    pub(crate) fn free_slowly(self) {
+        #[cfg(unix)]
+        if self.file.metadata().is_ok_and(|file| std::os::unix::fs::MetadataExt::nlink(&file) == 0) {
+            for pieces in (1..self.bytes / FREED).rev() {
+                let start = std::time::Instant::now();
+                _ = self.file.set_len(pieces * FREED); // closing the file frees the rest
+                std::thread::sleep(8 * start.elapsed());
+            }
+        }
+    }
+
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.file.write_all(bytes)?;
         self.bytes += bytes.len() as u64;
@@ -203,6 +216,9 @@ const FIRST_SEQUENCE: u64 = 1;
 /// A new log is written in pieces of about this size, in bytes.
 const CHUNK: usize = 1 << 16;
 /// A new log is synced when about this many of its bytes wait for a sync.
-const SYNC_EVERY: usize = 2 << 20;
+const SYNC_EVERY: usize = 512 << 10;
+/// An old log is freed in pieces of this size, in bytes.
+#[cfg(unix)]
+const FREED: u64 = 256 << 10;
 /// A new log leaves this many bytes of the disk to the current logs: see [`NewLog::reserve`].
 pub const LEFT_FREE: u64 = 4 << 20;

@@ -202,9 +202,11 @@ impl Wal {
         assert!(self.log.next_sequence <= new.log.next_sequence, "sequence numbers only grow");
         self.directory.put_new_log_in_place()?;
         let old = mem::replace(&mut self.log, new.log);
-        // The old file has no name any more, so closing it frees its blocks. For a large file, this takes longer than a
-        // write may wait. If no thread can be started, the file is closed here.
-        let _ = thread::Builder::new().name("old log".into()).spawn(move || drop(old));
+        // To free a large file takes longer than a write may wait. If no thread can be started, the file is closed here.
+        let has_time = self.free_space().is_some_and(|free| 8 * old.bytes < free);
+        let _ = thread::Builder::new()
+            .name("old log".into())
+            .spawn(move || if has_time { old.free_slowly() } else { drop(old) });
         self.group.clear();
         self.note()?;
         self.poisoned = false;

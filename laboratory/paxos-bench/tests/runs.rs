@@ -53,9 +53,12 @@ fn a_crash_delays_operations_but_loses_none() {
             let (from, until) = outcome.measured;
             answers.retain(|at| (from..until).contains(at));
             let longest = answers.windows(2).map(|pair| pair[1] - pair[0]).max().expect("answers");
-            // If the protocol has a leader, clients wait until an election timer fires.
-            let least = if contender(name).expect("a contender").protocol.has_leader() { 50 * MILLISECOND } else { 0 };
-            assert!((least..2 * SECOND).contains(&longest), "{name}, seed {seed}: {longest}");
+            assert!(longest < 2 * SECOND, "{name}, seed {seed}: {longest}");
+            let has_leader = contender(name).expect("a contender").protocol.has_leader();
+            assert!(
+                !has_leader || outcome.did.leaderless.is_some_and(|time| 0 < time),
+                "{name}, seed {seed}: no election"
+            );
             assert!(outcome.measured_operations().all(|operation| operation.answered.is_some()), "{name}, seed {seed}");
         });
     }

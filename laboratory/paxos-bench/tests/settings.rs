@@ -129,8 +129,8 @@ fn throughput_latency_and_messages_are_those_of_a_longer_run() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
-/// After a crash, no node is elected before the shortest timeout. An election needs one timeout, or two or three after split
-/// votes.
+/// With leases, no node is elected before the shortest timeout. Without them, the closed connections start an election, which
+/// needs two round trips. Split votes can cost two or three timeouts.
 #[test]
 fn the_outage_after_a_crash_follows_from_the_election_timeout() {
     let mut wrong = Vec::new();
@@ -143,7 +143,8 @@ fn the_outage_after_a_crash_follows_from_the_election_timeout() {
         let [gap, leaderless] = ["gap", "leaderless"].map(|of| estimate(&measured, of).value);
         println!("{gap:6.0} ms without an answer, {leaderless:6.0} ms without a leader: {name}");
         let on_the_way = timing.heartbeat + 2 * measured.cell.setting.network.longest();
-        let possible = in_ms(timing.election.0 - on_the_way)..in_ms(3 * timing.election.1);
+        let least = if name.contains("leased") { timing.election.0 - on_the_way } else { 1 };
+        let possible = in_ms(least)..in_ms(3 * timing.election.1);
         if !possible.contains(&gap) || !possible.contains(&leaderless) {
             wrong.push(format!("{name}: {gap} and {leaderless} ms, expected {possible:?}"));
         }

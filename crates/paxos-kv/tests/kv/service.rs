@@ -309,3 +309,14 @@ fn two_clients_never_get_the_same_session() {
     let [(1, Reply::Done(Outcome::Opened(session)))] = node.answers()[..] else { panic!("expected one answer") };
     assert_eq!(session.0, 3, "session 1 was open before, and session 2 belongs to the other client");
 }
+
+#[test]
+fn commands_that_arrive_together_share_a_batch() {
+    use paxos_process::{Event, Process as _};
+
+    let mut node = TestNode::leading(Options::default());
+    let commands = [1, 2, 3].map(|nonce| Command::Open { nonce });
+    let asks = commands.clone().map(|command| Event::Request(paxos_kv::Request::client(0, Ask::Execute(command))));
+    node.service.step_all(asks, &mut node.out);
+    assert_eq!(node.proposed(), [Batch::of(&commands)]);
+}

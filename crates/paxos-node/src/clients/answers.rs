@@ -28,8 +28,8 @@ pub trait Answers<P: Process> {
     /// Translates a client request with this token into a request of the process.
     fn ask(&mut self, token: u64, ask: Self::Ask) -> P::Request;
 
-    /// The request with which the process makes a snapshot of its application, if it can do so. The node sends it when
-    /// its disk is nearly full, because a new snapshot makes the log shorter. The default is `None`.
+    /// The request with which the process makes a snapshot of its application, if it can do so. The node sends it before
+    /// it replaces its log, because a new snapshot makes the log shorter. The default is `None`.
     fn snapshot(&self) -> Option<P::Request> {
         None
     }

@@ -10,7 +10,7 @@ use std::sync::{
 };
 
 use paxos_process::{NodeId, Process};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::{answers::Answers, batch::AnswerBatch, limit::AskError, pending::ClientRequest};
 
@@ -22,6 +22,8 @@ pub(crate) enum Input<P: Process, A: Answers<P>> {
         from: NodeId,
         messages: Vec<P::Message>,
     },
+    /// The connection of another node was closed, perhaps because this node has crashed.
+    Closed { from: NodeId },
     /// A client or an operator has connected. Its answers are sent to `answers`.
     Connected { connection: u64, is_operator: bool, answers: mpsc::UnboundedSender<AnswerBatch<A::Reply>> },
     /// Requests of a connected client.
@@ -39,7 +41,11 @@ pub(crate) enum Input<P: Process, A: Answers<P>> {
 #[must_use]
 pub fn mailbox<P: Process, A: Answers<P>>(bytes: usize) -> (Postbox<P, A>, Inbox<P, A>) {
     let (sender, receiver) = channel();
-    (Postbox { sender, size: Arc::default(), room: bytes }, Inbox(receiver))
+    let is_filled = Arc::new(Notify::new());
+    (
+        Postbox { sender, is_filled: Arc::clone(&is_filled), size: Arc::default(), room: bytes },
+        Inbox(receiver, is_filled),
+    )
 }
 
 /// The size of all inputs that wait.
@@ -72,6 +78,7 @@ impl Drop for Place {
 /// The writing end of a mailbox. You can use it from any thread, and clone it.
 pub struct Postbox<P: Process, A: Answers<P>> {
     sender: Sender<Posted<P, A>>,
+    is_filled: Arc<Notify>,
     size: Arc<Size>,
     room: usize,
 }
@@ -138,15 +145,29 @@ impl<P: Process, A: Answers<P>> Postbox<P, A> {
         self.size.count.fetch_add(count, Relaxed);
         let place = Place { size: Arc::clone(&self.size), bytes, count };
         let _ = self.sender.send(Posted { input: input(), place }); // the process may have ended
+        self.is_filled.notify_one();
         true
     }
 }
 
 impl<P: Process, A: Answers<P>> Clone for Postbox<P, A> {
     fn clone(&self) -> Self {
-        Self { sender: self.sender.clone(), size: Arc::clone(&self.size), room: self.room }
+        let Self { sender, is_filled, size, room } = self;
+        Self { sender: sender.clone(), is_filled: Arc::clone(is_filled), size: Arc::clone(size), room: *room }
     }
 }
 
 /// The reading end of a mailbox.
-pub struct Inbox<P: Process, A: Answers<P>>(pub(crate) Receiver<Posted<P, A>>);
+pub struct Inbox<P: Process, A: Answers<P>>(pub(crate) Receiver<Posted<P, A>>, Arc<Notify>);
+
+impl<P: Process, A: Answers<P>> Inbox<P, A> {
+    /// Waits for the next input, without blocking the thread.
+    pub(crate) async fn next(&self) -> Posted<P, A> {
+        loop {
+            match self.0.try_recv() {
+                Ok(posted) => return posted,
+                Err(_) => self.1.notified().await,
+            }
+        }
+    }
+}

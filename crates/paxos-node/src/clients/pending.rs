@@ -119,14 +119,16 @@ impl<R: Serialize> PendingRequests<R> {
         }
     }
 
-    /// Sends the answers of this batch.
-    pub(crate) fn flush(&mut self) {
+    /// Passes the answers of this batch to their connections. Returns whether there were any.
+    pub(crate) fn flush(&mut self) -> bool {
+        let has_answers = !self.answered.is_empty();
         for connection in self.answered.drain(..) {
             if let Some(client) = self.clients.get_mut(&connection) {
                 let batch = std::mem::replace(&mut client.batch, AnswerBatch::new());
                 let _ = client.answers.send(batch); // the connection may be closed
             }
         }
+        has_answers
     }
 
     /// Removes all requests whose senders no longer wait, in one pass, and calls `forget` with their tokens.

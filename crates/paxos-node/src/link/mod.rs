@@ -4,8 +4,8 @@
 //! 2. `handshake` begins a connection, on both sides. `hello` has its messages. With `key` and `seal`, both sides prove
 //!    that they have the cluster key.
 //! 3. `frames` reads and writes the values that follow.
-//! 4. `outbox` has a queue of messages for each peer, and `outgoing` the connection that sends them. `wire` is its
-//!    writing end. `backoff` has the time between two attempts to connect.
+//! 4. `outbox` has a queue of messages for each peer, and `outgoing` the connection that sends them. `backoff` has
+//!    the time between two attempts to connect.
 //!
 //! `roster` has the peers of a node whose cluster can change its members. `error` has the errors of all of them.
 
@@ -20,7 +20,6 @@ mod outbox;
 mod outgoing;
 mod roster;
 mod seal;
-mod wire;
 
 pub use address::Address;
 pub use error::ClientError;

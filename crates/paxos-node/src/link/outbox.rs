@@ -1,15 +1,12 @@
 //! The messages that wait for the peers. `Backlog` of `paxos-process` decides which of them are kept, and in which order
 //! they leave.
-//!
-//! Waking a thread takes longer than writing a short message. So an idle link lends its connection to the queue, and the
-//! thread of the process writes short messages itself. It never waits for the socket: the link writes what is left.
 
 use std::{
     collections::BTreeMap,
     marker::PhantomData,
     mem,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
 };
@@ -20,10 +17,7 @@ use serde::Serialize;
 use tokio::{sync::Notify, time::Instant};
 use tracing::{debug, warn};
 
-use super::{
-    frames::{FRAME, MAX_VALUES},
-    wire::Wire,
-};
+use super::frames::{FRAME, MAX_VALUES};
 use crate::{Outbox, Stats};
 
 /// The outbox of a node, with a queue for each peer.
@@ -43,8 +37,6 @@ pub(crate) struct Queue {
     /// The encoded messages.
     backlog: Mutex<Backlog<Vec<u8>>>,
     is_filled: Notify,
-    /// The connection, while the link has nothing to write.
-    lent: Mutex<Option<Wire>>,
     /// Whether the peer knows joined messages, as far as it has told.
     pub(super) knows_joined: AtomicBool,
     /// The origin of the times in the backlog.
@@ -99,14 +91,14 @@ impl<M: Serialize> Outbox<M> for Queues<M> {
     /// Messages leave only now, so those that are sent together share a frame.
     fn flush(&mut self) {
         let filled = mem::take(&mut self.filled).iter().filter_map(|peer| self.queues.get(&peer));
-        filled.for_each(|queue| queue.flush());
+        filled.for_each(|queue| queue.is_filled.notify_one());
     }
 }
 
 impl Queue {
     fn new(peer: NodeId, stats: Stats) -> Self {
         let (backlog, is_filled, knows_joined) = (Mutex::default(), Notify::new(), AtomicBool::new(false));
-        Self { peer, backlog, is_filled, lent: Mutex::default(), knows_joined, origin: Instant::now(), stats }
+        Self { peer, backlog, is_filled, knows_joined, origin: Instant::now(), stats }
     }
 
     fn add(&self, bulk: Option<BulkId>, message: Vec<u8>) {
@@ -116,7 +108,6 @@ impl Queue {
 
     /// The link is connected from now on, or no longer connected.
     pub(super) fn connected(&self, is_connected: bool) {
-        *lock(&self.lent) = None; // closes the earlier connection
         self.change(|backlog, dropped| backlog.connected(is_connected, self.origin.elapsed(), dropped));
     }
 
@@ -148,32 +139,9 @@ impl Queue {
         self.is_filled.notified().await;
     }
 
-    /// Lets the thread of the process write to `wire`, until it leaves work for the link.
-    pub(super) async fn lend(&self, wire: Wire) -> Wire {
-        *lock(&self.lent) = Some(wire);
-        self.filled().await;
-        lock(&self.lent).take().expect("only the link takes its wire")
-    }
-
-    /// Writes a few short messages at once if the link is idle. Wakes the link for everything else.
-    fn flush(&self) {
-        let (mut lent, waiting) = (lock(&self.lent), || lock(&self.backlog).bytes());
-        if let Some(wire) = lent.as_mut().filter(|wire| wire.is_written() && waiting() <= DIRECT)
-            && let Some((_, messages)) = self.take(usize::MAX)
-        {
-            wire.push(messages);
-            wire.try_write();
-            if wire.is_written() && waiting() == 0 {
-                return;
-            }
-        }
-        drop(lent);
-        self.is_filled.notify_one();
-    }
-
     /// Changes the backlog, and counts the messages that it drops.
     fn change(&self, change: impl FnOnce(&mut Backlog<Vec<u8>>, &mut dyn FnMut(Vec<u8>))) {
-        let (mut backlog, mut dropped) = (lock(&self.backlog), 0);
+        let (mut backlog, mut dropped) = (self.backlog.lock().expect("the lock is never poisoned"), 0);
         change(&mut backlog, &mut |_| dropped += 1);
         let mut stats = self.stats.lock();
         stats.dropped += dropped;
@@ -187,30 +155,12 @@ impl Queue {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().expect("the lock is never poisoned")
-}
-
-/// The thread of the process writes at most this many bytes itself. For more, the tags of the frames take longer than waking
-/// the link, which computes them while the process syncs its disk.
-const DIRECT: usize = 16 << 10;
 /// The cost of a message in addition to its bytes.
 const MESSAGE: usize = 128;
 
 #[cfg(test)]
 mod tests {
-    use std::{
-        pin::pin,
-        task::{Context, Poll, Waker},
-    };
-
-    use tokio::{
-        net::{TcpListener, TcpStream},
-        runtime::Builder,
-    };
-
     use super::*;
-    use crate::link::{Inbound, Seal};
 
     const PEER: NodeId = NodeId(2);
 
@@ -232,43 +182,6 @@ mod tests {
         queues.flush();
         let counts = [1, 2, 2, 1].map(|_| take(queue));
         assert_eq!((counts, stats.counts().peers[&PEER].queued_bytes), ([1, 2, 2, 1], 0));
-    }
-
-    /// The peer reads nothing at first, so the socket becomes full, perhaps in the middle of a frame.
-    #[test]
-    fn the_process_writes_until_the_socket_is_full_and_the_link_writes_the_rest() {
-        Builder::new_current_thread().enable_io().build().unwrap().block_on(async {
-            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-            let (mut peer, _) = listener.accept().await.unwrap();
-            stream.writable().await.unwrap();
-            let (mut queues, links) = Queues::new([PEER], Stats::new([PEER]));
-            let queue = &links[0].1;
-            queue.connected(true);
-            let mut idle = pin!(queue.lend(Wire::new(stream.into_split().1, Seal::none())));
-            let mut sent = 0_u32;
-            let mut wire = loop {
-                if let Poll::Ready(wire) = idle.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
-                    break wire;
-                }
-                assert!(sent < 100_000, "the link is not woken although the socket must be full");
-                queues.send(NodeSet::only(PEER), &(sent, "x".repeat(DIRECT / 2)));
-                queues.flush();
-                sent += 1;
-            };
-            assert!(1 < sent && take(queue) == 0 && !wire.is_written(), "the link is woken after {sent} messages");
-
-            let reading = async {
-                let (mut inbound, mut numbers) = (Inbound::new(), Vec::new());
-                inbound.admit(Seal::none());
-                while inbound.read_from(&mut peer).await.is_ok() {
-                    inbound.values(|(number, _): (u32, String), _| numbers.push(number)).unwrap();
-                }
-                numbers
-            };
-            let ((), numbers) = tokio::join!(async move { wire.write().await.unwrap() }, reading);
-            assert!(numbers.into_iter().eq(0..sent));
-        });
     }
 
     #[test]

@@ -36,12 +36,11 @@ use super::{
     address::Address,
     backoff::Backoff,
     error::ReadError,
-    frames::Inbound,
+    frames::{Inbound, Outbound},
     handshake::{Caller, Channel, Own},
     hello::{Fields, Role, is_older},
     outbox::Queue,
     roster::Roster,
-    wire::Wire,
 };
 use crate::store::Identity;
 
@@ -191,23 +190,21 @@ impl Link {
     /// Writes the messages of the queue, until the connection breaks or the peer sends nothing for too long.
     async fn send(&self, channel: Channel<TcpStream>, queue: &Queue) -> Result<Infallible, ReadError> {
         let Channel { stream, inbound, seal } = channel;
-        let (mut reader, writer) = stream.into_split();
+        let (mut reader, mut writer) = stream.into_split();
         let writing = async {
-            let mut wire = Wire::new(writer, seal);
+            let mut out = Outbound::new(seal);
             // With a delay, each message is sent at its own time.
             let at_once = if self.delay.is_zero() { MESSAGES } else { 1 };
             loop {
-                match queue.take(at_once) {
-                    Some((since, messages)) => {
-                        if !self.delay.is_zero() {
-                            sleep_until(since + self.delay).await;
-                        }
-                        wire.push(messages);
-                    }
-                    None if self.delay.is_zero() => wire = queue.lend(wire).await,
-                    None => queue.filled().await,
+                let Some((since, messages)) = queue.take(at_once) else {
+                    queue.filled().await;
+                    continue;
+                };
+                if !self.delay.is_zero() {
+                    sleep_until(since + self.delay).await;
                 }
-                wire.write().await?;
+                messages.iter().for_each(|message| out.push_encoded(message));
+                out.write_to(&mut writer).await?;
             }
         };
         select! {

@@ -22,7 +22,7 @@ pub struct Store<R> {
     wal: Wal,
     identity: Identity,
     replacement: Replacement,
-    /// Whether the application should make a snapshot, because the disk is nearly full.
+    /// Whether the application should make a snapshot, so that the next log is shorter.
     wants_snapshot: bool,
     /// The length of the log at the last warning that it cannot be replaced.
     warned: u64,

@@ -31,9 +31,9 @@ pub(super) enum Decision {
     Write(u64),
     /// The new log would not be much shorter now.
     Wait,
-    /// The disk is nearly full. Ask the application for a new snapshot first, so that the new log is shorter.
+    /// Ask the application for a new snapshot first, so that the new log is shorter.
     Snapshot,
-    /// The same, but the disk has no room for the new log.
+    /// The same, and the disk has no room for the new log.
     NoSpace,
 }
 
@@ -55,7 +55,8 @@ impl Replacement {
         if is_nearly_full(self.free.0, self.needed.unwrap_or(length)) {
             return self.shortest + gain(self.shortest) <= length && self.has_grown(length, 64, STEP / 4);
         }
-        self.long.max(2 * self.shortest) < length && self.has_grown(length, 4, STEP)
+        let (part, least) = if self.asked { (64, STEP / 2) } else { (4, STEP) };
+        self.long.max(2 * self.shortest) < length && self.has_grown(length, part, least)
     }
 
     /// Whether the log has grown by this part and by `least` bytes since the last attempt.
@@ -68,12 +69,19 @@ impl Replacement {
         (self.needed, self.tried) = (Some(needed), Some(length));
         if !is_nearly_full(free, needed) {
             let is_worth_it = self.long < length && (needed <= STEP || 2 * needed <= length);
-            return if is_worth_it { Decision::Write(PIECE) } else { Decision::Wait };
+            // A new log that is much shorter than this one often consists mostly of commands that a snapshot would replace.
+            let can_wait = free.is_none_or(|free| 8 * length < free);
+            self.asked = is_worth_it && can_wait && !self.asked && STEP < needed && 4 * needed <= length;
+            return match (is_worth_it, self.asked) {
+                (false, _) => Decision::Wait,
+                (true, true) => Decision::Snapshot,
+                (true, false) => Decision::Write(PIECE),
+            };
         }
         let has_room = free.is_none_or(|free| needed + LEFT_FREE <= free);
         self.asked = !(has_room && self.asked && needed + gain(needed) <= length);
         match (self.asked, has_room) {
-            (false, _) => Decision::Write(4 * PIECE), // other nodes may wait for the space
+            (false, _) => Decision::Write(16 * PIECE), // other nodes may wait for the space
             (true, true) => Decision::Snapshot,
             (true, false) => Decision::NoSpace,
         }
@@ -100,7 +108,7 @@ fn gain(length: u64) -> u64 {
 const STEP: u64 = 1 << 20;
 /// The size of a piece of a new log, in bytes, if no records were appended since the last piece. The process waits while
 /// a piece is written.
-pub(super) const PIECE: u64 = 1 << 20;
+pub(super) const PIECE: u64 = 256 << 10;
 
 #[cfg(test)]
 mod tests {
@@ -141,7 +149,7 @@ mod tests {
                     node.replacement.replaced(node.log);
                 }
                 Some((written, missing)) => {
-                    let piece = (*missing + batch).min(4 * PIECE + 2 * batch);
+                    let piece = (*missing + batch).min(16 * PIECE + 2 * batch);
                     (*written, *missing) = (*written + piece, *missing + batch - piece);
                 }
                 None if node.replacement.is_due(node.log) => {
@@ -182,7 +190,9 @@ mod tests {
         // At its start, a node of Raft does not know yet which entries are chosen, so it needs all of them.
         assert_eq!(replacement.decide(11 * MIB, 11 * MIB, None), Decision::Wait);
         assert!(!replacement.is_due(12 * MIB) && replacement.is_due(14 * MIB));
-        assert_eq!(replacement.decide(14 * MIB, 3 * MIB, Some(u64::MAX)), Decision::Write(PIECE));
+        assert_eq!(replacement.decide(14 * MIB, 3 * MIB, Some(u64::MAX)), Decision::Snapshot);
+        assert!(!replacement.is_due(14 * MIB) && replacement.is_due(15 * MIB));
+        assert_eq!(replacement.decide(15 * MIB, 3 * MIB, Some(u64::MAX)), Decision::Write(PIECE), "it asks only once");
         replacement.replaced(6 * MIB);
         assert!(!replacement.is_due(12 * MIB) && replacement.is_due(13 * MIB));
         assert_eq!(replacement.decide(13 * MIB, 6 * MIB, Some(9 * MIB)), Decision::NoSpace);

@@ -152,3 +152,29 @@ async fn commands_share_messages_except_to_a_node_with_an_earlier_version() {
     assert!(messages.iter().all(|message| message.parts().is_none()), "{messages:?}");
     assert!(messages.iter().any(|message| matches!(message, Message::Accept { .. })), "{messages:?}");
 }
+
+/// The shortest election timeout is longer than the test may take, so only the closed connections can start the election.
+#[tokio::test]
+async fn the_followers_notice_at_once_that_the_leader_has_ended() {
+    let election = 10 * PATIENCE..=10 * PATIENCE + Duration::from_millis(400);
+    let (places, timeouts) = (Places::new(), Timeouts { election, ..Timeouts::default() });
+    let [leader, second, third] = [1, 2, 3].map(|id| start(&places, &timeouts, id, Beginning::NewCluster));
+    propose_together(&leader).await;
+    let follows = |(node, _): &Running| {
+        let answer = node.handle().ask(Request::Propose("who leads?".into())).unwrap().blocking_recv();
+        matches!(
+            answer,
+            Ok(Output::Refused { why: paxos_multi::messages::multi::Refusal::NotLeader(Some(NodeId(1))), .. })
+        )
+    };
+    let blocking = thread::spawn(move || {
+        let end = Instant::now() + PATIENCE;
+        while !(follows(&second) && follows(&third)) {
+            assert!(Instant::now() < end, "the followers do not know their leader");
+        }
+        stop(leader);
+        assert!(write(&[&second, &third], "after", PATIENCE).is_some());
+        [second, third].into_iter().for_each(stop);
+    });
+    blocking.join().unwrap();
+}

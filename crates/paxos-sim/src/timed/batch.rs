@@ -6,7 +6,7 @@
 //!
 //! So a node uses its processor, its link and its disk in the same order as a real node.
 
-use paxos_process::{NodeId, Process, QUIET};
+use paxos_process::{NodeId, Process, QUIET, Silence};
 use rand::{Rng, RngExt};
 
 use super::{
@@ -84,7 +84,7 @@ impl<S: System> Engine<'_, S> {
                 // It does not come through the network.
                 Job::Deliver(packet, _) if packet.from == packet.to => continue,
                 Job::Deliver(_, size) | Job::Request(_, size) => *size,
-                Job::Fire(..) => 0,
+                Job::Fire(..) | Job::Closed(_) => 0,
             };
             (events, bytes) = (events + 1, bytes + size as Time);
         }
@@ -110,6 +110,10 @@ impl<S: System> Engine<'_, S> {
             Job::Request(request, _) => self.apply(Choice::Request(id, request)),
             Job::Fire(timer, set) if self.is_set(position, timer, set) => self.apply(Choice::Fire(id, timer)),
             Job::Fire(..) => return,
+            Job::Closed(node) => {
+                self.nodes[position].closed.insert(node);
+                return;
+            }
         }
         let chance = self.conditions.boundary;
         if 0 < chance && self.mended.is_none() && self.rng.next_u32() % 100_000 < chance {
@@ -153,6 +157,7 @@ impl<S: System> Engine<'_, S> {
                 self.set_timer(position, timer);
             }
         }
+        std::mem::take(&mut self.nodes[position].closed).iter().for_each(|node| self.hurry(position, node));
         let end = std::mem::replace(&mut self.leaves, self.now);
         self.cores.end(end);
         self.nodes[position].work.busy += end - begins;
@@ -160,6 +165,17 @@ impl<S: System> Engine<'_, S> {
             self.agenda.enter(end, Due::Sent(position, life));
         } else {
             self.rest(position);
+        }
+    }
+
+    /// The connection of `closed` was closed, so the timers that wait for it fire soon.
+    fn hurry(&mut self, position: usize, closed: NodeId) {
+        let node = &self.nodes[position];
+        let process = self.world.process(node.id);
+        for timer in self.world.timers(node.id).iter().filter(|timer| process.awaited(**timer) == Some(closed)) {
+            let longest = *Silence::hurried(&self.system.clock_of(node.id, *timer)).end();
+            let at = self.now + self.rng.random_range(0..=nanoseconds(longest));
+            self.agenda.enter(at, Due::Fire(position, *timer, node.timers[timer]));
         }
     }
 

@@ -9,7 +9,7 @@ use std::{
 
 use chacha20::ChaCha8Rng;
 use paxos_messages::Observed;
-use paxos_process::{NodeId, Process};
+use paxos_process::{NodeId, NodeSet, Process, Silence};
 use rand::{RngExt, SeedableRng};
 
 use super::{
@@ -96,6 +96,8 @@ impl<'a, S: System> Engine<'a, S> {
             rate: Time::from(rng.random_range(1_000 - drift..=1_000 + drift)),
             timers: BTreeMap::new(),
             new_timers: Vec::new(),
+            closed: NodeSet::EMPTY,
+            silence: Silence::default(),
             failing: None,
             loops: 0,
             refused: false,
@@ -243,6 +245,7 @@ impl<'a, S: System> Engine<'a, S> {
             Due::Strike(..) | Due::Cut(_) | Due::Clog(..) | Due::Crash(..) if self.mended.is_some() => {}
             Due::Transmit(from, to) => self.transmit(from, to),
             Due::Deliver(packet, bytes) => self.arrive(packet, bytes),
+            Due::Closed(from, to) => self.receive_closed(from, to),
             Due::Fire(position, timer, set) => self.fire(position, timer, set),
             Due::Processed(position, _) if self.now < self.nodes[position].paused_until => {
                 self.nodes[position].is_done = true;
@@ -308,7 +311,12 @@ impl<'a, S: System> Engine<'a, S> {
     }
 
     pub(super) fn set_timer(&mut self, position: usize, timer: <S::Process as Process>::Timer) {
-        let (shortest, longest) = self.system.clock_of(self.nodes[position].id, timer).into_inner();
+        let node = &mut self.nodes[position];
+        let mut lengths = self.system.clock_of(node.id, timer);
+        if let Some(awaited) = self.world.process(node.id).awaited(timer).filter(|_| self.system.measures_delays()) {
+            lengths = node.silence.length(awaited, Duration::from_nanos(self.now), lengths);
+        }
+        let (shortest, longest) = lengths.into_inner();
         let mut length = self.rng.random_range(nanoseconds(shortest)..=nanoseconds(longest));
         if self.mended.is_none() {
             length = length * 1_000 / self.nodes[position].rate;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use paxos_codec::encoded_len;
 use paxos_messages::{Fact, Observed};
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet, Silence};
 use paxos_wal::Image;
 use serde::Serialize;
 
@@ -23,6 +23,8 @@ pub(super) enum Due<P: Observed> {
     Transmit(usize, usize),
     /// A message with this size reaches its receiver.
     Deliver(Packet<P::Message>, usize),
+    /// The second node notices that the connection of the first one is closed.
+    Closed(usize, usize),
     /// A timer fires, unless it was set again or cancelled since then.
     Fire(usize, P::Timer, u32),
     /// A node has processed a batch. If votes wait for its records, these are synced.
@@ -78,6 +80,9 @@ pub(super) struct Machine<P: Observed> {
     pub(super) timers: BTreeMap<P::Timer, u32>,
     /// The timers that begin at the end of the batch.
     pub(super) new_timers: Vec<P::Timer>,
+    /// The nodes whose connections were closed during the batch.
+    pub(super) closed: NodeSet,
+    pub(super) silence: Silence,
     /// The fault that will happen at its next sync.
     pub(super) failing: Option<Kind>,
     /// The number of further crashes, each soon after a restart.
@@ -99,6 +104,8 @@ pub(super) struct Machine<P: Observed> {
 pub(super) enum Job<P: Observed> {
     Deliver(Packet<P::Message>, usize),
     Request(P::Request, usize),
+    /// The connection of this node is closed.
+    Closed(NodeId),
     /// A timer, unless it was set again or cancelled since then.
     Fire(P::Timer, u32),
 }

@@ -138,6 +138,21 @@ impl<S: System> Engine<'_, S> {
         }
     }
 
+    /// Closes the connections of a node, as the system does when only the process crashes. Each other node notices this after
+    /// the last messages of the link, unless the link is cut.
+    pub fn close(&mut self, from: usize) {
+        for to in (0..self.nodes.len()).filter(|to| *to != from) {
+            let arrives = self.now + self.conditions.latency[from][to] + self.conditions.jitter.draw(&mut self.rng);
+            self.agenda.enter(arrives.max(self.arrivals[from * self.nodes.len() + to]), Due::Closed(from, to));
+        }
+    }
+
+    pub(super) fn receive_closed(&mut self, from: usize, to: usize) {
+        if !self.links.is_cut(from, to, self.now) && self.world.is_up(self.nodes[to].id) {
+            self.receive(to, Job::Closed(self.nodes[from].id));
+        }
+    }
+
     /// Begins an outage of a link in one direction. New messages wait at their sender, and those on their way are lost.
     pub fn cut(&mut self, from: usize, to: usize, until: Time) {
         let lost = self.links.cut(from, to, until, self.now);

@@ -104,3 +104,25 @@ fn sequence_numbers_are_never_used_again() {
     disk.check(&OLD, None);
     assert_eq!(first_sequence(&disk), 10);
 }
+
+/// A replaced log is shortened step by step, unless it has another name.
+#[cfg(target_os = "linux")]
+#[test]
+fn a_hard_link_to_a_replaced_log_keeps_its_records() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut wal, _) = paxos_wal::Wal::open(dir.path().join("log")).unwrap();
+    wal.append(&vec![7; 2 << 20]).unwrap();
+    wal.sync().unwrap();
+    let (link, length) = (dir.path().join("backup"), wal.len_bytes());
+    fs::hard_link(wal.path(), &link).unwrap();
+    let (old, end) = (
+        wal.path().display().to_string() + " (deleted)",
+        std::time::Instant::now() + std::time::Duration::from_secs(60),
+    );
+    wal.checkpoint([&b"short"[..]]).unwrap();
+    let is_old = |open: fs::DirEntry| fs::read_link(open.path()).is_ok_and(|file| file.as_os_str() == &*old);
+    while fs::read_dir("/proc/self/fd").unwrap().flatten().any(is_old) {
+        assert!(std::time::Instant::now() < end, "the old log is not closed");
+    }
+    assert_eq!(fs::metadata(link).unwrap().len(), length);
+}

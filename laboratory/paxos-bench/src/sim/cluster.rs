@@ -58,6 +58,10 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
         timer.length(&timeouts(&self.setting.timing))
     }
 
+    fn measures_delays(&self) -> bool {
+        true
+    }
+
     fn load(&self, _: u64) -> Gauges {
         Gauges::new(self.quorums, P::HAS_OWNERS, self.setting.nodes.len())
     }

@@ -117,6 +117,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
 
     fn crash(&mut self, node: NodeId) {
         if self.engine.crash(position(node)) {
+            self.engine.close(position(node));
             self.act(|clients| clients.lost(node));
         }
     }
