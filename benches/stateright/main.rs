@@ -1,0 +1,58 @@
+//! Compares our model checker with stateright, on the Paxos example of stateright.
+//!
+//! ```text
+//! cargo bench -p benches --bench stateright
+//! ```
+//!
+//! Cargo installs the example as its authors have published it, into `target/tmp`. `model.rs` has the same system for our
+//! checker. The two take turns, both with all cores, and must find the same number of states.
+
+mod model;
+
+use std::{env, path::Path, process::Command, time::Instant};
+
+use benches::report::{load_average, quantile, verdict};
+use paxos_check::{Bounds, Limits, Verdict, check};
+
+fn main() {
+    assert_eq!(ours(2, false), (true, 16_668), "the number in the test of the example");
+    assert!(!ours(2, true).0, "a wrong server must be found");
+    if !env::args().any(|argument| argument == "--bench") {
+        return;
+    }
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("stateright");
+    let mut install = Command::new(env!("CARGO"));
+    install.args(["install", "stateright@0.31.0", "--example", "paxos", "--root"]).arg(&folder);
+    // The same options as in the profile of this benchmark.
+    install.env("CARGO_PROFILE_RELEASE_LTO", "fat").env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "1");
+    assert!(install.status().expect("cargo starts").success(), "the example of stateright cannot be installed");
+    let (mut ratios, example) = (Vec::new(), folder.join("bin/paxos"));
+    for round in 1..=ROUNDS {
+        let ((holds, states), our_time) = timed(|| ours(CLIENTS, false));
+        let (output, their_time) = timed(|| Command::new(&example).args(["check", &CLIENTS.to_string()]).output());
+        let output = String::from_utf8(output.expect("the example starts").stdout).expect("text");
+        let is_same =
+            output.lines().any(|line| line.starts_with("Done.") && line.contains(&format!(" unique={states},")));
+        assert!(holds && is_same, "our checker has found {states} states, and stateright says:\n{output}");
+        println!("round {round}: {states} states in {our_time:.2} s, stateright in {their_time:.2} s");
+        ratios.push(their_time / our_time);
+    }
+    let ratio = quantile(ratios, 0.5);
+    println!("{ratio:.1} times as fast; 5 times is {}; load {}", verdict(5.0 <= ratio), load_average());
+}
+
+/// Whether all histories are linearizable, and the number of states.
+fn ours(clients: usize, forgets: bool) -> (bool, usize) {
+    let report = check(&model::world(clients, forgets), &Bounds::requests(Vec::new()), &Limits::default(), |_| {});
+    (report.verdict == Verdict::Holds, report.progress.states)
+}
+
+/// The result, and its time in seconds.
+fn timed<T>(work: impl FnOnce() -> T) -> (T, f64) {
+    let start = Instant::now();
+    (work(), start.elapsed().as_secs_f64())
+}
+
+/// With two clients, the search is too short: the example looks only once a second whether it has ended.
+const CLIENTS: usize = 3;
+const ROUNDS: usize = 3;
