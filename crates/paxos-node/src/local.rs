@@ -136,7 +136,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         while !self.stopping && batch.len() < self.batch_limit {
             match self.arrived.pop_front() {
                 Some(posted) if more && !matches!(posted.input, Input::Messages { .. } | Input::Closed { .. }) => {
-                    waiting.push_back(posted)
+                    waiting.push_back(posted);
                 }
                 Some(Posted { input, place }) => {
                     self.taken.push(place);

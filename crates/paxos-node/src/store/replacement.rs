@@ -22,6 +22,8 @@ pub(super) struct Replacement {
     free: (Option<u64>, u64),
     /// Whether the application was asked for a new snapshot, so that the new log is as short as possible.
     asked: bool,
+    /// Whether the last attempt has asked for a snapshot although the disk had much space.
+    waits: bool,
 }
 
 /// What to do with a log that may be too long.
@@ -55,7 +57,7 @@ impl Replacement {
         if is_nearly_full(self.free.0, self.needed.unwrap_or(length)) {
             return self.shortest + gain(self.shortest) <= length && self.has_grown(length, 64, STEP / 4);
         }
-        let (part, least) = if self.asked { (64, STEP / 2) } else { (4, STEP) };
+        let (part, least) = if self.waits { (64, STEP / 2) } else { (4, STEP) };
         self.long.max(2 * self.shortest) < length && self.has_grown(length, part, least)
     }
 
@@ -71,8 +73,8 @@ impl Replacement {
             let is_worth_it = self.long < length && (needed <= STEP || 2 * needed <= length);
             // A new log that is much shorter than this one often consists mostly of commands that a snapshot would replace.
             let can_wait = free.is_none_or(|free| 8 * length < free);
-            self.asked = is_worth_it && can_wait && !self.asked && STEP < needed && 4 * needed <= length;
-            return match (is_worth_it, self.asked) {
+            self.waits = is_worth_it && can_wait && !self.waits && STEP < needed && 4 * needed <= length;
+            return match (is_worth_it, self.waits) {
                 (false, _) => Decision::Wait,
                 (true, true) => Decision::Snapshot,
                 (true, false) => Decision::Write(PIECE),
