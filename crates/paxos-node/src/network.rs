@@ -101,6 +101,7 @@ impl Shared {
     fn relieve(&self) {
         let changes = || self.changes.load(SeqCst);
         while let Some(seen) = Some(changes()).filter(|seen| *seen != ENDED) {
+            // The relief polls, because a signal before each sync would wake it for every write.
             thread::sleep(AWAY);
             let relieving = self.relieving.lock();
             match changes() {

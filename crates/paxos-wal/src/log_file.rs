@@ -197,6 +197,7 @@ impl LogFile {
             for pieces in (1..self.bytes / FREED).rev() {
                 let start = std::time::Instant::now();
                 _ = self.file.set_len(pieces * FREED); // closing the file frees the rest
+                // With this pause, the syncs of the current log have the disk for most of the time.
                 std::thread::sleep(8 * start.elapsed());
             }
         }

@@ -125,7 +125,7 @@ impl<V: Value> History<V> {
         HistoryPart { history: self, proposals, votes, learned, range: Some(range) }
     }
 
-    /// Whether one of these slots has so many ballots that [`thin_out`](Self::thin_out) is worth its time.
+    /// Whether one of these slots has more than twice as many proposals as [`thin_out`](Self::thin_out) always keeps.
     pub(crate) fn is_crowded(&self, range: (Slot, Slot)) -> bool {
         let is_crowded = |window: &[(Slot, Ballot, V)]| window[0].0 == window[2 * BALLOTS].0;
         2 * BALLOTS < self.proposals.len()
