@@ -10,7 +10,7 @@ use paxos_kv::{
 };
 use paxos_messages::{Bytes, Slot, multi};
 use paxos_multi::Replica;
-use paxos_process::{BulkId, Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Outgoing, Process};
+use paxos_process::{Awaited, BulkId, Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Outgoing, Process};
 use prost::Message as _;
 
 use crate::{
@@ -339,7 +339,7 @@ impl<S: Hosted> Process for Member<S> {
         if let Message::Log(message) = message { Replica::<Batch>::bulk(message) } else { None }
     }
 
-    fn awaited(&self, timer: Timer) -> Option<NodeId> {
+    fn awaited(&self, timer: Timer) -> Option<Awaited> {
         self.service.awaited(timer)
     }
 }

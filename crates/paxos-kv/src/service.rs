@@ -24,7 +24,7 @@ use paxos_messages::{
     Ballot, Slot,
     multi::{self, Entry, Heartbeat, Timer},
 };
-use paxos_process::{BulkId, Effects, EffectsOf, Event, EventOf, NodeId, Process};
+use paxos_process::{Awaited, BulkId, Effects, EffectsOf, Event, EventOf, NodeId, Process};
 
 use crate::{
     Actions, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Reply, Request, SessionId, State,
@@ -373,7 +373,7 @@ impl<R: Log, S: State> Process for Service<R, S> {
         R::bulk(message)
     }
 
-    fn awaited(&self, timer: S::Timer) -> Option<NodeId> {
+    fn awaited(&self, timer: S::Timer) -> Option<Awaited> {
         self.replica.awaited(timer.try_into().ok()?)
     }
 }

@@ -21,7 +21,7 @@
 //! if it has missed the newest slots. In Raft, it cannot.
 
 use paxos_messages::multi::Timer;
-use paxos_process::{Effects, NodeId, NodeSet};
+use paxos_process::{Awaited, Effects, NodeId, NodeSet};
 use paxos_quorums::{Joint, Quorums};
 
 /// What a node knows about the current leader.
@@ -102,11 +102,12 @@ impl Detector {
     }
 
     // ANCHOR: awaited
-    /// The leader, if `timer` measures its silence: see [`Process::awaited`](paxos_process::Process::awaited). With leases,
-    /// the timers must keep their lengths, because the leader may still run and answer reads.
+    /// The messages for which `timer` waits: see [`Process::awaited`](paxos_process::Process::awaited). With leases, the timers
+    /// must keep their lengths, because the leader may still run and answer reads.
     #[must_use]
-    pub fn awaited(&self, timer: Timer) -> Option<NodeId> {
-        self.other_leader().filter(|_| !self.leased && matches!(timer, Timer::Election | Timer::Suspicion))
+    pub fn awaited(&self, timer: Timer) -> Option<Awaited> {
+        let leader = self.leader.filter(|_| !self.leased && matches!(timer, Timer::Election | Timer::Suspicion))?;
+        Some(if leader == self.id { Awaited::Others } else { Awaited::Node(leader) })
     }
     // ANCHOR_END: awaited
 

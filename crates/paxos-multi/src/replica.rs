@@ -11,7 +11,7 @@ use paxos_messages::{
     Ballot, Slot,
     multi::{Effects, Event, Message, Output, Record, Refusal, Request, Timer, Until},
 };
-use paxos_process::{BulkId, NodeId, NodeSet, Process, Value};
+use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Process, Value};
 use paxos_proposer::multi::Proposer;
 use paxos_quorums::Quorums;
 
@@ -359,7 +359,7 @@ impl<V: Value> Process for Replica<V> {
         message.bulk()
     }
 
-    fn awaited(&self, timer: Timer) -> Option<NodeId> {
+    fn awaited(&self, timer: Timer) -> Option<Awaited> {
         self.detector.awaited(timer)
     }
 }

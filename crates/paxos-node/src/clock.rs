@@ -11,7 +11,7 @@ use std::{
 };
 
 use chacha20::{ChaCha8Rng, rand_core::SeedableRng};
-use paxos_process::{NodeId, Silence, TimerOp, Value};
+use paxos_process::{Awaited, NodeId, Silence, TimerOp, Value};
 use rand::RngExt;
 
 /// The length of each timer, as a range for a random choice. This is a function and not a map, so that no timer can be
@@ -46,14 +46,14 @@ impl<T: Value + Copy> Clock<T> {
         self.apply_awaiting(operation, |_| None, now);
     }
 
-    /// The same as [`apply`](Self::apply), but a timer is longer if the node that it waits for is slow. `awaited` is
+    /// The same as [`apply`](Self::apply), but a timer is longer if the nodes that it waits for are slow. `awaited` is
     /// [`Process::awaited`](paxos_process::Process::awaited).
-    pub fn apply_awaiting(&mut self, operation: TimerOp<T>, awaited: impl Fn(T) -> Option<NodeId>, now: Instant) {
+    pub fn apply_awaiting(&mut self, operation: TimerOp<T>, awaited: impl Fn(T) -> Option<Awaited>, now: Instant) {
         match operation {
             TimerOp::Set(timer) => {
                 let mut length = (self.durations)(timer);
-                if let Some(node) = awaited(timer) {
-                    length = self.silence.length(node, now - *self.origin.get_or_insert(now), length);
+                if let Some(awaited) = awaited(timer) {
+                    length = self.silence.length(awaited, now - *self.origin.get_or_insert(now), length);
                 }
                 self.deadlines.insert(timer, now + self.rng.random_range(length));
             }
@@ -63,9 +63,18 @@ impl<T: Value + Copy> Clock<T> {
         }
     }
 
+    /// A message of another node has arrived.
+    pub fn hear(&mut self, awaited: impl Fn(T) -> Option<Awaited>, now: Instant) {
+        if let Some(timer) = self.deadlines.keys().find(|timer| awaited(**timer) == Some(Awaited::Others)) {
+            self.silence.hear(Awaited::Others, now - *self.origin.get_or_insert(now), &(self.durations)(*timer));
+        }
+    }
+
     /// The connection of `node` was closed, so the timers that wait for it fire soon.
-    pub fn hurry(&mut self, node: NodeId, awaited: impl Fn(T) -> Option<NodeId>, now: Instant) {
-        for (timer, deadline) in self.deadlines.iter_mut().filter(|(timer, _)| awaited(**timer) == Some(node)) {
+    pub fn hurry(&mut self, node: NodeId, awaited: impl Fn(T) -> Option<Awaited>, now: Instant) {
+        for (timer, deadline) in
+            self.deadlines.iter_mut().filter(|(timer, _)| awaited(**timer) == Some(Awaited::Node(node)))
+        {
             let length = self.rng.random_range(Silence::hurried(&(self.durations)(*timer)));
             *deadline = (now + length).min(*deadline);
         }
@@ -127,7 +136,8 @@ mod tests {
 
     #[test]
     fn only_timers_that_wait_for_a_node_follow_its_silence_and_its_connection() {
-        let (mut clock, start, awaited) = (clock(0), Instant::now(), |timer| (timer == 'a').then_some(NodeId(1)));
+        let (mut clock, start, awaited) =
+            (clock(0), Instant::now(), |timer| (timer == 'a').then_some(Awaited::Node(NodeId(1))));
         for (timer, at) in [('a', 0), ('b', 0), ('a', 9), ('b', 9)] {
             clock.apply_awaiting(TimerOp::Set(timer), awaited, start + at * MS);
         }
@@ -135,6 +145,15 @@ mod tests {
         assert_eq!(clock.deadlines, [('a', start + 36 * MS), ('b', start + 29 * MS)].into());
         clock.hurry(NodeId(1), awaited, start + 10 * MS);
         assert_eq!(clock.deadlines, [('a', start + 10 * MS), ('b', start + 29 * MS)].into());
+    }
+
+    #[test]
+    fn a_timer_that_waits_for_answers_follows_their_delays() {
+        let (mut clock, start, awaited) = (clock(0), Instant::now(), |_| Some(Awaited::Others));
+        clock.apply_awaiting(TimerOp::Set('a'), awaited, start);
+        [1, 9].into_iter().for_each(|at| clock.hear(awaited, start + at * MS));
+        clock.apply_awaiting(TimerOp::Set('a'), awaited, start + 10 * MS);
+        assert_eq!(clock.next_deadline(), Some(start + 34 * MS));
     }
 
     #[test]

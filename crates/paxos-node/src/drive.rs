@@ -109,9 +109,10 @@ where
                 self.next.push(Event::Receive { from: self.id, message });
             }
         }
-        self.net.flush();
         if has_sent {
-            self.local.write();
+            self.local.write(|| self.net.flush());
+        } else {
+            self.net.flush();
         }
     }
 

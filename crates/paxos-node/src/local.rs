@@ -7,7 +7,6 @@ use std::{
 };
 
 use paxos_process::{Event, EventOf, NodeSet, Process, TimerOp};
-use tokio::time::timeout;
 
 use crate::{
     Answers, Clock, Inbox,
@@ -29,6 +28,8 @@ pub struct Local<P: Process, A: Answers<P>> {
     stopping: bool,
     /// The nodes whose connections were closed after their last messages in the current batch.
     closed: NodeSet,
+    /// Whether the current batch has messages of other nodes.
+    has_heard: bool,
     /// The connections of a [`Node`](crate::Node), which the thread of the process serves.
     network: Option<Network>,
 }
@@ -44,8 +45,8 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
     pub fn new(inbox: Inbox<P, A>, clock: Clock<P::Timer>, answers: A, batch_limit: usize) -> Self {
         assert!(batch_limit > 0, "a batch holds at least one event");
         let (arrived, taken, pending) = (VecDeque::new(), Vec::new(), PendingRequests::new());
-        let (closed, network) = (NodeSet::EMPTY, None);
-        Self { inbox, arrived, taken, clock, answers, pending, batch_limit, stopping: false, closed, network }
+        let (stopping, closed, has_heard, network) = (false, NodeSet::EMPTY, false, None);
+        Self { inbox, arrived, taken, clock, answers, pending, batch_limit, stopping, closed, has_heard, network }
     }
 
     /// Serves `network` while the process waits for inputs.
@@ -53,9 +54,9 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         Self { network: Some(network), ..self }
     }
 
-    /// Lets the connections write the messages and answers that were passed to them.
-    pub(crate) fn write(&self) {
-        self.network.iter().for_each(Network::write);
+    /// Lets the connections write the messages that `pass` passes to them.
+    pub(crate) fn write(&self, pass: impl FnOnce()) {
+        write(self.network.as_ref(), pass);
     }
 
     /// Whether the process must end, because a caller has stopped it, or because no caller is left that could send an
@@ -66,22 +67,25 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
 
     /// Sets and cancels timers for the process, which has handled a batch.
     pub(crate) fn timers(&mut self, operations: &mut Vec<TimerOp<P::Timer>>, process: &P) {
-        if operations.is_empty() && self.closed.is_empty() {
+        if operations.is_empty() && self.closed.is_empty() && !self.has_heard {
             return;
         }
         let (now, awaited) = (Instant::now(), |timer| process.awaited(timer));
         operations.drain(..).for_each(|operation| self.clock.apply_awaiting(operation, awaited, now));
+        if std::mem::take(&mut self.has_heard) {
+            self.clock.hear(awaited, now);
+        }
         std::mem::take(&mut self.closed).iter().for_each(|node| self.clock.hurry(node, awaited, now));
     }
 
     /// Sends each output to the clients whose requests it answers.
     pub(crate) fn outputs(&mut self, outputs: &mut Vec<P::Output>) {
-        let Self { answers, pending, .. } = self;
+        let Self { answers, pending, network, .. } = self;
         for output in outputs.drain(..) {
             answers.answered(output, &mut |token, reply| pending.answer(token, reply));
         }
-        if pending.flush() {
-            self.write();
+        if pending.has_answers() {
+            write(network.as_ref(), || pending.flush());
         }
     }
 
@@ -167,9 +171,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
                 Ok(posted)
             }
             (Some(network), None) => Ok(network.serve_until(inbox.next())),
-            (Some(network), Some(limit)) => {
-                network.serve_until(async { timeout(limit, inbox.next()).await }).map_err(|_| RecvTimeoutError::Timeout)
-            }
+            (Some(network), Some(limit)) => network.serve_for(limit, inbox.next()).ok_or(RecvTimeoutError::Timeout),
         }
     }
 
@@ -177,7 +179,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         match input {
             Input::Closed { from } => _ = self.closed.insert(from),
             Input::Messages { from, messages } => {
-                self.closed = self.closed.without(from);
+                (self.closed, self.has_heard) = (self.closed.without(from), true);
                 batch.extend(messages.into_iter().map(|message| Event::Receive { from, message }));
             }
             Input::Requests { connection, requests } => {
@@ -200,5 +202,12 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
             Input::Disconnected { connection } => self.pending.disconnect(connection),
             Input::Stop => self.stopping = true,
         }
+    }
+}
+
+fn write(network: Option<&Network>, pass: impl FnOnce()) {
+    match network {
+        Some(network) => network.write(pass),
+        None => pass(),
     }
 }

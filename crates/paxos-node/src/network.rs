@@ -8,8 +8,10 @@
 //! connection. So a second thread, the *relief*, serves the connections until the first one is back.
 
 use std::{
+    cell::RefCell,
     io,
     panic::resume_unwind,
+    pin::Pin,
     sync::{
         Arc, Mutex,
         atomic::{AtomicU64, Ordering::SeqCst},
@@ -20,14 +22,18 @@ use std::{
 
 use tokio::{
     runtime::{Builder, Runtime},
+    select,
     sync::Notify,
     task::{JoinError, yield_now},
+    time::{Instant, Sleep, sleep},
 };
 
 /// The tasks of all connections. Dropping this value ends the relief, and closes the connections.
 pub(crate) struct Network {
     shared: Arc<Shared>,
     relief: Thread,
+    /// The end of a wait. A new timer for each wait would need a system call.
+    alarm: RefCell<Pin<Box<Sleep>>>,
 }
 
 struct Shared {
@@ -50,6 +56,10 @@ impl Network {
     ) -> io::Result<(Self, JoinHandle<()>)> {
         let runtime = Builder::new_current_thread().enable_io().enable_time().event_interval(TASKS).build()?;
         let task = runtime.spawn(task);
+        let alarm = {
+            let _inside = runtime.enter();
+            RefCell::new(Box::pin(sleep(Duration::ZERO)))
+        };
         let (changes, is_back, relieving) = Default::default();
         let shared = Arc::new(Shared { runtime, changes, is_back, relieving });
         let of_relief = Arc::clone(&shared);
@@ -60,7 +70,7 @@ impl Network {
                 resume_unwind(panic);
             }
         })?;
-        Ok((Self { shared, relief: relief.thread().clone() }, relief))
+        Ok((Self { shared, relief: relief.thread().clone(), alarm }, relief))
     }
 
     /// Serves the connections until `done` is ready.
@@ -75,9 +85,26 @@ impl Network {
         result
     }
 
-    /// Lets the tasks write what was passed to them. Does not wait for a socket.
-    pub(crate) fn write(&self) {
-        self.serve_until(yield_now());
+    /// Serves the connections until `done` is ready, but not longer than `limit`.
+    pub(crate) fn serve_for<T>(&self, limit: Duration, done: impl Future<Output = T>) -> Option<T> {
+        let mut alarm = self.alarm.borrow_mut();
+        self.serve_until(async {
+            alarm.as_mut().reset(Instant::now() + limit);
+            select! {
+                biased;
+                result = done => Some(result),
+                () = alarm.as_mut() => None,
+            }
+        })
+    }
+
+    /// Lets the tasks write what `pass` passes to them. Does not wait for a socket. `pass` runs in the runtime, where it can wake
+    /// a task without a system call.
+    pub(crate) fn write(&self, pass: impl FnOnce()) {
+        self.serve_until(async {
+            pass();
+            yield_now().await;
+        });
     }
 
     /// Lets the tasks read what has arrived. The first pause finds the sockets with data, and their tasks run in the second.
@@ -148,15 +175,24 @@ mod tests {
         for _ in 0..2 {
             ask.send(()).unwrap();
             assert_eq!(answered(), Ok(relief.thread().id()));
-            ask.send(()).unwrap();
-            network.write();
+            network.write(|| ask.send(()).unwrap());
             assert!(answers.try_recv().is_ok(), "the task has run, also if the relief has just served");
             let served = network.serve_until(async {
                 ask.send(()).unwrap();
-                tokio::time::sleep(3 * AWAY).await; // lets the relief park
+                sleep(3 * AWAY).await; // lets the relief park
                 answered()
             });
             assert_eq!(served, Ok(thread::current().id()));
+        }
+        for limit in [AWAY, Duration::ZERO, AWAY] {
+            assert_eq!(network.serve_for(Duration::from_secs(1_000), yield_now()), Some(()));
+            let start = Instant::now();
+            assert_eq!(
+                network.serve_for(limit, async { sleep(Duration::from_secs(20)).await }),
+                None,
+                "the alarm can move to an earlier time"
+            );
+            assert!(limit <= start.elapsed());
         }
         drop(network);
         relief.join().unwrap();

@@ -110,7 +110,7 @@ use core::{fmt::Debug, hash::Hash, iter::Empty, time::Duration};
 pub use backlog::{Backlog, BulkId, Waiting};
 pub use effects::{Effects, Outgoing, TimerOp};
 pub use node::{NodeId, NodeIdOutOfRange, NodeSet, NodeSetIter};
-pub use silence::Silence;
+pub use silence::{Awaited, Silence};
 pub use turn::{Environment, turn};
 
 /// Plain data, such as messages and the values of an application. Implemented for all types that have these traits.
@@ -194,10 +194,9 @@ pub trait Process {
         None
     }
 
-    /// The node for whose messages `timer` waits now, such as the leader. The process sets this timer again at each sign of
-    /// life of that node. A driver may then make the timer shorter or longer: see [`Silence`]. So never name a node for a timer
-    /// on whose length safety depends. By default, no timer waits for a node.
-    fn awaited(&self, timer: Self::Timer) -> Option<NodeId> {
+    /// The messages for which `timer` waits now, such as those of the leader. A driver may then make the timer shorter or longer:
+    /// see [`Silence`]. So return `None` for a timer on whose length safety depends. By default, no timer waits for messages.
+    fn awaited(&self, timer: Self::Timer) -> Option<Awaited> {
         let _ = timer;
         None
     }

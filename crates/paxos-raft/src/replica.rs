@@ -8,7 +8,7 @@ use paxos_messages::{
     Ballot, Phase, Slot,
     multi::{Output, Refusal, Request, Timer},
 };
-use paxos_process::{BulkId, NodeId, NodeSet, Process, Value};
+use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Process, Value};
 use paxos_quorums::Quorums;
 
 use crate::{Effects, Event, Leading, Log, Message, Options, Position, Record, Term};
@@ -378,7 +378,7 @@ impl<V: Value> Process for Replica<V> {
         message.bulk()
     }
 
-    fn awaited(&self, timer: Timer) -> Option<NodeId> {
+    fn awaited(&self, timer: Timer) -> Option<Awaited> {
         self.detector.awaited(timer)
     }
 }

@@ -54,15 +54,16 @@ fn a_closed_connection_also_helps_on_slow_links() {
 }
 
 /// No node fails in an hour, but some messages take longer than the shortest election timeout. With leases, the timers are fixed.
-/// Raft does not keep its leader for the whole hour on these links: see `docs/src/fail-over.md`.
 #[test]
-fn measured_delays_prevent_false_elections_of_multi_paxos() {
-    let leaderless = |changes| {
-        let links = "network=20ms network.jitter=40ms workload.arrivals=constant:1 clients=5 warm_up=5s";
-        let setting = usual(&format!("{links} {changes}"));
-        Run::new(&setting, 1, &valid("multi", &setting, 1)).number(Metric::Leaderless)
-    };
-    let (measured, fixed) = (leaderless("length=3600s"), leaderless("length=3600s read=leased"));
-    println!("multi  at most {measured:.0} ms without a leader, {fixed:.0} ms with fixed timers");
-    assert!(measured == 0.0 && 0.0 < fixed, "{measured} and {fixed} ms");
+fn measured_delays_prevent_false_elections() {
+    for name in ["multi", "raft"] {
+        let leaderless = |read| {
+            let links = "network=20ms network.jitter=40ms workload.arrivals=constant:1 clients=5 warm_up=5s";
+            let setting = usual(&format!("{links} length=3600s read={read}"));
+            Run::new(&setting, 1, &valid(name, &setting, 1)).number(Metric::Leaderless)
+        };
+        let (measured, fixed) = (leaderless("confirmed"), leaderless("leased"));
+        println!("{name:6} at most {measured:.0} ms without a leader, {fixed:.0} ms with fixed timers");
+        assert!(measured == 0.0 && 0.0 < fixed, "{name}: {measured} and {fixed} ms");
+    }
 }

@@ -17,7 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_codec::{EncodeError, encode};
+use paxos_codec::{EncodeError, encode, encoded_len};
 use paxos_process::NodeId;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
@@ -186,7 +186,8 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         }
         let permit = Arc::clone(&self.shared.places).try_acquire_owned().map_err(|_| ClientError::Busy)?;
         let place = Place(Arc::new(Mutex::new(Some(permit))));
-        let (id, mut bytes) = (self.shared.next.fetch_add(1, Relaxed), Vec::new());
+        let id = self.shared.next.fetch_add(1, Relaxed);
+        let mut bytes = Vec::with_capacity(encoded_len(&(id, request)).map_err(|error| unsent(&error))?);
         encode(&(id, request), &mut bytes).map_err(|error| unsent(&error))?;
         if MAX_VALUES < bytes.len() {
             return Err(unsent(&EncodeError::TooLong));

@@ -119,16 +119,19 @@ impl<R: Serialize> PendingRequests<R> {
         }
     }
 
-    /// Passes the answers of this batch to their connections. Returns whether there were any.
-    pub(crate) fn flush(&mut self) -> bool {
-        let has_answers = !self.answered.is_empty();
+    /// Passes the answers of this batch to their connections.
+    pub(crate) fn flush(&mut self) {
         for connection in self.answered.drain(..) {
             if let Some(client) = self.clients.get_mut(&connection) {
                 let batch = std::mem::replace(&mut client.batch, AnswerBatch::new());
                 let _ = client.answers.send(batch); // the connection may be closed
             }
         }
-        has_answers
+    }
+
+    /// Whether `flush` has answers to send.
+    pub(crate) const fn has_answers(&self) -> bool {
+        !self.answered.is_empty()
     }
 
     /// Removes all requests whose senders no longer wait, in one pass, and calls `forget` with their tokens.

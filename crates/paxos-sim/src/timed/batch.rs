@@ -6,7 +6,9 @@
 //!
 //! So a node uses its processor, its link and its disk in the same order as a real node.
 
-use paxos_process::{NodeId, Process, QUIET, Silence};
+use std::time::Duration;
+
+use paxos_process::{Awaited, NodeId, Process, QUIET, Silence};
 use rand::{Rng, RngExt};
 
 use super::{
@@ -106,7 +108,11 @@ impl<S: System> Engine<'_, S> {
     fn process(&mut self, position: usize, job: Job<S::Process>) {
         let id = self.nodes[position].id;
         match job {
-            Job::Deliver(packet, bytes) => self.deliver(packet, bytes),
+            Job::Deliver(packet, bytes) => {
+                let node = &mut self.nodes[position];
+                (node.closed, node.has_heard) = (node.closed.without(packet.from), node.has_heard || packet.from != id);
+                self.deliver(packet, bytes);
+            }
             Job::Request(request, _) => self.apply(Choice::Request(id, request)),
             Job::Fire(timer, set) if self.is_set(position, timer, set) => self.apply(Choice::Fire(id, timer)),
             Job::Fire(..) => return,
@@ -157,6 +163,9 @@ impl<S: System> Engine<'_, S> {
                 self.set_timer(position, timer);
             }
         }
+        if std::mem::take(&mut self.nodes[position].has_heard) && self.system.measures_delays() {
+            self.hear(position);
+        }
         std::mem::take(&mut self.nodes[position].closed).iter().for_each(|node| self.hurry(position, node));
         let end = std::mem::replace(&mut self.leaves, self.now);
         self.cores.end(end);
@@ -168,10 +177,19 @@ impl<S: System> Engine<'_, S> {
         }
     }
 
+    /// A message of another node has arrived.
+    fn hear(&mut self, position: usize) {
+        let node = &mut self.nodes[position];
+        let (process, timers) = (self.world.process(node.id), self.world.timers(node.id));
+        if let Some(timer) = timers.iter().find(|timer| process.awaited(**timer) == Some(Awaited::Others)) {
+            node.silence.hear(Awaited::Others, Duration::from_nanos(self.now), &self.system.clock_of(node.id, *timer));
+        }
+    }
+
     /// The connection of `closed` was closed, so the timers that wait for it fire soon.
     fn hurry(&mut self, position: usize, closed: NodeId) {
         let node = &self.nodes[position];
-        let process = self.world.process(node.id);
+        let (process, closed) = (self.world.process(node.id), Awaited::Node(closed));
         for timer in self.world.timers(node.id).iter().filter(|timer| process.awaited(**timer) == Some(closed)) {
             let longest = *Silence::hurried(&self.system.clock_of(node.id, *timer)).end();
             let at = self.now + self.rng.random_range(0..=nanoseconds(longest));

@@ -97,6 +97,7 @@ impl<'a, S: System> Engine<'a, S> {
             timers: BTreeMap::new(),
             new_timers: Vec::new(),
             closed: NodeSet::EMPTY,
+            has_heard: false,
             silence: Silence::default(),
             failing: None,
             loops: 0,

@@ -82,6 +82,8 @@ pub(super) struct Machine<P: Observed> {
     pub(super) new_timers: Vec<P::Timer>,
     /// The nodes whose connections were closed during the batch.
     pub(super) closed: NodeSet,
+    /// Whether the batch has messages of other nodes.
+    pub(super) has_heard: bool,
     pub(super) silence: Silence,
     /// The fault that will happen at its next sync.
     pub(super) failing: Option<Kind>,
