@@ -25,6 +25,7 @@ enum Memory {
 impl Bytes {
     /// The bytes as a slice.
     #[must_use]
+    #[inline]
     pub fn as_slice(&self) -> &[u8] {
         match &self.0 {
             Memory::Whole(bytes) => bytes,
@@ -52,6 +53,7 @@ impl Bytes {
 
     /// The number of bytes.
     #[must_use]
+    #[inline]
     pub fn len(&self) -> usize {
         self.as_slice().len()
     }
@@ -65,6 +67,7 @@ impl Bytes {
 
 /// Comparing two clones is fast, because they share their bytes. A leader compares each chosen value with its proposal.
 impl PartialEq for Bytes {
+    #[inline]
     fn eq(&self, other: &Self) -> bool {
         let (one, other) = (self.as_slice(), other.as_slice());
         core::ptr::eq(one, other) || one == other
@@ -80,6 +83,7 @@ impl PartialOrd for Bytes {
 }
 
 impl Ord for Bytes {
+    #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         self.as_slice().cmp(other.as_slice())
     }
@@ -94,6 +98,7 @@ impl Hash for Bytes {
 
 /// In a map with `Bytes` as keys, you can search by a slice: both have the same equality, order and hash.
 impl Borrow<[u8]> for Bytes {
+    #[inline]
     fn borrow(&self) -> &[u8] {
         self.as_slice()
     }

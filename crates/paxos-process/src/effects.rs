@@ -1,7 +1,7 @@
 //! The effects of a step: messages, records, timers and outputs.
 
 use alloc::vec::Vec;
-use core::mem;
+use core::mem::{self, ManuallyDrop};
 
 use crate::NodeSet;
 
@@ -42,19 +42,22 @@ impl<M, R, T, O> Effects<M, R, T, O> {
 
     /// Sends `message` to every node in `to`, without waiting for the disk. Use this for messages that do not depend on
     /// a record.
+    #[inline]
     pub fn send(&mut self, to: NodeSet, message: M) {
-        self.sends.push(Outgoing { to, message });
+        push(&mut self.sends, Outgoing { to, message });
     }
 
     /// Appends `record` to stable storage.
+    #[inline]
     pub fn persist(&mut self, record: R) {
-        self.records.push(record);
+        push(&mut self.records, record);
     }
 
     /// Sends `message` to every node in `to` when all records so far are stable. Use this for promises, votes and new
     /// ballots.
+    #[inline]
     pub fn send_after_sync(&mut self, to: NodeSet, message: M) {
-        self.sends_after_sync.push(Outgoing { to, message });
+        push(&mut self.sends_after_sync, Outgoing { to, message });
     }
 
     /// Sets `timer`, or restarts it.
@@ -68,8 +71,9 @@ impl<M, R, T, O> Effects<M, R, T, O> {
     }
 
     /// Delivers `output` to the local application.
+    #[inline]
     pub fn emit(&mut self, output: O) {
-        self.outputs.push(output);
+        push(&mut self.outputs, output);
     }
 
     /// Runs a step of a process that is part of another one. The messages, records and timers of the inner process are
@@ -134,4 +138,16 @@ pub enum TimerOp<T> {
     Set(T),
     /// Stop the timer if it is set.
     Cancel(T),
+}
+
+/// Appends `item`, which the compiler can then build in its place. With `Vec::push` alone, it builds the item on the stack and
+/// copies it, because it must drop the item if the list cannot grow. The processor waits long for such a copy.
+#[inline]
+fn push<T>(list: &mut Vec<T>, item: T) {
+    let item = ManuallyDrop::new(item);
+    if list.len() == list.capacity() {
+        list.reserve(1);
+    }
+    assert!(list.len() != list.capacity()); // so `push` needs no code that grows the list
+    list.push(ManuallyDrop::into_inner(item));
 }

@@ -55,7 +55,7 @@ impl Note {
         };
         file.seek(SeekFrom::Start(self.start + place * LENGTH as u64))?;
         file.write_all(&format(next_sequence))?;
-        file.sync_all()?;
+        file.sync_data()?;
         self.best = Some((next_sequence, place));
         Ok(())
     }

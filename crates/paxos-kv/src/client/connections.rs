@@ -6,6 +6,7 @@
 //! it. The next request to this node uses a new connection.
 
 use std::{
+    boxed::Box,
     collections::BTreeMap,
     format,
     string::{String, ToString},
@@ -130,7 +131,9 @@ impl Connections {
     }
 
     async fn connect(&self, node: NodeId, address: &Address, deadline: Instant) -> Result<Shared, ClientError> {
-        let connection = Shared::reach(address, &self.cluster, self.key.as_ref(), deadline.into_std()).await?;
+        // Without the box, the future of every request would have room for a handshake.
+        let connection =
+            Box::pin(Shared::reach(address, &self.cluster, self.key.as_ref(), deadline.into_std())).await?;
         if connection.node() != node {
             return Err(ClientError::Unsent(format!("expected {node} at {address}, but found {}", connection.node())));
         }
