@@ -105,6 +105,11 @@ fn show(named: &Named, inspected: &Inspected, leader: Option<NodeId>, warnings: 
     match leader {
         Some(leader) => say(format_args!("{leader} leads.")),
         None if is_leaderless(inspected) => say("This store has no leader: every node answers clients."),
+        None if inspected.values().flatten().any(|found| found.status.leaderless) => {
+            say(
+                "Too few nodes answer. Check that more than half of all nodes are running, and that you have named all of them.",
+            );
+        }
         None => say(
             "None of these nodes leads. Check that more than half of all nodes are running, and that you have named \
              all of them. If a leader has just failed, try again in a moment.",

@@ -28,5 +28,7 @@ fn a_store_in_registers_works_while_one_node_is_down() {
     local.until("n3 is not restarted", |_, event| event["event"] == "stays away" && event["node"] == "n3");
     assert_eq!(local.ok("put colour green --deadline 20s"), "done", "two of three are a majority");
     local.shows(0, "n3 has lost its data and must stay down permanently");
+    local.stop_node("n1");
+    local.shows(1, "Too few nodes answer.");
     local.stop();
 }
