@@ -113,32 +113,36 @@ struct Around<'a, M, N> {
 impl<L: Log, N: Net<L::Message>> Environment<L> for Around<'_, L::Message, N> {
     type Error = Infallible;
 
+    #[inline(always)]
     fn send(&mut self, messages: &mut Vec<Outgoing<L::Message>>) {
         if messages.is_empty() {
             return;
         }
         for Outgoing { to, message } in messages.drain(..) {
+            let others = to.without(self.id);
+            if others.is_empty() {
+                self.own.push(message);
+                continue;
+            }
             if to.contains(self.id) {
                 self.own.push(message.clone());
             }
-            let others = to.without(self.id);
-            if !others.is_empty() {
-                self.net.send(others.iter().map(|other| usize::from(other.0) - 1), message);
-            }
+            self.net.send(others.iter().map(|other| usize::from(other.0) - 1), message);
         }
         self.net.flush();
     }
 
     fn deliver(&mut self, outputs: &mut Vec<Output<Bytes>>) {
-        for output in outputs.drain(..) {
+        for output in outputs.iter() {
             match output {
-                Output::Chosen { value: Entry::Command(entry), .. } => self.application.apply(&entry),
+                Output::Chosen { value: Entry::Command(entry), .. } => self.application.apply(entry),
                 Output::Chosen { value: Entry::Noop, .. } => {}
                 Output::Leads { .. } => *self.leads = true,
                 Output::Follows { .. } => *self.leads = false,
                 other => panic!("no read or snapshot is asked for, and no command is refused: {other:?}"),
             }
         }
+        outputs.clear();
     }
 
     fn append(&mut self, records: &mut Vec<L::Record>) -> Result<(), Infallible> {
