@@ -4,23 +4,28 @@
 //! cargo bench -p benches --bench one_client
 //! ```
 //!
-//! In both bare programs, a client sends its request to a leader, which passes it on and waits for an answer. With *one
-//! sync*, only one follower appends the request to a file and syncs it. This is the limit if each node has a disk of its own.
-//! With *three syncs*, all three nodes do so, and the leader waits for its own sync and the first follower. This is the limit
-//! on one machine, where the three syncs wait for each other.
+//! In each bare program, a client sends its request to a leader, which passes it on and waits for an answer.
+//!
+//! - With *one sync*, only one follower appends the request to a file and syncs it. This is the limit if each node has a disk of
+//!   its own.
+//! - With *two syncs*, the leader does so too. This is the limit of a majority on one disk, where the syncs wait for each other.
+//!   The store does the same with `--thrifty`.
+//! - With *three syncs*, all nodes do so, and the leader waits for its own sync and the first follower, as the store does by
+//!   default.
 
 use std::{
-    env,
     fs::File,
-    io::{self, BufRead, BufReader, Read, Write},
+    io::{self, Read, Write},
     net::{TcpListener, TcpStream},
     path::Path,
-    process::{Command, Stdio},
     thread,
     time::{Duration, Instant},
 };
 
-use benches::report::{load_average, quantile};
+use benches::{
+    program::Program,
+    report::{load_average, quantile},
+};
 use serde_json::Value;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -29,53 +34,35 @@ use tokio::{
 
 fn main() {
     let scratch = Path::new(env!("CARGO_TARGET_TMPDIR"));
-    let program = env::var_os("PAXOS").unwrap_or_else(|| {
-        let built = Command::new(env!("CARGO")).args(["build", "--release", "--package", "paxos-quick"]).status();
-        assert!(built.expect("cargo starts").success(), "the program cannot be built");
-        scratch.join("../release/paxos-quick").into()
-    });
-    let mut rounds = Vec::new();
-    println!("writes per second: store, one sync, three syncs");
-    for _ in 0..ROUNDS {
-        let folder = tempfile::tempdir_in(scratch).expect("a folder");
-        let rates = [store(program.as_ref(), folder.path()), bare(false, folder.path()), bare(true, folder.path())];
-        println!("{rates:6.0?}");
-        rounds.push(rates);
-    }
-    let [one, three] =
-        [1, 2].map(|bare| quantile(rounds.iter().map(|rates| 100.0 * rates[0] / rates[bare]).collect(), 0.5));
-    println!("the store has {one:.0} % of one sync, and {three:.0} % of three syncs; load {}", load_average());
-}
-
-/// The writes per second of a new cluster with the default options.
-fn store(program: &Path, folder: &Path) -> f64 {
-    let mut cluster = Command::new(program);
-    cluster.args(["cluster", "--stop-with-stdin", "--json", "--data"]).arg(folder.join("store"));
-    let mut cluster = cluster.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the cluster starts");
-    let mut lines = BufReader::new(cluster.stdout.take().expect("a pipe")).lines();
-    assert!(lines.next().is_some(), "the cluster has ended");
-    let kv = |arguments: &str| {
-        let mut kv = Command::new(program);
-        kv.args(arguments.split(' ')).arg("--cluster").arg(folder.join("store")).output().expect("the client starts")
+    let folder = tempfile::tempdir_in(scratch).expect("a folder");
+    let program = Program::new(&scratch.join(".."), folder.path());
+    let store = |options| {
+        let load = program.load(options, &format!("--clients 1 --puts --value-size 256 --seconds {SECONDS}"));
+        serde_json::from_str::<Value>(&load).expect("JSON")["operations_per_second"].as_f64().expect("a number")
     };
-    assert!(kv("kv put leader elected").status.success(), "the cluster does not answer");
-    let load = kv(&format!("kv load --clients 1 --puts --value-size 256 --seconds {SECONDS} --json"));
-    drop(cluster.stdin.take());
-    lines.for_each(drop);
-    assert!(cluster.wait().expect("the cluster ends").success() && load.status.success(), "{load:?}");
-    let result: Value = serde_json::from_slice(&load.stdout).expect("JSON");
-    result["operations_per_second"].as_f64().expect("a number")
+    let round = |_| {
+        let [one, two, three] = [1, 2, 3].map(|syncs| bare(syncs, folder.path()));
+        [one, two, three, store(""), store("--thrifty")]
+    };
+    let rounds: Vec<_> = (0..ROUNDS).map(round).collect();
+    println!("{:20} {:>8}   in percent of one, two and three syncs", "", "writes/s");
+    for (row, name) in ["one sync", "two syncs", "three syncs", "the store", "with --thrifty"].iter().enumerate() {
+        let median = |of: &dyn Fn(&[f64; 5]) -> f64| quantile(rounds.iter().map(of).collect(), 0.5);
+        let parts = [0, 1, 2].map(|bare| median(&|rates| 100.0 * rates[row] / rates[bare]));
+        println!("{name:20} {:8.0}   {parts:3.0?}", median(&|rates| rates[row]));
+    }
+    println!("medians of {ROUNDS} rounds; load {}", load_average());
 }
 
 /// The requests per second of a bare program. Each node is a thread.
-fn bare(all_sync: bool, folder: &Path) -> f64 {
-    let file = |name: &str| File::create(folder.join(format!("{name}-{all_sync}"))).expect("a file");
+fn bare(syncs: u8, folder: &Path) -> f64 {
+    let file = |name: &str| File::create(folder.join(name)).expect("a file");
     let ((mut client, at_leader), (first, at_first), (second, at_second)) = (pair(), pair(), pair());
     thread::scope(|scope| {
         // Each node ends with an error when the connection to it is closed.
         scope.spawn(|| follow(at_first, file("first")));
         scope.spawn(|| follow(at_second, file("second")));
-        scope.spawn(|| lead(at_leader, [first, second], all_sync.then(|| file("leader"))));
+        scope.spawn(|| lead(at_leader, [first, second], (1 < syncs).then(|| file("leader")), 2 < syncs));
         let (start, mut requests) = (Instant::now(), 0);
         while start.elapsed() < Duration::from_secs(SECONDS) {
             client.write_all(&[7; REQUEST]).and_then(|()| client.read_exact(&mut [0])).expect("the leader answers");
@@ -86,8 +73,8 @@ fn bare(all_sync: bool, folder: &Path) -> f64 {
     })
 }
 
-/// Without a file, the leader asks only the first follower.
-fn lead(client: TcpStream, followers: [TcpStream; 2], mut file: Option<File>) -> io::Result<()> {
+/// Without a file, the leader does not sync.
+fn lead(client: TcpStream, followers: [TcpStream; 2], mut file: Option<File>, asks_both: bool) -> io::Result<()> {
     Builder::new_current_thread().enable_io().build()?.block_on(async {
         let of_tokio = |stream: TcpStream| stream.set_nonblocking(true).and_then(|()| stream.try_into());
         let [first, second] = followers.map(of_tokio);
@@ -96,8 +83,10 @@ fn lead(client: TcpStream, followers: [TcpStream; 2], mut file: Option<File>) ->
         for slot in 1.. {
             client.read_exact(&mut request).await?;
             first.write_all(&request).await?;
-            if let Some(file) = &mut file {
+            if asks_both {
                 second.write_all(&request).await?;
+            }
+            if let Some(file) = &mut file {
                 file.write_all(&request).and_then(|()| file.sync_data())?;
             }
             while !votes.contains(&slot) {
@@ -134,5 +123,5 @@ fn pair() -> (TcpStream, TcpStream) {
 
 /// The bytes of a request: a value of 256 bytes, with about as much as the store adds to it.
 const REQUEST: usize = 384;
-const ROUNDS: usize = 7;
+const ROUNDS: usize = 11;
 const SECONDS: u64 = 1;

@@ -2,4 +2,5 @@
 //! with `cargo bench -p benches`, or one of them with `cargo bench -p benches --bench NAME`.
 
 pub mod elsewhere;
+pub mod program;
 pub mod report;

@@ -1,0 +1,76 @@
+//! Shows how costs grow when an input is ten times as large. Fails if one of them grows much faster than the work.
+//!
+//! ```text
+//! cargo bench -p benches --bench growth
+//! ```
+//!
+//! The small and the large input take turns, and each number is the median of the rounds.
+
+use std::{fs, path::Path, process::ExitCode, time::Instant};
+
+use benches::{
+    program::Program,
+    report::{load_average, quantile, verdict},
+};
+use serde_json::Value;
+
+fn main() -> ExitCode {
+    let scratch = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    let folder = tempfile::tempdir_in(scratch).expect("a folder");
+    let program = Program::new(&scratch.join(".."), folder.path());
+    let write = |options: String| {
+        let result: Value =
+            serde_json::from_str(&program.load("", &format!("--puts --seconds 2 {options}"))).expect("JSON");
+        1.0 / result["operations_per_second"].as_f64().expect("a number")
+    };
+    let seconds = |arguments: &str| {
+        let start = Instant::now();
+        program.run(arguments);
+        start.elapsed().as_secs_f64()
+    };
+    for length in [1, 10] {
+        program.load("", &format!("--clients 8 --keys 10 --seconds {length} --history history-{length}"));
+    }
+
+    println!("{:32} {:>7} {:>10} {:>10} {:>7} {:>7}", "", "n", "µs with n", "with 10 n", "factor", "work");
+    let mut is_met = row("a write, n keys", 10_000, 1, |n| write(format!("--clients 1000 --keys {n}")));
+    is_met &= row("a write of n bytes", 1_000, 10, |n| write(format!("--clients 64 --value-size {n}")));
+    is_met &= row("a write, n connections", 100, 1, |n| write(format!("--clients {n} --connections {n}")));
+    is_met &= row("judging n seconds of a load", 1, 10, |n| seconds(&format!("kv judge history-{n}")));
+    for (protocol, first, command) in SCRIPTS {
+        is_met &= row(&format!("a script of n commands, {protocol}"), 1_000, 10, |n| {
+            let commands: String =
+                (0..n).map(|nth| format!("request n1 {} v{nth}\nstabilize\n", command(nth))).collect();
+            let script = format!("protocol {protocol}\nnodes 3\n{first}{commands}");
+            fs::write(folder.path().join("script"), script).expect("a file");
+            seconds("run script --no-diagram")
+        });
+    }
+    println!("load {}", load_average());
+    if is_met { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// Prints the seconds with `n` and with ten times `n`. The work grows by the factor `work`. Returns whether the time grows alike.
+fn row(name: &str, n: usize, work: u32, seconds: impl Fn(usize) -> f64) -> bool {
+    let rounds: Vec<_> = (0..ROUNDS).map(|_| [n, 10 * n].map(&seconds)).collect();
+    let median = |of: fn(&[f64; 2]) -> f64| quantile(rounds.iter().map(of).collect(), 0.5);
+    let (small, large, factor) = (median(|it| it[0] * 1e6), median(|it| it[1] * 1e6), median(|it| it[1] / it[0]));
+    let is_met = factor < TOLERANCE * f64::from(work);
+    println!("{name:32} {n:7} {small:10.1} {large:10.1} {factor:7.1} {work:7} {}", verdict(is_met));
+    is_met
+}
+
+/// A protocol, the first lines of its script, and its nth command without the value.
+type Script = (&'static str, &'static str, fn(usize) -> String);
+
+const SCRIPTS: [Script; 4] = [
+    ("multi", ELECTION, |_| "propose".into()),
+    ("raft", ELECTION, |_| "propose".into()),
+    ("cas", "", |_| "x put".into()),
+    // The answer to an append is the whole text, so each text gets only ten of them. Its name is one character.
+    ("epaxos", "", |nth| format!("{} append", ('一'..).nth(nth / 10).expect("a character"))),
+];
+const ELECTION: &str = "request n1 campaign\nstabilize\n";
+/// A larger input fits less well into the caches. A cost that grows with the square would exceed the work by a factor of 10.
+const TOLERANCE: f64 = 2.5;
+const ROUNDS: usize = 3;

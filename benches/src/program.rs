@@ -1,0 +1,66 @@
+//! The program of `cargo paxos`, optimised, for benchmarks that measure it as users run it.
+
+use std::{
+    env,
+    io::{BufRead, BufReader},
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+/// The program, and the folder in which it runs.
+pub struct Program {
+    path: PathBuf,
+    folder: PathBuf,
+}
+
+impl Program {
+    /// Builds the program, unless the variable `PAXOS` has the absolute path of one. `target` is the folder of cargo's builds.
+    ///
+    /// # Panics
+    ///
+    /// If it cannot be built.
+    pub fn new(target: &Path, folder: &Path) -> Self {
+        let path = env::var_os("PAXOS").map(PathBuf::from).unwrap_or_else(|| {
+            let built = Command::new(env!("CARGO")).args(["build", "--release", "--package", "paxos-quick"]).status();
+            assert!(built.expect("cargo starts").success(), "the program cannot be built");
+            target.join("release/paxos-quick")
+        });
+        Self { path, folder: folder.to_owned() }
+    }
+
+    /// Runs the program, and returns its output. No argument contains a space.
+    ///
+    /// # Panics
+    ///
+    /// If it fails.
+    pub fn run(&self, arguments: &str) -> String {
+        let output = self.command(arguments).output().expect("the program starts");
+        assert!(output.status.success(), "{arguments}: {}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8_lossy(&output.stdout).into_owned()
+    }
+
+    /// Starts a new cluster with the options `cluster`, and returns the JSON of `kv load` with the options `load`.
+    ///
+    /// # Panics
+    ///
+    /// If one of them fails.
+    pub fn load(&self, cluster: &str, load: &str) -> String {
+        let mut nodes = self.command(&format!("cluster --stop-with-stdin --json --data store {cluster}"));
+        let mut nodes = nodes.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the cluster starts");
+        let mut lines = BufReader::new(nodes.stdout.take().expect("a pipe")).lines();
+        assert!(lines.next().is_some(), "the cluster has ended");
+        self.run("kv put leader elected --cluster store");
+        let result = self.run(&format!("kv load --json --cluster store {load}"));
+        drop(nodes.stdin.take());
+        lines.for_each(drop);
+        assert!(nodes.wait().expect("the cluster ends").success(), "the cluster has failed");
+        std::fs::remove_dir_all(self.folder.join("store")).expect("the data can be removed");
+        result
+    }
+
+    fn command(&self, arguments: &str) -> Command {
+        let mut command = Command::new(&self.path);
+        command.args(arguments.split_whitespace()).current_dir(&self.folder);
+        command
+    }
+}
