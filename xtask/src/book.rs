@@ -2,8 +2,9 @@
 //!
 //! mdbook is a program and not a library, so cargo does not fetch it as a dependency. This command looks for it in
 //! `target/tools` and then on the `PATH`. If it is in neither place, the command installs it into `target/tools`, so
-//! nothing outside the workspace changes.
+//! nothing outside the workspace changes. With `micromamba`, it takes the build of conda-forge, and otherwise it compiles mdbook.
 
+use std::env::consts::EXE_SUFFIX;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -35,8 +36,8 @@ fn add_page(root: &Path) -> Result<()> {
 /// Finds an installed mdbook of version [`VERSION`]. The configuration of the book may not work with other versions, so
 /// an mdbook of another version on the `PATH` is ignored.
 fn find(root: &Path) -> Option<PathBuf> {
-    let installed = root.join(TOOLS).join("bin").join(format!("mdbook{}", std::env::consts::EXE_SUFFIX));
-    [installed, PathBuf::from("mdbook")].into_iter().find(|mdbook| {
+    let installed = [TOOLS, CONDA].map(|tools| root.join(tools).join(format!("bin/mdbook{EXE_SUFFIX}")));
+    installed.into_iter().chain([PathBuf::from("mdbook")]).find(|mdbook| {
         let answer = Command::new(mdbook).arg("--version").output();
         let answer = answer.ok().and_then(|answer| String::from_utf8(answer.stdout).ok()).unwrap_or_default();
         answer.trim().rsplit([' ', 'v']).next() == Some(VERSION)
@@ -44,6 +45,11 @@ fn find(root: &Path) -> Option<PathBuf> {
 }
 
 fn install(root: &Path) -> Result<PathBuf> {
+    let mut fetch = Command::new("micromamba");
+    fetch.args(["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"]).arg(root.join(CONDA));
+    if let Some(mdbook) = fetch.arg(format!("mdbook={VERSION}")).output().ok().and_then(|_| find(root)) {
+        return Ok(mdbook);
+    }
     println!("mdbook {VERSION} is not here yet: installing it into {TOOLS}, which takes a few minutes, once.");
     let mut install = Command::new(crate::ci::cargo());
     install
@@ -63,5 +69,6 @@ fn install(root: &Path) -> Result<PathBuf> {
     find(root).with_context(|| format!("the program in {TOOLS} is not mdbook {VERSION}"))
 }
 
-const VERSION: &str = "0.5.4";
+const VERSION: &str = "0.5.2";
 const TOOLS: &str = "target/tools";
+const CONDA: &str = "target/tools/conda";

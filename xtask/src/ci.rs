@@ -4,7 +4,7 @@
 //! repeat only the failed step. The run stops at the first failure, because the steps after a broken build would report
 //! nothing new.
 //!
-//! Many tests wait for a cluster, or use only one core. So the steps that only compile run beside the tests, with the lowest
+//! Many tests wait for a cluster, or use only one core. So the steps without a deadline run beside the tests, with the lowest
 //! priority.
 
 use std::ffi::OsString;
@@ -85,7 +85,6 @@ const TESTS: &[Step] = &[
     (None, "test"),
     // With PAXOS_FULL, the tests run all seeds, claims and scenarios. Without it, they run only a part of them.
     (Some(("PAXOS_FULL", "1")), "test --workspace"),
-    (None, "test --workspace --features paxos-check/stateright --test second_opinion"),
     // Imports the crates into programs outside this folder.
     (None, "test --package xtask --test outside -- --ignored"),
 ];
@@ -105,11 +104,13 @@ const BESIDE: &[Step] = &[
         "clippy --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-targets --all-features -- -D warnings",
     ),
     (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --no-run"),
+    (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --test connectivity"),
+    (None, "test --workspace --features paxos-check/stateright --test second_opinion"),
 ];
 
 /// The steps that use what [`BESIDE`] has built.
 const LAST: &[Step] = &[
-    (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features"),
+    (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --lib"),
     // Fails if our log has become clearly slower than `omnipaxos`.
     (
         None,

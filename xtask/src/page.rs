@@ -26,8 +26,9 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     let sources = ["laboratory/paxos-play/page", "laboratory/paxos-play/tests", "docs/theme"];
     let config = ["--config", "laboratory/paxos-play/eslint.config.mjs"];
     execute(tool("eslint").args(config).args(sources).current_dir(root))?;
-    // With a test, cargo selects the same features as for `cargo test --workspace`, and reuses that build.
-    let play = ["build", "--workspace", "--bin", "paxos-play", "--test", "board"];
+    // With these two tests, cargo compiles the dependencies as for `cargo test --workspace`, and reuses that build. The second one
+    // needs `itertools`, which a macro of `prost` uses too.
+    let play = ["test", "--workspace", "--no-run", "--test", "board", "--bench", "stateright"];
     execute(Command::new(cargo()).args(play).current_dir(root))?;
     // The tests use the program and the file that were just built.
     let mut tests = Command::new("node");

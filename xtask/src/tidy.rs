@@ -10,6 +10,7 @@ mod floors;
 mod purity;
 
 mod architecture;
+mod assertions;
 mod book_links;
 mod byte_format;
 mod leftovers;
@@ -56,6 +57,7 @@ fn check(Workspace { crates, files }: &Workspace) -> Vec<Failure> {
         purity::built_without_std(files),
         purity::lints(crates, files),
         architecture::check(crates, files),
+        assertions::check(crates, files),
         book_links::chapters(files),
         book_links::includes(files),
         book_links::path(files),

@@ -193,7 +193,8 @@ fn write(path: &Path, text: &str) {
 fn cargo(folder: &Path) -> Command {
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     // The profile of this workspace, so that the packages of other projects are already compiled.
-    cargo.current_dir(folder).env("CARGO_PROFILE_DEV_DEBUG", "false").env("CARGO_PROFILE_DEV_LTO", "off");
+    let profile = [("DEBUG", "false"), ("LTO", "off"), ("DEBUG_ASSERTIONS", "false"), ("OVERFLOW_CHECKS", "true")];
+    cargo.current_dir(folder).envs(profile.map(|(name, value)| (format!("CARGO_PROFILE_DEV_{name}"), value)));
     cargo
 }
 

@@ -8,6 +8,9 @@ use paxos_bench::{
     contender, contenders,
 };
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Approximately the costs of a small machine.
 const COSTS: &str = "costs.step=2us costs.send=2us costs.kilobyte=1us costs.wire=800 costs.sync=200us..400us \
                      costs.written=1us ";

@@ -8,6 +8,9 @@ use std::{collections::BTreeSet, env, fs, path::Path, sync::atomic::AtomicBool};
 use paxos_bench::{Backend, Cell, Effort, Experiment, Results, contender, contenders, scenario, scenarios, statistic};
 use paxos_plot::Figure;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn measure(cells: Vec<Cell>, seeds: u64) -> Results {
     let mut results = Results::new(cells, Backend::Simulator, seeds, true, " --quick");
     results.measure(0..seeds, &AtomicBool::new(false), &|| {});

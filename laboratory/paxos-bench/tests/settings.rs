@@ -11,6 +11,9 @@ use paxos_bench::{
     contender, scenario, statistic,
 };
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// The values of each setting. The first one of each is that of the scenario.
 const SETTINGS: &[&[&str]] = &[
     &["multi", "raft", "thrifty"],

@@ -14,6 +14,9 @@ use paxos_mutants::{
 use paxos_process::NodeId;
 use paxos_sim::{Bounds, Invariant, Script, World};
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// The checker must find the stored script of each mutant. With `PAXOS_FULL=1`, the correct replicas must also survive
 /// in the same scenarios, up to the length of the counterexamples. Without it, the longest searches are skipped, but
 /// `stored_scripts_show_their_mistakes` still replays their scripts.

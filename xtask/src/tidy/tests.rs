@@ -43,6 +43,17 @@ fn a_passage_that_is_not_there_fails() {
 }
 
 #[test]
+fn an_assertion_that_no_test_runs_fails() {
+    let check = |code, table| {
+        let manifest = format!("\n[{table}]\nsim = {{ opt-level = 1, debug-assertions = true }}\n");
+        assertions::check(&[a_crate("sim", &[])], &[file("Cargo.toml", &manifest), file("crates/sim/src/lib.rs", code)])
+    };
+    expect(check("debug_assert_eq!(1, 1);", "profile.dev.package"), &[]);
+    expect(check("assert!(true);", "profile.quick.package"), &[]);
+    expect(check("debug_assert!(true);", "profile.quick.package"), &["`sim = { debug-assertions = true }`"]);
+}
+
+#[test]
 fn only_the_codec_names_bincode() {
     let paths = ["crates/paxos-codec/src/lib.rs", "Cargo.toml", "Cargo.lock", "wal/Cargo.toml", "node/src/lib.rs"];
     expect(byte_format::check(&paths.map(|path| file(path, "bincode"))), &paths[3..]);

@@ -9,6 +9,9 @@ use paxos_sim::Script;
 
 use common::only;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 mod common;
 mod made_up;
 
