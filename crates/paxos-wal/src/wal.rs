@@ -19,7 +19,7 @@
 use std::{
     mem,
     path::{Path, PathBuf},
-    thread::{self, JoinHandle},
+    thread,
 };
 
 use crate::{
@@ -46,8 +46,6 @@ pub struct Wal {
     noted_bytes: u64,
     /// The first sequence number of the last new log that was begun. Each new log gets a higher one.
     newest: u64,
-    /// The thread that frees an old log slowly.
-    freeing: Option<JoinHandle<()>>,
     /// The last field, because fields are dropped in order, and the lock must outlive the file.
     directory: Directory,
 }
@@ -92,10 +90,7 @@ impl Wal {
         directory.note(log.next_sequence)?;
         let noted_bytes = log.bytes;
         read.records().for_each(each);
-        Ok((
-            Self { log, group: Vec::new(), poisoned: false, noted_bytes, newest: 0, freeing: None, directory },
-            read.torn,
-        ))
+        Ok((Self { log, group: Vec::new(), poisoned: false, noted_bytes, newest: 0, directory }, read.torn))
     }
 
     /// Appends one record. It is only in memory until the next [`sync`](Self::sync).
@@ -208,14 +203,10 @@ impl Wal {
         self.directory.put_new_log_in_place()?;
         let old = mem::replace(&mut self.log, new.log);
         // To free a large file takes longer than a write may wait. If no thread can be started, the file is closed here.
-        // Only one file at a time is freed slowly, so old logs do not pile up.
-        let is_alone = self.freeing.as_ref().is_none_or(JoinHandle::is_finished);
-        let has_time = is_alone && self.free_space().is_some_and(|free| 8 * old.bytes < free);
-        let free = move || if has_time { old.free_slowly() } else { drop(old) };
-        let freeing = thread::Builder::new().name("old log".into()).spawn(free).ok();
-        if is_alone {
-            self.freeing = freeing;
-        }
+        let has_time = self.free_space().is_some_and(|free| 8 * old.bytes < free);
+        let _ = thread::Builder::new()
+            .name("old log".into())
+            .spawn(move || if has_time { old.free_slowly() } else { drop(old) });
         self.group.clear();
         self.note()?;
         self.poisoned = false;
