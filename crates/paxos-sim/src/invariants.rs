@@ -108,8 +108,13 @@ impl Invariant {
 
     /// Whether the invariant holds in some slots, and for facts that do not concern a slot. After new messages,
     /// it is enough to check the slots that they concern. `Visibility` compares these with all others.
+    #[inline]
     pub(crate) fn holds_for<V: Value>(self, part: &HistoryPart<'_, V>, quorums: &Quorums) -> bool {
-        let HistoryPart { history, proposals, votes, learned, range } = *part;
+        self.violators(part.history).is_empty() && part.range.is_none_or(|range| self.holds_in(range, part, quorums))
+    }
+
+    fn holds_in<V: Value>(self, range: (Slot, Slot), part: &HistoryPart<'_, V>, quorums: &Quorums) -> bool {
+        let HistoryPart { history, proposals, votes, learned, .. } = *part;
         match self {
             Self::Agreement => {
                 // The chosen values are in slot order. If each value equals the next value of the same slot, all values
@@ -118,7 +123,7 @@ impl Invariant {
                 all().zip(all().skip(1)).all(|(one, next)| one.0 != next.0 || one.2 == next.2)
                     // The commit of an owner is itself a decision, even if it has counted wrongly.
                     && (!history.voters.have_owners || learned.windows(2).all(|two| two[0].0 != two[1].0))
-                    && range.is_none_or(|range| history.graph.agrees(range))
+                    && history.graph.agrees(range)
             }
             Self::Validity => {
                 chosen(history, votes, quorums).all(|(_, _, value)| history.wanted.binary_search(value).is_ok())
@@ -144,11 +149,9 @@ impl Invariant {
                         || higher.all(|(_, _, proposed)| proposed == value)
                 })
             }
-            Self::Visibility => range.is_none_or(|range| history.graph.unordered(range).is_none()),
-            Self::SameOrder => range.is_none_or(|range| history.graph.two_answers(range).is_none()),
-            Self::PromisesOnlyGrow | Self::DurableBeforeVote | Self::LogsArePrefixes | Self::FreshReads => {
-                self.violators(history).is_empty()
-            }
+            Self::Visibility => history.graph.unordered(range).is_none(),
+            Self::SameOrder => history.graph.two_answers(range).is_none(),
+            Self::PromisesOnlyGrow | Self::DurableBeforeVote | Self::LogsArePrefixes | Self::FreshReads => true, // only nodes violate them
         }
     }
 }

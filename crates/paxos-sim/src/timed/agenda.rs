@@ -1,7 +1,7 @@
 //! A list of planned events. The earliest event is first. Events with the same time keep the order in which they were
 //! added.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{cmp::Ordering, collections::BinaryHeap, time::Duration};
 
 /// Nanoseconds since the run began.
 pub(super) type Time = u64;
@@ -13,8 +13,7 @@ pub(super) fn nanoseconds(duration: Duration) -> Time {
 /// A list of planned events, each with its time in nanoseconds.
 #[derive(Debug)]
 pub struct Agenda<T> {
-    /// The events, by their time and their number.
-    events: BTreeMap<(Time, u64), T>,
+    events: BinaryHeap<Planned<T>>,
     /// The number of events that were added so far.
     entered: u64,
 }
@@ -23,25 +22,25 @@ impl<T> Agenda<T> {
     /// Creates an empty list.
     #[must_use]
     pub const fn new() -> Self {
-        Self { events: BTreeMap::new(), entered: 0 }
+        Self { events: BinaryHeap::new(), entered: 0 }
     }
 
     /// Adds an event. Events with the same time happen in the order in which they were added.
     pub fn enter(&mut self, at: Time, due: T) {
         self.entered += 1;
-        self.events.insert((at, self.entered), due);
+        self.events.push(Planned((at, self.entered), due));
     }
 
     /// The time of the next event, if there is one.
     #[must_use]
     pub fn next_at(&self) -> Option<Time> {
-        self.events.first_key_value().map(|((at, _), _)| *at)
+        self.events.peek().map(|Planned((at, _), _)| *at)
     }
 
     /// Removes and returns the next event, unless it is later than `end`.
     pub fn next_before(&mut self, end: u64) -> Option<(u64, T)> {
         self.next_at().filter(|at| *at <= end)?;
-        self.events.pop_first().map(|((at, _), due)| (at, due))
+        self.events.pop().map(|Planned((at, _), due)| (at, due))
     }
 }
 
@@ -50,3 +49,27 @@ impl<T> Default for Agenda<T> {
         Self::new()
     }
 }
+
+/// An event with its time and its number. An earlier one is greater, because a heap returns its greatest item first.
+#[derive(Debug)]
+struct Planned<T>((Time, u64), T);
+
+impl<T> Ord for Planned<T> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        other.0.cmp(&self.0)
+    }
+}
+
+impl<T> PartialOrd for Planned<T> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl<T> PartialEq for Planned<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.0 == other.0
+    }
+}
+
+impl<T> Eq for Planned<T> {}

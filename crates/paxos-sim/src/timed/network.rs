@@ -21,7 +21,8 @@ impl<S: System> Engine<'_, S> {
     /// Sends what a step has produced. The node needs time for each message and each answer.
     pub(super) fn send_all(&mut self) {
         let mut last: Option<(PacketOf<S>, usize)> = None;
-        for packet in take(&mut self.new.sent) {
+        let mut sent = take(&mut self.new.sent);
+        for packet in sent.drain(..) {
             if packet.from != packet.to {
                 let slowness = self.nodes[self.position(packet.from)].slowness.0;
                 // A message to several nodes is encoded only once.
@@ -40,6 +41,8 @@ impl<S: System> Engine<'_, S> {
                 self.dispatch(packet, 0);
             }
         }
+        sent.append(&mut self.new.sent);
+        self.new.sent = sent; // the next step reuses its memory
         for (id, output, bytes) in take(&mut self.new.answers) {
             let position = self.position(id);
             let steps = self.hardware.send + bytes as Time * self.hardware.kilobyte / 1_000;

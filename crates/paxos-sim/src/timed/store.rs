@@ -276,7 +276,7 @@ fn damage(bytes: &mut Vec<u8>, stable: usize, noted: usize, rng: &mut ChaCha8Rng
 
 /// The bytes of a record in a log.
 pub(super) fn encoded(record: &impl Serialize) -> Vec<u8> {
-    let mut bytes = Vec::new();
+    let mut bytes = Vec::with_capacity(96); // enough for most records
     paxos_codec::encode(record, &mut bytes).expect("a record fits into a payload");
     bytes
 }
