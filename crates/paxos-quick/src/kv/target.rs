@@ -226,7 +226,9 @@ impl Target {
     pub(super) fn unanswered(&self, error: &Error) -> Reported {
         let reported = self.failed(error, matches!(error, Error::Unknown(_)));
         if matches!(error, Error::NotDone(_)) {
-            output::on_stderr("Check that more than half of the nodes are running, and that --to names all of them.");
+            output::on_stderr(
+                "Check that more than half of the nodes are running, and that you have named all of them.",
+            );
         }
         reported
     }

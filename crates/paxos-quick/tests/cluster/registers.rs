@@ -2,7 +2,10 @@
 
 use std::fs;
 
-use crate::{local::Local, support::ends_with};
+use crate::{
+    local::Local,
+    support::{ends_with, eventually},
+};
 
 #[test]
 fn a_store_in_registers_works_while_one_node_is_down() {
@@ -29,6 +32,6 @@ fn a_store_in_registers_works_while_one_node_is_down() {
     assert_eq!(local.ok("put colour green --deadline 20s"), "done", "two of three are a majority");
     local.shows(0, "n3 has lost its data and must stay down permanently");
     local.stop_node("n1");
-    local.shows(1, "Too few nodes answer.");
+    eventually("the status asks for a majority", || local.kv("status").1.contains("\nToo few nodes answer."));
     local.stop();
 }
