@@ -1,8 +1,8 @@
 //! `cargo xtask book`: builds the book with the one version of mdbook that it was written for.
 //!
 //! mdbook is a program and not a library, so cargo does not fetch it as a dependency. This command looks for it in
-//! `target/tools` and then on the `PATH`. If it is in neither place, the command installs it into `target/tools`, so
-//! nothing outside the workspace changes. With `micromamba`, it takes the build of conda-forge, and otherwise it compiles mdbook.
+//! `target/tools` and then on the `PATH`. If it is in neither place, the command installs it into `target/tools`.
+//! With `micromamba`, it takes the build of conda-forge, and otherwise it compiles mdbook.
 
 use std::env::consts::EXE_SUFFIX;
 use std::path::{Path, PathBuf};
@@ -46,7 +46,9 @@ fn find(root: &Path) -> Option<PathBuf> {
 
 fn install(root: &Path) -> Result<PathBuf> {
     let mut fetch = Command::new("micromamba");
-    fetch.args(["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"]).arg(root.join(CONDA));
+    fetch
+        .args(["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge", "--prefix"])
+        .arg(root.join(CONDA));
     if let Some(mdbook) = fetch.arg(format!("mdbook={VERSION}")).output().ok().and_then(|_| find(root)) {
         return Ok(mdbook);
     }

@@ -89,8 +89,7 @@ const TESTS: &[Step] = &[
     (None, "test --package xtask --test outside -- --ignored"),
 ];
 
-/// The steps that run beside [`TESTS`]. None of them has a deadline, so they can wait for a core. The workspace `rivals` is
-/// compiled into the folder of the main workspace, so that shared dependencies are compiled only once.
+/// The steps that run beside [`TESTS`]. None of them has a deadline, so they can wait for a core.
 const BESIDE: &[Step] = &[
     (
         None,
@@ -104,7 +103,7 @@ const BESIDE: &[Step] = &[
         "clippy --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-targets --all-features -- -D warnings",
     ),
     (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --no-run"),
-    (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --test connectivity"),
+    (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --test=*"),
     (None, "test --workspace --features paxos-check/stateright --test second_opinion"),
 ];
 
