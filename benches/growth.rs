@@ -32,11 +32,17 @@ fn main() -> ExitCode {
         program.load("", &format!("--clients 8 --keys 10 --seconds {length} --history history-{length}"));
     }
 
-    println!("{:32} {:>7} {:>10} {:>10} {:>7} {:>7}", "", "n", "µs with n", "with 10 n", "factor", "work");
-    let mut is_met = row("a write, n keys", 10_000, 1, |n| write(format!("--clients 1000 --keys {n}")));
+    println!("{:36} {:>7} {:>10} {:>10} {:>7} {:>7}", "", "n", "µs with n", "with 10 n", "factor", "work");
+    let mut is_met = row("a write, n keys", 2_000, 1, |n| write(format!("--clients 1000 --keys {n}")));
     is_met &= row("a write of n bytes", 1_000, 10, |n| write(format!("--clients 64 --value-size {n}")));
-    is_met &= row("a write, n connections", 100, 1, |n| write(format!("--clients {n} --connections {n}")));
-    is_met &= row("judging n seconds of a load", 1, 10, |n| seconds(&format!("kv judge history-{n}")));
+    is_met &= row("a write, n clients", 100, 1, |n| write(format!("--clients {n} --connections {n}")));
+    // Writes share the system calls of their connection.
+    is_met &=
+        row("a write, 1000 clients, n connections", 100, 10, |n| write(format!("--clients 1000 --connections {n}")));
+    is_met &= row("judging an operation of n seconds", 1, 1, |n| {
+        let history = fs::read_to_string(folder.path().join(format!("history-{n}"))).expect("a history");
+        seconds(&format!("kv judge history-{n}")) / history.lines().count() as f64
+    });
     for (protocol, first, command) in SCRIPTS {
         is_met &= row(&format!("a script of n commands, {protocol}"), 1_000, 10, |n| {
             let commands: String =
@@ -56,7 +62,7 @@ fn row(name: &str, n: usize, work: u32, seconds: impl Fn(usize) -> f64) -> bool 
     let median = |of: fn(&[f64; 2]) -> f64| quantile(rounds.iter().map(of).collect(), 0.5);
     let (small, large, factor) = (median(|it| it[0] * 1e6), median(|it| it[1] * 1e6), median(|it| it[1] / it[0]));
     let is_met = factor < TOLERANCE * f64::from(work);
-    println!("{name:32} {n:7} {small:10.1} {large:10.1} {factor:7.1} {work:7} {}", verdict(is_met));
+    println!("{name:36} {n:7} {small:10.1} {large:10.1} {factor:7.1} {work:7} {}", verdict(is_met));
     is_met
 }
 

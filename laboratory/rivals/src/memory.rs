@@ -9,7 +9,7 @@
 //! - The run is void if the leader has not applied a group of `k` commands when it gets the next group.
 //!
 //! Creating the commands and electing the leader are not measured. Some commands come first as a warm-up. The measured
-//! time ends when all nodes have applied all commands.
+//! time ends when all nodes have applied all commands. Freeing a command counts only if it has an entry of its own.
 
 #[cfg(feature = "rafts")]
 mod open_raft;
