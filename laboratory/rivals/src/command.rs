@@ -26,8 +26,8 @@ const NUMBER: usize = 8;
 
 /// The entries of the log with these commands: one for all of them if `together` is true, and otherwise one for each.
 /// Commands that were copied into one entry stay in the list, because to free them takes longer than the work of a library.
-pub(crate) fn entries(commands: &mut Vec<Bytes>, together: bool) -> Vec<Bytes> {
-    if together { vec![commands.concat().into()] } else { mem::take(commands) }
+pub(crate) fn entries(commands: &mut [Bytes], together: bool) -> Vec<Bytes> {
+    if together { vec![commands.concat().into()] } else { commands.iter_mut().map(mem::take).collect() }
 }
 
 /// The application of one node. It counts the commands, and checks whether each of them is the next one.

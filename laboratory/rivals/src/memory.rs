@@ -56,21 +56,18 @@ pub fn open_raft(load: Load) -> Outcome {
 /// Creates the commands and a cluster, and measures the work.
 fn run_cluster<C: Cluster>(load: Load) -> Outcome {
     let (_, payload, in_flight) = load.cell;
-    let create = |numbers: Range<u64>| -> Vec<Vec<Bytes>> {
-        let group = |first: u64| (first..).take(in_flight).map(|number| command(number, payload)).collect();
-        numbers.step_by(in_flight).map(group).collect()
-    };
-    let (mut first, mut groups) = (create(0..load.warm_up() as u64), create(load.warm_up() as u64..load.total()));
+    let create = |numbers: Range<u64>| numbers.map(|number| command(number, payload)).collect::<Vec<_>>();
+    let (mut first, mut commands) = (create(0..load.warm_up() as u64), create(load.warm_up() as u64..load.total()));
     let (mut cluster, mut offered, mut answered) = (C::elected(load), 0, true);
-    let mut work = |cluster: &mut C, groups: &mut [Vec<Bytes>]| {
-        for group in groups {
+    let mut work = |cluster: &mut C, commands: &mut [Bytes]| {
+        for group in commands.chunks_mut(in_flight) {
             offered += in_flight as u64;
             answered &= cluster.work(entries(group, load.together)) == offered;
         }
     };
     work(&mut cluster, &mut first);
     let (before, start) = (cluster.sent(), Instant::now());
-    work(&mut cluster, &mut groups);
+    work(&mut cluster, &mut commands);
     let mut counts = Counts::default();
     counts[MESSAGES] = cluster.sent() - before;
     cluster.close();

@@ -70,7 +70,7 @@ impl Clients {
         let numbers = self.offered..self.issued_below();
         self.offered = numbers.end;
         self.groups.push_back(numbers.end);
-        entries(&mut numbers.map(|number| command(number, self.load.cell.1)).collect(), self.load.together)
+        entries(&mut numbers.map(|number| command(number, self.load.cell.1)).collect::<Vec<_>>(), self.load.together)
     }
 
     /// Whether a command waits, and may be proposed now.

@@ -133,16 +133,15 @@ impl<L: Log, N: Net<L::Message>> Environment<L> for Around<'_, L::Message, N> {
     }
 
     fn deliver(&mut self, outputs: &mut Vec<Output<Bytes>>) {
-        for output in outputs.iter() {
+        for output in outputs.drain(..) {
             match output {
-                Output::Chosen { value: Entry::Command(entry), .. } => self.application.apply(entry),
+                Output::Chosen { value: Entry::Command(entry), .. } => self.application.apply(&entry),
                 Output::Chosen { value: Entry::Noop, .. } => {}
                 Output::Leads { .. } => *self.leads = true,
                 Output::Follows { .. } => *self.leads = false,
                 other => panic!("no read or snapshot is asked for, and no command is refused: {other:?}"),
             }
         }
-        outputs.clear();
     }
 
     fn append(&mut self, records: &mut Vec<L::Record>) -> Result<(), Infallible> {
