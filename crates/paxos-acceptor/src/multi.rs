@@ -11,6 +11,7 @@
 mod joined;
 mod memory;
 mod pages;
+mod past;
 
 use alloc::vec::Vec;
 

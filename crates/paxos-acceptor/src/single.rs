@@ -1,5 +1,7 @@
 //! The acceptor of one decision.
 
+mod past;
+
 use alloc::vec::Vec;
 
 use paxos_messages::{

@@ -5,8 +5,11 @@ use alloc::vec::Vec;
 
 use paxos_acceptor::single::Acceptor;
 use paxos_learner::single::Learner;
-use paxos_messages::single::{Effects, Event, Message, Output, Record, Request, Timer};
-use paxos_process::{NodeId, Process, Value};
+use paxos_messages::{
+    Ballot,
+    single::{Effects, Event, Message, Output, Record, Request, Timer},
+};
+use paxos_process::{NodeId, Past, Process, Value};
 use paxos_proposer::single::Proposer;
 use paxos_quorums::Quorums;
 
@@ -102,5 +105,14 @@ impl<V: Value> Process for Replica<V> {
         let mut records = self.proposer.checkpoint();
         records.extend(self.acceptor.checkpoint());
         records
+    }
+
+    fn past(&self, node: NodeId) -> Past {
+        let opened = self.proposer.opened().map_or(Past::NONE, Ballot::as_opened);
+        if node == self.id { self.acceptor.own_past().merge(opened) } else { self.acceptor.past_of(node) }
+    }
+
+    fn past_in(message: &Message<V>) -> Past {
+        message.past()
     }
 }

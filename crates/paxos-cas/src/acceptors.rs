@@ -19,7 +19,7 @@ pub(crate) type AcceptorsOf<K, C, H> = Acceptors<K, RegisterOf<C, H>>;
 /// The promises and votes of a node, for each register. `R` is the content of a register.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Acceptors<K, R> {
-    of: BTreeMap<K, Acceptor<R>>,
+    pub(crate) of: BTreeMap<K, Acceptor<R>>,
     /// The promise for all registers that are not stored here. It is at least as high as the promises of all removed
     /// registers. A stored register has its own promise, which is the highest that was ever given for it. It can be
     /// lower than `forgotten`, because `forgotten` rises when other registers are removed.

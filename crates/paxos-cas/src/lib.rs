@@ -29,6 +29,7 @@
 //! - `register.rs` defines the content of a register and what a change is. `edit.rs` has changes of a text.
 //! - `acceptors.rs` has one acceptor for each register.
 //! - `round.rs` is one change at its proposer, and `proposer.rs` has all of them.
+//! - `past.rs` has the numbers by which nodes notice an old copy of their data.
 //! - `observed.rs` presents a register as the log of its changes, so that the checkers of logs can check it.
 //!
 //! # Example
@@ -104,6 +105,7 @@ mod message;
 mod replica;
 
 mod acceptors;
+mod past;
 mod proposer;
 mod round;
 

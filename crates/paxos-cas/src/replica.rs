@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use paxos_process::{NodeId, NodeSet, Process, Value};
+use paxos_process::{NodeId, NodeSet, Past, Process, Value};
 use paxos_quorums::Quorums;
 
 use crate::{
@@ -128,5 +128,13 @@ impl<K: Value, C: Change, H: Lineage<C>> Process for Replica<K, C, H> {
 
     fn checkpoint(&self) -> Vec<Self::Record> {
         self.acceptors.checkpoint().into_iter().chain(self.recorded.map(Record::Members)).collect()
+    }
+
+    fn past(&self, node: NodeId) -> Past {
+        if node == self.id { self.acceptors.own_past() } else { self.acceptors.past_of(node) }
+    }
+
+    fn past_in(message: &Self::Message) -> Past {
+        message.past()
     }
 }

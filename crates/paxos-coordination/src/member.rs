@@ -10,7 +10,7 @@ use paxos_kv::{
 };
 use paxos_messages::{Bytes, Slot, multi};
 use paxos_multi::Replica;
-use paxos_process::{Awaited, BulkId, Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Outgoing, Process};
+use paxos_process::{Awaited, BulkId, Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Outgoing, Past, Process};
 use prost::Message as _;
 
 use crate::{
@@ -341,6 +341,14 @@ impl<S: Hosted> Process for Member<S> {
 
     fn awaited(&self, timer: Timer) -> Option<Awaited> {
         self.service.awaited(timer)
+    }
+
+    fn past(&self, node: NodeId) -> Past {
+        self.service.past(node)
+    }
+
+    fn past_in(message: &Message) -> Past {
+        if let Message::Log(message) | Message::News(message) = message { message.past() } else { Past::NONE }
     }
 }
 

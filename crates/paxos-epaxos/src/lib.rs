@@ -33,6 +33,7 @@
 //!   - `execution.rs` finds the order.
 //!   - `recovery.rs` finishes the command of a node that has stopped, and `suspicion.rs` decides when.
 //!   - `catch_up.rs` and `snapshot.rs` help a node that has missed commands.
+//!   - `past.rs` stops a node that was started with an old copy of its data.
 //! - `observed.rs` defines what checkers can see.
 //!
 //! # Example

@@ -3,6 +3,7 @@
 mod acceptor;
 mod catch_up;
 mod execution;
+mod past;
 mod proposer;
 mod recovery;
 mod snapshot;
@@ -11,7 +12,7 @@ mod suspicion;
 use alloc::{collections::BTreeMap, vec::Vec};
 
 use paxos_messages::{CommandId, Vote, single};
-use paxos_process::{BulkId, NodeId, NodeSet, Process};
+use paxos_process::{BulkId, MissingPast, NodeId, NodeSet, Past, Process};
 use paxos_quorums::{Egalitarian, Quorums};
 
 use self::{
@@ -41,6 +42,8 @@ pub struct Replica<C: Command> {
     pub(crate) suspicion: Suspicion,
     pub(crate) fetching: Fetching,
     pub(crate) transfers: Transfers<C>,
+    /// A command of this node that it has not recorded. The node then does nothing more.
+    missing: Option<MissingPast>,
 }
 
 impl<C: Command> Replica<C> {
@@ -61,6 +64,7 @@ impl<C: Command> Replica<C> {
             suspicion: Suspicion::new(quorums.members()),
             fetching: Fetching::default(),
             transfers: Transfers::new(),
+            missing: None,
         }
     }
 
@@ -192,6 +196,7 @@ impl<C: Command> Replica<C> {
     fn see(&mut self, id: CommandId, command: &C) {
         let access = command.access();
         self.keys.add(id, &access, |numbers| &mut numbers.seen);
+        self.keys.seen.add(id);
         self.instances.index(id, access);
     }
 
@@ -208,6 +213,9 @@ impl<C: Command> Process for Replica<C> {
     type Output = Output<C>;
 
     fn step(&mut self, event: Event<C>, out: &mut Effects<C>) {
+        if self.missing.is_some() {
+            return;
+        }
         let was_idle = self.attempts.is_empty() || matches!(event, Event::Timeout(Timer::Retry));
         match event {
             Event::Start => {
@@ -218,6 +226,10 @@ impl<C: Command> Process for Replica<C> {
             }
             Event::Receive { from, message } => {
                 if self.quorums.members().contains(from) && message.id().is_none_or(|id| self.is_valid(id)) {
+                    self.missing = self.missing_in(&message);
+                    if self.missing.is_some() {
+                        return;
+                    }
                     self.suspicion.hear(from);
                     self.receive(from, message, out);
                 }
@@ -261,5 +273,17 @@ impl<C: Command> Process for Replica<C> {
             Message::Page(page) => Some((page.snapshot, u64::from(page.index) + 1)),
             _ => None,
         }
+    }
+
+    fn past(&self, node: NodeId) -> Past {
+        self.past_of(node)
+    }
+
+    fn past_in(message: &Message<C>) -> Past {
+        message.past()
+    }
+
+    fn missing_past(&self) -> Option<MissingPast> {
+        self.missing
     }
 }

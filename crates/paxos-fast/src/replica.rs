@@ -8,7 +8,7 @@ use paxos_messages::{
     Ballot,
     single::{Effects, Event, Message, Output, Record, Request, Timer},
 };
-use paxos_process::{NodeId, Process, Value};
+use paxos_process::{NodeId, Past, Process, Value};
 use paxos_quorums::Quorums;
 
 use crate::Proposer;
@@ -133,5 +133,14 @@ impl<V: Value> Process for Replica<V> {
         let mut records = self.proposer.checkpoint();
         records.extend(self.acceptor.checkpoint());
         records
+    }
+
+    fn past(&self, node: NodeId) -> Past {
+        let opened = self.proposer.opened().map_or(Past::NONE, Ballot::as_opened);
+        if node == self.id { self.acceptor.own_past().merge(opened) } else { self.acceptor.past_of(node) }
+    }
+
+    fn past_in(message: &Message<V>) -> Past {
+        message.past()
     }
 }

@@ -51,6 +51,7 @@
 //! - `absent.rs` notices nodes that do not answer.
 //! - `learning.rs` has the chosen values and their records.
 //! - `reads.rs` has the reads.
+//! - `past.rs` has the numbers by which nodes notice an old copy of their data.
 //!
 //! The learner is that of `paxos-multi`, with its snapshots and its transfer of missing slots.
 //!
@@ -120,6 +121,7 @@ mod instance;
 mod proposing;
 
 mod learning;
+mod past;
 mod reads;
 
 mod observed;

@@ -8,7 +8,7 @@ use paxos_messages::{
     multi::{self, Entry, Output, Refusal, Request, Timer},
     single,
 };
-use paxos_process::{BulkId, NodeId, NodeSet, Process, Value};
+use paxos_process::{BulkId, NodeId, NodeSet, Past, Process, Value};
 use paxos_quorums::Quorums;
 
 use crate::{Decision, Effects, Event, Message, Options, Record, absent::Absent, instance::Instance, reads::Reads};
@@ -223,5 +223,13 @@ impl<V: Value, D: Decision<Entry<V>>> Process for Replica<D, V> {
 
     fn bulk(message: &Message<V>) -> Option<BulkId> {
         message.bulk()
+    }
+
+    fn past(&self, node: NodeId) -> Past {
+        self.past_of(node)
+    }
+
+    fn past_in(message: &Message<V>) -> Past {
+        message.past()
     }
 }

@@ -15,6 +15,7 @@
 mod members;
 mod node_part;
 mod snapshots;
+mod status;
 mod together;
 
 use alloc::vec::Vec;
@@ -24,11 +25,11 @@ use paxos_messages::{
     Ballot, Slot,
     multi::{self, Entry, Heartbeat, Timer},
 };
-use paxos_process::{Awaited, BulkId, Effects, EffectsOf, Event, EventOf, NodeId, Process};
+use paxos_process::{Awaited, BulkId, Effects, EffectsOf, Event, EventOf, MissingPast, NodeId, Past, Process};
 
 use crate::{
     Actions, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Reply, Request, SessionId, State,
-    Status, Store,
+    Store,
     queue::Queue,
     reads::Reads,
     snapshot::{Sharing, Writing},
@@ -151,27 +152,6 @@ impl<R: Log, S: State> Service<R, S> {
     #[must_use]
     pub const fn part(&self) -> &S::Part {
         &self.part
-    }
-
-    /// The status of this node.
-    #[must_use]
-    pub fn status(&self) -> Status {
-        let applied = self.machine.applied();
-        Status {
-            leaderless: false,
-            leader: self.leader,
-            leads: self.leads.is_some(),
-            ballot: self.leads.max(self.heartbeat.map(|(ballot, _)| ballot)),
-            chosen: self.heartbeat.map_or(applied, |(_, chosen)| chosen.max(applied)),
-            applied,
-            digest: self.machine.digest(),
-            keys: self.machine.keys() as u64,
-            bytes: self.machine.bytes() as u64,
-            sessions: self.machine.sessions() as u64,
-            under_way: self.queue.inflight() as u64,
-            queued: self.queue.queued() as u64,
-            reads: self.reads.len() as u64,
-        }
     }
 
     /// Handles a client request. If it cannot be answered yet, it waits in the queue or among the reads.
@@ -375,6 +355,18 @@ impl<R: Log, S: State> Process for Service<R, S> {
 
     fn awaited(&self, timer: S::Timer) -> Option<Awaited> {
         self.replica.awaited(timer.try_into().ok()?)
+    }
+
+    fn past(&self, node: NodeId) -> Past {
+        self.replica.past(node)
+    }
+
+    fn past_in(message: &R::Message) -> Past {
+        R::past_in(message)
+    }
+
+    fn missing_past(&self) -> Option<MissingPast> {
+        self.replica.missing_past()
     }
 }
 

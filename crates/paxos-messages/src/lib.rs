@@ -49,6 +49,7 @@ mod ballot;
 mod bytes;
 mod command_id;
 mod fact;
+mod past;
 mod phase;
 mod shared_slots;
 pub mod single;

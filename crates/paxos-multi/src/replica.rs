@@ -11,7 +11,7 @@ use paxos_messages::{
     Ballot, Slot,
     multi::{Effects, Event, Message, Output, Record, Refusal, Request, Timer, Until},
 };
-use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Process, Value};
+use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Past, Process, Value};
 use paxos_proposer::multi::Proposer;
 use paxos_quorums::Quorums;
 
@@ -361,5 +361,14 @@ impl<V: Value> Process for Replica<V> {
 
     fn awaited(&self, timer: Timer) -> Option<Awaited> {
         self.detector.awaited(timer)
+    }
+
+    fn past(&self, node: NodeId) -> Past {
+        let opened = self.proposer.opened().map_or(Past::NONE, Ballot::as_opened);
+        if node == self.id { self.acceptor.own_past().merge(opened) } else { self.acceptor.past_of(node) }
+    }
+
+    fn past_in(message: &Message<V>) -> Past {
+        message.past()
     }
 }

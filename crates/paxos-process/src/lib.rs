@@ -47,6 +47,11 @@
 //! 7. **A process returns no errors.** Messages can be late, repeated, malformed or sent to the wrong node. The process
 //!    ignores or refuses them, or repeats its answer. It panics only if a rule of the protocol is already broken, for
 //!    example if two values were chosen.
+//! 8. **A node whose [`Past`] is missing must stop**, for example after a start with an old copy of its data. For each peer,
+//!    the driver merges [`past`](Process::past) with [`past_in`](Process::past_in) of all messages from this peer. When two
+//!    nodes connect, each sends the other one this value, before any message. The driver ends a process whose own past
+//!    [lacks](Past::lacks) it, or that reports a [`missing_past`](Process::missing_past). When a peer has lost its disk and
+//!    recovers, the driver forgets the earlier messages of this peer.
 //!
 //! # Example
 //!
@@ -101,6 +106,7 @@ extern crate alloc;
 mod backlog;
 mod effects;
 mod node;
+mod past;
 mod silence;
 mod turn;
 
@@ -110,6 +116,7 @@ use core::{fmt::Debug, hash::Hash, iter::Empty, time::Duration};
 pub use backlog::{Backlog, BulkId, Waiting};
 pub use effects::{Effects, Outgoing, TimerOp};
 pub use node::{NodeId, NodeIdOutOfRange, NodeSet, NodeSetIter};
+pub use past::{MissingPast, Past};
 pub use silence::{Awaited, Silence};
 pub use turn::{Environment, turn};
 
@@ -198,6 +205,31 @@ pub trait Process {
     /// see [`Silence`]. So return `None` for a timer on whose length safety depends. By default, no timer waits for messages.
     fn awaited(&self, timer: Self::Timer) -> Option<Awaited> {
         let _ = timer;
+        None
+    }
+
+    /// For the ID of this process: at least all that it has stored. For another node: what the state of this process proves
+    /// that node to have stored. This must follow from messages of that node, by [`past_in`](Self::past_in).
+    ///
+    /// The call can read the whole state, so do not make it after each step. By default, nothing is known.
+    fn past(&self, node: NodeId) -> Past {
+        let _ = node;
+        Past::NONE
+    }
+
+    /// What `message` proves its sender to have stored. The [`past`](Self::past) of the sender must contain this after every
+    /// later restart. So only facts count that were stable before the message left. By default, a message proves nothing.
+    fn past_in(message: &Self::Message) -> Past
+    where
+        Self: Sized,
+    {
+        let _ = message;
+        Past::NONE
+    }
+
+    /// What this process lacks, if a message has shown it that it has stored more than it has replayed. The process then
+    /// ignores all events, and the driver ends it.
+    fn missing_past(&self) -> Option<MissingPast> {
         None
     }
 }

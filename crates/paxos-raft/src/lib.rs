@@ -44,6 +44,7 @@
 //! - `leading.rs` is the leader, and `following.rs` is a follower.
 //! - `log.rs` is the log, and `snapshots.rs` sends and installs its snapshots.
 //! - `change.rs` changes the members of the log: see [`Replica::changeable`].
+//! - `past.rs` has the numbers by which nodes notice an old copy of their data.
 //!
 //! The failure detector and the reads come from `paxos-leader`, and the transfer of snapshots from `paxos-messages`, as
 //! in `paxos-multi`.
@@ -107,6 +108,7 @@ mod replica;
 mod change;
 mod following;
 mod leading;
+mod past;
 mod snapshots;
 mod voting;
 

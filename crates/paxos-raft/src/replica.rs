@@ -8,7 +8,7 @@ use paxos_messages::{
     Ballot, Phase, Slot,
     multi::{Output, Refusal, Request, Timer},
 };
-use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Process, Value};
+use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Past, Process, Value};
 use paxos_quorums::Quorums;
 
 use crate::{Effects, Event, Leading, Log, Message, Options, Position, Record, Term};
@@ -380,5 +380,13 @@ impl<V: Value> Process for Replica<V> {
 
     fn awaited(&self, timer: Timer) -> Option<Awaited> {
         self.detector.awaited(timer)
+    }
+
+    fn past(&self, node: NodeId) -> Past {
+        self.past_of(node)
+    }
+
+    fn past_in(message: &Message<V>) -> Past {
+        message.past()
     }
 }

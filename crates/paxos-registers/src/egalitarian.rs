@@ -9,7 +9,7 @@ use paxos_kv::{
     Status,
 };
 use paxos_messages::{Fact, Memory, Observed, Phase, Slot, multi::Entry};
-use paxos_process::{BulkId, EffectsOf, Event, EventOf, NodeId, Process};
+use paxos_process::{BulkId, EffectsOf, Event, EventOf, MissingPast, NodeId, Past, Process};
 use paxos_quorums::Quorums;
 
 use crate::{
@@ -228,6 +228,18 @@ impl Process for Egalitarian {
 
     fn bulk(message: &Self::Message) -> Option<BulkId> {
         Replica::bulk(message)
+    }
+
+    fn past(&self, node: NodeId) -> Past {
+        self.replica.past(node)
+    }
+
+    fn past_in(message: &Self::Message) -> Past {
+        Replica::past_in(message)
+    }
+
+    fn missing_past(&self) -> Option<MissingPast> {
+        self.replica.missing_past()
     }
 }
 

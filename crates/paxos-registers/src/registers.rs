@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 
 use paxos_cas::{self as cas, Message, Record, Replica, Timer};
 use paxos_kv::{Ask, Failure, Output, Reply, Request, Status};
-use paxos_process::{EffectsOf, Event, EventOf, NodeId, Process};
+use paxos_process::{EffectsOf, Event, EventOf, NodeId, Past, Process};
 use paxos_quorums::Quorums;
 
 use crate::{
@@ -135,5 +135,13 @@ impl Process for Registers {
 
     fn checkpoint(&self) -> Vec<Self::Record> {
         self.replica.checkpoint()
+    }
+
+    fn past(&self, node: NodeId) -> Past {
+        self.replica.past(node)
+    }
+
+    fn past_in(message: &Self::Message) -> Past {
+        Replica::<Key, Wishes>::past_in(message)
     }
 }

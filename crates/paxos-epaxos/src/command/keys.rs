@@ -13,6 +13,8 @@ pub struct Keys<C: Command> {
     pub(crate) cells: BTreeMap<C::Key, Cell<C::State>>,
     /// The commands that read all keys, and those that write any key.
     pub(crate) all: Numbers,
+    /// The highest commands that this node has seen, on any key.
+    pub(crate) seen: Deps,
 }
 
 /// One key.
@@ -46,6 +48,12 @@ pub struct Highest {
     writes: Deps,
 }
 
+impl Highest {
+    pub(crate) const fn both(&self) -> [&Deps; 2] {
+        [&self.reads, &self.writes]
+    }
+}
+
 impl Numbers {
     /// The part that is the same on all nodes that have executed the same commands.
     #[must_use]
@@ -63,7 +71,7 @@ impl Numbers {
 
 impl<C: Command> Keys<C> {
     pub(crate) fn new() -> Self {
-        Self { cells: BTreeMap::new(), all: Numbers::default() }
+        Self { cells: BTreeMap::new(), all: Numbers::default(), seen: Deps::default() }
     }
 
     /// The state of a key. `None` if no write to it was executed.

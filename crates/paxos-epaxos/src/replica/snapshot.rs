@@ -145,6 +145,8 @@ impl<C: Command> Replica<C> {
         self.transfers.written.truncate(page.index as usize);
         self.transfers.written.push(page);
         let Some((gapless, all)) = end else { return };
+        let cells = self.transfers.written.iter().flat_map(|page| &page.keys).map(|(_, cell)| &cell.numbers);
+        cells.chain([&all]).flat_map(|numbers| numbers.seen.both()).for_each(|seen| self.keys.seen.merge(seen));
         self.keys.all.merge(&all);
         let mut executed = Vec::new();
         for Page { keys, later, .. } in core::mem::take(&mut self.transfers.written) {

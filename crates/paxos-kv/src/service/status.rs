@@ -1,0 +1,27 @@
+//! What a node reports about itself.
+
+use super::{Log, Service};
+use crate::{State, Status};
+
+impl<R: Log, S: State> Service<R, S> {
+    /// The status of this node.
+    #[must_use]
+    pub fn status(&self) -> Status {
+        let applied = self.machine.applied();
+        Status {
+            leaderless: false,
+            leader: self.leader,
+            leads: self.leads.is_some(),
+            ballot: self.leads.max(self.heartbeat.map(|(ballot, _)| ballot)),
+            chosen: self.heartbeat.map_or(applied, |(_, chosen)| chosen.max(applied)),
+            applied,
+            digest: self.machine.digest(),
+            keys: self.machine.keys() as u64,
+            bytes: self.machine.bytes() as u64,
+            sessions: self.machine.sessions() as u64,
+            under_way: self.queue.inflight() as u64,
+            queued: self.queue.queued() as u64,
+            reads: self.reads.len() as u64,
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! How far the disk of a node has come, in a few numbers that only grow.
+
+use core::fmt;
+
+use crate::NodeId;
+
+/// What a node has stored, or what another node knows that it has stored.
+///
+/// Every protocol assumes that synced records stay. A node that starts with an old copy of its data breaks this
+/// assumption: it can use a number twice, or deny a vote. The copy looks correct to the node itself, but its peers may know
+/// more. So drivers exchange these values, and stop a node whose own past [lacks](Self::lacks) what a peer knows.
+///
+/// ```
+/// use paxos_process::Past;
+///
+/// let (stored, known) = (Past::proposed(4), Past::proposed(5));
+/// assert_eq!(stored.lacks(known).unwrap().to_string(), "its command number 5");
+/// assert_eq!(known.lacks(stored), None);
+/// ```
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Past {
+    opened: Option<u64>,
+    voted: Voted,
+    proposed: u64,
+    answered: u64,
+    committed: u64,
+}
+
+impl Past {
+    /// Nothing is stored, or nothing is known.
+    pub const NONE: Self = Self { opened: None, voted: (0, None, 0), proposed: 0, answered: 0, committed: 0 };
+
+    /// Lacks nothing. This is the past of a node that knows that it has lost its data, and recovers by a rule of its protocol.
+    pub const ALL: Self = Self {
+        opened: Some(u64::MAX),
+        voted: (u64::MAX, Some(NodeId(NodeId::LIMIT - 1)), u64::MAX),
+        proposed: u64::MAX,
+        answered: u64::MAX,
+        committed: u64::MAX,
+    };
+
+    /// The node has opened a ballot of its own in this round.
+    #[must_use]
+    pub const fn opened(round: u64) -> Self {
+        Self { opened: Some(round), ..Self::NONE }
+    }
+
+    /// The node has promised the ballot with this `round` and `owner`, and its votes end before the slot `end`. A term of Raft
+    /// has no owner. A protocol whose slots have no common ballot uses round 0 without an owner.
+    ///
+    /// A higher ballot covers all slots of a lower one, because a new leader can shorten the log.
+    #[must_use]
+    pub const fn voted(round: u64, owner: Option<NodeId>, end: u64) -> Self {
+        Self { voted: (round, owner, end), ..Self::NONE }
+    }
+
+    /// The node has given this number to a command of its own.
+    #[must_use]
+    pub const fn proposed(number: u64) -> Self {
+        Self { proposed: number, ..Self::NONE }
+    }
+
+    /// The node has answered a request about a command with this number. Any node can be the owner of the command.
+    #[must_use]
+    pub const fn answered(number: u64) -> Self {
+        Self { answered: number, ..Self::NONE }
+    }
+
+    /// The node has stored this many committed commands.
+    #[must_use]
+    pub const fn committed(count: u64) -> Self {
+        Self { committed: count, ..Self::NONE }
+    }
+
+    /// The smallest past that contains both.
+    #[must_use]
+    #[inline]
+    pub fn merge(self, other: Self) -> Self {
+        Self {
+            opened: self.opened.max(other.opened),
+            voted: self.voted.max(other.voted),
+            proposed: self.proposed.max(other.proposed),
+            answered: self.answered.max(other.answered),
+            committed: self.committed.max(other.committed),
+        }
+    }
+
+    /// Something that is in `known`, but not in this past. `None` if this past contains all of `known`.
+    #[must_use]
+    pub fn lacks(self, known: Self) -> Option<MissingPast> {
+        let facts = [
+            known.opened.filter(|_| self.opened < known.opened).map(Fact::Opened),
+            (self.voted < known.voted).then_some(Fact::Voted(known.voted)),
+            (self.proposed < known.proposed).then_some(Fact::Proposed(known.proposed)),
+            (self.answered < known.answered).then_some(Fact::Answered(known.answered)),
+            (self.committed < known.committed).then_some(Fact::Committed(known.committed)),
+        ];
+        facts.into_iter().flatten().next().map(MissingPast)
+    }
+}
+
+/// Something that a node has stored, but that is not in its data any more. Shown as `its vote for slot 7 in ballot b3.1`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct MissingPast(Fact);
+
+impl MissingPast {
+    /// The command to which the node has given this number.
+    #[must_use]
+    pub const fn command(number: u64) -> Self {
+        Self(Fact::Proposed(number))
+    }
+}
+
+impl fmt::Display for MissingPast {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            Fact::Opened(round) => write!(f, "its own ballot of round {round}"),
+            Fact::Voted((round, Some(owner), 0)) => write!(f, "its promise of ballot b{round}.{}", owner.0),
+            Fact::Voted((round, Some(owner), end)) => {
+                write!(f, "its vote for slot {} in ballot b{round}.{}", end - 1, owner.0)
+            }
+            Fact::Voted((term, None, 0)) => write!(f, "its term {term}"),
+            Fact::Voted((0, None, end)) => write!(f, "its promise or vote for slot {}", end - 1),
+            Fact::Voted((term, None, end)) => write!(f, "its entry for slot {} in term {term}", end - 1),
+            Fact::Proposed(number) => write!(f, "its command number {number}"),
+            Fact::Answered(number) => write!(f, "its answer to a command with the number {number}"),
+            Fact::Committed(count) => write!(f, "the last of its {count} committed commands"),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Fact {
+    Opened(u64),
+    Voted(Voted),
+    Proposed(u64),
+    Answered(u64),
+    Committed(u64),
+}
+
+/// The round and the owner of a ballot, and the slot after the last vote. They are compared in this order.
+type Voted = (u64, Option<NodeId>, u64);
