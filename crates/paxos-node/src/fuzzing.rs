@@ -16,7 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf, join, sink};
 use crate::{
     Identity, Key, Leases, Stats,
     clients::Answer,
-    link::{Caller, Channel, Own, ReadError, Role},
+    link::{Caller, Channel, Own, ReadError, Role, Versions},
 };
 
 /// The result of reading the bytes.
@@ -48,6 +48,7 @@ where
         known: None,
         leases: Leases::default(),
         roster: None,
+        versions: Versions::default(),
         stats: Stats::new([]),
     };
     received(async |heard| {

@@ -33,7 +33,7 @@ use tracing::{debug, info, warn};
 use crate::{
     Answers, Postbox,
     clients::{Input, TimeLimits, serve},
-    link::{Channel, Fields, HEARTBEAT, Hello, Outbound, Own, ReadError, Role},
+    link::{Channel, Fields, HEARTBEAT, Hello, Outbound, Own, ReadError, Role, Side},
 };
 
 mod log_limit;
@@ -138,7 +138,7 @@ where
         match ended {
             Ok(()) | Err(ReadError::Closed) => debug!(%node, %from, "a connection has ended"),
             Err(error @ ReadError::Io(_)) => debug!(%node, %from, %error, "a connection has ended"),
-            Err(error @ ReadError::Wrong(_)) => {
+            Err(error @ (ReadError::Wrong(_) | ReadError::RefusedByPeer(_))) => {
                 stats.lock().strangers_refused += u64::from(!is_admitted);
                 match self.log_limit.next(Instant::now()) {
                     Some(untold) => warn!(%node, %from, %error, untold, "a connection is closed"),
@@ -186,7 +186,7 @@ where
                 return Err(ReadError::Wrong(format!("{id} is not a peer of {}", self.own.identity.node)));
             }
             Role::Peer { id, .. } => {
-                self.own.recognize(*id, hello.fields.as_ref()).map_err(ReadError::Wrong)?;
+                self.own.recognize(*id, hello.fields.as_ref(), Side::Node)?;
                 None
             }
             Role::Client => Some(self.place(&self.clients, self.places.clients, "clients")?),
@@ -213,7 +213,7 @@ where
         self.from_peers.lock().expect("the lock is never poisoned").insert(peer, current);
         let (node, stats) = (self.own.identity.node, &self.own.stats);
         info!(target: "paxos::link", %node, from = %peer, "a peer has connected");
-        let Channel { mut stream, mut inbound, seal } = channel;
+        let Channel { mut stream, mut inbound, seal, .. } = channel;
         let (mut reader, mut writer) = stream.split();
         let heartbeats = async {
             let (mut next, mut out) = (interval(self.heartbeat), Outbound::new(seal));

@@ -20,7 +20,7 @@ use tracing::{debug, warn};
 use crate::{
     Address, Answers, AskError, Clock, Disk, Durations, Identity, Key, KnownNodes, Leases, Local, Observer, Postbox,
     Roster, Stats, clients, drive,
-    link::{Link, Own, Queues, SILENCE},
+    link::{Link, Own, Queues, SILENCE, Versions},
     listen::Listener,
     mailbox,
     network::Network,
@@ -73,7 +73,7 @@ impl Peers {
         Self { roster: Some(roster), ..Self::default() }
     }
 
-    /// Refuses a peer that has the data of another cluster. `known` stores the data ID of each node. If a peer shows
+    /// Refuses a peer that has the data of another cluster. `known` stores the cluster ID, and the data ID of each node. If a peer shows
     /// that this node has lost its own data, the node stops, and [`KnownNodes::lost`] explains why.
     #[must_use]
     pub fn known(self, known: impl Into<Option<KnownNodes>>) -> Self {
@@ -169,6 +169,7 @@ where
             known: known.clone(),
             leases: leases.clone(),
             roster: changing,
+            versions: Versions::default(),
             stats: stats.clone(),
         };
         let incoming = Arc::new(Listener::new(own.clone(), peers, postbox.clone()));

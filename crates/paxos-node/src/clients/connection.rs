@@ -231,7 +231,7 @@ impl<O: DeserializeOwned> Task<O> {
     }
 
     async fn serve(&mut self, channel: Channel<TcpStream>) -> Result<Infallible, ClientError> {
-        let Channel { mut stream, mut inbound, seal } = channel;
+        let Channel { mut stream, mut inbound, seal, .. } = channel;
         let (mut reader, mut writer) = stream.split();
         let (mut out, mut batch) = (Outbound::new(seal), Vec::new());
         let mut heartbeat = interval_at(tokio::time::Instant::now() + HEARTBEAT, HEARTBEAT);

@@ -13,6 +13,9 @@ pub(crate) enum ReadError {
     Io(io::Error),
     /// The other end has sent invalid data, or one end has refused the connection. The text gives the reason.
     Wrong(String),
+    /// The expected peer has refused this node, for this reason. If there is a key, the peer has proved that it has the
+    /// key. A node may act on no other refusal.
+    RefusedByPeer(String),
 }
 
 impl ReadError {
@@ -21,12 +24,17 @@ impl ReadError {
         Self::Wrong(reason.chars().take(REASON).collect())
     }
 
+    /// The same for a refusal that is known to come from the expected peer.
+    pub(crate) fn refused_by_peer(reason: String) -> Self {
+        Self::RefusedByPeer(reason.chars().take(REASON).collect())
+    }
+
     /// The same error, for a caller that waits for an answer in the handshake. There, a closed connection is a failure
     /// too.
     pub(crate) fn in_handshake(self) -> Self {
         match self {
             Self::Closed => Self::Io(io::ErrorKind::ConnectionAborted.into()),
-            Self::Io(error) => Self::Io(error),
+            Self::Io(_) | Self::RefusedByPeer(_) => self,
             Self::Wrong(what) => Self::Wrong(format!("invalid answer to the handshake: {what}")),
         }
     }
@@ -37,7 +45,7 @@ impl fmt::Display for ReadError {
         match self {
             Self::Closed => f.write_str("the connection was closed"),
             Self::Io(error) => error.fmt(f),
-            Self::Wrong(what) => f.write_str(what),
+            Self::Wrong(what) | Self::RefusedByPeer(what) => f.write_str(what),
         }
     }
 }
@@ -150,7 +158,7 @@ impl From<ReadError> for ClientError {
         match error {
             ReadError::Closed => Self::Lost(io::Error::new(io::ErrorKind::UnexpectedEof, "closed by the node")),
             ReadError::Io(error) => Self::Lost(error),
-            ReadError::Wrong(what) => Self::Misunderstood(what),
+            ReadError::Wrong(what) | ReadError::RefusedByPeer(what) => Self::Misunderstood(what),
         }
     }
 }

@@ -16,10 +16,11 @@ use super::{
     key::{Key, random},
     roster::Roster,
     seal::{Nonce, Proof, Seal, Secret, Side},
+    versions::Versions,
 };
 use crate::{
     Leases, Stats,
-    store::{Identity, KnownNodes},
+    store::{Contact, Identity, KnownNodes, Unmet},
 };
 
 /// What a node needs for all its connections.
@@ -33,22 +34,35 @@ pub(crate) struct Own {
     pub(crate) leases: Leases,
     /// `None` if the members cannot change.
     pub(crate) roster: Option<Roster>,
+    pub(crate) versions: Versions,
     pub(crate) stats: Stats,
 }
 
 impl Own {
-    /// Checks that a peer was not removed, and has the same data as before. Returns whether it has sent its data ID.
-    pub(crate) fn recognize(&self, peer: NodeId, fields: Option<&Fields>) -> Result<bool, String> {
+    /// Checks that a peer belongs to this cluster, has the same data as before, and was not removed. Call this only after
+    /// the proof of the key. `side` is the side of this node.
+    pub(crate) fn recognize(&self, peer: NodeId, fields: Option<&Fields>, side: Side) -> Result<(), ReadError> {
         let (understands, mut has_id) = (fields.is_some_and(Fields::knows_changes), false);
         if let Some(known) = &self.known {
-            let introduction = fields.map(Fields::introduction).transpose()?.flatten();
-            known.recognize(peer, introduction.as_ref())?;
+            let introduction = fields.map_or(Ok(None), Fields::introduction).map_err(ReadError::Wrong)?;
+            let cluster = fields.map_or(Ok(None), Fields::cluster_id).map_err(ReadError::Wrong)?;
             has_id = introduction.is_some();
+            known.meet(&Contact { peer, introduction, cluster, is_own_call: side == Side::Caller })?;
         }
         // This comes second, because a removed node stops. A node of another cluster with the same name must not.
-        self.roster.iter().try_for_each(|roster| roster.check(peer, understands))?;
+        self.roster.iter().try_for_each(|roster| roster.check(peer, understands)).map_err(ReadError::Wrong)?;
         self.roster.iter().for_each(|roster| roster.met(peer, understands, fields.and_then(Fields::address)));
-        Ok(has_id)
+        self.versions.met(peer, fields.is_some());
+        if let Some(known) = self.known.as_ref().filter(|_| has_id && side == Side::Caller) {
+            known.introduced(peer);
+        }
+        Ok(())
+    }
+
+    /// Acts on the reason of a [`ReadError::RefusedByPeer`].
+    pub(crate) fn refused(&self, peer: NodeId, reason: &str) {
+        self.roster.iter().for_each(|roster| roster.refused(reason));
+        self.known.iter().for_each(|known| known.refused(peer, reason));
     }
 
     /// Waits until the connections with `peer` must be closed, because the members have changed.
@@ -60,18 +74,30 @@ impl Own {
     }
 }
 
+impl From<Unmet> for ReadError {
+    fn from(unmet: Unmet) -> Self {
+        match unmet {
+            Unmet::Refused(reason) => Self::Wrong(reason),
+            // This also happens while a cluster starts, so the caller gets no refusal that it would log as a warning.
+            Unmet::TooEarly => Self::Io(io::Error::other("this node has not reached its own peers yet")),
+        }
+    }
+}
+
 /// One end of a connection.
 pub(crate) struct Channel<S> {
     pub(crate) stream: S,
     pub(crate) inbound: Inbound,
     /// The seal for outgoing frames.
     pub(crate) seal: Seal,
+    /// On the node: the secret for the proof of the admission, if the caller expects one.
+    proving: Option<Box<Secret>>,
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
     /// A connection that has not begun its handshake.
     pub(crate) fn new(stream: S) -> Self {
-        Self { stream, inbound: Inbound::new(), seal: Seal::none() }
+        Self { stream, inbound: Inbound::new(), seal: Seal::none(), proving: None }
     }
 
     /// The payload of the next frame.
@@ -94,12 +120,16 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
         self.stream.write_all(caller.hello()).await?;
         let answer = self.payload().await.map_err(ReadError::in_handshake)?;
         let greeting = Challenge::read(&answer, caller.has_fields).map_err(ReadError::in_handshake)?;
-        let Reached { node, fields, outgoing, incoming, proof } = caller.check(greeting).map_err(ReadError::refused)?;
+        if let (Err(reason), None) = (&greeting, &caller.key) {
+            return Err(caller.refused(reason.clone(), caller.peer)); // without a key, there is nothing to prove
+        }
+        let Reached { node, fields, outgoing, incoming, proof, proving } =
+            caller.check(greeting).map_err(ReadError::refused)?;
         if let Some(proof) = proof {
             self.stream.write_all(&proof).await?;
             let answer = self.payload().await.map_err(ReadError::in_handshake)?;
-            let admission: Admission = decode(&answer).map_err(|error| ReadError::from(error).in_handshake())?;
-            admission.map_err(ReadError::refused)?;
+            let admission = read_admission(&answer, proving.as_ref()).map_err(ReadError::in_handshake)?;
+            admission.map_err(|reason| caller.refused(reason, Some(node)))?;
         }
         self.seal = outgoing;
         self.inbound.admit(incoming);
@@ -107,7 +137,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
     }
 
     /// Carries out the node's side of the handshake. If this node has a key, a program without the key receives only
-    /// the ID of this node and, if it claims to be a peer, data IDs. `admit` decides whether the node accepts the
+    /// the ID of this node and, if it claims to be a peer, random IDs. `admit` decides whether the node accepts the
     /// caller. With a key, it is called only after the caller has proved that it has the key. This method does not send
     /// the reason of a refusal: [`refuse`](Self::refuse) does.
     pub(crate) async fn accept<T>(
@@ -120,8 +150,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
         hello.check_key(own.key.is_some())?;
         // For a peer, the fields contain the data ID of this node, and the one that this node has stored for the peer.
         let fields = hello.fields.as_ref().map(|_| {
-            let introduction = hello.peer().and_then(|peer| Some(own.known.as_ref()?.introduction(peer)));
-            Fields::new(introduction.as_ref()).changing(own.roster.as_ref().map(|_| String::new()))
+            Fields::new(own.known.as_ref(), hello.peer()).changing(own.roster.as_ref().map(|_| String::new()))
         });
         let node = own.identity.node;
         let Some(key) = &own.key else {
@@ -136,17 +165,26 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
         if !secret.proves(Side::Caller, &proof) {
             return Err(ReadError::Wrong("the caller does not have the cluster key".into()));
         }
-        let admitted = admit(&hello)?;
-        self.write(framed(&Admission::Ok(()))).await?;
         let (outgoing, incoming) = secret.seals(Side::Node);
+        self.proving = hello.fields.as_ref().is_some_and(Fields::knows_admission_proof).then(|| Box::new(secret));
+        let admitted = admit(&hello)?;
+        self.write(self.framed_admission(&Ok(()))).await?;
         self.seal = outgoing;
         self.inbound.admit(incoming);
         Ok(admitted)
     }
 
+    /// A refusal of a hello has the same format as an admission without a proof.
+    fn framed_admission(&self, admission: &Admission) -> Result<Vec<u8>, EncodeError> {
+        match &self.proving {
+            Some(secret) => framed(&(admission, secret.admission_proof(admission))),
+            None => framed(admission),
+        }
+    }
+
     /// Sends the reason to a caller that is refused.
     pub(crate) async fn refuse(&mut self, reason: &str) {
-        if let Ok(bytes) = framed(&Greeting::Err(reason.to_owned())) {
+        if let Ok(bytes) = self.framed_admission(&Err(reason.to_owned())) {
             self.end_with(&bytes).await;
         }
     }
@@ -176,6 +214,9 @@ pub(crate) struct Caller {
     key: Option<Key>,
     hello: Vec<u8>,
     has_fields: bool,
+    knows_admission_proof: bool,
+    /// The node that a peer expects. `None` for a client.
+    peer: Option<NodeId>,
 }
 
 /// The result of a handshake for the caller.
@@ -190,14 +231,18 @@ pub(crate) struct Reached {
     pub(crate) incoming: Seal,
     /// The next frame to send, if there is a key. The answer is an [`Admission`].
     pub(crate) proof: Option<Vec<u8>>,
+    /// The secret that checks the proof of the admission, if the node sends one.
+    proving: Option<Secret>,
 }
 
 impl Caller {
     /// Creates the first frame. It has version 8 if there are fields, and otherwise version 7.
     pub(crate) fn new(cluster: &str, key: Option<&Key>, role: Role, fields: Option<Fields>) -> io::Result<Self> {
         let has_fields = fields.is_some();
+        let knows_admission_proof = fields.as_ref().is_some_and(Fields::knows_admission_proof);
+        let peer = if let Role::Peer { to, .. } = role { Some(to) } else { None };
         let hello = Hello::new(cluster, key.is_some(), random()?, role, fields).framed().map_err(io::Error::other)?;
-        Ok(Self { key: key.cloned(), hello, has_fields })
+        Ok(Self { key: key.cloned(), hello, has_fields, knows_admission_proof, peer })
     }
 
     /// The first frame.
@@ -208,19 +253,40 @@ impl Caller {
     /// Checks the node's answer. An error is the reason why the connection must be closed.
     pub(crate) fn check(&self, greeting: Greeting) -> Result<Reached, String> {
         let Challenge { node, keyed, fields } = greeting?;
-        let ((outgoing, incoming), proof) = match (&self.key, keyed) {
-            (None, None) => ((Seal::none(), Seal::none()), None),
+        let ((outgoing, incoming), proof, secret) = match (&self.key, keyed) {
+            (None, None) => ((Seal::none(), Seal::none()), None, None),
             (Some(key), Some((nonce, proof))) => {
                 let secret = secret(key, &self.hello[FRAME_HEADER..], node, nonce, fields.as_ref());
                 if !secret.proves(Side::Node, &proof) {
                     return Err("the node has a different cluster key".into());
                 }
                 let proof = framed(&secret.proof(Side::Caller)).map_err(|error| error.to_string())?;
-                (secret.seals(Side::Caller), Some(proof))
+                (secret.seals(Side::Caller), Some(proof), Some(secret))
             }
             (Some(_), None) | (None, Some(_)) => return Err("only one side has a cluster key".into()),
         };
-        Ok(Reached { node, fields, outgoing, incoming, proof })
+        let has_proof = self.knows_admission_proof && fields.as_ref().is_some_and(Fields::knows_admission_proof);
+        Ok(Reached { node, fields, outgoing, incoming, proof, proving: secret.filter(|_| has_proof) })
+    }
+
+    /// The error for a refusal by `node`. A program without the key can pass the hello on to any other node, and then add
+    /// a refusal to the valid proof of that node. So only the expected peer counts. It does not count in version 7,
+    /// which has no proof of an admission, and no refusal that needs an action.
+    fn refused(&self, reason: String, node: Option<NodeId>) -> ReadError {
+        if self.has_fields && self.peer.is_some() && node == self.peer {
+            ReadError::refused_by_peer(reason)
+        } else {
+            ReadError::refused(reason)
+        }
+    }
+}
+
+/// Reads the answer to a proof. With `secret`, the answer must have a valid proof of its own.
+fn read_admission(payload: &[u8], secret: Option<&Secret>) -> Result<Admission, ReadError> {
+    let Some(secret) = secret else { return Ok(decode(payload)?) };
+    match decode::<(Admission, Proof)>(payload) {
+        Ok((admission, proof)) if secret.proves_admission(&admission, &proof) => Ok(admission),
+        _ => Err(ReadError::Wrong("it has no proof of the cluster key".into())),
     }
 }
 
@@ -273,7 +339,10 @@ mod tests {
     fn a_hello_with_many_members_fits_into_the_first_frame() {
         let membership = format!("{} 32 of 63", paxos_process::NodeSet::first(63));
         let role = Role::Peer { id: NodeId(3), to: NodeId(1), membership, protocol: "x".repeat(100) };
-        let caller = Caller::new(&"x".repeat(255), Some(&key()), role, fields(0)).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let known = KnownNodes::with_longest_cluster_id(directory.path());
+        let fields = Fields::new(Some(&known), Some(NodeId(1))).changing(Some("x".repeat(64)));
+        let caller = Caller::new(&"x".repeat(255), Some(&key()), role, Some(fields)).unwrap();
         assert!(caller.hello().len() - FRAME_HEADER + 64 <= HANDSHAKE, "{}", caller.hello().len());
     }
 

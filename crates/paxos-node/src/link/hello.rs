@@ -32,13 +32,15 @@
 //! length (u64) and its bytes. A node ignores fields that it does not know, so fields can be added without a new
 //! version. Field 1 has the data IDs of `known.rs`. Field 2 is empty, and means that the node knows messages that join
 //! several others. Field 3 means that the node understands changes of members. In a hello, it has the address of the
-//! caller as text: see `roster.rs`. If a node of version 7 refuses version 8, the caller tries again with version 7.
+//! caller as text: see `roster.rs`. Field 4 has the cluster ID of `cluster_id.rs`, which can be empty. If both ends send
+//! field 4, the answer to a proof ends with a proof of its own (32 bytes). If a node of version 7 refuses version 8, the
+//! caller tries again with version 7: see `versions.rs`.
 //!
 //! If a node has leases, its membership text ends with its shortest election timeout: see `leases.rs`.
 //!
-//! `seal.rs` computes the proofs. A refusal is not authenticated: an attacker who can change the traffic can end a
-//! connection, with or without a key. Such an attacker can also make two nodes use version 7, without data IDs, or stop
-//! a node with the refusal for a removed one, until it is started again.
+//! `seal.rs` computes the proofs. Any program can refuse a hello. So a caller with a key only logs such a refusal, and
+//! tries again. It acts on the reason only if the expected peer has proved the key first. An earlier version sends no
+//! proof with this reason, so an attacker who can change the traffic of a running node of that version can replace it.
 
 use std::collections::BTreeMap;
 
@@ -54,7 +56,7 @@ use super::{
 use crate::{
     Address,
     leases::without_leases,
-    store::{Identity, Introduction},
+    store::{ClusterId, Identity, Introduction, KnownNodes},
 };
 
 /// The first frame of a connection.
@@ -76,13 +78,12 @@ pub(crate) struct Hello {
 pub(crate) struct Fields(BTreeMap<u8, Vec<u8>>);
 
 impl Fields {
-    pub(crate) fn new(introduction: Option<&Introduction>) -> Self {
-        let bytes = introduction.map(|introduction| {
-            let mut bytes = Vec::new();
-            encode(introduction, &mut bytes).expect("an introduction is short");
-            (INTRODUCTION, bytes)
-        });
-        Self(bytes.into_iter().chain([(JOINED, Vec::new())]).collect())
+    /// The fields for `peer`. They have no IDs if the other end is not a node, or if this node stores none.
+    pub(crate) fn new(known: Option<&KnownNodes>, peer: Option<NodeId>) -> Self {
+        let ids = known.zip(peer);
+        let introduction = ids.map(|(known, peer)| (INTRODUCTION, encoded(&known.introduction(peer))));
+        let cluster = ids.map(|(known, _)| known.cluster_id()).unwrap_or_default();
+        Self(introduction.into_iter().chain([(JOINED, Vec::new()), (CLUSTER, encoded(&cluster))]).collect())
     }
 
     /// Adds that this node understands changes of members, if there is an `address`. It can be empty.
@@ -111,6 +112,17 @@ impl Fields {
     pub(crate) fn introduction(&self) -> Result<Option<Introduction>, String> {
         let field = self.0.get(&INTRODUCTION).map(|bytes| decode(bytes)).transpose();
         field.map_err(|error| format!("invalid data ID: {error}"))
+    }
+
+    /// Returns the cluster ID that the other node has sent, unless its version has none.
+    pub(crate) fn cluster_id(&self) -> Result<Option<ClusterId>, String> {
+        let field = self.0.get(&CLUSTER).map(|bytes| decode(bytes)).transpose();
+        field.map_err(|error| format!("invalid cluster ID: {error}"))
+    }
+
+    /// Whether the sender of these fields knows that an [`Admission`] can have a proof.
+    pub(super) fn knows_admission_proof(&self) -> bool {
+        self.0.contains_key(&CLUSTER)
     }
 }
 
@@ -237,6 +249,12 @@ impl Challenge {
     }
 }
 
+fn encoded(field: &impl Serialize) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    encode(field, &mut bytes).expect("a field is short");
+    bytes
+}
+
 /// A value of version 7 as a frame, with the fields of version 8 after it.
 fn framed_with<T: Serialize>(value: &T, fields: Option<&Fields>) -> Result<Vec<u8>, EncodeError> {
     match fields {
@@ -266,6 +284,8 @@ const INTRODUCTION: u8 = 1;
 const JOINED: u8 = 2;
 /// The number of the field that says that a node understands changes of members.
 const CHANGES: u8 = 3;
+/// The number of the field with the cluster ID.
+const CLUSTER: u8 = 4;
 
 #[cfg(test)]
 mod tests {

@@ -2,7 +2,7 @@
 //!
 //! 1. `address` resolves the host name of a node.
 //! 2. `handshake` begins a connection, on both sides. `hello` has its messages. With `key` and `seal`, both sides prove
-//!    that they have the cluster key.
+//!    that they have the cluster key. `versions` decides whether a caller may use an earlier version.
 //! 3. `frames` reads and writes the values that follow.
 //! 4. `outbox` has a queue of messages for each peer, and `outgoing` the connection that sends them. `backoff` has
 //!    the time between two attempts to connect.
@@ -20,6 +20,7 @@ mod outbox;
 mod outgoing;
 mod roster;
 mod seal;
+mod versions;
 
 pub use address::Address;
 pub use error::ClientError;
@@ -35,4 +36,5 @@ pub(crate) use handshake::{Caller, Channel, Own};
 pub(crate) use hello::{Admission, Fields, Hello, Role};
 pub(crate) use outbox::Queues;
 pub(crate) use outgoing::{HEARTBEAT, Link, SILENCE};
-pub(crate) use seal::Seal;
+pub(crate) use seal::{Seal, Side};
+pub(crate) use versions::Versions;

@@ -41,6 +41,7 @@ use super::{
     hello::{Fields, Role, is_older},
     outbox::Queue,
     roster::Roster,
+    seal::Side,
 };
 use crate::store::Identity;
 
@@ -91,9 +92,6 @@ impl Link {
             let roster = self.own.roster.as_ref();
             self.address = roster.and_then(|roster| roster.address(peer)).unwrap_or(self.address);
             let (address, connected) = (&self.address, self.connect().await);
-            if let (Some(roster), Err(ReadError::Wrong(reason))) = (roster, &connected) {
-                roster.refused(reason);
-            }
             match connected {
                 Ok((channel, knows_joined)) => {
                     let since = Instant::now();
@@ -147,17 +145,15 @@ impl Link {
     /// Connects in the newest version that both ends understand, and checks that the peer has the same data as before.
     async fn introduce(&self, address: SocketAddr) -> Result<(Channel<TcpStream>, bool), ReadError> {
         let known = self.own.known.as_ref();
-        let introduction = known.map(|known| known.introduction(self.peer));
         let own = self.own.roster.as_ref().and_then(|roster| roster.address(self.own.identity.node));
-        let fields = Fields::new(introduction.as_ref()).changing(own.map(|own| own.to_string()));
+        let fields = Fields::new(known, Some(self.peer)).changing(own.map(|own| own.to_string()));
         let (channel, fields) = match self.greet(address, Some(fields)).await {
-            Err(ReadError::Wrong(reason)) if is_older(&reason) => self.greet(address, None).await?,
+            Err(ReadError::Wrong(reason)) if is_older(&reason) && self.own.versions.may_be_older(self.peer, known) => {
+                self.greet(address, None).await?
+            }
             other => other?,
         };
-        let has_id = self.own.recognize(self.peer, fields.as_ref()).map_err(ReadError::Wrong)?;
-        if let Some(known) = known.filter(|_| has_id) {
-            known.introduced(self.peer);
-        }
+        self.own.recognize(self.peer, fields.as_ref(), Side::Caller)?;
         Ok((channel, fields.is_some_and(|fields| fields.knows_joined())))
     }
 
@@ -180,7 +176,13 @@ impl Link {
         let role = Role::Peer { id, to: self.peer, membership, protocol };
         let caller = Caller::new(&cluster, self.own.key.as_ref(), role, fields)?;
         let mut channel = Channel::new(stream);
-        let (node, fields) = timeout(HANDSHAKE, channel.call(&caller)).await.map_err(io::Error::from)??;
+        let (node, fields) = match timeout(HANDSHAKE, channel.call(&caller)).await.map_err(io::Error::from)? {
+            Err(ReadError::RefusedByPeer(reason)) => {
+                self.own.refused(self.peer, &reason);
+                return Err(ReadError::Wrong(reason));
+            }
+            other => other?,
+        };
         if node != self.peer {
             return Err(ReadError::Wrong(format!("expected {}, but found {node}", self.peer)));
         }
@@ -189,7 +191,7 @@ impl Link {
 
     /// Writes the messages of the queue, until the connection breaks or the peer sends nothing for too long.
     async fn send(&self, channel: Channel<TcpStream>, queue: &Queue) -> Result<Infallible, ReadError> {
-        let Channel { stream, inbound, seal } = channel;
+        let Channel { stream, inbound, seal, .. } = channel;
         let (mut reader, mut writer) = stream.into_split();
         let writing = async {
             let mut out = Outbound::new(seal);

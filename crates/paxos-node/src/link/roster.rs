@@ -97,7 +97,7 @@ impl Roster {
         });
     }
 
-    /// A peer has refused this node for this reason.
+    /// A peer has refused this node for this reason. If there is a key, the peer must have proved that it has the key.
     pub(crate) fn refused(&self, reason: &str) {
         self.0.send_if_modified(|state| reason == removal(state.node) && state.removed.insert(state.node));
     }

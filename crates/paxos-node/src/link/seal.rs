@@ -8,6 +8,7 @@
 //! ```text
 //! secret              = HMAC(key, transcript)
 //! proof of a side     = HMAC(secret, "paxos proof caller" or "paxos proof node")
+//! proof of admission  = HMAC(secret, "paxos admission node" │ 0, or 1 │ the reason of a refusal)
 //! key of a direction  = HMAC(secret, "paxos frames caller" or "paxos frames node")
 //! tag of frame n      = the first 16 bytes of HMAC(key of the direction, n as u64 LE │ payload)
 //! ```
@@ -35,6 +36,7 @@ use sha2::Sha256;
 
 use super::{
     error::ReadError,
+    hello::Admission,
     key::{Key, LENGTH},
 };
 
@@ -94,6 +96,16 @@ impl Secret {
         self.derive("paxos proof", side).verify_slice(proof).is_ok()
     }
 
+    /// The proof that `admission` is the answer of the node.
+    pub(crate) fn admission_proof(&self, admission: &Admission) -> Proof {
+        self.of_admission(admission).finalize().into_bytes().into()
+    }
+
+    /// Whether `proof` proves that `admission` is the answer of the node. The comparison takes constant time.
+    pub(crate) fn proves_admission(&self, admission: &Admission, proof: &Proof) -> bool {
+        self.of_admission(admission).verify_slice(proof).is_ok()
+    }
+
     /// The two seals of the side `own`: for the frames that it sends, and for those that it receives.
     pub(crate) fn seals(&self, own: Side) -> (Seal, Seal) {
         let seal = |side: Side| {
@@ -101,6 +113,14 @@ impl Secret {
             Seal { mac: Some(Hmac::new_from_slice(&key).expect("HMAC takes a key of any length")), next: 0 }
         };
         (seal(own), seal(own.other()))
+    }
+
+    fn of_admission(&self, admission: &Admission) -> Hmac<Sha256> {
+        let mac = self.derive("paxos admission", Side::Node);
+        match admission {
+            Ok(()) => mac.chain_update([0]),
+            Err(reason) => mac.chain_update([1]).chain_update(reason),
+        }
     }
 
     fn derive(&self, purpose: &str, side: Side) -> Hmac<Sha256> {

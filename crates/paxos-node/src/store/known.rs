@@ -10,33 +10,33 @@
 //! A node also sends each peer the data ID that it has stored for this peer. So if a node has lost its data and is
 //! started as a member of a new cluster, its peers show it that it had data before.
 //!
-//! The IDs are in the file [`FILE`] beside the log:
-//!
-//! ```text
-//! paxos-known-nodes/1
-//! own 0cc175b9c0f1b6a831c399e269772661 lost
-//! n1 92eb5ffee6ae2fec3ad71c777531578f introduced knew-no-other-data
-//! n2 -                                          a node of a version without IDs
-//! n3 4a8a08f09d37b73795649038408b5f33 has-lost-earlier-data
-//! ```
+//! `file.rs` has the format of the file. Data IDs do not help nodes that have never met: `cluster_id.rs` has what they
+//! compare, and `meeting.rs` the rules for a whole handshake.
 
 use std::{
     collections::BTreeMap,
-    fmt::Write as _,
     fs, io,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard},
 };
 
 use paxos_process::NodeId;
-use paxos_wal::{replace_file, sync_directory};
+use paxos_wal::sync_directory;
 use serde::{Deserialize, Serialize};
 use tokio::sync::SetOnce;
 use tracing::{info, warn};
 
-use crate::hex::{from_hex, to_hex};
+mod cluster_id;
+mod file;
+mod meeting;
 
-/// The data IDs of a node and its peers, which are stored in the data directory of the node. Clones share them.
+pub(crate) use cluster_id::ClusterId;
+use file::damaged;
+use meeting::Cluster;
+pub(crate) use meeting::{Contact, Unmet};
+
+/// The data IDs of a node and its peers, and the ID of their cluster. They are stored in the data directory of the node.
+/// Clones share them.
 #[derive(Clone)]
 pub struct KnownNodes(Arc<Shared>);
 
@@ -44,6 +44,8 @@ struct Shared {
     node: NodeId,
     file: PathBuf,
     known: Mutex<Known>,
+    /// A thread that needs both locks takes this one first.
+    cluster: Mutex<Cluster>,
     /// The explanation, if a peer has shown that this node has lost its data.
     lost: SetOnce<String>,
 }
@@ -113,12 +115,12 @@ enum Rejection {
 }
 
 impl KnownNodes {
-    /// Reads the file in the data directory of `node`. If there is none, or if `origin` is [`Origin::Lost`], creates a
+    /// Reads the files in the data directory of `node`. If there is none, or if `origin` is [`Origin::Lost`], creates a
     /// random ID and writes a new file.
     ///
     /// # Errors
     ///
-    /// If the file cannot be read or written, or has other content.
+    /// If a file cannot be read or written, or has other content.
     pub fn open(directory: impl AsRef<Path>, node: NodeId, origin: Origin) -> io::Result<Self> {
         let file = directory.as_ref().join(FILE);
         let known = match fs::read(&file) {
@@ -127,6 +129,9 @@ impl KnownNodes {
             }
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             before => {
+                if origin != Origin::Earlier {
+                    ClusterId::remove(directory.as_ref())?; // it may contain an earlier data ID of this node
+                }
                 let mut own = DataId::default();
                 getrandom::fill(&mut own).map_err(|error| io::Error::other(error.to_string()))?;
                 // An old file proves that the node had data before. The new file shows this by a line of the node itself.
@@ -136,7 +141,8 @@ impl KnownNodes {
                 known
             }
         };
-        Ok(Self(Arc::new(Shared { node, file, known: Mutex::new(known), lost: SetOnce::new() })))
+        let cluster = Mutex::new(Cluster::open(directory.as_ref(), node, &known)?);
+        Ok(Self(Arc::new(Shared { node, file, known: Mutex::new(known), cluster, lost: SetOnce::new() })))
     }
 
     /// Whether this data directory has the file with the data IDs.
@@ -180,6 +186,11 @@ impl KnownNodes {
         self.known().introduction(to)
     }
 
+    /// Whether this node has stored a data ID of the peer.
+    pub(crate) fn has_id_of(&self, peer: NodeId) -> bool {
+        self.known().peers.get(&peer).is_some_and(|peer| peer.data.is_some())
+    }
+
     /// Checks the message of a peer about its data, and stores its ID at the first contact. The message is `None` if
     /// the version of the peer has no IDs.
     ///
@@ -187,7 +198,7 @@ impl KnownNodes {
     ///
     /// If the peer or this node has the wrong data, if it is not certain yet that this node is a new member, or if a
     /// new ID of the peer cannot be stored. The text explains the problem.
-    pub(crate) fn recognize(&self, peer: NodeId, introduction: Option<&Introduction>) -> Result<(), String> {
+    fn recognize(&self, peer: NodeId, introduction: Option<&Introduction>) -> Result<(), String> {
         let mut known = self.known();
         let before = known.clone();
         match known.recognize(self.0.node, peer, introduction) {
@@ -302,49 +313,12 @@ impl Known {
         peer.data = Some(data);
         Ok(())
     }
-
-    fn read(text: &str) -> Option<Self> {
-        let mut lines = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
-        let (first, second) = (lines.next()?, lines.next()?);
-        let (["paxos-known-nodes/1"], ["own", own, origin]) = (&first[..], &second[..]) else { return None };
-        let origin = [Origin::NewCluster, Origin::Lost, Origin::Earlier].into_iter().find(|o| o.name() == *origin)?;
-        let mut peers = BTreeMap::new();
-        for line in lines {
-            let [id, data, rest @ ..] = &line[..] else { return None };
-            let id = NodeId::try_from(id.strip_prefix('n')?.parse::<u8>().ok()?).ok()?;
-            let data = if *data == "-" { None } else { Some(from_hex(data)?) };
-            let [introduced, knew_no_other, has_lost] = WORDS.map(|word| rest.contains(&word));
-            peers.insert(id, Peer { data, introduced, knew_no_other, has_lost });
-        }
-        Some(Self { own: from_hex(own)?, origin, peers })
-    }
-
-    fn store(&self, file: &Path) -> io::Result<()> {
-        let mut text = format!("paxos-known-nodes/1\nown {} {}\n", to_hex(&self.own), self.origin.name());
-        for (id, peer) in &self.peers {
-            let data = peer.data.as_ref().map_or_else(|| "-".into(), |data| to_hex(data));
-            let flags = WORDS.into_iter().zip([peer.introduced, peer.knew_no_other, peer.has_lost]);
-            let words = flags.filter(|(_, is_set)| *is_set).map(|(word, _)| format!(" {word}"));
-            let _ = writeln!(text, "{id} {data}{}", words.collect::<String>()); // this never fails
-        }
-        replace_file(file, &text)
-    }
-}
-
-impl Origin {
-    const fn name(self) -> &'static str {
-        match self {
-            Self::NewCluster => "new",
-            Self::Lost => "lost",
-            Self::Earlier => "earlier",
-        }
-    }
 }
 
 /// Why a node with other data than before is refused, if it has never reported a loss.
 fn other_data(node: NodeId) -> String {
     format!(
-        "{node} has other data than before: it uses a data directory of another cluster, or an old copy. Start it with \
+        "{node} {OTHER_DATA}: it uses a data directory of another cluster, or an old copy. Start it with \
          its own data directory. Only if {node} has never used another one, and just its `known-nodes` was removed: \
          remove the line of {node} from `known-nodes` on each other node, one node after the other, and restart that node"
     )
@@ -353,25 +327,17 @@ fn other_data(node: NodeId) -> String {
 /// Why a node is refused that has reported the loss of its data, and then has other data again.
 fn never_again(node: NodeId) -> String {
     format!(
-        "{node} has other data than before. It had lost its data and started with a new directory, and may have voted \
+        "{node} {OTHER_DATA}. It had lost its data and started with a new directory, and may have voted \
          since then. So data from before the loss must never be used again. Start {node} with the directory that it used \
          last. If that is lost too, start {node} with an empty directory, and without --new-cluster"
     )
 }
 
-fn damaged(file: &Path) -> io::Error {
-    let problem = format!(
-        "{} is damaged. Copy it from a backup. If there is none: stop all nodes, remove this file from each data \
-         directory, and start them again",
-        file.display()
-    );
-    io::Error::new(io::ErrorKind::InvalidData, problem)
-}
-
+/// The words after the name of a node that is refused because of its data ID. This node compares them, so they cannot
+/// change.
+const OTHER_DATA: &str = "has other data than before";
 /// The name of the file in the data directory.
 const FILE: &str = "known-nodes";
-/// The words for the flags of a [`Peer`], in the order of its fields.
-const WORDS: [&str; 3] = ["introduced", "knew-no-other-data", "has-lost-earlier-data"];
 
 #[cfg(test)]
 mod tests;

@@ -3,7 +3,7 @@
 //! - `log` is the log of a node. Its first entry is the `identity` of the owner. `replacement` decides when a shorter
 //!   log replaces it.
 //! - `faults` is a disk that fails on purpose.
-//! - `known` has the IDs of the data directories of the node and its peers.
+//! - `known` has the IDs of the data directories of the node and its peers, and the ID of their cluster.
 
 mod error;
 mod faults;
@@ -18,4 +18,4 @@ pub use identity::Identity;
 pub use known::{KnownNodes, Origin};
 pub use log::Store;
 
-pub(crate) use known::Introduction;
+pub(crate) use known::{ClusterId, Contact, Introduction, Unmet};

@@ -1,0 +1,124 @@
+//! Tests of what a node believes when its call is refused, by a peer or by a program without the key.
+
+use paxos_codec::decode;
+
+use super::*;
+use crate::{Roster, link::Admission};
+
+const REMOVED: &str = "n2 was removed from the cluster";
+const OLDER: &str = "it speaks version 8 of the protocol, this node speaks 7";
+
+fn changing(node: u8, key: Option<&Key>) -> Own {
+    let roster = Roster::new(NodeId(node), [(NodeId(node), "here:1".parse().unwrap())].into());
+    Own { roster: Some(roster), ..own(node, key) }
+}
+
+/// Lets n2 call n1 at `address`, which must fail. Returns whether n2 believes that it was removed.
+async fn believes(key: Option<&Key>, address: SocketAddr) -> bool {
+    let link = link(changing(2, key), address.into(), PATIENCE);
+    assert!(link.connect().await.is_err());
+    link.own.roster.unwrap().is_removed()
+}
+
+/// Refuses each hello for this reason. Also returns the versions of the hellos.
+async fn refusing(reason: &'static str) -> (SocketAddr, Arc<Mutex<Vec<u8>>>) {
+    let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (address, versions) = (socket.local_addr().unwrap(), Arc::new(Mutex::new(Vec::new())));
+    let noted = Arc::clone(&versions);
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = socket.accept().await {
+            let mut caller = Channel::new(stream);
+            let hello = caller.payload().await.unwrap();
+            noted.lock().unwrap().push(hello[0]);
+            caller.refuse(reason).await;
+        }
+    });
+    (address, versions)
+}
+
+/// Passes one handshake on to the node at `to`, and replaces its last message by `forged`.
+async fn relaying(to: SocketAddr, forged: Vec<u8>) -> SocketAddr {
+    let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = socket.local_addr().unwrap();
+    tokio::spawn(async move {
+        let mut caller = Channel::new(socket.accept().await.unwrap().0);
+        let mut node = Channel::new(TcpStream::connect(to).await.unwrap());
+        node.stream.write_all(&frame_of(&caller.payload().await.unwrap())).await.unwrap();
+        caller.stream.write_all(&frame_of(&node.payload().await.unwrap())).await.unwrap();
+        caller.payload().await.unwrap();
+        caller.end_with(&forged).await;
+    });
+    address
+}
+
+fn frame_of(payload: &[u8]) -> Vec<u8> {
+    let mut out = Outbound::new(Seal::none());
+    out.push_frame(payload);
+    out.unwritten().to_vec()
+}
+
+#[tokio::test]
+async fn a_removed_node_learns_it_with_and_without_a_key() {
+    for key in [None, Some(Key::generate().unwrap())] {
+        let first = changing(1, key.as_ref());
+        first.roster.as_ref().unwrap().change([], NodeSet::only(NodeId(2)));
+        assert!(believes(key.as_ref(), listen(&listener(first, 1000).0).await).await);
+    }
+}
+
+#[tokio::test]
+async fn a_program_without_the_key_cannot_remove_a_node() {
+    let key = Key::generate().unwrap();
+    assert!(!believes(Some(&key), refusing(REMOVED).await.0).await);
+    let refusal = Admission::Err(REMOVED.into());
+    for forged in [framed(&refusal), framed(&(&refusal, [0_u8; 32])), framed(&Admission::Ok(()))].map(Result::unwrap) {
+        for node in 1..=3 {
+            let address = listen(&listener(changing(node, Some(&key)), 1000).0).await;
+            assert!(!believes(Some(&key), relaying(address, forged.clone()).await).await, "with the proof of n{node}");
+        }
+    }
+}
+
+/// An earlier version does not send field 4, so no admission has a proof.
+#[tokio::test]
+async fn a_refusal_between_versions_counts_only_from_the_expected_peer() {
+    let key = Key::generate().unwrap();
+    for node in [1, 3] {
+        let address = listen(&listener(own(node, Some(&key)), 1000).0).await;
+        let address = relaying(address, framed(&Admission::Err(REMOVED.into())).unwrap()).await;
+        let Identity { node: id, membership, protocol, .. } = own(2, None).identity;
+        let role = Role::Peer { id, to: NodeId(1), membership, protocol };
+        let caller = Caller::new("test", Some(&key), role, Some(decode(&[0; 8]).unwrap())).unwrap();
+        let error = Channel::new(TcpStream::connect(address).await.unwrap()).call(&caller).await.unwrap_err();
+        assert_eq!(error.to_string(), REMOVED);
+        assert_eq!(matches!(error, ReadError::RefusedByPeer(_)), node == 1);
+    }
+}
+
+#[tokio::test]
+async fn version_7_is_tried_only_for_a_peer_that_may_have_it() {
+    let (key, directories) = (Key::generate().unwrap(), [(); 2].map(|()| tempfile::tempdir().unwrap()));
+    let start = |node: u8| {
+        let known = KnownNodes::open(&directories[usize::from(node) - 1], NodeId(node), Origin::NewCluster).unwrap();
+        Own { known: Some(known), ..own(node, Some(&key)) }
+    };
+    let tried = async |own: &Own| {
+        let (address, versions) = refusing(OLDER).await;
+        assert!(link(own.clone(), address.into(), PATIENCE).connect().await.is_err());
+        versions.lock().unwrap().clone()
+    };
+    let first = listen(&listener(start(1), 1000).0).await;
+    for second in [start(2), own(2, Some(&key))] {
+        assert_eq!(tried(&second).await, [8, 7]);
+        assert!(link(second.clone(), first.into(), PATIENCE).connect().await.is_ok());
+        assert_eq!(tried(&second).await, [8]);
+    }
+    let second = start(2);
+    assert_eq!(tried(&second).await, [8], "also after a restart");
+    // The operator has returned n1 to version 7, and n1 calls.
+    let (second_listens, _inbox) = listener_with(second.clone(), 1000, |it| it.peers = NodeSet::only(NodeId(1)));
+    let Identity { node: id, membership, protocol, .. } = own(1, None).identity;
+    let caller = Caller::new("test", Some(&key), Role::Peer { id, to: NodeId(2), membership, protocol }, None).unwrap();
+    Channel::new(TcpStream::connect(listen(&second_listens).await).await.unwrap()).call(&caller).await.unwrap();
+    assert_eq!(tried(&second).await, [8, 7]);
+}

@@ -1,0 +1,104 @@
+//! The ID of a cluster: a set of random numbers, its *marks*.
+//!
+//! One number would need an agreement, and two groups of nodes that start apart could each choose their own. So each first
+//! member adds a mark of its own, which is the beginning of its data ID, and nodes pass on the marks that they have. A
+//! node that joins or has lost its disk only inherits marks. No mark is ever removed, so old copies of the set stay valid.
+//!
+//! | two sets have | the nodes belong to |
+//! |---|---|
+//! | a common mark | the same cluster |
+//! | no common mark, but marks of the same node | different clusters |
+//! | marks of different nodes only | groups that have never met. They become one cluster |
+//!
+//! Any two majorities have a common node. So the last case ends when a majority of each cluster has met.
+//!
+//! The marks are in the file [`FILE`] beside the log. The file is valid on every node of the cluster:
+//!
+//! ```text
+//! paxos-cluster-id/1
+//! n1 92eb5ffee6ae2fec
+//! n2 0cc175b9c0f1b6a8
+//! ```
+
+use std::{collections::BTreeSet, fs, io, path::Path};
+
+use paxos_process::{NodeId, NodeSet};
+use paxos_wal::replace_file;
+use serde::{Deserialize, Serialize};
+
+use super::DataId;
+use crate::hex::{from_hex, to_hex};
+
+/// The marks of a cluster that one node has.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ClusterId(BTreeSet<(NodeId, [u8; 8])>);
+
+impl ClusterId {
+    /// Adds the mark of a node with this data ID, if there is room.
+    pub(super) fn add(&mut self, node: NodeId, data: DataId) {
+        self.inherit(&Self([(node, *data.first_chunk().expect("a data ID is longer than a mark"))].into()));
+    }
+
+    /// Adds the marks of `other`, as far as there is room.
+    pub(super) fn inherit(&mut self, other: &Self) {
+        let new: Vec<_> = other.0.difference(&self.0).take(MARKS.saturating_sub(self.0.len())).copied().collect();
+        self.0.extend(new);
+    }
+
+    /// The nodes that have a mark.
+    pub(super) fn nodes(&self) -> NodeSet {
+        self.0.iter().map(|(node, _)| *node).collect()
+    }
+
+    /// Whether both certainly belong to the same cluster.
+    pub(super) fn matches(&self, other: &Self) -> bool {
+        !self.0.is_disjoint(&other.0)
+    }
+
+    /// Whether both certainly belong to different clusters.
+    pub(super) fn contradicts(&self, other: &Self) -> bool {
+        !self.matches(other) && !self.nodes().intersection(other.nodes()).is_empty()
+    }
+
+    /// Reads the file in a data directory. Returns `None` if there is no file.
+    pub(super) fn read(directory: &Path) -> io::Result<Option<Self>> {
+        let file = directory.join(FILE);
+        let bytes = match fs::read(&file) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            bytes => bytes?,
+        };
+        let damaged = || format!("{} is damaged. Remove it, and start the node again", file.display());
+        let id = str::from_utf8(&bytes).ok().and_then(Self::parse);
+        id.map(Some).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, damaged()))
+    }
+
+    pub(super) fn store(&self, directory: &Path) -> io::Result<()> {
+        let lines: String = self.0.iter().map(|(node, mark)| format!("{node} {}\n", to_hex(mark))).collect();
+        replace_file(&directory.join(FILE), &format!("{HEADING}\n{lines}"))
+    }
+
+    /// Removes the file, if there is one. The next write of a file in the directory makes this stable.
+    pub(super) fn remove(directory: &Path) -> io::Result<()> {
+        match fs::remove_file(directory.join(FILE)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let mut lines = text.lines();
+        lines.next().filter(|first| *first == HEADING)?;
+        let marks = lines.take(MARKS).map(|line| {
+            let (node, mark) = line.strip_prefix('n')?.split_once(' ')?;
+            Some((NodeId::try_from(node.parse::<u8>().ok()?).ok()?, from_hex(mark)?))
+        });
+        marks.collect::<Option<_>>().map(Self)
+    }
+}
+
+/// The name of the file in the data directory.
+pub(super) const FILE: &str = "cluster-id";
+/// The first line of the file.
+const HEADING: &str = "paxos-cluster-id/1";
+/// Maximum number of marks, so that they fit into a hello.
+const MARKS: usize = 12;

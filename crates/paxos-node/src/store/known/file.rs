@@ -1,0 +1,68 @@
+//! The file with the data IDs, `known-nodes`, which is beside the log:
+//!
+//! ```text
+//! paxos-known-nodes/1
+//! own 0cc175b9c0f1b6a831c399e269772661 lost
+//! n1 92eb5ffee6ae2fec3ad71c777531578f introduced knew-no-other-data
+//! n2 -                                          a node of a version without IDs
+//! n3 4a8a08f09d37b73795649038408b5f33 has-lost-earlier-data
+//! ```
+
+use std::{collections::BTreeMap, fmt::Write as _, io, path::Path};
+
+use paxos_process::NodeId;
+use paxos_wal::replace_file;
+
+use super::{Known, Origin, Peer};
+use crate::hex::{from_hex, to_hex};
+
+impl Known {
+    pub(super) fn read(text: &str) -> Option<Self> {
+        let mut lines = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+        let (first, second) = (lines.next()?, lines.next()?);
+        let (["paxos-known-nodes/1"], ["own", own, origin]) = (&first[..], &second[..]) else { return None };
+        let origin = [Origin::NewCluster, Origin::Lost, Origin::Earlier].into_iter().find(|o| o.name() == *origin)?;
+        let mut peers = BTreeMap::new();
+        for line in lines {
+            let [id, data, rest @ ..] = &line[..] else { return None };
+            let id = NodeId::try_from(id.strip_prefix('n')?.parse::<u8>().ok()?).ok()?;
+            let data = if *data == "-" { None } else { Some(from_hex(data)?) };
+            let [introduced, knew_no_other, has_lost] = WORDS.map(|word| rest.contains(&word));
+            peers.insert(id, Peer { data, introduced, knew_no_other, has_lost });
+        }
+        Some(Self { own: from_hex(own)?, origin, peers })
+    }
+
+    pub(super) fn store(&self, file: &Path) -> io::Result<()> {
+        let mut text = format!("paxos-known-nodes/1\nown {} {}\n", to_hex(&self.own), self.origin.name());
+        for (id, peer) in &self.peers {
+            let data = peer.data.as_ref().map_or_else(|| "-".into(), |data| to_hex(data));
+            let flags = WORDS.into_iter().zip([peer.introduced, peer.knew_no_other, peer.has_lost]);
+            let words = flags.filter(|(_, is_set)| *is_set).map(|(word, _)| format!(" {word}"));
+            let _ = writeln!(text, "{id} {data}{}", words.collect::<String>()); // this never fails
+        }
+        replace_file(file, &text)
+    }
+}
+
+impl Origin {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::NewCluster => "new",
+            Self::Lost => "lost",
+            Self::Earlier => "earlier",
+        }
+    }
+}
+
+pub(super) fn damaged(file: &Path) -> io::Error {
+    let problem = format!(
+        "{} is damaged. Copy it from a backup. If there is none: stop all nodes, remove this file from each data \
+         directory, and start them again",
+        file.display()
+    );
+    io::Error::new(io::ErrorKind::InvalidData, problem)
+}
+
+/// The words for the flags of a [`Peer`], in the order of its fields.
+const WORDS: [&str; 3] = ["introduced", "knew-no-other-data", "has-lost-earlier-data"];

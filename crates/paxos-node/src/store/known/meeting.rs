@@ -1,0 +1,159 @@
+//! Decides whether the other node of a handshake belongs to the same cluster, and passes on the cluster ID.
+//!
+//! A node without data cannot know its cluster yet, and any cluster may call its address. But its operator has given it the
+//! addresses of the right peers. So a node takes a cluster ID only from a peer that it has *called*, or that has a
+//! matching ID. Until a new node has reached a peer, it lets the nodes of existing clusters wait. For the same reason, it
+//! believes that it has lost its data only if the peer has refused its own call too.
+
+use std::{
+    io,
+    path::{Path, PathBuf},
+    sync::MutexGuard,
+};
+
+use paxos_process::{NodeId, NodeSet};
+use tracing::{info, warn};
+
+use super::{ClusterId, Introduction, Knowledge, Known, KnownNodes, OTHER_DATA, Origin, Rejection, cluster_id::FILE};
+
+/// What a peer has said about itself in a handshake.
+pub(crate) struct Contact {
+    pub(crate) peer: NodeId,
+    /// `None` if the peer has no data IDs.
+    pub(crate) introduction: Option<Introduction>,
+    /// `None` if the version of the peer has no cluster IDs.
+    pub(crate) cluster: Option<ClusterId>,
+    /// Whether this node has called the peer.
+    pub(crate) is_own_call: bool,
+}
+
+/// Why a handshake fails.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Unmet {
+    /// The peer is refused for this reason.
+    Refused(String),
+    /// This node does not know its cluster yet. The caller must try again.
+    TooEarly,
+}
+
+/// What a node knows about its cluster.
+pub(super) struct Cluster {
+    id: ClusterId,
+    directory: PathBuf,
+    /// The peers that have refused a call of this node, because they have stored another data ID of it.
+    know_other_data: NodeSet,
+    /// The callers that had to wait. This is logged once for each.
+    waiting: NodeSet,
+}
+
+impl KnownNodes {
+    /// The cluster ID that this node sends to its peers.
+    pub(crate) fn cluster_id(&self) -> ClusterId {
+        self.cluster().id.clone()
+    }
+
+    /// Checks the cluster ID and the data IDs that a peer has sent, and stores what is new.
+    pub(crate) fn meet(&self, contact: &Contact) -> Result<(), Unmet> {
+        let (node, peer, introduction) = (self.0.node, contact.peer, contact.introduction.as_ref());
+        let mut cluster = self.cluster();
+        if cluster.is_too_early(node, &self.known(), contact) {
+            if cluster.waiting.insert(peer) {
+                info!(target: "paxos::link", %node, from = %peer, "a caller waits until this new node has reached a peer");
+            }
+            return Err(Unmet::TooEarly);
+        }
+        if contact.cluster.as_ref().is_some_and(|other| cluster.id.contradicts(other)) {
+            // If the data IDs show a problem too, their explanation is more precise.
+            let by_data = self.known().clone().recognize(node, peer, introduction);
+            return Err(Unmet::Refused(match by_data {
+                Err(Rejection::Wrong(why)) => why,
+                Err(Rejection::Lost(_)) if cluster.know_other_data.contains(peer) => {
+                    return self.recognize(peer, introduction).map_err(Unmet::Refused);
+                }
+                Ok(()) | Err(Rejection::Lost(_)) => other_cluster(node, peer),
+            }));
+        }
+        self.recognize(peer, introduction).map_err(Unmet::Refused)?;
+        cluster.learn(node, contact);
+        Ok(())
+    }
+
+    /// The peer has refused a call of this node for this reason.
+    pub(crate) fn refused(&self, peer: NodeId, reason: &str) {
+        if reason.starts_with(&format!("{} {OTHER_DATA}", self.0.node)) {
+            self.cluster().know_other_data.insert(peer);
+        }
+    }
+
+    fn cluster(&self) -> MutexGuard<'_, Cluster> {
+        self.0.cluster.lock().expect("the lock is never poisoned")
+    }
+}
+
+impl Cluster {
+    /// Reads the cluster ID. If there is none, creates it from the data IDs. So the nodes of a cluster that has run in an
+    /// earlier version have matching IDs at once, even if they are updated at different times.
+    pub(super) fn open(directory: &Path, node: NodeId, known: &Known) -> io::Result<Self> {
+        let (stored, nobody) = (ClusterId::read(directory)?, NodeSet::EMPTY);
+        let (is_stored, id) = (stored.is_some(), stored.unwrap_or_default());
+        let mut cluster = Self { id, directory: directory.to_owned(), know_other_data: nobody, waiting: nobody };
+        if !is_stored {
+            let peers = known.peers.iter().filter_map(|(id, peer)| Some((*id, peer.data?)));
+            peers.for_each(|(id, data)| cluster.id.add(id, data));
+            // The cluster may have a mark of the lost data. A new mark alone would contradict it.
+            if known.origin != Origin::Lost || !cluster.id.nodes().is_empty() {
+                cluster.id.add(node, known.own);
+            }
+            cluster.store(node);
+        }
+        Ok(cluster)
+    }
+
+    /// Whether this node has no cluster yet, and the caller may belong to another cluster than the peers of this node.
+    fn is_too_early(&self, node: NodeId, known: &Known, contact: &Contact) -> bool {
+        let is_alone = |id: &ClusterId, node| id.nodes().without(node).is_empty();
+        if contact.is_own_call || known.origin == Origin::Earlier || !is_alone(&self.id, node) {
+            return false;
+        }
+        match (contact.introduction.as_ref().map(|introduction| introduction.receiver), &contact.cluster) {
+            (Some(Knowledge::Known(data)), _) => data != known.own && !self.know_other_data.contains(contact.peer),
+            // If two new nodes waited for each other, no cluster could begin.
+            (_, Some(other)) => !self.id.matches(other) && !is_alone(other, contact.peer),
+            (_, None) => !known.peers.contains_key(&contact.peer),
+        }
+    }
+
+    /// Adds the marks of a peer that was accepted.
+    fn learn(&mut self, node: NodeId, contact: &Contact) {
+        let before = self.id.clone();
+        match (&contact.cluster, &contact.introduction) {
+            (Some(other), _) if contact.is_own_call || self.id.matches(other) => self.id.inherit(other),
+            // A peer of an earlier version will take this mark when it is updated.
+            (None, Some(peer)) if contact.is_own_call && !(peer.lost && self.id.nodes().is_empty()) => {
+                self.id.add(contact.peer, peer.own);
+            }
+            _ => {}
+        }
+        if self.id != before {
+            self.store(node);
+        }
+    }
+
+    /// A node with a full disk continues. After a restart, it gets the missing marks from its peers again.
+    fn store(&self, node: NodeId) {
+        if let Err(error) = self.id.store(&self.directory) {
+            warn!(%node, directory = %self.directory.display(), %error, "the cluster ID cannot be stored");
+        }
+    }
+}
+
+fn other_cluster(node: NodeId, peer: NodeId) -> String {
+    format!(
+        "{node} and {peer} belong to different clusters with the same name: their files `{FILE}` have no common mark. \
+         Check the addresses and the data directories of both. If one of them has lost its data, start it with an empty \
+         directory, and without --new-cluster"
+    )
+}
+
+#[cfg(test)]
+mod tests;
