@@ -46,8 +46,9 @@ impl Own {
         if let Some(known) = &self.known {
             let introduction = fields.map_or(Ok(None), Fields::introduction).map_err(ReadError::Wrong)?;
             let cluster = fields.map_or(Ok(None), Fields::cluster_id).map_err(ReadError::Wrong)?;
+            let can_be_called = self.roster.as_ref().is_none_or(|roster| roster.address(peer).is_some());
             has_id = introduction.is_some();
-            known.meet(&Contact { peer, introduction, cluster, is_own_call: side == Side::Caller })?;
+            known.meet(&Contact { peer, introduction, cluster, is_own_call: side == Side::Caller, can_be_called })?;
         }
         // This comes second, because a removed node stops. A node of another cluster with the same name must not.
         self.roster.iter().try_for_each(|roster| roster.check(peer, understands)).map_err(ReadError::Wrong)?;

@@ -4,11 +4,15 @@
 //! addresses of the right peers. So a node takes a cluster ID only from a peer that it has *called*, or that has a
 //! matching ID. Until a new node has reached a peer, it lets the nodes of existing clusters wait. For the same reason, it
 //! believes that it has lost its data only if the peer has refused its own call too.
+//!
+//! There is one exception. A node can lose its disk after all peers that it has addresses for were replaced. So if such a
+//! node reaches no peer for a few seconds, it accepts the call of a member that has joined later.
 
 use std::{
     io,
     path::{Path, PathBuf},
     sync::MutexGuard,
+    time::{Duration, Instant},
 };
 
 use paxos_process::{NodeId, NodeSet};
@@ -25,6 +29,8 @@ pub(crate) struct Contact {
     pub(crate) cluster: Option<ClusterId>,
     /// Whether this node has called the peer.
     pub(crate) is_own_call: bool,
+    /// Whether this node has an address of the peer.
+    pub(crate) can_be_called: bool,
 }
 
 /// Why a handshake fails.
@@ -44,6 +50,8 @@ pub(super) struct Cluster {
     know_other_data: NodeSet,
     /// The callers that had to wait. This is logged once for each.
     waiting: NodeSet,
+    /// From this time on, a node that has lost its data accepts callers that it cannot call.
+    patient_until: Instant,
 }
 
 impl KnownNodes {
@@ -96,7 +104,8 @@ impl Cluster {
     pub(super) fn open(directory: &Path, node: NodeId, known: &Known) -> io::Result<Self> {
         let (stored, nobody) = (ClusterId::read(directory)?, NodeSet::EMPTY);
         let (is_stored, id) = (stored.is_some(), stored.unwrap_or_default());
-        let mut cluster = Self { id, directory: directory.to_owned(), know_other_data: nobody, waiting: nobody };
+        let (directory, patient_until) = (directory.to_owned(), Instant::now() + PATIENCE);
+        let mut cluster = Self { id, directory, know_other_data: nobody, waiting: nobody, patient_until };
         if !is_stored {
             let peers = known.peers.iter().filter_map(|(id, peer)| Some((*id, peer.data?)));
             peers.for_each(|(id, data)| cluster.id.add(id, data));
@@ -113,6 +122,9 @@ impl Cluster {
     fn is_too_early(&self, node: NodeId, known: &Known, contact: &Contact) -> bool {
         let is_alone = |id: &ClusterId, node| id.nodes().without(node).is_empty();
         if contact.is_own_call || known.origin == Origin::Earlier || !is_alone(&self.id, node) {
+            return false;
+        }
+        if known.origin == Origin::Lost && !contact.can_be_called && self.patient_until <= Instant::now() {
             return false;
         }
         match (contact.introduction.as_ref().map(|introduction| introduction.receiver), &contact.cluster) {
@@ -154,6 +166,9 @@ fn other_cluster(node: NodeId, peer: NodeId) -> String {
          directory, and without --new-cluster"
     )
 }
+
+/// How long a node that has lost its data tries only its own peers. This is enough for several calls of each.
+const PATIENCE: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests;

@@ -36,7 +36,7 @@ impl Node {
     fn contact(&self, to: &Self, is_own_call: bool) -> Contact {
         let (introduction, cluster) = (self.known.introduction(to.id()), self.known.cluster_id());
         let cluster = self.is_updated.then_some(cluster);
-        Contact { peer: self.id(), introduction: Some(introduction), cluster, is_own_call }
+        Contact { peer: self.id(), introduction: Some(introduction), cluster, is_own_call, can_be_called: true }
     }
 
     fn meet(&self, contact: &Contact) -> Result<(), Unmet> {
@@ -143,6 +143,21 @@ fn a_node_learns_of_its_lost_data_from_a_peer_that_it_calls_too() {
     assert!(n1.call(&again).is_err() && again.known.lost().is_some());
     let known = KnownNodes::open(&again.directory, NodeId(3), Origin::Lost).unwrap();
     connect(&[&n1, &n2, &Node { known, ..again }]);
+}
+
+#[test]
+fn a_node_that_has_lost_its_disk_and_reaches_no_peer_accepts_a_later_member() {
+    let ([n1, n2], n4) = (founders(), Node::new(4, Origin::Lost));
+    connect(&[&n1, &n2, &n4]);
+    for origin in [Origin::NewCluster, Origin::Lost] {
+        let again = Node::new(1, origin);
+        let hello = |can_be_called| Contact { can_be_called, ..n4.contact(&again, false) };
+        again.known.cluster().patient_until = Instant::now() + 1_000 * PATIENCE;
+        assert_eq!(again.meet(&hello(false)), Err(Unmet::TooEarly));
+        again.known.cluster().patient_until = Instant::now();
+        assert_eq!(again.meet(&hello(true)), Err(Unmet::TooEarly));
+        assert_eq!(again.meet(&hello(false)).is_ok(), origin == Origin::Lost);
+    }
 }
 
 #[test]
