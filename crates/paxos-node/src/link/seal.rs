@@ -36,7 +36,6 @@ use sha2::Sha256;
 
 use super::{
     error::ReadError,
-    hello::Admission,
     key::{Key, LENGTH},
 };
 
@@ -97,12 +96,12 @@ impl Secret {
     }
 
     /// The proof that `admission` is the answer of the node.
-    pub(crate) fn admission_proof(&self, admission: &Admission) -> Proof {
+    pub(crate) fn admission_proof(&self, admission: &Result<(), String>) -> Proof {
         self.of_admission(admission).finalize().into_bytes().into()
     }
 
     /// Whether `proof` proves that `admission` is the answer of the node. The comparison takes constant time.
-    pub(crate) fn proves_admission(&self, admission: &Admission, proof: &Proof) -> bool {
+    pub(crate) fn proves_admission(&self, admission: &Result<(), String>, proof: &Proof) -> bool {
         self.of_admission(admission).verify_slice(proof).is_ok()
     }
 
@@ -115,7 +114,7 @@ impl Secret {
         (seal(own), seal(own.other()))
     }
 
-    fn of_admission(&self, admission: &Admission) -> Hmac<Sha256> {
+    fn of_admission(&self, admission: &Result<(), String>) -> Hmac<Sha256> {
         let mac = self.derive("paxos admission", Side::Node);
         match admission {
             Ok(()) => mac.chain_update([0]),
