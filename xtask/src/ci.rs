@@ -91,10 +91,6 @@ const TESTS: &[Step] = &[
 
 /// The steps that run beside [`TESTS`]. None of them has a deadline, so they can wait for a core.
 const BESIDE: &[Step] = &[
-    (
-        None,
-        "bench --manifest-path laboratory/rivals/Cargo.toml --target-dir target --no-default-features --bench log_ratio --no-run",
-    ),
     (Some(("RUSTDOCFLAGS", "-D warnings")), "doc --workspace --no-deps --all-features"),
     // With PAXOS_FULL, the book must also have the page as one file.
     (Some(("PAXOS_FULL", "1")), "xtask book"),
@@ -110,11 +106,6 @@ const BESIDE: &[Step] = &[
 /// The steps that use what [`BESIDE`] has built.
 const LAST: &[Step] = &[
     (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --lib"),
-    // Fails if our log has become clearly slower than `omnipaxos`.
-    (
-        None,
-        "bench --manifest-path laboratory/rivals/Cargo.toml --target-dir target --no-default-features --bench log_ratio",
-    ),
     (Some(("PAXOS_FULL", "1")), "xtask page"),
 ];
 
@@ -125,7 +116,7 @@ mod tests {
     #[test]
     fn a_step_reads_as_it_is_typed() {
         assert_eq!(as_typed(&FIRST[0]), "cargo fmt --all --check");
-        assert_eq!(as_typed(&BESIDE[1]), "RUSTDOCFLAGS=\"-D warnings\" cargo doc --workspace --no-deps --all-features");
+        assert_eq!(as_typed(&BESIDE[0]), "RUSTDOCFLAGS=\"-D warnings\" cargo doc --workspace --no-deps --all-features");
     }
 
     #[test]

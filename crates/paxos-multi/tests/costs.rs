@@ -1,4 +1,5 @@
-//! Counts what a command costs: allocations, copies and comparisons. These numbers are the same on every machine.
+//! Counts what a command costs: allocations, copies, comparisons, messages and records. These numbers do not depend on the
+//! speed of the machine.
 
 use std::{
     cell::Cell,
@@ -69,14 +70,18 @@ struct Cluster {
     out: Effects<Command>,
     mail: Mail,
     arriving: Mail,
+    /// The number of delivered messages, and of written records.
+    messages: u64,
+    records: u64,
 }
 
 impl Cluster {
     /// A cluster of `count` nodes that the first one leads.
-    fn new(count: u8) -> Self {
+    fn new(count: u8, options: Options) -> Self {
         let quorums = Quorums::majority(NodeSet::first(count)).expect("the cluster has members");
-        let nodes = quorums.members().iter().map(|id| Replica::new(id, quorums, Options::default())).collect();
-        let mut cluster = Self { nodes, out: Effects::new(), mail: Vec::new(), arriving: Vec::new() };
+        let nodes = quorums.members().iter().map(|id| Replica::new(id, quorums, options)).collect();
+        let mut cluster =
+            Self { nodes, out: Effects::new(), mail: Vec::new(), arriving: Vec::new(), messages: 0, records: 0 };
         cluster.step(NodeId(1), Event::Request(Request::Campaign));
         cluster.settle();
         assert!(cluster.nodes[0].serves());
@@ -91,6 +96,7 @@ impl Cluster {
         let Self { nodes, out, mail, .. } = self;
         nodes[usize::from(node.0) - 1].step_all(events, out);
         mail.extend(out.sends.drain(..).chain(out.sends_after_sync.drain(..)).map(|sent| (node, sent)));
+        self.records += out.records.len() as u64;
         out.clear();
     }
 
@@ -100,6 +106,7 @@ impl Cluster {
             let mut arriving = std::mem::take(&mut self.arriving);
             for (from, Outgoing { to, message }) in arriving.drain(..) {
                 for to in to.iter() {
+                    self.messages += 1;
                     self.step(to, Event::Receive { from, message: message.clone() });
                 }
             }
@@ -114,6 +121,14 @@ impl Cluster {
             self.settle();
         }
     }
+
+    /// The same, but the leader gets each batch with one call.
+    fn run_joined(&mut self, commands: u64, batch: u64) {
+        for first in (0..commands).step_by(usize::try_from(batch).expect("the size of a batch is small")) {
+            self.step_all(NodeId(1), (first..first + batch).map(propose));
+            self.settle();
+        }
+    }
 }
 
 const fn propose(command: u64) -> Event<Command> {
@@ -123,7 +138,7 @@ const fn propose(command: u64) -> Event<Command> {
 #[test]
 fn a_command_allocates_only_memory_for_the_log() {
     for (nodes, batch) in [(1, 1), (3, 1), (3, 32), (5, 32)] {
-        let mut cluster = Cluster::new(nodes);
+        let mut cluster = Cluster::new(nodes, Options::default());
         let first = allocation_counter::measure(|| cluster.run(64, batch));
         assert!(first.count_total > 0, "the first commands allocate memory");
         let steady = allocation_counter::measure(|| cluster.run(8_192, batch));
@@ -138,15 +153,70 @@ fn a_command_allocates_only_memory_for_the_log() {
 #[test]
 fn each_node_copies_a_command_once_for_its_application_and_never_reads_it() {
     for nodes in [3, 5] {
-        let mut cluster = Cluster::new(nodes);
+        let mut cluster = Cluster::new(nodes, Options::default());
         COPIES.set(0);
-        for first in (0..1_024).step_by(64) {
-            cluster.step_all(NodeId(1), (first..first + 64).map(propose));
-            cluster.settle();
-        }
+        cluster.run_joined(1_024, 64);
         cluster.step(NodeId(1), Event::Timeout(Timer::Heartbeat));
         cluster.settle();
         assert!(cluster.nodes.iter().all(|node| node.learner().learned().0 == 1_024));
         assert_eq!((COPIES.get(), READS.get()), (1_024 * u64::from(nodes), 0), "{nodes} nodes");
     }
+}
+
+/// How the leader gets the commands that are in flight together.
+#[derive(Clone, Copy, Debug)]
+enum Offered {
+    /// Each command in a step of its own.
+    Single,
+    /// All commands with `step_all`.
+    Joined,
+}
+
+const COMMANDS: u64 = 8_192;
+const COUNTED: [&str; 6] = ["allocations", "allocated bytes", "copies", "reads", "messages", "records"];
+
+/// The loads of the benchmark `log_ratio`: the number of nodes, and of commands in flight. Then the highest allowed counts
+/// for [`COMMANDS`] commands on all nodes, in the order of [`COUNTED`]. The limits for memory have a tenth in reserve,
+/// because the standard library decides how buffers grow. If a change raises a limit, its commit message must say why.
+const LIMITS: [(u8, u64, Offered, [u64; 6]); 8] = [
+    (3, 1, Offered::Single, [50, 2_150_000, 106_496, 0, 49_156, 49_151]),
+    (3, 64, Offered::Single, [115, 2_300_000, 106_496, 0, 49_156, 24_959]),
+    (3, 1_024, Offered::Single, [175, 4_850_000, 106_496, 0, 49_156, 24_599]),
+    (5, 1_024, Offered::Single, [265, 8_300_000, 172_032, 0, 81_928, 40_999]),
+    (3, 1, Offered::Joined, [50, 2_150_000, 106_496, 0, 49_156, 49_151]),
+    (3, 64, Offered::Joined, [455, 400_000, 24_576, 0, 772, 767]),
+    (3, 1_024, Offered::Joined, [45, 400_000, 24_576, 0, 52, 47]),
+    (5, 1_024, Offered::Joined, [55, 400_000, 40_960, 0, 88, 79]),
+];
+
+/// The counts of [`COUNTED`], from the first proposal until all nodes have learned all commands.
+fn costs(nodes: u8, in_flight: u64, offered: Offered) -> [u64; 6] {
+    let mut cluster = Cluster::new(nodes, Options { window: in_flight, ..Options::default() });
+    (cluster.messages, cluster.records) = (0, 0);
+    COPIES.set(0);
+    READS.set(0);
+    let memory = allocation_counter::measure(|| {
+        match offered {
+            Offered::Single => cluster.run(COMMANDS, in_flight),
+            Offered::Joined => cluster.run_joined(COMMANDS, in_flight),
+        }
+        cluster.step(NodeId(1), Event::Timeout(Timer::Heartbeat));
+        cluster.settle();
+    });
+    assert!(cluster.nodes.iter().all(|node| node.learner().learned().0 == COMMANDS));
+    [memory.count_total, memory.bytes_total, COPIES.get(), READS.get(), cluster.messages, cluster.records]
+}
+
+#[test]
+fn no_load_costs_more_than_its_limits() {
+    let mut excesses = Vec::new();
+    for (nodes, in_flight, offered, limits) in LIMITS {
+        for ((what, limit), count) in COUNTED.into_iter().zip(limits).zip(costs(nodes, in_flight, offered)) {
+            if limit < count {
+                excesses
+                    .push(format!("{nodes} nodes, {in_flight} in flight, {offered:?}: {count} {what}, limit {limit}"));
+            }
+        }
+    }
+    assert!(excesses.is_empty(), "{}", excesses.join("\n"));
 }
