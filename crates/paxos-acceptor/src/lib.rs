@@ -21,7 +21,7 @@
 //! # After a restart
 //!
 //! Create a new acceptor, and call `replay` for each record on disk, in the order in which the records were written.
-//! The acceptor then has all its promises and votes again.
+//! The acceptor then has all its promises and votes again. The records of `checkpoint` can replace all earlier ones.
 //!
 //! If the disk is lost, do not start a new acceptor with the old node ID: it would not know its promises. A log has a
 //! recovery rule for this case: see [`multi::Acceptor::without_memory`]. For one decision, there is no such rule.

@@ -12,6 +12,7 @@ mod joined;
 mod memory;
 mod pages;
 mod past;
+mod records;
 
 use alloc::vec::Vec;
 
@@ -52,6 +53,9 @@ impl<V: Value> Acceptor<V> {
 
     /// Creates an acceptor that has lost its data, so it does not know its promises. It does not answer until you call
     /// [`recall`](Self::recall). `paxos-multi` has the recovery rule that finds out when this is safe.
+    ///
+    /// Begin the new log with the [`checkpoint`](Process::checkpoint) of this acceptor. After a restart with an empty log,
+    /// the acceptor would vote like a new one.
     #[must_use]
     pub const fn without_memory() -> Self {
         Self { promised: None, voted: None, from: Slot(0), votes: SharedSlots::new(), mute: true }
@@ -77,7 +81,11 @@ impl<V: Value> Acceptor<V> {
     }
 
     /// Removes the votes in all slots below `slot`. These slots must be known to be chosen. The answer to a `Prepare`
-    /// then reports them as chosen.
+    /// then reports them as chosen, and the proposer must get their values from another source. So store the values on
+    /// disk before a checkpoint replaces the records of the votes.
+    ///
+    /// This call needs no record. A log that still has the removed votes restores them, and the acceptor reports them
+    /// again, which is safe. A [`checkpoint`](Process::checkpoint) has `slot` instead of the votes.
     pub fn forget_below(&mut self, slot: Slot) {
         self.from = self.from.max(slot);
         self.votes.forget_below(self.from);
@@ -145,12 +153,6 @@ impl<V: Value> Acceptor<V> {
     }
     // ANCHOR_END: accept
 
-    /// A record shows a vote in this ballot.
-    fn has_voted(&mut self, ballot: Ballot) {
-        assert!(self.promised <= Some(ballot), "PromisesOnlyGrow: voted in {ballot} after {:?}", self.promised);
-        (self.promised, self.voted) = (Some(ballot), Some(ballot));
-    }
-
     /// Every function that changes the state ends with this check, because a replica also calls these functions
     /// directly.
     fn check_invariants(&self) {
@@ -203,38 +205,13 @@ impl<V: Value> Process for Acceptor<V> {
     /// If a promise or a vote has a lower ballot than the one before, or if a ballot is promised twice. Such a log is
     /// damaged or belongs to another acceptor. An acceptor that continued with it could break its promises.
     fn replay(&mut self, record: Record<V>) {
-        match record {
-            Record::Promised(ballot) => {
-                assert!(self.promised < Some(ballot), "PromisesOnlyGrow: promised {ballot} after {:?}", self.promised);
-                self.promised = Some(ballot);
-            }
-            Record::Accepted(slot, vote) => {
-                self.has_voted(vote.ballot);
-                self.votes.insert(slot, vote);
-            }
-            Record::AcceptedAll(proposals) => {
-                self.has_voted(proposals.ballot());
-                self.votes.insert_all(proposals.slots().start, proposals.votes());
-            }
-            Record::Forgotten(_) => *self = Self::without_memory(),
-            Record::Recalled(promised, from) => {
-                self.promised = promised.max(self.promised);
-                self.forget_below(from);
-                self.mute = false;
-            }
-            _ => {} // records of other roles
-        }
-        self.votes.forget_below(self.from);
-        self.check_invariants();
+        self.restore(record);
     }
 
-    /// The votes in the order of their ballots, and the promise if it is higher than all of them.
+    /// Besides the promise and the votes, the records say which votes are removed (`Recalled`), and whether the acceptor is
+    /// recovering (`Forgotten(0)`). A node that numbers its starts writes its own `Forgotten` instead.
     fn checkpoint(&self) -> Vec<Record<V>> {
-        let mut votes: Vec<_> = self.votes.iter().collect();
-        votes.sort_by_key(|(slot, vote)| (vote.ballot, *slot));
-        let voted = votes.last().map(|(_, vote)| vote.ballot);
-        let votes = votes.into_iter().map(|(slot, vote)| Record::Accepted(slot, vote.clone()));
-        votes.chain(self.promised.filter(|_| voted < self.promised).map(Record::Promised)).collect()
+        self.records()
     }
 }
 

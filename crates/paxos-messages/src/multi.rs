@@ -264,6 +264,7 @@ pub enum Record<V> {
     /// node.
     Forgotten(u64),
     /// The node has recovered. Its acceptor promises this ballot, and knows that all slots below this slot are chosen.
+    /// In a checkpoint, this record replaces the votes in these slots, and the ballot is that of the highest vote.
     Recalled(Option<Ballot>, Slot),
     /// Several `Accepted` for neighbouring slots.
     AcceptedAll(Proposals<V>),

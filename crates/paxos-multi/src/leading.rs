@@ -7,7 +7,7 @@ use paxos_messages::{
 };
 use paxos_process::{NodeId, NodeSet, Process, Value};
 
-use crate::{Replica, progress::ProgressTracker};
+use crate::{Recovery, Replica, progress::ProgressTracker};
 
 impl<V: Value> Replica<V> {
     /// Starts the node, also after a restart. The application gets the stored snapshot and all chosen values after it.
@@ -15,9 +15,13 @@ impl<V: Value> Replica<V> {
     pub(crate) fn start(&mut self, out: &mut Effects<V>) {
         self.learner.tell(out);
         self.detector.start(out);
-        if let Some(recall) = &self.recall {
+        let others = self.others();
+        if let Some(recall) = &mut self.recall {
+            // Each start needs a new number, because the node may have opened a ballot before the crash and lost its
+            // record.
+            *recall = Recovery::new(recall.life().wrapping_add(1));
             out.persist(Record::Forgotten(recall.life()));
-            recall.ask(self.others(), out);
+            recall.ask(others, out);
         }
     }
 

@@ -94,7 +94,7 @@ impl<V: Value> Replica<V> {
     /// before, such as a random number. Each restart during the recovery adds one to it.
     #[must_use]
     pub fn without_memory(id: NodeId, quorums: Quorums, options: Options, life: u64) -> Self {
-        let recall = Some(Recovery::new(life));
+        let recall = Some(Recovery::new(life.wrapping_sub(1))); // `start` adds one
         Self { acceptor: Acceptor::without_memory(), recall, ..Self::new(id, quorums, options) }
     }
 
@@ -321,9 +321,7 @@ impl<V: Value> Process for Replica<V> {
             Record::SnapshotAndMembers(part, members) => self.install(None, part, &members, &mut Effects::new()),
             Record::Forgotten(life) => {
                 self.acceptor.replay(record);
-                // Each start needs a new number, because the node may have opened a ballot before the crash and lost
-                // its record.
-                self.recall = Some(Recovery::new(life.wrapping_add(1)));
+                self.recall = Some(Recovery::new(life));
             }
             Record::Recalled(_, from) => {
                 assert!(from <= self.learner.learned(), "the chosen values below {from} are not all known");
@@ -341,9 +339,13 @@ impl<V: Value> Process for Replica<V> {
 
     fn checkpoint(&self) -> Vec<Record<V>> {
         let mut records: Vec<_> = self.recall.iter().map(|recall| Record::Forgotten(recall.life())).collect();
-        records.extend(self.proposer.checkpoint());
+        // A recovery ends with a ballot of this node, so `opened` is also above the ballots on a lost disk.
+        records.extend(self.proposer.opened().map(Record::Round));
         records.extend(self.learner_checkpoint());
-        records.extend(self.acceptor.checkpoint());
+        // A recovering acceptor has no promise and no vote, and its `Forgotten` would not have the number of this start.
+        if self.recall.is_none() {
+            records.extend(self.acceptor.checkpoint());
+        }
         records
     }
 

@@ -163,6 +163,11 @@ pub trait Process {
 
     /// Returns a short list of records. A new process that replays them has the same durable state, so they can replace
     /// a long log.
+    ///
+    /// The new process must answer all later events like one that has replayed the whole log. So the records must also
+    /// say what the process has removed and why, and whether it is recovering. This includes changes by other methods than
+    /// `step`. They may leave out only data that the process can fetch again, or that it keeps only for slow nodes.
+    /// `a_checkpoint_answers_like` in `paxos_sim::conformance` tests this.
     fn checkpoint(&self) -> Vec<Self::Record>;
 
     /// If `message` joins several others, returns these. A driver sends them instead if the joined message is too long, or

@@ -239,8 +239,10 @@ impl<V: Value> Process for Proposer<V> {
     }
 
     /// The highest ballot that was opened.
+    /// The ballot of this node before its next one. A lost disk may have had any ballot up to the one in `Recalled`.
     fn checkpoint(&self) -> Vec<Record<V>> {
-        self.opened.map(Record::Round).into_iter().collect()
+        let round = Ballot::above(self.opened.max(self.outbid), self.id).map_or(u64::MAX, |b| b.round.max(1) - 1);
+        (0 < round).then_some(Record::Round(Ballot { round, node: self.id })).into_iter().collect()
     }
 }
 

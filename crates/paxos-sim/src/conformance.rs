@@ -4,6 +4,8 @@
 //! many kinds of faults. So messages arrive twice, late, and at nodes that have restarted. Every protocol of this
 //! workspace must pass these tests.
 //!
+//! [`a_checkpoint_answers_like`] tests the checkpoint of any process, also of a role that is used alone.
+//!
 //! Other tests check single rules. The rules have the same numbers as in the documentation of `paxos-process`, and the
 //! mutants are in `paxos-mutants`:
 //!
@@ -17,13 +19,17 @@
 //! - Rule 7, a process returns no errors: the tests of the roles, with every message in every state.
 
 mod order;
+mod restored;
 
 use std::{fmt::Display, ops::Range};
 
 use paxos_messages::{Memory, Observed};
 use paxos_process::{EffectsOf, NodeId, NodeSet};
 
-pub use self::order::{Fragile, Promiser, a_driver_keeps_the_order};
+pub use self::{
+    order::{Fragile, Promiser, a_driver_keeps_the_order},
+    restored::{a_checkpoint_answers_like, a_checkpoint_answers_like_the_log},
+};
 use crate::{
     Choice, Happening, Trace, Watch, World,
     timed::{Counts, Kind, Run, System, simulate, stands_by},

@@ -203,19 +203,11 @@ fn an_acceptor_without_its_data_does_not_answer_until_it_has_recovered() {
 }
 
 #[test]
-fn a_checkpoint_restores_every_state() {
+fn the_memory_shows_every_state() {
     for state in states() {
         let Memory { promised, votes, .. } = state.memory();
         assert_eq!(state.promised(), promised);
         assert!((0..4).map(Slot).filter_map(|slot| Some((slot, state.accepted(slot)?.clone()))).eq(votes), "{state:?}");
-    }
-    // The learner records which slots are chosen, so the test sets `from` itself. It leaves out states in which the
-    // vote with the highest ballot was removed with its slot, because then the checkpoint contains only the promise.
-    let whole = |state: &Acceptor<char>| state.voted == state.votes.iter().map(|(_, vote)| vote.ballot).max();
-    for state in states().into_iter().filter(|state| !state.mute && whole(state)) {
-        let mut again = Acceptor { from: state.from, ..Acceptor::new() };
-        state.checkpoint().into_iter().for_each(|record| again.replay(record));
-        assert_eq!(again, state);
     }
 }
 

@@ -50,7 +50,7 @@ fn a_node_survives_a_wrong_member() {
     let mut cluster = Cluster::led_by(majority(3), NodeId(1));
     cluster.request(NodeId(1), Request::Propose(1)).settle();
     let follower = Replica::new(NodeId(1), majority(3), OPTIONS);
-    let lost = Replica::without_memory(NodeId(1), majority(3), OPTIONS, 7);
+    let lost = Replica::without_memory(NodeId(1), majority(3), OPTIONS, 8); // not started, so its life is 7
     let wrong_messages = wrong_messages();
     for before in [follower, cluster.node(NodeId(1)).clone(), lost] {
         for (one, two) in wrong_messages.iter().flat_map(|one| wrong_messages.iter().map(move |two| (one, two))) {

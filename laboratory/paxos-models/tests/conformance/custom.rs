@@ -1,25 +1,34 @@
-//! A simulation of a state machine finds a mistake in it.
+//! A simulation of a state machine finds a mistake in it. Without the mistake, a checkpoint restores it.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::cell::Cell;
 
 use paxos_kv::StateMachine;
 use paxos_models::simulated::{Example, custom};
-use paxos_sim::timed::{Violation, simulate};
+use paxos_sim::{
+    conformance::a_checkpoint_answers_like_the_log,
+    timed::{Violation, simulate},
+};
 use serde::{Deserialize, Serialize};
 
-/// Its `apply` depends on more than the state and the command.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Wrong(u64);
+use crate::{few, restored::has_gap};
 
-impl StateMachine for Wrong {
-    const NAME: &'static str = "wrong/1";
+thread_local! {
+    /// If this is not 0, `apply` depends on more than the state and the command.
+    static MISTAKE: Cell<u64> = const { Cell::new(0) };
+}
+
+/// The sum of all commands.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct Sum(u64);
+
+impl StateMachine for Sum {
+    const NAME: &'static str = "sum/1";
     type Command = u64;
     type Query = ();
     type Answer = u64;
 
     fn apply(&mut self, number: u64) -> u64 {
-        static COUNTER: AtomicU64 = AtomicU64::new(0);
-        self.0 = self.0.wrapping_add(number).wrapping_add(COUNTER.fetch_add(1, Relaxed));
+        self.0 = self.0.wrapping_add(number).wrapping_add(MISTAKE.replace(MISTAKE.get().wrapping_mul(3)));
         number // no answer shows the mistake
     }
 
@@ -28,7 +37,7 @@ impl StateMachine for Wrong {
     }
 }
 
-impl Example for Wrong {
+impl Example for Sum {
     fn example(number: u64) -> u64 {
         number
     }
@@ -36,7 +45,14 @@ impl Example for Wrong {
 
 #[test]
 fn a_state_machine_with_a_mistake_is_found() {
-    let found = (0..20).find_map(|seed| simulate(&custom::<Wrong>(3), seed, &mut ()).violation);
+    MISTAKE.set(1);
+    let found = (0..20).find_map(|seed| simulate(&custom::<Sum>(3), seed, &mut ()).violation);
     let Some(Violation::Complaint(problem)) = found else { panic!("{found:?}") };
     assert!(problem.contains("has a wrong state after all slots below"), "{problem}");
+}
+
+#[test]
+fn a_restored_state_machine_answers_like_the_original() {
+    MISTAKE.set(0);
+    a_checkpoint_answers_like_the_log(&custom::<Sum>(3), 0..few(), |service| has_gap(service.replica()));
 }

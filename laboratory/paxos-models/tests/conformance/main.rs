@@ -7,6 +7,7 @@
 mod asleep;
 mod claims;
 mod custom;
+mod restored;
 mod specifications;
 mod sweeps;
 mod traces;
@@ -81,8 +82,12 @@ fn store_on_registers() -> Kv<impl Fn(NodeId, Quorums) -> paxos_registers::Regis
 
 /// The same on Egalitarian Paxos. Each node keeps few executed commands, so that others need snapshots.
 fn store_on_epaxos(nodes: u8) -> Kv<impl Fn(NodeId, Quorums) -> paxos_registers::Egalitarian> {
-    simulated::kv(nodes, simulated::STORE, |id, quorums, _| {
-        paxos_registers::Egalitarian::new(id, quorums).remembering(3).retaining(8)
+    store_on_epaxos_retaining(nodes, 8)
+}
+
+fn store_on_epaxos_retaining(nodes: u8, commands: u64) -> Kv<impl Fn(NodeId, Quorums) -> paxos_registers::Egalitarian> {
+    simulated::kv(nodes, simulated::STORE, move |id, quorums, _| {
+        paxos_registers::Egalitarian::new(id, quorums).remembering(3).retaining(commands)
     })
 }
 
