@@ -6,6 +6,7 @@
 //!   includes.
 //! - `book` builds the book in `docs/`, and installs mdbook, the one tool that it needs.
 //! - `page` checks the page of `paxos play`: its types, its style, and its behaviour in a browser.
+//! - `released` checks that programs which use the last release of the libraries still compile.
 //! - `ci` runs everything that must pass before a change is merged, in the order that finds mistakes soonest.
 
 mod tidy;
@@ -14,6 +15,7 @@ mod book;
 mod ci;
 mod one_file;
 mod page;
+mod released;
 mod wasm;
 
 use std::path::Path;
@@ -29,7 +31,9 @@ fn main() -> ExitCode {
         ["book"] => book::run(root()),
         ["page"] => page::run(root()),
         ["ci"] => ci::run(root()),
-        ["help" | "--help" | "-h"] => {
+        ["released"] => released::run(root(), released::RELEASE),
+        ["released", "--against", revision] => released::run(root(), revision),
+        ["help" | "--help" | "-h"] | [_, "--help" | "-h"] => {
             print!("{USAGE}");
             Ok(())
         }
