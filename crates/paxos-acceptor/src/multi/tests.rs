@@ -212,6 +212,14 @@ fn the_memory_shows_every_state() {
 }
 
 #[test]
+fn a_checkpoint_restores_every_state() {
+    // A recovering acceptor promises nothing.
+    for state in states().into_iter().filter(|state| !state.is_recovering() || state.promised().is_none()) {
+        assert_eq!(restored::<Acceptor<char>>(state.checkpoint()), state);
+    }
+}
+
+#[test]
 fn records_and_checkpoints_restore_the_state() {
     let accept = |ballot, slot| Message::Accept { ballot, slot, value: Entry::Command('a'), chosen: Slot(0) };
     let messages = [BALLOTS[0], BALLOTS[2]]

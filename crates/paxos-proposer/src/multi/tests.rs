@@ -376,6 +376,7 @@ fn a_restarted_proposer_opens_a_higher_ballot() {
         records.into_iter().for_each(|record| replayed.replay(record));
         assert_eq!(replayed.opened(), original.opened());
     }
+    assert_eq!(replayed.checkpoint(), [Record::Round(ballot(8, 2))], "the ballot before the next one");
     step(&mut replayed, Event::Request(Request::Campaign));
     assert_eq!(replayed.opened(), Some(ballot(9, 2)), "the next ballot is above the recovered one");
 }
