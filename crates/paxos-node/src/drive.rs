@@ -6,13 +6,15 @@
 
 use std::time::Instant;
 
-use paxos_process::{Effects, Environment, Event, EventOf, NodeId, NodeSet, Outgoing, Process, QUIET, TimerOp, turn};
+use paxos_process::{
+    Effects, Environment, Event, EventOf, NodeId, NodeSet, Outgoing, Past, Process, QUIET, TimerOp, turn,
+};
 
 use crate::{Answers, Disk, Local, Observer, Outbox};
 
 // ANCHOR: drive
-/// Runs `process` on node `id` until `local` is stopped. First replays `recovered`, the records from before the
-/// restart.
+/// Runs `process` on node `id` until `local` is stopped, or until the process reports a
+/// [missing past](Process::missing_past). First replays `recovered`, the records from before the restart.
 ///
 /// If no message waits for a record, the loop syncs it later: together with other records, before it replaces the log,
 /// when it is idle for a moment, or when it ends. Messages to the process itself follow the same rules as messages to
@@ -54,7 +56,7 @@ pub fn drive<P: Process, D: Disk<P::Record>, A: Answers<P>>(
         }
         around.local.timers(&mut around.timers, process);
 
-        if around.local.is_stopping() {
+        if around.local.is_stopping() || process.missing_past().is_some() {
             return around.sync(); // also sync the records that no vote waits for
         }
         if batch.is_empty() {
@@ -97,6 +99,9 @@ where
     type Error = D::Error;
 
     fn send(&mut self, messages: &mut Vec<Outgoing<P::Message>>) {
+        if let Some(past) = messages.iter().map(|sent| P::past_in(&sent.message)).reduce(Past::merge) {
+            self.net.proves(past);
+        }
         let mut has_sent = false;
         for Outgoing { to, message } in messages.drain(..) {
             self.observer.sending(to, &message);

@@ -2,7 +2,7 @@
 //!
 //! Real nodes and tests implement them differently. A test can record every call, or let the disk fail.
 
-use paxos_process::{BulkId, EventOf, NodeSet, Process, TimerOp};
+use paxos_process::{BulkId, EventOf, NodeSet, Past, Process, TimerOp};
 
 /// Stable storage for records.
 pub trait Disk<R> {
@@ -114,6 +114,12 @@ pub trait Outbox<M> {
     fn send_bulk(&mut self, to: NodeSet, message: &M, data: BulkId) {
         let _ = data;
         self.send(to, message);
+    }
+
+    /// The next messages prove that the sender has stored `past`: see [`Process::past_in`]. This includes its messages to
+    /// itself. The default does nothing.
+    fn proves(&mut self, past: Past) {
+        let _ = past;
     }
 
     /// Sends all messages since the last call. Messages that leave together can share a frame. Called after each of the

@@ -16,7 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf, join, sink};
 use crate::{
     Identity, Key, Leases, Stats,
     clients::Answer,
-    link::{Caller, Channel, Own, ReadError, Role, Versions},
+    link::{Caller, Channel, Own, Pasts, ReadError, Role, Versions},
 };
 
 /// The result of reading the bytes.
@@ -49,6 +49,7 @@ where
         leases: Leases::default(),
         roster: None,
         versions: Versions::default(),
+        pasts: Pasts::new(own.node, None),
         stats: Stats::new([]),
     };
     received(async |heard| {

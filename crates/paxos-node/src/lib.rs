@@ -213,4 +213,4 @@ pub use paxos_process::QUIET;
 pub use paxos_wal::{WalError, create_directory, dangling_link, private_file, sync_directory};
 pub use ports::free_addresses;
 pub use stats::{Counts, Measured, PeerCounts, Stats};
-pub use store::{DiskFaults, Faulty, Identity, KnownNodes, Origin, Store, StoreError};
+pub use store::{DiskFaults, Faulty, Identity, KnownNodes, OldCopy, Origin, Store, StoreError};

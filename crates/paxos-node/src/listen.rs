@@ -19,10 +19,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_process::{NodeId, NodeSet, Process};
+use paxos_process::{NodeId, NodeSet, Past, Process};
 use serde::de::DeserializeOwned;
 use tokio::{
-    net::{TcpListener, TcpStream},
+    net::{TcpListener, TcpStream, tcp::WriteHalf},
     select,
     sync::{OwnedSemaphorePermit, Semaphore, oneshot},
     task::yield_now,
@@ -33,7 +33,7 @@ use tracing::{debug, info, warn};
 use crate::{
     Answers, Postbox,
     clients::{Input, TimeLimits, serve},
-    link::{Channel, Fields, HEARTBEAT, Hello, Outbound, Own, ReadError, Role, Side},
+    link::{Channel, Fields, HEARTBEAT, Hello, Outbound, Own, PAST_HEARTBEAT, ReadError, Role, Side},
 };
 
 mod log_limit;
@@ -215,27 +215,21 @@ where
         info!(target: "paxos::link", %node, from = %peer, "a peer has connected");
         let Channel { mut stream, mut inbound, seal, .. } = channel;
         let (mut reader, mut writer) = stream.split();
-        let heartbeats = async {
-            let (mut next, mut out) = (interval(self.heartbeat), Outbound::new(seal));
-            next.set_missed_tick_behavior(MissedTickBehavior::Delay);
-            loop {
-                next.tick().await;
-                out.push_frame(&[]);
-                out.write_to(&mut writer).await?;
-            }
-        };
+        let heartbeats = self.send_heartbeats(peer, &mut writer, Outbound::new(seal));
         let receiving = async {
             if let Some(begin) = begin {
                 sleep_until(begin.into()).await;
             }
             loop {
-                let (mut messages, mut bytes) = (Vec::new(), 0);
+                let (mut messages, mut bytes, mut past) = (Vec::new(), 0, Past::NONE);
                 inbound.values(|message, length| {
+                    past = past.merge(P::past_in(&message));
                     messages.push(message);
                     bytes += length;
                 })?;
                 let count = messages.len() as u64;
                 if count > 0 {
+                    self.own.pasts.heard(peer, past);
                     stats.peer(peer, |counts| {
                         counts.received += count;
                         counts.bytes_received += bytes as u64;
@@ -256,6 +250,28 @@ where
         };
         self.postbox.put_always(Input::Closed { from: peer });
         end
+    }
+
+    /// Sends heartbeats until the connection breaks. When the past of this node grows, a heartbeat reports it soon.
+    async fn send_heartbeats(
+        &self,
+        peer: NodeId,
+        writer: &mut WriteHalf<'_>,
+        mut out: Outbound,
+    ) -> Result<(), ReadError> {
+        let (mut next, mut reported, is_read) = (interval(self.heartbeat), Past::NONE, self.own.pasts.is_read_by(peer));
+        next.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            select! {
+                _ = next.tick() => out.push_frame(&[]),
+                () = sleep(PAST_HEARTBEAT), if is_read => {}
+            }
+            let proved = self.own.pasts.proved();
+            if is_read && std::mem::replace(&mut reported, proved) != proved {
+                out.push(&proved).expect("a past is short");
+            }
+            out.write_to(writer).await?;
+        }
     }
 }
 

@@ -18,9 +18,9 @@ use tokio::sync::oneshot;
 use tracing::{debug, warn};
 
 use crate::{
-    Address, Answers, AskError, Clock, Disk, Durations, Identity, Key, KnownNodes, Leases, Local, Observer, Postbox,
-    Roster, Stats, clients, drive,
-    link::{Link, Own, Queues, SILENCE, Versions},
+    Address, Answers, AskError, Clock, Disk, Durations, Identity, Key, KnownNodes, Leases, Local, Observer, OldCopy,
+    Postbox, Roster, Stats, clients, drive,
+    link::{Link, Own, Pasts, Queues, SILENCE, Versions},
     listen::Listener,
     mailbox,
     network::Network,
@@ -155,7 +155,7 @@ where
         let (peers, stats) = (roster.peers(), Stats::new(roster.peers()));
         // The first messages to a new member can wait in its queue before the roster has its address.
         let receivers = if changing.is_some() { (0..NodeId::LIMIT).map(NodeId).collect() } else { peers };
-        let (mut net, queues) = Queues::new(receivers, stats.clone());
+        let ((net, queues), pasts) = (Queues::new(receivers, stats.clone()), Pasts::new(id, known.clone()));
         if config.key.is_none() && address.ip().is_loopback() {
             debug!(node = %id, "no cluster key: connections are not authenticated");
         } else if config.key.is_none() {
@@ -170,18 +170,21 @@ where
             leases: leases.clone(),
             roster: changing,
             versions: Versions::default(),
+            pasts: pasts.clone(),
             stats: stats.clone(),
         };
         let incoming = Arc::new(Listener::new(own.clone(), peers, postbox.clone()));
         let (delay, seed) = (config.delay, config.seed);
         let link = move |peer, address| Link { own: own.clone(), peer, address, delay, silence: SILENCE, seed };
         let links = Link::run_all(roster.clone(), queues.into_iter().collect(), link);
-        let stopping = postbox.clone();
+        let (stopping, watched) = (postbox.clone(), pasts.clone());
         let (network, relief) = Network::start(format!("{id} relief"), async move {
             let listener = tokio::net::TcpListener::from_std(listener).expect("the runtime supports sockets");
             tokio::spawn(stop_if_lost(known, stopping.clone()));
+            tokio::spawn(stop_if_old_copy(watched.clone(), stopping.clone()));
             tokio::spawn(stop_if_removed(roster, id, stopping));
             leases.earlier_have_ended().await;
+            watched.until_replayed().await;
             tokio::spawn(links);
             incoming.run(listener).await;
         })?;
@@ -192,8 +195,12 @@ where
         let local = Local::new(inbox, clock, config.answers, BATCH).serving(network);
         let driving = thread::Builder::new().name(format!("{id} drive")).spawn(move || {
             // Also a panic drops `local`, which closes the connections.
-            let (mut local, mut disk) = (local, measured);
-            drive(id, &mut process, recovered, &mut disk, &mut net, &mut local, &mut observer).map_err(Into::into)
+            let (mut local, mut disk, mut net) = (local, measured, net.proving(pasts.clone()));
+            recovered.into_iter().for_each(|record| process.replay(record));
+            pasts.replayed(|node| process.past(node), receivers);
+            drive(id, &mut process, Vec::new(), &mut disk, &mut net, &mut local, &mut observer).map_err(Into::into)?;
+            process.missing_past().into_iter().for_each(|missing| pasts.found(missing));
+            pasts.old_copy().map_or(Ok(()), |old_copy| Err(old_copy.into()))
         })?;
         Ok(Self { address, handle: Handle { postbox, stats }, driving, relief })
     }
@@ -217,7 +224,7 @@ impl<P: Process, A: Answers<P>> Node<P, A> {
     ///
     /// # Errors
     ///
-    /// If the disk has failed, or if the process has panicked.
+    /// If the disk has failed or has an [`OldCopy`] of the data, or if the process has panicked.
     pub fn join(self) -> Result<(), NodeError> {
         drop(self.handle);
         match (self.driving.join(), self.relief.join()) {
@@ -278,7 +285,8 @@ impl<P: Process, A: Answers<P>> Clone for Handle<P, A> {
 /// Why a node has ended without being stopped.
 #[derive(Debug)]
 pub enum NodeError {
-    /// The disk has failed. No vote that waited for it was sent.
+    /// The disk has failed, and no vote that waited for it was sent. Or the error is an [`OldCopy`]: the disk lacks records
+    /// that it has synced.
     Disk(Box<dyn Error + Send + Sync>),
     /// The process has panicked: an invariant is violated, or the recovered records belong to another process. The text
     /// is the message of the panic.
@@ -288,6 +296,7 @@ pub enum NodeError {
 impl fmt::Display for NodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Disk(error) if error.is::<OldCopy>() => error.fmt(f),
             Self::Disk(error) => write!(f, "stable storage has failed, so the node has stopped: {error}"),
             Self::Panicked(what) => write!(f, "the node has stopped, because continuing could do more harm: {what}"),
         }
@@ -302,6 +311,11 @@ async fn stop_if_lost<P: Process, A: Answers<P>>(known: Option<KnownNodes>, node
         known.found_lost().await;
         node.stop();
     }
+}
+
+async fn stop_if_old_copy<P: Process, A: Answers<P>>(pasts: Pasts, node: Postbox<P, A>) {
+    pasts.until_old_copy().await;
+    node.stop();
 }
 
 async fn stop_if_removed<P: Process, A: Answers<P>>(roster: Roster, id: NodeId, node: Postbox<P, A>) {

@@ -7,7 +7,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 use paxos_server::{
     Protocol,
-    cluster::{Events, LocalCluster, MAX_NODES, NodeEvent, Restarter, Supervisor, is_port_taken},
+    cluster::{Events, LocalCluster, MAX_NODES, NodeEvent, Restarter, Supervisor, has_old_copy, is_port_taken},
     lines::on_stdout,
 };
 use serde_json::{Value, json};
@@ -224,6 +224,10 @@ impl Cluster {
             NodeEvent::Stopped(node) => {
                 let text = format!("{node} was stopped on purpose, and stays down");
                 self.tell("stopped on purpose", json!({ "node": node.to_string() }), &text);
+            }
+            NodeEvent::MustStayDown { node, why } if has_old_copy(why) => {
+                let text = format!("{node} has stopped, and is not restarted: {why}");
+                self.tell("stays away", json!({ "node": node.to_string(), "why": why }), &text);
             }
             NodeEvent::MustStayDown { node, why } => {
                 let text = format!(

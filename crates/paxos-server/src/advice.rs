@@ -1,9 +1,9 @@
 //! What to do if a node cannot start with its data. The advice depends on the protocol, because only Multi-Paxos has a
 //! recovery rule for a node that has lost its votes.
 
-use std::path::Path;
+use std::{io, path::Path};
 
-use paxos_node::{StoreError, WalError};
+use paxos_node::{NodeError, OldCopy, StoreError, WalError};
 use paxos_process::NodeId;
 
 use crate::Protocol;
@@ -13,22 +13,7 @@ use crate::Protocol;
 pub(super) fn advised(error: StoreError, protocol: Protocol, directory: &Path) -> anyhow::Error {
     match &error {
         StoreError::Wal(WalError::Corrupt { .. } | WalError::Missing { .. }) => {
-            let without_copy = if protocol.recalls() {
-                format!(
-                    "move the whole directory {} away, and start the node without --new-cluster. With an empty directory, \
-                     the node knows that its data is lost: it can vote after all other nodes have reported what it may \
-                     have promised",
-                    directory.display()
-                )
-            } else {
-                format!(
-                    "the node must stay down permanently, because {} has no recovery rule for a node that has lost its \
-                     votes. The other nodes continue as long as they are a majority{}",
-                    protocol.title(),
-                    replacement(protocol, None)
-                )
-            };
-            anyhow::anyhow!("{error} {COPY} {without_copy}")
+            anyhow::anyhow!("{error} {COPY} {}", without_data(protocol, None, directory))
         }
         StoreError::Foreign { found, .. } => {
             let mut others = Protocol::ALL.into_iter().filter(|other| *other != protocol);
@@ -38,6 +23,37 @@ pub(super) fn advised(error: StoreError, protocol: Protocol, directory: &Path) -
             }
         }
         _ => error.into(),
+    }
+}
+
+/// If the node has failed because it has an old copy of its data, adds what to do `otherwise`: without the newer data.
+pub(super) fn if_old_copy(error: anyhow::Error, otherwise: &str) -> anyhow::Error {
+    let old_copy = match (error.downcast_ref::<NodeError>(), error.downcast_ref::<io::Error>()) {
+        (Some(NodeError::Disk(cause)), _) => cause.downcast_ref::<OldCopy>(),
+        (_, cause) => cause.and_then(|cause| cause.get_ref()?.downcast_ref()),
+    };
+    match old_copy {
+        Some(old_copy) => anyhow::anyhow!("{old_copy}. Without a complete directory, {otherwise}"),
+        None => error,
+    }
+}
+
+/// What to do with a node whose data in `directory` cannot be used.
+pub(super) fn without_data(protocol: Protocol, node: Option<NodeId>, directory: &Path) -> String {
+    if protocol.recalls() {
+        format!(
+            "move the whole directory {} away, and start the node without --new-cluster. With an empty directory, \
+                     the node knows that its data is lost: it can vote after all other nodes have reported what it may \
+                     have promised",
+            directory.display()
+        )
+    } else {
+        format!(
+            "the node must stay down permanently, because {} has no recovery rule for a node that has lost its \
+                     votes. The other nodes continue as long as they are a majority{}",
+            protocol.title(),
+            replacement(protocol, node)
+        )
     }
 }
 

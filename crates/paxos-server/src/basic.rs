@@ -66,7 +66,8 @@ impl Basic {
                 return Ok(args::usage(NO_RECORD));
             }
             let node = OneDecision { settings, words, retry };
-            enter(protocol, &Options::default(), node).expect("the catalogue has both protocols")
+            let ended = enter(protocol, &Options::default(), node).expect("the catalogue has both protocols");
+            ended.map_err(|error| advice::if_old_copy(error, "the node must stay down permanently"))
         })
     }
 }

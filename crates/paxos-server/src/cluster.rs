@@ -43,7 +43,7 @@ pub use description::LocalCluster;
 pub(crate) use description::{DESCRIPTION, OPTIONS};
 pub use process::{ChildProcess, Nodes};
 pub use restarter::{NodeEvent, Restarter};
-pub use supervisor::{Event, Events, Interrupted, Remote, Supervisor, is_port_taken, must_stay_down};
+pub use supervisor::{Event, Events, Interrupted, Remote, Supervisor, has_old_copy, is_port_taken, must_stay_down};
 
 /// Runs a cluster of three nodes with the state machine `M` until Ctrl-C or SIGTERM. The cluster is in `directory`, and is
 /// created there if there is none. Each node is a process of this program with the command `node`, which must call

@@ -83,7 +83,7 @@ mod settings;
 mod watch;
 mod words;
 
-use advice::{advised, forgotten, remembered};
+use advice::{advised, forgotten, if_old_copy, remembered, without_data};
 pub use decree::Decree;
 use ending::Stopping;
 use following::Following;
@@ -170,8 +170,8 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// If the data of the node cannot be read or written, if its address is in use, or if the node has lost its data
-    /// and its protocol has no recovery rule.
+    /// If the data of the node cannot be read or written, if its address is in use, if a peer shows that its data are an
+    /// old copy, or if the node has lost its data and its protocol has no recovery rule.
     pub fn run(self) -> anyhow::Result<ExitCode> {
         self.run_logged(None, Settings::run)
     }
@@ -248,7 +248,8 @@ impl Settings {
         self.flags.common.record.iter().try_for_each(|file| record::check(file, &self.data, &self.quorums))?;
         let mut is_lost = false;
         let Some(listen) = self.address(stopping)? else { return Ok(ExitCode::SUCCESS) };
-        while let Some(why) = self.run_once(service.clone(), listen, is_lost, stopping)? {
+        let explained = |error| if_old_copy(error, &without_data(self.protocol, Some(self.id), &self.data));
+        while let Some(why) = self.run_once(service.clone(), listen, is_lost, stopping).map_err(explained)? {
             if !self.protocol.recalls() {
                 return Err(anyhow::anyhow!(why).context(remembered(self.protocol, self.id)));
             }

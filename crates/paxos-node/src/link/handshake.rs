@@ -14,6 +14,7 @@ use super::{
     frames::{Inbound, framed},
     hello::{Admission, Challenge, Fields, Greeting, Hello, Role},
     key::{Key, random},
+    pasts::Pasts,
     roster::Roster,
     seal::{Nonce, Proof, Seal, Secret, Side},
     versions::Versions,
@@ -35,12 +36,13 @@ pub(crate) struct Own {
     /// `None` if the members cannot change.
     pub(crate) roster: Option<Roster>,
     pub(crate) versions: Versions,
+    pub(crate) pasts: Pasts,
     pub(crate) stats: Stats,
 }
 
 impl Own {
-    /// Checks that a peer belongs to this cluster, has the same data as before, and was not removed. Call this only after
-    /// the proof of the key. `side` is the side of this node.
+    /// Checks that a peer belongs to this cluster, has the same data as before, and was not removed, and that it does not
+    /// know more about this node than its data show. Call this only after the proof of the key. `side` is the side of this node.
     pub(crate) fn recognize(&self, peer: NodeId, fields: Option<&Fields>, side: Side) -> Result<(), ReadError> {
         let (understands, mut has_id) = (fields.is_some_and(Fields::knows_changes), false);
         if let Some(known) = &self.known {
@@ -52,6 +54,8 @@ impl Own {
         }
         // This comes second, because a removed node stops. A node of another cluster with the same name must not.
         self.roster.iter().try_for_each(|roster| roster.check(peer, understands)).map_err(ReadError::Wrong)?;
+        let testimony = fields.map_or(Ok(None), Fields::testimony).map_err(ReadError::Wrong)?;
+        self.pasts.meet(peer, testimony).map_err(ReadError::Wrong)?;
         self.roster.iter().for_each(|roster| roster.met(peer, understands, fields.and_then(Fields::address)));
         self.versions.met(peer, fields.is_some());
         if let Some(known) = self.known.as_ref().filter(|_| has_id && side == Side::Caller) {
@@ -138,9 +142,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
     }
 
     /// Carries out the node's side of the handshake. If this node has a key, a program without the key receives only
-    /// the ID of this node and, if it claims to be a peer, random IDs. `admit` decides whether the node accepts the
-    /// caller. With a key, it is called only after the caller has proved that it has the key. This method does not send
-    /// the reason of a refusal: [`refuse`](Self::refuse) does.
+    /// the ID of this node and, if it claims to be a peer, random IDs and the numbers of a testimony. `admit` decides
+    /// whether the node accepts the caller. With a key, it is called only after the caller has proved that it has the key.
+    /// This method does not send the reason of a refusal: [`refuse`](Self::refuse) does.
     pub(crate) async fn accept<T>(
         &mut self,
         own: &Own,
@@ -151,7 +155,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
         hello.check_key(own.key.is_some())?;
         // For a peer, the fields contain the data ID of this node, and the one that this node has stored for the peer.
         let fields = hello.fields.as_ref().map(|_| {
-            Fields::new(own.known.as_ref(), hello.peer()).changing(own.roster.as_ref().map(|_| String::new()))
+            Fields::new(own.known.as_ref(), hello.peer())
+                .testifying(hello.peer().map(|peer| own.pasts.testimony(peer)))
+                .changing(own.roster.as_ref().map(|_| String::new()))
         });
         let node = own.identity.node;
         let Some(key) = &own.key else {
@@ -343,6 +349,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let known = KnownNodes::with_longest_cluster_id(directory.path());
         let fields = Fields::new(Some(&known), Some(NodeId(1))).changing(Some("x".repeat(64)));
+        let fields = fields.testifying(Some(Pasts::new(NodeId(3), None).testimony(NodeId(1))));
         let caller = Caller::new(&"x".repeat(255), Some(&key()), role, Some(fields)).unwrap();
         assert!(caller.hello().len() - FRAME_HEADER + 64 <= HANDSHAKE, "{}", caller.hello().len());
     }

@@ -14,7 +14,7 @@
 //! So if a node has a key, it reports the name and the members of its cluster only to programs that have the key too.
 //!
 //! Each message is a frame of `paxos-codec` with one little-endian value, of at most
-//! [`HANDSHAKE`](super::frames::HANDSHAKE) bytes:
+//! [`HANDSHAKE`] bytes:
 //!
 //! | value | bytes of the payload |
 //! |---|---|
@@ -36,6 +36,8 @@
 //! field 4, the answer to a proof ends with a proof of its own (32 bytes). If a node of version 7 refuses version 8, the
 //! caller tries again with version 7: see `versions.rs`.
 //!
+//! Field 5 has the testimony of `pasts.rs`. If the caller sends it, the heartbeats of the node can contain its past.
+//!
 //! If a node has leases, its membership text ends with its shortest election timeout: see `leases.rs`.
 //!
 //! `seal.rs` computes the proofs. Any program can refuse a hello. So a caller with a key only logs such a refusal, and
@@ -44,13 +46,14 @@
 
 use std::collections::BTreeMap;
 
-use paxos_codec::{EncodeError, decode, decode_first, encode};
+use paxos_codec::{EncodeError, FRAME_HEADER, decode, decode_first, encode};
 use paxos_process::NodeId;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{
     error::ReadError,
-    frames::framed,
+    frames::{HANDSHAKE, framed},
+    pasts::Testimony,
     seal::{Nonce, Proof},
 };
 use crate::{
@@ -90,6 +93,18 @@ impl Fields {
     pub(crate) fn changing(mut self, address: Option<String>) -> Self {
         self.0.extend(address.map(|address| (CHANGES, address.into_bytes())));
         self
+    }
+
+    /// Adds what this node says about its own past, and about that of the other node.
+    pub(crate) fn testifying(mut self, testimony: Option<Testimony>) -> Self {
+        self.0.extend(testimony.map(|testimony| (TESTIMONY, encoded(&testimony))));
+        self
+    }
+
+    /// Returns the testimony of the other node, unless its version has none.
+    pub(crate) fn testimony(&self) -> Result<Option<Testimony>, String> {
+        let field = self.0.get(&TESTIMONY).map(|bytes| decode(bytes)).transpose();
+        field.map_err(|error| format!("invalid past: {error}"))
     }
 
     /// Whether the other node understands changes of members.
@@ -186,8 +201,14 @@ impl Hello {
         }
     }
 
+    /// A hello with very long names has no room for the testimony. The answer of the node still has one.
     pub(super) fn framed(&self) -> Result<Vec<u8>, EncodeError> {
-        framed_with(self, self.fields.as_ref())
+        let (frame, mut fields) = (framed_with(self, self.fields.as_ref())?, self.fields.clone());
+        if frame.len() <= FRAME_HEADER + HANDSHAKE {
+            return Ok(frame);
+        }
+        fields.iter_mut().for_each(|fields| _ = fields.0.remove(&TESTIMONY));
+        framed_with(self, fields.as_ref())
     }
 
     /// The ID of the caller, if it is a node.
@@ -286,6 +307,8 @@ const JOINED: u8 = 2;
 const CHANGES: u8 = 3;
 /// The number of the field with the cluster ID.
 const CLUSTER: u8 = 4;
+/// The number of the field with the pasts of both nodes.
+const TESTIMONY: u8 = 5;
 
 #[cfg(test)]
 mod tests {

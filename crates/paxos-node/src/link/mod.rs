@@ -3,6 +3,7 @@
 //! 1. `address` resolves the host name of a node.
 //! 2. `handshake` begins a connection, on both sides. `hello` has its messages. With `key` and `seal`, both sides prove
 //!    that they have the cluster key. `versions` decides whether a caller may use an earlier version.
+//!    `pasts` stops a node whose peer knows that it has an old copy of its data.
 //! 3. `frames` reads and writes the values that follow.
 //! 4. `outbox` has a queue of messages for each peer, and `outgoing` the connection that sends them. `backoff` has
 //!    the time between two attempts to connect.
@@ -18,6 +19,7 @@ mod hello;
 mod key;
 mod outbox;
 mod outgoing;
+mod pasts;
 mod roster;
 mod seal;
 mod versions;
@@ -36,5 +38,6 @@ pub(crate) use handshake::{Caller, Channel, Own};
 pub(crate) use hello::{Admission, Fields, Hello, Role};
 pub(crate) use outbox::Queues;
 pub(crate) use outgoing::{HEARTBEAT, Link, SILENCE};
+pub(crate) use pasts::{PAST_HEARTBEAT, Pasts};
 pub(crate) use seal::{Seal, Side};
 pub(crate) use versions::Versions;

@@ -12,12 +12,15 @@ use std::{
 };
 
 use paxos_codec::{encode, encoded_len};
-use paxos_process::{Backlog, BulkId, NodeId, NodeSet, Waiting};
+use paxos_process::{Backlog, BulkId, NodeId, NodeSet, Past, Waiting};
 use serde::Serialize;
 use tokio::{sync::Notify, time::Instant};
 use tracing::{debug, warn};
 
-use super::frames::{FRAME, MAX_VALUES};
+use super::{
+    frames::{FRAME, MAX_VALUES},
+    pasts::Pasts,
+};
 use crate::{Outbox, Stats};
 
 /// The outbox of a node, with a queue for each peer.
@@ -26,6 +29,7 @@ pub(crate) struct Queues<M> {
     /// The peers with new messages, which `flush` must send.
     filled: NodeSet,
     stats: Stats,
+    pasts: Option<Pasts>,
     /// A buffer for one encoded message at a time.
     encoded: Vec<u8>,
     message: PhantomData<fn(&M)>,
@@ -50,7 +54,12 @@ impl<M> Queues<M> {
         let queues: Vec<_> = peers.into_iter().map(|peer| (peer, Arc::new(Queue::new(peer, stats.clone())))).collect();
         let (of_links, filled) = (queues.clone(), NodeSet::EMPTY);
         let queues = queues.into_iter().collect();
-        (Self { queues, filled, stats, encoded: Vec::new(), message: PhantomData }, of_links)
+        (Self { queues, filled, stats, pasts: None, encoded: Vec::new(), message: PhantomData }, of_links)
+    }
+
+    /// Tells `pasts` what the messages prove.
+    pub(crate) fn proving(self, pasts: Pasts) -> Self {
+        Self { pasts: Some(pasts), ..self }
     }
 }
 
@@ -86,6 +95,10 @@ impl<M: Serialize> Outbox<M> for Queues<M> {
 
     fn send_bulk(&mut self, to: NodeSet, message: &M, data: BulkId) {
         self.add(to, message, Some(data));
+    }
+
+    fn proves(&mut self, past: Past) {
+        self.pasts.iter().for_each(|pasts| pasts.proves(past));
     }
 
     /// Messages leave only now, so those that are sent together share a frame.

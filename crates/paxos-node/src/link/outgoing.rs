@@ -22,6 +22,7 @@ use std::{
     time::Duration,
 };
 
+use paxos_codec::decode;
 use paxos_process::{NodeId, NodeSet};
 #[cfg(any(target_os = "android", target_os = "linux"))]
 use socket2::SockRef;
@@ -146,7 +147,9 @@ impl Link {
     async fn introduce(&self, address: SocketAddr) -> Result<(Channel<TcpStream>, bool), ReadError> {
         let known = self.own.known.as_ref();
         let own = self.own.roster.as_ref().and_then(|roster| roster.address(self.own.identity.node));
-        let fields = Fields::new(known, Some(self.peer)).changing(own.map(|own| own.to_string()));
+        let fields = Fields::new(known, Some(self.peer))
+            .testifying(Some(self.own.pasts.testimony(self.peer)))
+            .changing(own.map(|own| own.to_string()));
         let (channel, fields) = match self.greet(address, Some(fields)).await {
             Err(ReadError::Wrong(reason)) if is_older(&reason) && self.own.versions.may_be_older(self.peer, known) => {
                 self.greet(address, None).await?
@@ -226,7 +229,8 @@ impl Link {
         loop {
             while let Some(payload) = inbound.payload()? {
                 if !payload.is_empty() {
-                    return Err(ReadError::Wrong("the peer sent a message on a connection for heartbeats".into()));
+                    let wrong = |_| ReadError::Wrong("the peer sent a message on a connection for heartbeats".into());
+                    self.own.pasts.heard(self.peer, decode(payload).map_err(wrong)?);
                 }
             }
             let silent =

@@ -10,13 +10,14 @@ use tokio::{
 
 mod hostile;
 mod leases;
+mod pasts;
 mod refusals;
 
 use super::*;
 use crate::{
     Address, ClientError, Connection, Identity, Inbox, Key, KnownNodes, Leases, Matching, Origin, Outbox, Stats,
     clients::{Answer, AnswerBatch, Input},
-    link::{Caller, Link, Queues, Seal, Versions, framed},
+    link::{Caller, Link, Pasts, Queues, Seal, Versions, framed},
     mailbox,
 };
 
@@ -55,7 +56,16 @@ fn own(node: u8, key: Option<&Key>) -> Own {
     let (cluster, membership, protocol) = ("test".into(), "{n1,n2} 2 of 2".into(), "idle/1".into());
     let identity = Identity { node: NodeId(node), cluster, membership, protocol };
     let (leases, stats) = (Leases::default(), Stats::new([1, 2].map(NodeId)));
-    Own { identity, key: key.cloned(), known: None, leases, roster: None, versions: Versions::default(), stats }
+    Own {
+        identity,
+        key: key.cloned(),
+        known: None,
+        leases,
+        roster: None,
+        versions: Versions::default(),
+        pasts: Pasts::new(NodeId(node), None),
+        stats,
+    }
 }
 
 /// The listener of n1, which sends a heartbeat every 5 ms, and its inbox with room for this many bytes.

@@ -26,6 +26,8 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::SetOnce;
 use tracing::{info, warn};
 
+use super::OldCopy;
+
 mod cluster_id;
 mod file;
 mod meeting;
@@ -120,9 +122,10 @@ impl KnownNodes {
     ///
     /// # Errors
     ///
-    /// If a file cannot be read or written, or has other content.
+    /// If a file cannot be read or written, or has other content, or if the directory is marked as an [`OldCopy`].
     pub fn open(directory: impl AsRef<Path>, node: NodeId, origin: Origin) -> io::Result<Self> {
         let file = directory.as_ref().join(FILE);
+        if origin == Origin::Lost { OldCopy::remove(directory.as_ref()) } else { OldCopy::check(directory.as_ref()) }?;
         let known = match fs::read(&file) {
             Ok(bytes) if origin != Origin::Lost => {
                 str::from_utf8(&bytes).ok().and_then(Known::read).ok_or_else(|| damaged(&file))?
@@ -179,6 +182,18 @@ impl KnownNodes {
     /// Waits until [`lost`](Self::lost) has an explanation.
     pub(crate) async fn found_lost(&self) {
         self.0.lost.wait().await;
+    }
+
+    /// Marks the data directory, so that the node does not start with it again.
+    pub(crate) fn mark(&self, old_copy: &OldCopy) {
+        if let Err(error) = old_copy.store(self.0.file.parent().expect("the file is in a directory")) {
+            warn!(node = %self.0.node, %error, "the data directory cannot be marked as an old copy");
+        }
+    }
+
+    /// Whether the peer may still know the data that this node has lost.
+    pub(crate) fn is_changed_for(&self, peer: NodeId) -> bool {
+        self.known().is_changed_for(peer)
     }
 
     /// The message about its data that this node sends to a peer.

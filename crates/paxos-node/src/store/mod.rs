@@ -4,12 +4,14 @@
 //!   log replaces it.
 //! - `faults` is a disk that fails on purpose.
 //! - `known` has the IDs of the data directories of the node and its peers, and the ID of their cluster.
+//! - `old_copy` marks a directory that a peer has shown to be an old copy.
 
 mod error;
 mod faults;
 mod identity;
 mod known;
 mod log;
+mod old_copy;
 mod replacement;
 
 pub use error::StoreError;
@@ -17,5 +19,6 @@ pub use faults::{DiskFaults, Faulty};
 pub use identity::Identity;
 pub use known::{KnownNodes, Origin};
 pub use log::Store;
+pub use old_copy::OldCopy;
 
 pub(crate) use known::{ClusterId, Contact, Introduction, Unmet};

@@ -10,6 +10,7 @@ mod leases;
 mod local;
 #[cfg(unix)]
 mod members;
+mod old_copies;
 mod place;
 mod registers;
 #[cfg(unix)]

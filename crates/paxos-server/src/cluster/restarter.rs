@@ -12,7 +12,7 @@ use anyhow::bail;
 use paxos_process::NodeId;
 use serde_json::Value;
 
-use super::{Event, Supervisor, must_stay_down};
+use super::{Event, Supervisor, has_old_copy, must_stay_down};
 use crate::lines::on_stderr;
 
 /// A running cluster, whose nodes are started again when they fail.
@@ -45,7 +45,8 @@ pub enum NodeEvent {
     },
     /// The user has stopped this node, or has [removed](super::LocalCluster::removed) it. It stays down.
     Stopped(NodeId),
-    /// A node has lost its data, and its protocol has no recovery rule for this. It stays down.
+    /// A node has an [old copy](has_old_copy) of its data, or has lost them and its protocol has no recovery rule. It stays
+    /// down.
     MustStayDown {
         /// The node.
         node: NodeId,
@@ -129,7 +130,7 @@ impl Restarter {
             Some(_) => why(),
             None => String::new(),
         };
-        if must_stay_down(&why) {
+        if must_stay_down(&why) || has_old_copy(&why) {
             return Ok(NodeEvent::MustStayDown { node, why });
         }
         let before = self.down.remove(&node);

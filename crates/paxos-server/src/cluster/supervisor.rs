@@ -266,5 +266,10 @@ pub fn must_stay_down(last_words: &str) -> bool {
     last_words.contains("must stay down permanently")
 }
 
+/// Whether the last log line of a node reports that its data are an old copy. The text comes from `OldCopy` of `paxos-node`.
+pub fn has_old_copy(last_words: &str) -> bool {
+    last_words.contains("has an old copy of its data")
+}
+
 /// How long nodes may take to stop.
 const PATIENCE: Duration = Duration::from_secs(20);

@@ -10,7 +10,7 @@ use paxos_kv::{Ask, Reply};
 use paxos_messages::Slot;
 use paxos_process::NodeId;
 use paxos_server::{
-    cluster::{LocalCluster, must_stay_down},
+    cluster::{LocalCluster, has_old_copy, must_stay_down},
     inspect::{Inspected, ask_all},
 };
 use serde_json::{Value, json};
@@ -103,9 +103,13 @@ fn wait_for_each_other(nodes: &BTreeSet<NodeId>) -> Warning {
     Warning { is_alarm: false, nodes: nodes.clone(), text }
 }
 
-/// The warning about a node that has lost its data and does not start, because its protocol has no recovery rule.
-/// `None` if the node is down for another reason.
+/// The warning about a node that does not start, because it has an old copy of its data, or has lost them and its protocol
+/// has no recovery rule. `None` if the node is down for another reason.
 fn is_gone(cluster: &LocalCluster, node: NodeId) -> Option<Warning> {
+    let last_words = cluster.last_words(node);
+    if has_old_copy(&last_words) {
+        return Some(Warning { is_alarm: false, nodes: [node].into(), text: last_words });
+    }
     let advice = match cluster.protocol.has_leader() {
         true => format!("Replace it by a node with a new ID: `{} members replace {} NEW`", called(), node.0),
         false => "For a cluster with all nodes, create a new one, and write the keys there".into(),
@@ -115,7 +119,7 @@ fn is_gone(cluster: &LocalCluster, node: NodeId) -> Option<Warning> {
          other nodes continue as long as they are a majority. {advice}",
         cluster.protocol.title()
     );
-    must_stay_down(&cluster.last_words(node)).then(|| Warning { is_alarm: false, nodes: [node].into(), text })
+    must_stay_down(&last_words).then(|| Warning { is_alarm: false, nodes: [node].into(), text })
 }
 
 fn names(nodes: &BTreeSet<NodeId>) -> Vec<String> {

@@ -1,0 +1,71 @@
+//! Tests of the comparison in a handshake, without connections.
+
+use super::*;
+use crate::Origin;
+
+#[test]
+fn an_old_copy_stops_also_if_it_has_used_the_number_again() {
+    let (old, witness) = (started(N1, [4, 0]), started(N2, [0, 0]));
+    witness.heard(N1, Past::proposed(5));
+    old.proves(Past::proposed(5));
+    let why = old.meet(N2, Some(witness.testimony(N1))).unwrap_err();
+    assert!(why.contains("n2 knows that n1 has stored its command number 5") && why.contains("used last"), "{why}");
+    assert_eq!(old.meet(N3, None), Err(why), "no other peer is accepted after this");
+}
+
+#[test]
+fn a_contact_with_another_peer_does_not_hide_what_the_witness_has_heard() {
+    let (old, witness) = (started(N1, [4, 0]), started(N2, [0, 0]));
+    witness.heard(N1, Past::proposed(5));
+    old.meet(N3, None).unwrap();
+    old.proves(Past::proposed(6));
+    assert!(old.meet(N2, Some(witness.testimony(N1))).unwrap_err().contains("may have voted with this copy"));
+}
+
+#[test]
+fn the_records_of_a_peer_count_but_may_be_about_this_run() {
+    let testimony = Some(started(N2, [5, 0]).testimony(N1));
+    for has_met in [false, true] {
+        let node = started(N1, [4, 0]);
+        node.proves(Past::proposed(5));
+        if has_met {
+            node.meet(N3, None).unwrap();
+        }
+        assert_eq!(node.meet(N2, testimony).is_ok(), has_met);
+    }
+}
+
+#[test]
+fn messages_that_overtake_a_handshake_raise_no_alarm() {
+    let (node, peer) = (started(N1, [4, 0]), started(N2, [0, 0]));
+    let slow = Some(node.testimony(N2));
+    node.meet(N2, Some(peer.testimony(N1))).unwrap();
+    peer.meet(N1, Some(node.testimony(N2))).unwrap();
+    peer.heard(N1, Past::proposed(5));
+    assert_eq!(node.meet(N2, Some(peer.testimony(N1))), Ok(()));
+    let mut of_n1 = peer.state().peers[&N1];
+    assert_eq!(of_n1.meet(slow), None);
+    assert!(of_n1.meet(Some(started(N1, [4, 0]).testimony(N2))).is_some(), "but the next run must have it");
+}
+
+#[test]
+fn what_a_peer_knows_about_a_lost_disk_does_not_count() {
+    let directory = tempfile::tempdir().unwrap();
+    let (node, peer) = (Pasts::new(N1, KnownNodes::open(&directory, N1, Origin::Lost).ok()), started(N2, [0, 0]));
+    node.replayed(|_| Past::NONE, NodeSet::first(2));
+    peer.heard(N1, Past::proposed(5));
+    assert_eq!(node.meet(N2, Some(peer.testimony(N1))), Ok(()));
+    peer.meet(N1, Some(node.testimony(N2))).unwrap();
+    assert_eq!(started(N1, [0, 0]).meet(N2, Some(peer.testimony(N1))), Ok(()));
+}
+
+/// A node whose records contain these command numbers of n1 and n2.
+fn started(node: NodeId, numbers: [u64; 2]) -> Pasts {
+    let pasts = Pasts::new(node, None);
+    pasts.replayed(|node| Past::proposed(numbers[usize::from(node.0) - 1]), NodeSet::first(2));
+    pasts
+}
+
+const N1: NodeId = NodeId(1);
+const N2: NodeId = NodeId(2);
+const N3: NodeId = NodeId(3);

@@ -1,0 +1,48 @@
+//! Tests of what the two ends of a connection tell each other about their pasts.
+
+use super::*;
+use crate::link::SILENCE;
+
+/// n1 sends no message here, like a leader whose votes go only to itself.
+#[tokio::test]
+async fn a_peer_learns_the_past_of_a_node_from_its_heartbeats_and_stops_an_old_copy() {
+    let key = Key::from_bytes([1; 32]);
+    let (first, witness) = (replayed(1, &key), replayed(2, &key));
+    let (listener_of_first, inbox) = listener(first.clone(), 1000);
+    let _send = run(link(witness.clone(), listen(&listener_of_first).await.into(), SILENCE), &inbox);
+    first.pasts.proves(Past::proposed(5));
+    let is_known = || replayed(1, &key).pasts.meet(NodeId(2), Some(witness.pasts.testimony(NodeId(1)))).is_err();
+    until("n2 knows the past of n1", is_known).await;
+
+    let old = replayed(1, &key);
+    let (listener_of_old, _inbox) = listener(old.clone(), 1000);
+    let address = Address::from(listen(&listener_of_old).await);
+    let without_the_key = Own { key: Some(Key::from_bytes([2; 32])), ..witness.clone() };
+    assert!(link(without_the_key, address.clone(), SILENCE).connect().await.is_err());
+    assert_eq!(old.pasts.old_copy(), None, "a testimony counts only after the proof");
+    let Err(ReadError::Wrong(reason)) = link(witness, address, SILENCE).connect().await else { panic!("accepted") };
+    assert!(reason.contains("n2 knows that n1 has stored its command number 5"), "{reason}");
+    assert!(old.pasts.old_copy().is_some());
+}
+
+/// An earlier version closes the connection if a heartbeat is not empty.
+#[tokio::test]
+async fn a_peer_without_a_testimony_gets_empty_heartbeats() {
+    let node = own(1, None);
+    node.pasts.proves(Past::proposed(5));
+    let Identity { membership, protocol, .. } = node.identity.clone();
+    let (listener, _inbox) = listener(node, 1000);
+    let role = Role::Peer { id: NodeId(2), to: NodeId(1), membership, protocol };
+    let mut channel = Channel::new(TcpStream::connect(listen(&listener).await).await.unwrap());
+    channel.call(&Caller::new("test", None, role, Some(Fields::new(None, None))).unwrap()).await.unwrap();
+    for _ in 0..3 {
+        assert_eq!(channel.payload().await.unwrap(), []);
+    }
+}
+
+/// A node without records.
+fn replayed(node: u8, key: &Key) -> Own {
+    let own = own(node, Some(key));
+    own.pasts.replayed(|_| Past::NONE, NodeSet::EMPTY);
+    own
+}

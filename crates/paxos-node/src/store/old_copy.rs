@@ -1,0 +1,69 @@
+//! The mark of a data directory that has turned out to be an old copy.
+//!
+//! At the next start, the peer that has shown this may be down, or the node may have written new records in the place of the
+//! missing ones. So the node stores the explanation in the file [`FILE`], and does not start while it is there.
+
+use std::{error::Error, fmt, fs, io, path::Path};
+
+use paxos_process::{MissingPast, NodeId};
+use paxos_wal::{replace_file, sync_directory};
+
+/// The error of a node whose peers know that it has stored more than its data contain.
+///
+/// The node stops with it in [`NodeError::Disk`](crate::NodeError::Disk). With the same directory,
+/// [`KnownNodes::open`](crate::KnownNodes::open) then fails with it too. Unless you have the newer directory, treat the node
+/// like one that has lost its disk.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct OldCopy(String);
+
+impl OldCopy {
+    /// `has_met` is true if the node has been connected to a peer since its start.
+    pub(crate) fn new(node: NodeId, witness: Option<NodeId>, missing: MissingPast, has_met: bool) -> Self {
+        let witness = witness.map_or_else(|| "a peer".to_owned(), |witness| witness.to_string());
+        let other = if has_met {
+            format!("{node} may have voted with this copy, so no other directory is complete either")
+        } else {
+            format!("If {node} has never voted with this copy, start it with the whole directory that it used last")
+        };
+        Self(format!(
+            "{node} has an old copy of its data: {witness} knows that {node} has stored {missing}, but this is missing. \
+             With this copy, an acknowledged write could be lost. {other}"
+        ))
+    }
+
+    /// Fails if `directory` has the mark.
+    pub(super) fn check(directory: &Path) -> io::Result<()> {
+        match fs::read(directory.join(FILE)) {
+            Ok(bytes) => {
+                let text = String::from_utf8_lossy(&bytes);
+                let text = format!("the file `{FILE}` from an earlier start says that {}", text.trim_end());
+                Err(io::Error::new(io::ErrorKind::InvalidData, Self(text)))
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            Err(error) => Err(io::Error::new(io::ErrorKind::InvalidData, format!("cannot read `{FILE}`: {error}"))),
+        }
+    }
+
+    pub(super) fn store(&self, directory: &Path) -> io::Result<()> {
+        replace_file(&directory.join(FILE), &format!("{self}\n"))
+    }
+
+    pub(super) fn remove(directory: &Path) -> io::Result<()> {
+        match fs::remove_file(directory.join(FILE)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed.and_then(|()| sync_directory(directory)),
+        }
+    }
+}
+
+impl fmt::Display for OldCopy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl Error for OldCopy {}
+
+/// The name of the file in the data directory.
+const FILE: &str = "old-copy";
