@@ -17,7 +17,8 @@ impl Ballot {
         self.as_voted(Slot(0))
     }
 
-    /// A node has promised this ballot, and its votes end before the slot `end`.
+    /// A node has promised this ballot, and its votes end before the slot `end`. Without a log, a vote ends at
+    /// [`Slot::END`].
     #[must_use]
     pub const fn as_voted(self, end: Slot) -> Past {
         Past::voted(self.round, Some(self.node), end.0)
@@ -30,7 +31,7 @@ impl<V> single::Message<V> {
         match self {
             Self::Prepare { ballot } | Self::Accept { ballot, .. } => ballot.as_opened(),
             Self::Promise { ballot, .. } => ballot.as_promised(),
-            Self::Accepted { ballot, .. } => ballot.as_voted(Slot::ONLY.next()),
+            Self::Accepted { ballot, .. } => ballot.as_voted(Slot::END),
             Self::Refused { .. } | Self::Learn { .. } => Past::NONE, // these do not wait for the disk
         }
     }

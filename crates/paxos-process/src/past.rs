@@ -48,7 +48,8 @@ impl Past {
     }
 
     /// The node has promised the ballot with this `round` and `owner`, and its votes end before the slot `end`. A term of Raft
-    /// has no owner. A protocol whose slots have no common ballot uses round 0 without an owner.
+    /// has no owner. A protocol whose slots have no common ballot uses round 0 without an owner, and one without slots
+    /// uses `u64::MAX` as the end of a vote.
     ///
     /// A higher ballot covers all slots of a lower one, because a new leader can shorten the log.
     #[must_use]
@@ -119,6 +120,7 @@ impl fmt::Display for MissingPast {
         match self.0 {
             Fact::Opened(round) => write!(f, "its own ballot of round {round}"),
             Fact::Voted((round, Some(owner), 0)) => write!(f, "its promise of ballot b{round}.{}", owner.0),
+            Fact::Voted((round, Some(owner), u64::MAX)) => write!(f, "its vote in ballot b{round}.{}", owner.0),
             Fact::Voted((round, Some(owner), end)) => {
                 write!(f, "its vote for slot {} in ballot b{round}.{}", end - 1, owner.0)
             }

@@ -11,13 +11,13 @@ use paxos_quorums::Quorums;
 fn basic_paxos() {
     let mut cluster = Cluster::new(|id| paxos_basic::Replica::new(id, majority()));
     let missing = cluster.missing_after(single::Request::Propose('a'));
-    assert_eq!(missing, ["its own ballot of round 1", "its vote for slot 0 in ballot b1.1"]);
+    assert_eq!(missing, ["its own ballot of round 1", "its vote in ballot b1.1"]);
 }
 
 #[test]
 fn fast_paxos() {
     let mut cluster = Cluster::new(|id| paxos_fast::Replica::new(id, Quorums::fast(NODES).unwrap()));
-    assert_eq!(cluster.missing_after(single::Request::Propose('a'))[1], "its vote for slot 0 in ballot b0.0");
+    assert_eq!(cluster.missing_after(single::Request::Propose('a'))[1], "its vote in ballot b0.0");
 }
 
 #[test]
@@ -54,7 +54,9 @@ fn a_log_without_a_leader() {
 fn cas_paxos_also_after_a_register_was_removed() {
     use paxos_cas::{Edit, Replica, Request};
     let mut cluster = Cluster::new(|id| Replica::<char, Edit>::new(id, majority()));
-    assert_eq!(cluster.missing_after(Request::Change('x', Edit::Delete)), ["its promise of ballot b1.1"; 2]);
+    let missing = cluster.missing_after(Request::Change('x', Edit::Delete));
+    assert_eq!(missing, ["its promise of ballot b1.1", "its vote in ballot b1.1"]);
+    assert_eq!(cluster.missing_after(Request::Change('x', Edit::Delete))[1], "its vote in ballot b2.1");
     cluster.missing_after(Request::Collect('x'));
     assert_eq!(cluster.nodes[&N2].process.acceptors().keys().count(), 0);
 }

@@ -9,7 +9,7 @@ impl<V: Value> Acceptor<V> {
     /// The promise of this acceptor, and whether it has voted in this ballot.
     #[must_use]
     pub fn own_past(&self) -> Past {
-        let voted = self.accepted.as_ref().map_or(Past::NONE, |vote| vote.ballot.as_voted(Slot::ONLY.next()));
+        let voted = self.accepted.as_ref().map_or(Past::NONE, |vote| vote.ballot.as_voted(Slot::END));
         self.promised.map_or(Past::NONE, Ballot::as_promised).merge(voted)
     }
 

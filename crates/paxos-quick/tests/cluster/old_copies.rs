@@ -99,7 +99,7 @@ fn a_node_of_a_single_decision_stops_too() {
     cluster.propose(1, "blue");
     cluster.kill(3);
     restore(&old, &cluster.data(3));
-    stops(&mut cluster, 3, &["its vote for slot 0", "must stay down permanently"]);
+    stops(&mut cluster, 3, &["its vote in ballot", "must stay down permanently"]);
 }
 
 #[cfg(unix)]
@@ -146,7 +146,8 @@ fn kv(cluster: &Cluster, arguments: &str) -> String {
 /// Starts a node that must fail because of its old copy, with these words.
 fn stops(cluster: &mut Cluster, node: usize, words: &[&str]) {
     cluster.spawn(node, |command| command);
-    assert_eq!(cluster.node(node).exit_code(), Some(4), "{}", cluster.protocol);
+    eventually(&format!("the old copy stops with {:?}", cluster.protocol), || !cluster.node(node).is_running());
+    assert_eq!(cluster.node(node).exit_code(), Some(4));
     let log = cluster.log(node);
     let last = log.lines().next_back().unwrap();
     assert!(last.contains("has an old copy of its data") && words.iter().all(|words| last.contains(words)), "{log}");
