@@ -5,6 +5,7 @@ use std::{
     collections::BTreeSet,
     fs,
     hash::{BuildHasher, RandomState},
+    path::Path,
     process::ExitCode,
     time::{Duration, Instant},
 };
@@ -13,12 +14,12 @@ use anyhow::Context;
 use clap::ValueEnum;
 use paxos_process::NodeSet;
 use paxos_quick::{
-    flags::torture::{Fault, Torture},
+    flags::torture::{Fault, Features, Torture},
     output::{Directory, on_stderr, quoted, save_history, say},
     progress::styled_bar,
 };
 use paxos_server::cluster::{Events, Interrupted, LocalCluster};
-use paxos_torture::{Facts, Plan, Run, Verdict};
+use paxos_torture::{Combination, Facts, Plan, Run, Verdict};
 
 use crate::trace::judge_nodes;
 
@@ -29,20 +30,16 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
     }
     let seed = flags.seed.unwrap_or_else(|| RandomState::new().hash_one(0) >> 32);
     let mut directory = Directory::new(flags.keep.as_deref(), "--keep", "paxos-torture-", false)?;
-    let named: BTreeSet<Fault> = flags.faults.iter().copied().flatten().collect();
-    let by_name = !named.is_empty();
-    let is_usual = |fault: &Fault| *fault != Fault::Lie && (*fault != Fault::Members || flags.may_change_members());
-    let usual = || Fault::value_variants().iter().copied().filter(is_usual).collect();
-    let allowed = if by_name { named } else { usual() };
-    let (nodes, time) = (NodeSet::first(flags.nodes), Duration::from_secs(flags.seconds));
-    let plan = Plan::new(seed, nodes, time, &allowed, by_name);
+    let (plan, combination) = select(flags, seed);
+    let selected = Selected { seed, combination, faults: plan.faults.clone() };
     if !flags.json {
         let Torture { nodes, seconds, clients, .. } = flags;
         let faults = names(&plan.faults, ", ");
         say(format_args!("{nodes} nodes, {clients} clients, {seconds} s of faults, seed {seed}: {faults}"));
+        say(format_args!("Combination: {combination}"));
     }
-    let protocol = flags.protocol;
-    let mut cluster = LocalCluster::create(directory.path(), protocol, protocol.quorums(), flags.nodes, None)?;
+    let Combination { protocol, quorums, .. } = combination;
+    let mut cluster = LocalCluster::create(directory.path(), protocol, quorums, flags.nodes, None)?;
     if let Some(runs) = &flags.trace {
         fs::create_dir_all(runs).with_context(|| format!("cannot create {}", runs.display()))?;
         cluster.record = Some(runs.clone());
@@ -55,7 +52,7 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
             shown.suspend(|| say(event));
         }
     };
-    let mut run = Run::new(cluster, events, plan, flags.clients, bar.clone(), tell)?;
+    let mut run = Run::new(cluster, events, plan, combination, flags.clients, bar.clone(), tell)?;
     run.most_recorded = flags.trace_most << 20;
     let told = run.all_steps();
     drop(run); // all processes must have ended before their directory is removed
@@ -65,8 +62,11 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
             Ok(ExitCode::from(130))
         }
         Err(error) => {
-            let kept = directory.keep().display();
-            Err(error.context(format!("the run could not finish; its files are in {kept}")))
+            let kept = directory.keep();
+            let (again, kept) = (selected.command(flags, kept), kept.display());
+            Err(error.context(format!(
+                "the run with {combination} could not finish; its files are in {kept}; `{again}` repeats it"
+            )))
         }
         Ok(mut facts) => {
             if let Some(directory) = &flags.trace {
@@ -76,16 +76,61 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
                 facts.took += clock.elapsed();
             }
             bar.finish_and_clear();
-            judge(flags, &facts, directory, seed)
+            judge(flags, &facts, directory, &selected)
         }
     }
 }
 
-fn judge(flags: &Torture, facts: &Facts, mut directory: Directory, seed: u64) -> anyhow::Result<ExitCode> {
+/// Selects the faults and the features that the user has not set.
+fn select(flags: &Torture, seed: u64) -> (Plan, Combination) {
+    let protocol = Combination::protocol(seed, &flags.protocols());
+    let named: BTreeSet<Fault> = flags.faults.iter().copied().flatten().collect();
+    let by_name = !named.is_empty();
+    let is_usual = |fault: &Fault| *fault != Fault::Lie && flags.allows(protocol, *fault).is_ok();
+    let allowed = if by_name { named } else { Fault::value_variants().iter().copied().filter(is_usual).collect() };
+    let plan = Plan::new(seed, NodeSet::first(flags.nodes), Duration::from_secs(flags.seconds), &allowed, by_name);
+    // A recording cannot show a compacted log. And a lying disk really stores a new log, which would hide its fault.
+    let without_snapshots = (flags.trace.is_some() || plan.faults.contains(&Fault::Lie)).then_some(false);
+    let given = Features { snapshots: flags.features.snapshots.or(without_snapshots), ..flags.features };
+    let combination = Combination::new(seed, protocol, flags.nodes, &given, protocol.recalls() && plan.loses_disks());
+    (plan, combination)
+}
+
+/// What a seed has selected.
+struct Selected {
+    seed: u64,
+    combination: Combination,
+    faults: BTreeSet<Fault>,
+}
+
+impl Selected {
+    /// The command that selects the same again. A recording goes to a new directory in `kept`.
+    fn command(&self, flags: &Torture, kept: &Path) -> String {
+        let (Torture { nodes, seconds, clients, .. }, protocol) = (flags, self.combination.protocol.name());
+        let mut words = vec![format!(
+            "paxos torture --protocol {protocol} --nodes {nodes} --seconds {seconds} --clients {clients} --seed {}",
+            self.seed
+        )];
+        let faults = names(flags.faults.iter().flatten(), ",");
+        words.extend((!faults.is_empty()).then(|| format!("--faults {faults}")));
+        let Features { leases, thrifty, joined, snapshots, quorums } = flags.features;
+        let given = [("leases", leases), ("thrifty", thrifty), ("joined", joined), ("snapshots", snapshots)];
+        words.extend(given.into_iter().filter_map(|(name, is_on)| Some(format!("--{name}={}", is_on?))));
+        words.extend(quorums.map(|rule| format!("--quorums {}", quoted(&rule.to_string()))));
+        let runs = kept.join("runs-again").display().to_string();
+        words.extend(flags.trace.as_ref().map(|_| format!("--trace {}", quoted(&runs))));
+        words.join(" ")
+    }
+}
+
+fn judge(flags: &Torture, facts: &Facts, mut directory: Directory, selected: &Selected) -> anyhow::Result<ExitCode> {
     let verdict = Verdict::on(facts, flags.memory << 20);
     if flags.json {
         let mut told = verdict.to_json(facts);
-        told["seed"] = seed.into();
+        told["seed"] = selected.seed.into();
+        told["combination"] = selected.combination.to_json();
+        told["combination"]["faults"] = selected.faults.iter().map(|fault| names([fault], "")).collect();
+        told["repeat"] = selected.command(flags, directory.path()).into();
         say(&told);
     } else {
         verdict.lines(facts).iter().for_each(say);
@@ -100,18 +145,12 @@ fn judge(flags: &Torture, facts: &Facts, mut directory: Directory, seed: u64) ->
         fs::write(kept.join("events"), facts.record.events.join("\n") + "\n")
             .context("cannot write the list of events")?;
         if !flags.json {
-            let faults = names(flags.faults.iter().flatten(), ",");
-            let faults = if faults.is_empty() { String::new() } else { format!(" --faults {faults}") };
+            say(format_args!("Combination: {}; faults: {}", selected.combination, names(&selected.faults, ", ")));
             say(format_args!(
                 "Kept in {}: the data and the logs of the nodes, the client history, and the list of events.",
                 kept.display()
             ));
-            let Torture { nodes, seconds, clients, .. } = flags;
-            let protocol = flags.protocol.name();
-            say(format_args!(
-                "To repeat the run: paxos torture --protocol {protocol} --nodes {nodes} --seconds {seconds} --clients \
-                 {clients} --seed {seed}{faults}"
-            ));
+            say(format_args!("To repeat the run: {}", selected.command(flags, kept)));
             say(format_args!("To check the history again: paxos judge {}", quoted(&history.display().to_string())));
         }
     }

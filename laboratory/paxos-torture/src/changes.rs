@@ -13,15 +13,20 @@ use paxos_kv::{
 };
 use paxos_node::free_addresses;
 use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Rule;
 use rand::RngExt;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
-use crate::nemesis::Nemesis;
+use crate::{
+    combination::{Combination, any_rule},
+    nemesis::Nemesis,
+};
 
 /// The operator of a run.
 pub(super) struct Changes {
     rng: ChaCha8Rng,
-    /// The number of first members. The cluster has at most one voter more or less, and at least three.
+    combination: Combination,
+    /// The number of first members. The cluster has at most two voters more or one less, and at least three.
     size: usize,
     /// The ID of the next new node.
     next: NodeId,
@@ -32,25 +37,43 @@ pub(super) struct Changes {
 }
 
 impl Changes {
-    pub(super) fn new(seed: u64, size: usize) -> Self {
+    pub(super) fn new(seed: u64, size: usize, combination: Combination) -> Self {
         let next = NodeId(u8::try_from(size + 1).expect("a cluster has few nodes"));
-        Self { rng: ChaCha8Rng::seed_from_u64(!seed), size, next, result: Arc::default(), again: Instant::now() }
+        Self {
+            rng: ChaCha8Rng::seed_from_u64(!seed),
+            combination,
+            size,
+            next,
+            result: Arc::default(),
+            again: Instant::now(),
+        }
     }
 
     /// Begins the next goal, if it is time for one. Returns its description.
     pub(super) fn begin(&mut self, nemesis: &mut Nemesis, leader: Option<NodeId>) -> anyhow::Result<Option<String>> {
-        if nemesis.goal.is_some() || Instant::now() < self.again || NodeId::LIMIT <= self.next.0 {
+        let away = nemesis.away();
+        if nemesis.goal.is_some() || (Instant::now() < self.again && away.is_none()) || NodeId::LIMIT <= self.next.0 {
             return Ok(None);
         }
         let nodes = nemesis.nodes();
-        let any = nodes[self.rng.random_range(0..nodes.len())];
-        let old = leader.filter(|leader| self.rng.random() && nodes.contains(leader)).unwrap_or(any);
+        let present: Vec<_> = nodes.iter().copied().filter(|node| Some(*node) != away).collect();
+        let any = present[self.rng.random_range(0..present.len())];
+        let old = leader.filter(|leader| self.rng.random() && present.contains(leader)).unwrap_or(any);
+        let Combination { quorums, varies_quorums, loses_disks, .. } = self.combination;
         let (joins, leaves) = match self.rng.random_range(0..3) {
+            // The quorums that the user has set fit only this number of voters.
+            _ if !varies_quorums && quorums != Rule::Majority => (Some(self.next), Some(old)),
+            // If the cluster grows twice, a quorum of the old voters can miss a quorum of the new ones.
+            _ if away.is_some() && nodes.len() < self.size + 2 => (Some(self.next), None),
+            _ if self.size + 2 <= nodes.len() => (None, Some(old)),
             0 if nodes.len() <= self.size => (Some(self.next), None),
             1 if self.size.max(4) <= nodes.len() => (None, Some(old)),
             _ => (Some(self.next), Some(old)),
         };
-        let mut goal = Goal { leaves, ..Goal::default() };
+        let voters = (nodes.len() + usize::from(joins.is_some()) - usize::from(leaves.is_some())) as u8;
+        let rule = if varies_quorums { any_rule(&mut self.rng, voters, loses_disks) } else { quorums };
+        let mut goal =
+            Goal { leaves, rule: (varies_quorums || rule != Rule::Majority).then_some(rule), ..Goal::default() };
         if let Some(node) = joins {
             // The port of a member is free while it is down. So there is one more candidate than there are members.
             let members = &nemesis.supervisor.cluster.members;
@@ -82,6 +105,7 @@ impl Changes {
         };
         let report = result.as_ref().map_err(|why| anyhow::anyhow!("cannot {}: {why}", about(&goal)))?;
         goal.leaves.into_iter().for_each(|node| nemesis.remove(node));
+        nemesis.goal_is_reached();
         let kind = match (&goal.joins, goal.leaves) {
             (Some(_), Some(_)) => "nodes replaced",
             (Some(_), None) => "nodes added",
@@ -96,7 +120,8 @@ impl Changes {
 
 fn about(goal: &Goal) -> String {
     let joins = goal.joins.iter().map(|(node, _)| format!("add {node}"));
-    joins.chain(goal.leaves.map(|node| format!("remove {node}"))).collect::<Vec<_>>().join(" and ")
+    let steps = joins.chain(goal.leaves.map(|node| format!("remove {node}")));
+    steps.chain(goal.rule.map(|rule| format!("use the quorums {rule}"))).collect::<Vec<_>>().join(" and ")
 }
 
 /// The time limit for one attempt to reach a goal.

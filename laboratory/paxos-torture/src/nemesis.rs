@@ -1,28 +1,30 @@
 //! Injects the planned faults, and checks how each process ends.
 //!
-//! A node may end only if this program kills it, if its disk fails and the node reports this, if its log is damaged,
-//! if another program uses its port, or if it is removed. Every other end is recorded as a violation.
+//! A node may end only if this program kills it, if its disk fails and the node reports this, if its log is damaged or an
+//! old copy, if another program uses its port, or if it is removed. Every other end is recorded as a violation.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs, io,
+    fs,
     net::SocketAddr,
-    path::Path,
     process::ExitStatus,
     time::{Duration, Instant},
 };
 
-use anyhow::Context;
 use paxos_kv::members::Goal;
 use paxos_process::NodeId;
+use paxos_quick::flags::torture::Fault;
 use paxos_server::cluster::{Event, Supervisor, is_port_taken};
 use rand::RngExt;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
 use super::{
     network::Network,
-    plan::{NodeFault, PlannedFault, What},
+    plan::{NodeFault, Plan, PlannedFault, What},
 };
+
+mod data;
+mod moments;
 
 /// The processes and their current faults.
 pub(super) struct Nemesis {
@@ -32,6 +34,8 @@ pub(super) struct Nemesis {
     rng: ChaCha8Rng,
     /// Whether every disk reports syncs that it has not done, until all faults end.
     lie: bool,
+    /// Whether a sync of each disk hangs from time to time.
+    hangs: bool,
     ready: BTreeSet<NodeId>,
     /// The nodes that do not run, and when they are started again.
     down: BTreeMap<NodeId, Instant>,
@@ -43,6 +47,11 @@ pub(super) struct Nemesis {
     /// The node whose damaged data was replaced by an empty directory, and that does not vote yet. The number is the
     /// length of its log file, in bytes, when this happened.
     recovering: Option<(NodeId, usize)>,
+    /// The number of disks that were replaced.
+    replaced: u64,
+    /// The node that was started with an old copy of its data, and has not stopped yet.
+    pub(super) old_copy: Option<NodeId>,
+    away: Option<moments::Away>,
     first: Vec<NodeId>,
     removed: Vec<NodeId>,
     /// The change of members that is in progress.
@@ -70,7 +79,8 @@ pub struct Record {
 
 impl Nemesis {
     /// Starts the proxies between the nodes. No node runs yet.
-    pub(super) fn new(supervisor: Supervisor, seed: u64, lie: bool) -> anyhow::Result<Self> {
+    pub(super) fn new(supervisor: Supervisor, plan: &Plan) -> anyhow::Result<Self> {
+        let seed = plan.seed;
         let network = Network::between(&supervisor.cluster.members, seed)?;
         Ok(Self {
             first: supervisor.cluster.members.keys().copied().collect(),
@@ -79,13 +89,17 @@ impl Nemesis {
             supervisor,
             network,
             rng: ChaCha8Rng::seed_from_u64(seed),
-            lie,
+            lie: plan.faults.contains(&Fault::Lie),
+            hangs: plan.faults.contains(&Fault::Stall),
             ready: BTreeSet::new(),
             down: BTreeMap::new(),
             paused: BTreeMap::new(),
             failing: BTreeSet::new(),
             damaged: BTreeMap::new(),
             recovering: None,
+            replaced: 0,
+            old_copy: None,
+            away: None,
             interrupts: 0,
             record: Record::default(),
         })
@@ -127,6 +141,8 @@ impl Nemesis {
         if let Some(faults) = faults.or_else(|| self.lie.then(|| "lie:1".into())) {
             self.failing.insert(node);
             options.extend(["--disk-faults".into(), faults]);
+        } else if self.hangs {
+            options.extend(["--disk-faults".into(), format!("slow:{HANGS},seed:{}", self.rng.random::<u32>())]);
         }
         self.supervisor.start_with(node, &options).map(drop)
     }
@@ -140,12 +156,29 @@ impl Nemesis {
 
     /// Kills a removed node permanently.
     pub(super) fn remove(&mut self, node: NodeId) {
-        self.kill(node, Instant::now());
-        self.down.remove(&node);
+        self.hold(node);
         self.supervisor.cluster.members.remove(&node);
         self.recovering.take_if(|(recovering, _)| *recovering == node);
         self.record.damaged -= u64::from(self.damaged.remove(&node).is_some()); // it never opens its log again
         self.removed.push(node);
+    }
+
+    /// Kills a node, and does not start it again.
+    pub(super) fn hold(&mut self, node: NodeId) {
+        self.kill(node, Instant::now());
+        self.down.remove(&node);
+    }
+
+    /// Whether the node joins or leaves in the current change of members.
+    fn is_in_goal(&self, node: NodeId) -> bool {
+        self.goal.iter().any(|goal| goal.leaves == Some(node) || goal.joins.iter().any(|(new, _)| *new == node))
+    }
+
+    /// Returns whether the node could be paused.
+    fn pause(&mut self, node: NodeId, until: Instant) -> bool {
+        let is_paused = self.supervisor.pause(node);
+        self.paused.extend(is_paused.then_some((node, until)));
+        is_paused
     }
 
     fn kill(&mut self, node: NodeId, until: Instant) {
@@ -163,13 +196,18 @@ impl Nemesis {
         let mut about = about.clone();
         match what {
             What::Network(directions, faults) => self.network.inject(until, directions.clone(), *faults),
-            What::KillAll => self.nodes().into_iter().for_each(|node| self.kill(node, until)),
+            What::KillAll => {
+                let away = self.away();
+                self.nodes().into_iter().filter(|node| Some(*node) != away).for_each(|node| self.kill(node, until));
+            }
+            What::PauseAll => self.nodes().into_iter().for_each(|node| _ = self.pause(node, until)),
+            What::OldCopy => unreachable!("the run does this in several steps"),
             What::Node(victim, node_fault) => {
                 let at =
                     |place| self.ready.iter().copied().find(|node| self.network.place(*node) == place).unwrap_or(place);
                 let victim = victim.map(at).or(leader).or_else(|| self.ready.first().copied());
                 let Some(victim) = victim.filter(|victim| self.ready.contains(victim)) else { return Ok(None) };
-                if !self.inject_into(victim, *node_fault, until)? {
+                if !self.inject_into(victim, *node_fault, *lasts, leader)? {
                     return Ok(None);
                 }
                 let leads = if Some(victim) == leader { " (leader)" } else { "" };
@@ -181,38 +219,27 @@ impl Nemesis {
     }
 
     /// Injects a fault into one node. Returns whether this was possible.
-    fn inject_into(&mut self, node: NodeId, fault: NodeFault, until: Instant) -> anyhow::Result<bool> {
+    fn inject_into(
+        &mut self,
+        node: NodeId,
+        fault: NodeFault,
+        lasts: Duration,
+        leader: Option<NodeId>,
+    ) -> anyhow::Result<bool> {
+        let until = Instant::now() + lasts;
         match fault {
             NodeFault::Kill => self.kill(node, until),
-            NodeFault::Pause => {
-                if !self.supervisor.pause(node) {
-                    return Ok(false);
-                }
-                self.paused.insert(node, until);
-            }
+            NodeFault::Pause => return Ok(self.pause(node, until)),
+            NodeFault::Stall => return Ok(self.stall(node, until)),
+            NodeFault::Away => return Ok(self.send_away(node, leader, lasts)),
+            NodeFault::Wipe => return self.wipe(node, until),
+            NodeFault::Damage(part, pattern) => return self.damage(node, part, pattern, until),
             NodeFault::FailingDisk(often) => {
                 self.kill(node, until);
                 let chance = f64::from(often) / 3_000.0;
                 let seed: u32 = self.rng.random();
                 let faults = format!("fsync:{chance},full:{chance},short:{chance},slow:0.02,seed:{seed}");
                 self.start(node, Some(faults))?;
-            }
-            NodeFault::Damage(part, pattern) => {
-                // A node without data votes only after all other nodes have answered. So two such nodes would wait for
-                // each other without end. If the protocol has no recovery rule, not even one node may return without
-                // its data.
-                let recalls = self.supervisor.cluster.protocol.recalls();
-                // A learner without data starts as a new node, and so does not report that it votes again.
-                let may_learn = self.goal.iter().flat_map(|goal| &goal.joins).any(|(new, _)| *new == node);
-                if !recalls || may_learn || self.is_recorded() || self.recovering.is_some() || !self.damaged.is_empty()
-                {
-                    return Ok(false);
-                }
-                self.kill(node, until);
-                let at = damage(&self.supervisor.cluster.data(node), part, pattern)
-                    .with_context(|| format!("cannot damage the log of {node}"))?;
-                self.damaged.insert(node, at);
-                self.record.damaged += 1;
             }
         }
         Ok(true)
@@ -262,44 +289,14 @@ impl Nemesis {
             *self.record.counts.entry("ended by its disk").or_default() += 1;
             return Ok(());
         }
-        if let Some(at) = self.damaged.remove(&node) {
-            let log = self.supervisor.cluster.data(node).join("wal");
-            if failed && names_file_and_offset(&words, &log, at) {
-                self.record.refused += 1;
-            } else {
-                let how = format!("{node} does not report that byte {at} of its log was changed ({status}): {words}");
-                self.record.wrong.push(how);
-            }
-            return self.replace_disk(node);
+        if !self.refuses_data(node, status, &words)? {
+            self.record.wrong.push(format!("{node} ended unexpectedly ({status}): {words}"));
         }
-        self.record.wrong.push(format!("{node} ended unexpectedly ({status}): {words}"));
-        Ok(())
-    }
-
-    /// Replaces a damaged disk as an operator would do: renames the data directory, so that the node starts with an
-    /// empty one. The node then knows that it has lost its data.
-    fn replace_disk(&mut self, node: NodeId) -> anyhow::Result<()> {
-        let data = self.supervisor.cluster.data(node);
-        let aside = data.with_extension(format!("damaged-{}", self.record.damaged));
-        fs::rename(&data, &aside).with_context(|| format!("cannot rename {}", data.display()))?;
-        self.recovering = Some((node, self.logged(node).len()));
         Ok(())
     }
 
     fn logged(&self, node: NodeId) -> String {
         fs::read_to_string(self.supervisor.cluster.log(node)).unwrap_or_default()
-    }
-
-    /// Checks whether the node that has lost its data votes again.
-    fn check_recovery(&mut self) {
-        if let Some((node, before)) = self.recovering {
-            let votes = self.ready.contains(&node)
-                && self.logged(node).get(before..).is_some_and(|logged| logged.contains("it votes again"));
-            if votes {
-                self.recovering = None;
-                *self.record.counts.entry("disk replaced, votes again").or_default() += 1;
-            }
-        }
     }
 
     /// Ends all faults, and starts all nodes that are down. Nodes with a failing disk are killed first, and start again
@@ -309,7 +306,7 @@ impl Nemesis {
         for node in std::mem::take(&mut self.paused).into_keys() {
             self.supervisor.resume(node);
         }
-        self.lie = false;
+        (self.lie, self.away) = (false, None);
         let now = Instant::now();
         let killed: Vec<NodeId> =
             self.nodes().into_iter().filter(|node| power || self.failing.contains(node)).collect();
@@ -343,38 +340,24 @@ impl Nemesis {
         }
     }
 
-    /// Reads what only the logs contain: the number of elected leaders, and all panics.
+    /// Reads what only the logs contain: the numbers of elected leaders and received snapshots, and all panics.
     pub(super) fn read_logs(&mut self) {
-        let mut leaders = 0;
+        let (mut leaders, mut snapshots) = (0, 0);
         for node in self.nodes().into_iter().chain(self.removed.clone()) {
             let log = self.logged(node);
             leaders += log.lines().filter(|line| line.contains(r#""message":"leads""#)).count();
+            // Before a process follows a leader, it installs the snapshot on its own disk.
+            let following = log.split(r#""message":"ready""#).filter_map(|process| process.split_once("follows"));
+            snapshots += following.map(|(_, log)| log.matches("has installed a snapshot").count()).sum::<usize>();
             let panics = log.lines().filter(|line| line.contains("panicked at"));
             self.record.wrong.extend(panics.map(|line| format!("{node}: {line}")));
         }
         self.record.counts.insert("leaders", leaders as u64);
+        self.record.counts.insert("snapshots received", snapshots as u64);
         let (lost, resets) = self.network.losses();
         self.record.counts.insert("losses behind TCP", lost);
         self.record.counts.insert("resets", resets);
     }
-}
-
-/// Changes a byte in the first half of a log that no process has open. A crash may have left incomplete writes at the
-/// end of the log. A node may drop these, so damage there would not always be reported.
-fn damage(directory: &Path, part: f64, pattern: u8) -> io::Result<usize> {
-    let file = directory.join("wal");
-    let mut bytes = fs::read(&file)?;
-    let at = (bytes.len() as f64 / 2.0 * part) as usize;
-    bytes[at] ^= pattern;
-    fs::write(&file, bytes)?;
-    Ok(at)
-}
-
-/// Whether the error message of a node names the log file, and a position that is not after the damage.
-fn names_file_and_offset(words: &str, log: &Path, at: usize) -> bool {
-    let Some((before, after)) = words.split_once(" is corrupt at byte ") else { return false };
-    let offset = after.split(':').next().and_then(|number| number.parse::<usize>().ok());
-    before.contains(&log.display().to_string()) && offset.is_some_and(|offset| offset <= at)
 }
 
 /// The maximum memory that a process has used, in bytes, or `None` if the system has no `/proc`.
@@ -389,31 +372,7 @@ fn most_memory(pid: u32) -> Option<u64> {
 /// the contents of a checkpoint. Without a recording, logs are compacted at 1 MiB, so that nodes also do this while
 /// there are faults.
 const NEVER: &str = "1048576";
+/// The probability that a sync hangs for up to half a second, so that several timers are overdue after it.
+const HANGS: f64 = 0.001;
 /// The pause before a node that has ended is started again.
 const AGAIN: Duration = Duration::from_millis(300);
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_error_names_the_file_and_a_position_before_the_damage() {
-        let check = |words: &str, expected: bool| {
-            assert_eq!(names_file_and_offset(words, Path::new("/d/n1/wal"), 30), expected, "{words}");
-        };
-        check("error: /d/n1/wal is corrupt at byte 24: the header of a record does not match", true);
-        check("error: /d/n1/wal is corrupt at byte 30: x", true);
-        check("error: /d/n1/wal is corrupt at byte 31: x", false);
-        check("error: /d/n2/wal is corrupt at byte 24: x", false);
-        check("error: /d/n1/wal is corrupt", false);
-    }
-
-    #[test]
-    fn one_byte_is_damaged_in_the_first_half() {
-        let directory = tempfile::tempdir().unwrap();
-        fs::write(directory.path().join("wal"), [0; 100]).unwrap();
-        assert_eq!(damage(directory.path(), 0.5, 0x81).unwrap(), 25);
-        let bytes = fs::read(directory.path().join("wal")).unwrap();
-        assert!(bytes.len() == 100 && bytes[25] == 0x81 && bytes.iter().filter(|byte| **byte != 0).count() == 1);
-    }
-}

@@ -33,6 +33,9 @@ pub(super) enum What {
     /// Faults of the network in these directions.
     Network(Vec<Direction>, LinkFaults),
     KillAll,
+    PauseAll,
+    /// The leader starts with an old copy of its data. No other fault happens meanwhile.
+    OldCopy,
     /// A fault of this node. `None` stands for the node that is the leader when the fault begins. If no leader is known,
     /// it is the first node that is ready.
     Node(Option<NodeId>, NodeFault),
@@ -43,6 +46,12 @@ pub(super) enum What {
 pub(super) enum NodeFault {
     Kill,
     Pause,
+    /// The node is paused and cut off.
+    Stall,
+    /// The node is down while the members change. The fault lasts from its return.
+    Away,
+    /// The node is killed, and loses its data directory.
+    Wipe,
     /// The node restarts with a disk on which this many of 1000 syncs fail.
     FailingDisk(u32),
     /// The node is killed, and a byte in the first half of its log is changed. The parameters are the position of the
@@ -72,18 +81,35 @@ impl Plan {
         // Changes of members have random numbers of their own, so they do not affect which other faults a seed selects.
         let changes =
             faults.take(&Fault::Members).filter(|_| by_name || ChaCha8Rng::seed_from_u64(!seed).random_ratio(2, 3));
+        if changes.is_none() && !by_name {
+            faults.remove(&Fault::Away);
+        }
         let mut faults = if by_name { faults } else { random.some_of(&faults) };
         let kinds: Vec<Fault> = faults.iter().copied().filter(|fault| *fault != Fault::Lie).collect();
-        faults.extend(changes);
-        let (mut planned, mut at) = (Vec::new(), CALM);
+        faults.extend(changes.or(faults.contains(&Fault::Away).then_some(Fault::Members)));
+        let (mut planned, mut at, mut next_copy) = (Vec::new(), CALM, CALM);
         while at < time && !kinds.is_empty() {
             let kind = random.one(&kinds);
-            let lasts = random.time(100..=2_500).min(time - at);
+            // An old copy needs a calm cluster. So it is rare, and leaves most of the time to the other faults.
+            if kind == Fault::Copy && 1 < kinds.len() && at < next_copy {
+                continue;
+            }
+            let is_rare = matches!(kind, Fault::Stall | Fault::Away | Fault::Copy);
+            let lasts = random.time(if is_rare { LONGER_THAN_AN_ELECTION } else { 100 }..=2_500).min(time - at);
+            if kind == Fault::Copy {
+                next_copy = at + BETWEEN_COPIES;
+            }
             let (kind, about, what) = random.what(kind);
             planned.push(PlannedFault { at, lasts, kind, about, what });
-            at += random.time(50..=1_200);
+            // A rare moment needs progress of the other nodes, which the next fault would often prevent.
+            at += random.time(50..=1_200) + if is_rare { lasts } else { Duration::ZERO };
         }
         Self { seed, time, faults, planned }
+    }
+
+    /// Whether the plan has faults after which a node starts without its data, if its protocol allows this.
+    pub fn loses_disks(&self) -> bool {
+        self.faults.contains(&Fault::Disk) || self.faults.contains(&Fault::Wipe)
     }
 }
 
@@ -154,6 +180,14 @@ impl Random {
                 let about = format!("{often} of 1000 syncs fail");
                 return ("failing disk", about, What::Node(victim, NodeFault::FailingDisk(often)));
             }
+            Fault::Stall if self.rng.random_ratio(1, 4) => return ("pause all", String::new(), What::PauseAll),
+            Fault::Stall => return ("stall", String::new(), What::Node(None, NodeFault::Stall)),
+            Fault::Away => {
+                let victim = Some(self.one(&self.nodes.clone()));
+                return ("away", String::new(), What::Node(victim, NodeFault::Away));
+            }
+            Fault::Wipe => return ("wipe", String::new(), What::Node(self.victim(), NodeFault::Wipe)),
+            Fault::Copy => return ("old copy", String::new(), What::OldCopy),
             Fault::Lie | Fault::Members => unreachable!("these last for the whole run, so they are not planned"),
         };
         (kind, about, What::Network(directions, faults))
@@ -201,6 +235,10 @@ fn listed(nodes: &[NodeId]) -> String {
 
 /// The time before the first fault.
 const CALM: Duration = Duration::from_millis(500);
+/// The shortest time between two old copies, if there are other faults too.
+const BETWEEN_COPIES: Duration = Duration::from_secs(15);
+/// In this many milliseconds, a lease ends, and the other nodes elect a leader that acknowledges a write.
+const LONGER_THAN_AN_ELECTION: u64 = 1_200;
 
 #[cfg(test)]
 mod tests {
@@ -239,6 +277,17 @@ mod tests {
         check(Fault::Disk, &["damage at rest", "failing disk"]);
         check(Fault::Lie, &[]);
         check(Fault::Members, &[]);
+        check(Fault::Stall, &["stall", "pause all"]);
+        check(Fault::Wipe, &["wipe"]);
+        check(Fault::Copy, &["old copy"]);
+    }
+
+    #[test]
+    fn a_node_is_away_only_if_the_members_change() {
+        assert_eq!(plan(1, &[Fault::Away], true).faults, [Fault::Members, Fault::Away].into());
+        let all = (0..50).map(|seed| plan(seed, Fault::value_variants(), false).faults);
+        let all: BTreeSet<_> = all.map(|faults| [Fault::Members, Fault::Away].map(|it| faults.contains(&it))).collect();
+        assert_eq!(all, [[false, false], [true, false], [true, true]].into());
     }
 
     #[test]

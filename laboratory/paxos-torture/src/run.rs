@@ -22,7 +22,16 @@ use paxos_server::{
     inspect::{inspect, leader, same_state},
 };
 
-use crate::{changes::Changes, nemesis::Nemesis, plan::Plan, verdict::Facts};
+use crate::{
+    changes::Changes,
+    combination::Combination,
+    nemesis::Nemesis,
+    plan::{Plan, What},
+    verdict::Facts,
+    witness::{DirectReads, Witness},
+};
+
+mod old_copy;
 
 /// A running test. When it is dropped, its processes end.
 pub struct Run {
@@ -30,6 +39,7 @@ pub struct Run {
     /// `None` if the plan changes no members.
     changes: Option<Changes>,
     plan: Plan,
+    combination: Combination,
     clients: u64,
     bar: ProgressBar,
     /// Receives a line of text for each fault, and for the other events.
@@ -48,17 +58,20 @@ impl Run {
     ///
     /// If there are no free ports for the network between the nodes.
     pub fn new(
-        cluster: LocalCluster,
+        mut cluster: LocalCluster,
         events: Events,
         plan: Plan,
+        combination: Combination,
         clients: u64,
         bar: ProgressBar,
         tell: impl Fn(&str) + 'static,
     ) -> anyhow::Result<Self> {
-        let nemesis = Nemesis::new(Supervisor::new(cluster, events)?, plan.seed, plan.faults.contains(&Fault::Lie))?;
+        cluster.options = combination.options();
+        let nemesis = Nemesis::new(Supervisor::new(cluster, events)?, &plan)?;
         let (tell, most_recorded, clock) = (Box::new(tell), u64::MAX, Instant::now());
-        let changes = plan.faults.contains(&Fault::Members).then(|| Changes::new(plan.seed, nemesis.nodes().len()));
-        Ok(Self { nemesis, changes, plan, clients, bar, tell, most_recorded, clock })
+        let changes =
+            plan.faults.contains(&Fault::Members).then(|| Changes::new(plan.seed, nemesis.nodes().len(), combination));
+        Ok(Self { nemesis, changes, plan, combination, clients, bar, tell, most_recorded, clock })
     }
 
     /// Executes the whole run, from the start of the nodes to the last check.
@@ -79,7 +92,9 @@ impl Run {
         let load = self.load(0, Work::generated(mix), DEADLINE)?;
         let began = load.now();
         self.wait("the first operations", |_| FIRST <= load.done())?; // so that there is data to lose
-        self.inject_faults(&load, &watcher)?;
+        let witness = Witness::start(self.config(), has_leader, self.combination.snapshots)?;
+        self.inject_faults(&load, &watcher, &witness)?;
+        let direct = witness.end();
         self.say("heal", "all faults end");
         let power = [Fault::Kill, Fault::Disk, Fault::Lie].iter().any(|fault| self.plan.faults.contains(fault));
         let healed = load.now();
@@ -98,12 +113,12 @@ impl Run {
         }
         let clients = load.clients();
         let seen = load.join()?;
-        self.check(seen, clients, began..healed, available)
+        self.check(seen, direct, clients, began..healed, available)
     }
 
     /// Injects all planned faults, and continues until the time is over. If the machine has stalled, some faults are
     /// late. Ends early if the user interrupts the run, or if the recorded runs are too large.
-    fn inject_faults(&mut self, load: &Load, watcher: &Watcher) -> anyhow::Result<()> {
+    fn inject_faults(&mut self, load: &Load, watcher: &Watcher, witness: &Witness) -> anyhow::Result<()> {
         let (begin, mut next, mut measured) = (Instant::now(), 0, Instant::now());
         while (next < self.plan.planned.len() || begin.elapsed() < self.plan.time)
             && self.nemesis.interrupts == 0
@@ -111,15 +126,21 @@ impl Run {
         {
             while let Some(fault) = self.plan.planned.get(next).filter(|fault| fault.at <= begin.elapsed()).cloned() {
                 next += 1;
-                if let Some(done) = self.nemesis.inject(&fault, watcher.leader())? {
+                if fault.what == What::OldCopy {
+                    self.start_old_copy(load)?;
+                } else if let Some(done) = self.nemesis.inject(&fault, watcher.leader())? {
                     self.say("", &done);
                 }
+            }
+            if let Some(back) = self.nemesis.bring_back(watcher.leader()) {
+                self.say("away", &back);
             }
             if let Some(changes) = &mut self.changes
                 && let Some(goal) = changes.begin(&mut self.nemesis, watcher.leader())?
             {
                 self.say("members", &goal);
                 watcher.watch(self.config());
+                witness.watch(self.config());
             }
             if Duration::from_millis(250) < measured.elapsed() {
                 measured = Instant::now();
@@ -146,6 +167,7 @@ impl Run {
     fn check(
         &mut self,
         mut seen: Seen,
+        direct: DirectReads,
         clients: u64,
         faults: std::ops::Range<u64>,
         available: Option<Duration>,
@@ -168,6 +190,7 @@ impl Run {
         seen.history.extend(last.history);
         Ok(Facts {
             seen,
+            direct,
             unread: last.failed + last.unknown,
             state,
             has_log,
@@ -188,12 +211,22 @@ impl Run {
     fn load(&self, before: u64, work: Work, deadline: Duration) -> anyhow::Result<Load> {
         let (clients, begins) = (self.clients, (self.clock, before));
         let config = Config { deadline, ..self.config() };
-        Ok(Load::start(load::Plan { config, clients, connections: clients, work, history: true, begins })?)
+        let connections = if self.combination.joined { 1 } else { clients };
+        Ok(Load::start(load::Plan { config, clients, connections, work, history: true, begins })?)
     }
 
     /// Waits until `enough` returns true. Returns `None` after a timeout.
-    fn wait(&mut self, what: &str, mut enough: impl FnMut(&Self) -> bool) -> anyhow::Result<Option<()>> {
-        let (end, interrupts) = (Instant::now() + PATIENCE, self.nemesis.interrupts);
+    fn wait(&mut self, what: &str, enough: impl FnMut(&Self) -> bool) -> anyhow::Result<Option<()>> {
+        self.wait_for(PATIENCE, what, enough)
+    }
+
+    fn wait_for(
+        &mut self,
+        limit: Duration,
+        what: &str,
+        mut enough: impl FnMut(&Self) -> bool,
+    ) -> anyhow::Result<Option<()>> {
+        let (end, interrupts) = (Instant::now() + limit, self.nemesis.interrupts);
         self.bar.set_message(format!("waiting for {what}"));
         loop {
             if enough(self) {

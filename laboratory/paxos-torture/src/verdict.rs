@@ -6,12 +6,14 @@ use paxos_judge::{Action, Call, End, check_appends};
 use paxos_quick::{checks::Checks, load::Seen};
 use serde_json::{Value, json};
 
-use crate::nemesis::Record;
+use crate::{nemesis::Record, witness::DirectReads};
 
 /// The facts about a run. Times are nanoseconds since the start of the history.
 pub struct Facts {
     /// The results of the clients. The history also has the reads at the end.
     pub seen: Seen,
+    /// The reads that were sent directly to each node. They are not in the history.
+    pub direct: DirectReads,
     /// The number of keys that could not be read at the end.
     pub unread: u64,
     /// The state of all nodes at the end: its digest, and the first slot that is not applied. `None` if the nodes have
@@ -51,6 +53,12 @@ impl Verdict {
             lost == 0,
             format!("no acknowledged append is lost or applied twice ({checked} checked, {lost} wrong)"),
         );
+        if let DirectReads { answered: answered @ 1.., stale } = &facts.direct {
+            checks.why.extend(stale.iter().take(MOST_REASONS / 4).cloned());
+            let text =
+                format!("no node answered a direct read with an old value ({answered} checked, {} old)", stale.len());
+            checks.add(stale.is_empty(), text);
+        }
         checks.add(facts.unread == 0, format!("every key could be read at the end ({} could not)", facts.unread));
         checks.add(wrong.is_empty(), format!("no node panicked or ended unexpectedly ({} errors)", wrong.len()));
         checks.add(
@@ -178,6 +186,7 @@ mod tests {
         let history = vec![append("1;", 1, End::Returned(2)), append("2;", 3, End::Returned(4)), get("1;2;", 10)];
         let mut facts = Facts {
             seen: Seen { history, acknowledged: 2, answered: 3, ..Seen::default() },
+            direct: DirectReads::default(),
             unread: 0,
             state: Some((7, 2)),
             has_log: true,
@@ -200,6 +209,8 @@ mod tests {
     #[test]
     fn every_check_can_fail() {
         check(|_| {}, &[]);
+        check(|facts| facts.direct.note(NodeId(1), 2, 2), &[]);
+        check(|facts| facts.direct.note(NodeId(1), 2, 1), &["a direct read"]);
         check(|facts| facts.unread = 1, &["every key could be read"]);
         check(|facts| facts.state = None, &["the same state"]);
         check(|facts| facts.record.wrong.push("n1: panicked".into()), &["no node panicked"]);

@@ -32,6 +32,19 @@ fn a_store_under_all_faults_loses_nothing() {
 }
 
 #[test]
+fn a_seed_selects_the_features_that_are_not_set() {
+    let place = tempfile::tempdir().unwrap();
+    let command = "--nodes 3 --seconds 4 --seed 2 --json --faults stall,wipe,copy --leases --snapshots=false";
+    let verdict = json_of(&mut torture(place.path(), command));
+    assert_eq!(verdict["verdict"], "held");
+    let selected = ["leases", "snapshots", "joined"].map(|feature| verdict["combination"][feature].as_bool());
+    assert_eq!(selected, [Some(true), Some(false), Some(true)], "{verdict}");
+    let repeat = verdict["repeat"].as_str().unwrap();
+    assert!(repeat.ends_with("--seed 2 --faults stall,wipe,copy --leases=true --snapshots=false"), "{repeat}");
+    nothing_is_left(place.path());
+}
+
+#[test]
 fn recorded_runs_of_killed_nodes_are_complete() {
     follow("torture_recorded");
 }

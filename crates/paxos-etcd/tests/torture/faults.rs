@@ -2,30 +2,33 @@
 
 use std::{
     fs,
+    net::SocketAddr,
     path::Path,
     rc::Rc,
     time::{Duration, Instant},
 };
 
 use paxos_coordination::api::{Empty, StatusResponse};
-use paxos_process::NodeId;
+use paxos_node::free_addresses;
+use paxos_process::{NodeId, NodeSet};
 use paxos_server::{
-    Protocol,
-    cluster::{Event, Events, LocalCluster, Supervisor, is_port_taken},
+    cluster::{Event, Events, LocalCluster, Supervisor, has_old_copy, is_port_taken},
     etcd::MACHINE,
 };
-use paxos_torture::{LinkFaults, Network};
+use paxos_torture::{Combination, LinkFaults, Network};
 use tokio::{task::JoinSet, time::sleep};
 
-use self::Fault::{Absence, CutLink, Isolate, Kill, KillAll, Pause};
+use self::Fault::{Absence, Away, CutLink, Isolate, Kill, KillAll, Pause, PauseAll, Stall, Wipe};
 use crate::{
     NODES, Run,
     clients::{LONG_WRITES, fill_log},
     grpc::Client,
 };
 
+mod scenes;
+
 /// The first three have the leader as their victim (`true`), or a follower. Clients still reach a node that is isolated.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Fault {
     Kill(bool),
     Pause(bool),
@@ -35,27 +38,56 @@ pub(crate) enum Fault {
     KillAll,
     /// A follower is away until the others have removed the slots that it lacks. It is killed and isolated by turns.
     Absence,
+    /// The leader is paused and isolated until another one leads. It continues before the partition ends.
+    Stall,
+    /// After this pause, several timers of each node are overdue.
+    PauseAll,
+    /// A follower is down while two nodes join, and cannot reach the leader when it returns.
+    Away,
+    /// A follower loses its data directory.
+    Wipe,
+    /// The leader starts with an old copy of its data.
+    Copy,
 }
 
-pub(crate) const ALL: [Fault; 9] =
-    [Kill(true), Kill(false), Pause(true), Pause(false), Isolate(true), Isolate(false), CutLink, KillAll, Absence];
+pub(crate) const ALL: [Fault; 14] = [
+    Kill(true),
+    Kill(false),
+    Pause(true),
+    Pause(false),
+    Isolate(true),
+    Isolate(false),
+    CutLink,
+    KillAll,
+    Absence,
+    Stall,
+    PauseAll,
+    Away,
+    Wipe,
+    Fault::Copy,
+];
 
 pub(crate) struct Cluster {
     run: Rc<Run>,
     supervisor: Supervisor,
     network: Network,
+    /// The node that has an old copy of its data, and has not stopped yet.
+    old_copy: Option<NodeId>,
+    /// The ID of the last node that has joined, or of the last first member.
+    last: NodeId,
     pub(crate) clients: JoinSet<()>,
 }
 
 impl Cluster {
-    pub(crate) fn start(run: &Rc<Run>, directory: &Path, seed: u64) -> Self {
-        let protocol = Protocol::Multi;
-        let cluster =
-            LocalCluster::create_for(Some(MACHINE), directory, protocol, protocol.quorums(), 3, None).unwrap();
+    pub(crate) fn start(run: &Rc<Run>, directory: &Path, seed: u64, combination: Combination) -> Self {
+        let Combination { protocol, quorums, .. } = combination;
+        let mut cluster = LocalCluster::create_for(Some(MACHINE), directory, protocol, quorums, 3, None).unwrap();
+        cluster.options = combination.options();
         let network = Network::between(&cluster.members, seed).unwrap();
         let mut supervisor = Supervisor::new(cluster, Events::new()).unwrap();
         supervisor.program = env!("CARGO_BIN_EXE_paxos-etcd").into();
-        let mut cluster = Self { run: Rc::clone(run), supervisor, network, clients: JoinSet::new() };
+        let mut cluster =
+            Self { run: Rc::clone(run), supervisor, network, old_copy: None, last: NodeId(3), clients: JoinSet::new() };
         cluster.heal();
         cluster
     }
@@ -64,7 +96,14 @@ impl Cluster {
     pub(crate) async fn inject(&mut self, fault: Fault) {
         let (run, leader) = (Rc::clone(&self.run), self.leader().await);
         let follower = NODES.without(leader).iter().nth(run.below(2) as usize).unwrap();
-        let victim = if let Kill(true) | Pause(true) | Isolate(true) = fault { leader } else { follower };
+        let victim = if let Kill(true) | Pause(true) | Isolate(true) | Stall = fault { leader } else { follower };
+        let (quorums, others) = (self.supervisor.cluster.quorums().unwrap(), NODES.without(victim));
+        let can_write = quorums.is_phase1(others) && quorums.is_phase2(others) && !matches!(fault, KillAll | PauseAll);
+        if !can_write && matches!(fault, Absence | Away) {
+            return;
+        }
+        run.count("faults");
+        println!("{:5.1} s: {fault:?}, leader {leader}, follower {follower}", run.began.elapsed().as_secs_f64());
         let until = Instant::now() + Duration::from_millis(300 + run.below(1_200));
         let mut cut = |other| {
             let directions = vec![(victim, other), (other, victim)];
@@ -77,19 +116,29 @@ impl Cluster {
             Isolate(_) => NODES.without(victim).iter().for_each(cut),
             CutLink => cut(leader),
             KillAll => NODES.iter().for_each(|node| self.supervisor.kill(node)),
+            PauseAll => NODES.iter().for_each(|node| assert!(self.supervisor.pause(node))),
+            Stall => {
+                assert!(self.supervisor.pause(victim));
+                others.iter().for_each(cut);
+            }
+            Away => return self.change_members_without(victim).await,
+            Wipe => return self.wipe(victim).await,
+            Fault::Copy => return self.start_old_copy().await,
         }
-        run.count("faults");
-        println!("{:5.1} s: {fault:?}, leader {leader}, follower {follower}", run.began.elapsed().as_secs_f64());
         let (what, more) = if let Absence = fault {
             self.clients.spawn_local(fill_log(Client::new(&run, leader)));
             ("long writes", LONG_WRITES)
         } else {
-            ("writes", if let KillAll = fault { 0 } else { 30 })
+            ("writes", if can_write { 30 } else { 0 })
         };
         let (before, installed) = (run.counted(what), self.installed());
         for enough in before..=before + more {
             self.wait(&format!("{what} during {fault:?}"), |_| until < Instant::now() && enough <= run.counted(what))
                 .await;
+        }
+        if fault == Stall {
+            self.supervisor.resume(victim);
+            self.wait_for(UNAWARE).await;
         }
         // An isolated node may still get the old slots from its proxy.
         let needs_snapshot = matches!(fault, Absence) && self.supervisor.pid(victim).is_none();
@@ -116,11 +165,23 @@ impl Cluster {
             while let Some(event) = self.supervisor.next_event(Instant::now()).unwrap() {
                 let Event::Ended { node, status } = event else { continue };
                 let words = self.supervisor.cluster.last_words(node);
+                if has_old_copy(&words) && self.old_copy.take_if(|copied| *copied == node).is_some() {
+                    continue;
+                }
+                if status.success() && !NODES.contains(node) {
+                    continue; // it was removed
+                }
                 // Another test can use a port for a moment.
                 assert!(is_port_taken(&words) || words.contains("cannot serve clients"), "{node}: {status}: {words}");
                 self.start_node(node);
             }
         }
+    }
+
+    /// Lets a fault last for this time.
+    async fn wait_for(&mut self, time: Duration) {
+        let until = Instant::now() + time;
+        self.wait("a fault to end", |_| until < Instant::now()).await;
     }
 
     pub(crate) fn stop(&mut self) {
@@ -153,14 +214,25 @@ impl Cluster {
         }
     }
 
-    /// With `--checkpoint-past 1`, nodes also replace their log files while there are faults.
+    /// With `--checkpoint-past 1`, nodes also replace their log files while there are faults. A sync that hangs
+    /// makes several timers overdue.
     fn start_node(&mut self, node: NodeId) {
-        let peers: Vec<_> = NODES.iter().map(|peer| format!("{}={}", peer.0, self.network.address(peer))).collect();
+        let peers: Vec<_> =
+            NODES.with(node).iter().map(|peer| format!("{}={}", peer.0, self.network.address(peer))).collect();
         let (peers, listen, clients) =
-            (peers.join(","), self.supervisor.cluster.members[&node], self.run.addresses[&node]);
+            (peers.join(","), self.supervisor.cluster.members[&node], self.run.addresses.get(&node).copied());
+        let clients = clients.map_or_else(|| format!("{} --join", self.free_address()), |at| at.to_string());
         let options = format!("--peers {peers} --listen {listen} --clients {clients} --checkpoint-past 1");
+        let options = format!("{options} --disk-faults slow:0.001,seed:{}", self.run.below(1 << 32));
         fs::write(self.supervisor.cluster.log(node), self.log(node) + START).unwrap();
         self.supervisor.start_with(node, &options.split(' ').map(String::from).collect::<Vec<_>>()).unwrap();
+    }
+
+    /// An address that no node has. The ports of a node are free while it is down.
+    fn free_address(&self) -> SocketAddr {
+        let used: Vec<_> = self.supervisor.cluster.members.values().chain(self.run.addresses.values()).collect();
+        let mut free = free_addresses(NodeSet::first(used.len() as u8 + 1)).unwrap().into_values();
+        free.find(|free| !used.contains(&free)).unwrap()
     }
 
     fn log(&self, node: NodeId) -> String {
@@ -170,5 +242,7 @@ impl Cluster {
 
 /// Separates the processes in the log of a node.
 const START: &str = "the test starts a process\n";
+/// How long a node continues behind a partition, while it has outdated information.
+const UNAWARE: Duration = Duration::from_millis(500);
 /// A step that takes this long hangs.
 pub(crate) const HANGS: Duration = Duration::from_secs(120);

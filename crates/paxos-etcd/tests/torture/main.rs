@@ -1,14 +1,15 @@
-//! Three real nodes, clients that speak gRPC, and faults: kills, pauses and partitions. Afterwards, `paxos-judge` checks
-//! all that the clients saw. `faults.rs` has the nodes, `clients.rs` the work, and `grpc.rs` the connection.
+//! Three real nodes, clients that speak gRPC, and faults. Afterwards, `paxos-judge` checks all that the clients saw.
+//! `faults.rs` has the nodes, `clients.rs` the work, and `grpc.rs` the connection.
 //!
-//! A run has each kind of fault at least once, and continues until it has counted enough progress. For longer runs:
+//! The seed selects the features, as in `paxos torture`. A run has each of its faults at least once, and
+//! continues until it has counted enough progress. For longer runs:
 //!
 //! ```text
 //! TORTURE_FIRST=10 TORTURE_SEEDS=5 TORTURE_SECONDS=60 cargo test -p paxos-etcd --test torture -- --nocapture
 //! ```
 //!
-//! This runs the seeds 10 to 14, each with at least a minute of faults. The seed selects the order of the faults, but the
-//! processes run on a real clock. A run that fails keeps its directory, with the logs of the nodes.
+//! This runs the seeds 10 to 14, each with at least a minute of faults. The seed also selects the order of the faults, but
+//! the processes run on a real clock. A run that fails keeps its directory, with the logs of the nodes.
 #![cfg(unix)]
 
 mod clients;
@@ -27,20 +28,45 @@ use std::{
 use paxos_coordination::api::{HashKvRequest, HashKvResponse, RangeRequest};
 use paxos_judge::revisions::{Seen, Version, Watch};
 use paxos_process::{NodeId, NodeSet};
+use paxos_server::Protocol;
+use paxos_torture::{Combination, Features};
 use rand::{RngExt as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
 use tokio::task::LocalSet;
 
-use crate::{clients::FENCED, faults::Cluster, grpc::Client};
+use crate::{
+    clients::FENCED,
+    faults::{Cluster, Fault},
+    grpc::Client,
+};
 
 #[test]
 fn faults_break_no_guarantee() {
     let number = |name, default| env::var(name).map_or(default, |text| text.parse().expect(name));
-    let (first, time) = (number("TORTURE_FIRST", 1), Duration::from_secs(number("TORTURE_SECONDS", 0)));
+    let (first, time) = (number("TORTURE_FIRST", USUAL), Duration::from_secs(number("TORTURE_SECONDS", 0)));
     for seed in first..first + number("TORTURE_SEEDS", 1) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         LocalSet::new().block_on(&runtime, torture(seed, time));
     }
+}
+
+#[test]
+fn the_usual_seed_has_leases_and_all_faults() {
+    let has_all = |seed| {
+        let (combination, faults) = select(seed);
+        combination.leases && combination.quorums == Protocol::Multi.quorums() && faults.len() == faults::ALL.len()
+    };
+    assert_eq!((0..10_000).find(|seed| has_all(*seed)), Some(USUAL));
+}
+
+/// The features and the faults of a seed. Each node has several clients, so their requests are always joined.
+fn select(seed: u64) -> (Combination, Vec<Fault>) {
+    let [members, wipes, copies]: [bool; 3] = ChaCha8Rng::seed_from_u64(!seed).random();
+    let given = Features { joined: Some(true), ..Features::default() };
+    let combination = Combination::new(seed, Protocol::Multi, 3, &given, wipes);
+    let optional =
+        [(Fault::Absence, combination.snapshots), (Fault::Away, members), (Fault::Wipe, wipes), (Fault::Copy, copies)];
+    (combination, faults::ALL.into_iter().filter(|fault| !optional.contains(&(*fault, false))).collect())
 }
 
 /// What the clients and the faults share. All of them run on one thread.
@@ -79,11 +105,16 @@ impl Run {
 async fn torture(seed: u64, time: Duration) {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap().keep();
     println!("seed {seed} runs in {}", directory.display());
-    let (mut rng, mut faults) = (ChaCha8Rng::seed_from_u64(seed), faults::ALL);
+    let (mut rng, (combination, mut faults)) = (ChaCha8Rng::seed_from_u64(seed), select(seed));
+    println!("Combination: {combination}; faults: {faults:?}");
+    println!(
+        "To repeat the run: TORTURE_FIRST={seed} TORTURE_SECONDS={} cargo test -p paxos-etcd --test torture",
+        time.as_secs()
+    );
     let (addresses, began) = (paxos_node::free_addresses(NODES).unwrap(), Instant::now());
     let (seen, counts, newest, is_over, is_judged) = Default::default();
     let run = Rc::new(Run { addresses, began, rng: rng.clone().into(), seen, counts, newest, is_over, is_judged });
-    let (mut cluster, client) = (Cluster::start(&run, &directory, seed), |node| Client::new(&run, node));
+    let (mut cluster, client) = (Cluster::start(&run, &directory, seed, combination), |node| Client::new(&run, node));
 
     // The recorder watches all keys, and gives the judge its list of changes.
     let all = Watch { keys: "a".into().."z".into(), start: 2, ..Watch::default() };
@@ -100,7 +131,7 @@ async fn torture(seed: u64, time: Duration) {
     }
     while run.counted("faults") == 0 || run.began.elapsed() < time {
         faults.shuffle(&mut rng);
-        for fault in faults {
+        for &fault in &faults {
             cluster.inject(fault).await;
         }
     }
@@ -159,6 +190,8 @@ fn judge_fence(changes: &[Version]) {
     }
 }
 
+/// The seed of a run without `TORTURE_FIRST`.
+const USUAL: u64 = 24;
 const NODES: NodeSet = NodeSet::first(3);
 /// A run is not over before it has counted these events.
 const ENOUGH: [(&str, u64); 8] = [

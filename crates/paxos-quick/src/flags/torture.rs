@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 
 use clap::builder::EnumValueParser;
+use paxos_process::NodeSet;
+use paxos_quorums::Rule;
 use paxos_server::{
     Protocol,
     args::{listed, seconds},
@@ -13,7 +15,7 @@ use paxos_server::{
 /// The command starts node processes with data on disk, a proxy on every link between two nodes, and clients that write
 /// and read all the time. The seed selects some of these faults: messages are delayed and lost, the network is
 /// partitioned, processes are killed and paused, disks fail, stored data is damaged, and nodes are added,
-/// replaced and removed.
+/// replaced and removed. The seed also selects the features of the cluster, except those that you set.
 ///
 /// Then all faults end, and the command checks the run. The client history must be linearizable, and no acknowledged
 /// write may be lost. All nodes must have the same state. No node may have ended unexpectedly or used too much memory.
@@ -25,13 +27,16 @@ pub struct Torture {
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(3..=9))]
     pub nodes: u8,
     /// Protocol of the store. Stored data is damaged only with multi, because only Multi-Paxos can recover a node that
-    /// has lost its data
-    #[arg(long, value_enum, value_name = "PROTOCOL", default_value_t)]
-    pub protocol: Protocol,
+    /// has lost its data [default: multi with --faults or --trace, otherwise the seed selects it]
+    #[arg(long, value_enum, value_name = "PROTOCOL")]
+    pub protocol: Option<Protocol>,
+    /// The features that the seed must not select.
+    #[command(flatten)]
+    pub features: Features,
     /// How long faults are injected, in seconds
     #[arg(long, default_value_t = 60, value_parser = seconds(1..=86_400))]
     pub seconds: u64,
-    /// Seed that selects the faults [default: random]. The same seed gives the same faults at the same times, but the
+    /// Seed that selects the features and the faults [default: random]. The same seed gives the same faults at the same times, but the
     /// result can differ, because the timing of real processes varies
     #[arg(long)]
     pub seed: Option<u64>,
@@ -69,20 +74,79 @@ pub struct Torture {
     pub json: bool,
 }
 
+/// The features that the user has set. The seed selects all others.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub struct Features {
+    /// The leader answers most reads without asking other nodes. Only with multi and raft. As with the next options,
+    /// =false turns this off, and without the option, the seed decides
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub leases: Option<bool>,
+    /// The leader asks only as many nodes for votes as it needs. Only with multi
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub thrifty: Option<bool>,
+    /// All clients share one connection. Their requests then arrive together, and a node joins them in one message
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub joined: Option<bool>,
+    /// One more client writes large values, so that the nodes make snapshots and send them. Only with a log, and not with
+    /// --trace
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub snapshots: Option<bool>,
+    /// Quorums: majority, flexible:P1,P2, grid:COLUMNS, weighted:P1,P2:W,W,... or fast [default: the seed selects them]
+    #[arg(long, value_name = "RULE")]
+    pub quorums: Option<Rule>,
+}
+
 impl Torture {
-    /// Whether the members can change in this run. A recorded run has only the first nodes.
+    /// The protocols from which the seed selects one. It is not empty if the flags are valid.
     #[must_use]
-    pub const fn may_change_members(&self) -> bool {
-        self.protocol.has_leader() && self.trace.is_none()
+    pub fn protocols(&self) -> Vec<Protocol> {
+        let is_free = self.protocol.is_none() && self.trace.is_none() && self.faults.iter().all(Option::is_none);
+        let all = if is_free { Protocol::ALL.to_vec() } else { vec![self.protocol.unwrap_or_default()] };
+        all.into_iter().filter(|protocol| self.fits(*protocol).is_ok()).collect()
+    }
+
+    /// Checks that this fault is possible. A recorded run has only the first nodes, and cannot show lost data.
+    ///
+    /// # Errors
+    ///
+    /// If it is not possible. The text is for the user.
+    pub const fn allows(&self, protocol: Protocol, fault: Fault) -> Result<(), &'static str> {
+        let (has_leader, recalls) =
+            (protocol.has_leader() && self.trace.is_none(), protocol.recalls() && self.trace.is_none());
+        match fault {
+            Fault::Members if !has_leader => {
+                Err("--faults members works only with multi and raft, and not with --trace")
+            }
+            Fault::Away if !has_leader => Err("--faults away works only with multi and raft, and not with --trace"),
+            Fault::Copy if !has_leader => Err("--faults copy works only with multi and raft, and not with --trace"),
+            Fault::Wipe if !recalls => Err("--faults wipe works only with multi, and not with --trace"),
+            _ => Ok(()),
+        }
     }
 
     pub(super) fn check(&self) -> Result<(), String> {
-        let is_valid = self.may_change_members() || !self.faults.contains(&Some(Fault::Members));
-        if is_valid {
-            Ok(())
-        } else {
-            Err("--faults members works only with multi and raft, and not with --trace".into())
+        if self.protocols().is_empty() { self.fits(self.protocol.unwrap_or_default()) } else { Ok(()) }
+    }
+
+    fn fits(&self, protocol: Protocol) -> Result<(), String> {
+        self.faults.iter().flatten().try_for_each(|fault| self.allows(protocol, *fault))?;
+        let Features { leases, thrifty, snapshots, quorums, .. } = self.features;
+        if let Some(rule) = quorums {
+            protocol.entry().allows(rule)?;
+            rule.of(NodeSet::first(self.nodes)).map_err(|problem| format!("--quorums {rule}: {problem}"))?;
         }
+        let problem = if leases == Some(true) && !protocol.has_leader() {
+            "--leases works only with --protocol multi or raft: the other protocols have no leader"
+        } else if thrifty == Some(true) && protocol != Protocol::Multi {
+            "--thrifty works only with --protocol multi: the other protocols always ask all nodes"
+        } else if snapshots == Some(true) && (!protocol.has_log() || self.trace.is_some()) {
+            "--snapshots works only with a protocol that has a log, and not with --trace"
+        } else if self.faults.contains(&Some(Fault::Copy)) && self.faults.contains(&Some(Fault::Lie)) {
+            "--faults copy does not work together with lie: a node needs its real data after the copy"
+        } else {
+            return Ok(());
+        };
+        Err(problem.into())
     }
 }
 
@@ -91,6 +155,7 @@ const EXAMPLES: &str = "Examples:
   paxos torture --nodes 3 --seconds 10 --seed 7 --verbose
   paxos torture --faults kill,pause               only kill and pause nodes
   paxos torture --faults members,kill,cut         also add, replace and remove nodes
+  paxos torture --faults stall,away --leases      rare moments of a leader with a lease
   paxos torture --protocol raft --seconds 20      use Raft; or without a leader: basic or fast
   paxos torture --protocol cas --seconds 20       use registers, without a log
   paxos torture --faults lie,kill --seconds 3     no disk syncs: the verdict must be VIOLATED
@@ -124,4 +189,14 @@ pub enum Fault {
     /// Nodes are added, replaced and removed. Only with multi and raft, and not with --trace. A new node has the faults of
     /// a first one: with five nodes, n6 and n11 have those of n1
     Members,
+    /// A follower is down during several changes of members, and cannot reach the leader when it returns. This includes
+    /// `members`
+    Away,
+    /// The leader is paused for longer than its lease and cut off, all nodes are paused together, and syncs hang
+    Stall,
+    /// A node loses its data directory. Only with multi, and not with --trace
+    Wipe,
+    /// The leader starts with an old copy of its data. It must stop, and then gets its real data back. Only with multi and
+    /// raft, and not with --trace
+    Copy,
 }

@@ -1,0 +1,45 @@
+//! All faults end, and the leader starts with an old copy of its data. It must stop, and then gets its real data back.
+
+use std::time::Duration;
+
+use anyhow::Context;
+use paxos_quick::load::Load;
+
+use super::Run;
+use crate::copy::OldCopy;
+
+impl Run {
+    /// Returns early if the cluster is not calm enough. Then no node gets the copy.
+    pub(super) fn start_old_copy(&mut self, load: &Load) -> anyhow::Result<()> {
+        self.nemesis.heal(false)?;
+        let victim = |run: &Self| {
+            let is_calm = run.nemesis.is_whole() && run.nemesis.goal.is_none();
+            is_calm.then(|| OldCopy::victim(&run.nemesis.supervisor.cluster)).flatten()
+        };
+        let calm = self.wait_for(CALM, "a calm cluster", |run| victim(run).is_some())?;
+        let Some(node) = calm.and_then(|()| victim(self)) else { return Ok(()) };
+        let Ok(copy) = OldCopy::of(&self.nemesis.supervisor, node) else { return Ok(()) };
+        // The second round makes sure that the peers have had time for a write that began after the copy.
+        for _ in 0..2 {
+            let old = load.now() + OldCopy::AGE.as_nanos() as u64;
+            let has_written = self.wait_for(CALM, "more writes", |_| old < load.acknowledged())?.is_some();
+            if !has_written || victim(self) != Some(node) {
+                return Ok(());
+            }
+        }
+        self.say("old copy", &format!("{node} (leader)"));
+        self.nemesis.hold(node);
+        copy.swap().with_context(|| format!("cannot give {node} its old copy"))?;
+        self.nemesis.start_with_old_copy(node)?;
+        if self.wait("a node with an old copy to stop", |run| run.nemesis.old_copy.is_none())?.is_none() {
+            self.nemesis.old_copy = None;
+            self.nemesis.record.wrong.push(format!("{node} runs with an old copy of its data"));
+        }
+        self.nemesis.hold(node);
+        copy.swap().with_context(|| format!("cannot give {node} its real data"))?;
+        self.nemesis.start(node, None)
+    }
+}
+
+/// How long to wait for each condition of the copy.
+const CALM: Duration = Duration::from_secs(3);
