@@ -45,6 +45,10 @@ pub struct Detector {
     /// With leases: true after a start, until the shortest election timeout is over. The node may have answered a
     /// leader before the start.
     started: bool,
+    /// With leases: the other nodes that this node has followed since `Suspicion` last fired. Each of them may have a lease
+    /// that counts on this node. The last one is not enough: a node that has missed a change of members can be elected by
+    /// outdated voters, and send heartbeats, while the real leader has its lease.
+    followed: NodeSet,
     /// True if this node was asked to start an election, but may not vote for itself yet.
     eager: bool,
 }
@@ -53,8 +57,9 @@ impl Detector {
     /// Creates the detector of node `id`. It does not know a leader yet.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums) -> Self {
-        let (quorums, willing, alive) = (Joint::only(quorums), NodeSet::EMPTY, NodeSet::EMPTY);
-        Self { id, quorums, leader: None, round: 0, willing, alive, leased: false, started: false, eager: false }
+        let (quorums, [willing, alive, followed]) = (Joint::only(quorums), [NodeSet::EMPTY; 3]);
+        let [leased, started, eager] = [false; 3];
+        Self { id, quorums, leader: None, round: 0, willing, alive, leased, started, followed, eager }
     }
 
     /// Call this when the voters of the log change.
@@ -125,19 +130,24 @@ impl Detector {
     /// The shortest election timeout is over, and no message from the leader has arrived. This node still follows its
     /// leader. Returns true if this node should start an election now, because it could not do so when it was asked to.
     pub fn suspect(&mut self) -> bool {
-        self.started = false;
+        (self.started, self.followed) = (false, NodeSet::EMPTY);
         if self.other_leader().is_some() {
             self.willing = NodeSet::only(self.id);
         }
         core::mem::take(&mut self.eager)
     }
 
-    /// Whether this node may vote in an election. Without leases, it always may. With them, a follower must be willing,
-    /// also if its own leader is the candidate: the follower may have answered a newer leader, and then received a late
-    /// heartbeat of this one. A leader may vote, because this ends its own lease.
+    /// Whether this node may vote in an election. Without leases, it always may. With them, it waits until no leader that it
+    /// has followed can have a lease. The lease of this node does not matter, because its vote ends this lease.
     #[must_use]
     pub fn may_vote(&self) -> bool {
-        !self.leased || self.leader == Some(self.id) || self.is_willing()
+        self.may_vote_without(NodeSet::EMPTY)
+    }
+
+    /// The same as [`may_vote`](Self::may_vote), if the protocol knows that the leases of the nodes in `ended` have ended.
+    #[must_use]
+    pub fn may_vote_without(&self, ended: NodeSet) -> bool {
+        !self.started && self.followed.is_subset(ended)
     }
 
     /// Whether this node has started so recently that it may have answered a leader before the start.
@@ -159,7 +169,7 @@ impl Detector {
     /// which this node asks the others whether they have a leader. Returns true if this node alone is a quorum, so that
     /// it can start an election at once.
     pub fn on_election_timeout<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) -> bool {
-        (self.leader, self.started) = (None, false);
+        (self.leader, self.started, self.followed) = (None, false, NodeSet::EMPTY);
         self.round += 1;
         self.willing = NodeSet::only(self.id);
         out.set_timer(Timer::Election);
@@ -194,6 +204,9 @@ impl Detector {
         out.set_timer(Timer::Election);
         out.set_timer(Timer::Suspicion);
         (self.willing, self.eager) = (NodeSet::EMPTY, false);
+        if self.leased && leader != self.id {
+            self.followed.insert(leader);
+        }
         self.leader.replace(leader) != Some(leader)
     }
 
@@ -227,7 +240,9 @@ impl Detector {
     pub fn elected<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) {
         self.heard(self.id, out);
         self.alive = NodeSet::EMPTY;
-        out.cancel_timer(Timer::Suspicion);
+        if self.may_vote() {
+            out.cancel_timer(Timer::Suspicion); // otherwise this node still waits for the end of a lease
+        }
         out.set_timer(Timer::Heartbeat);
     }
 

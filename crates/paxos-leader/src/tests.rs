@@ -136,7 +136,7 @@ fn a_lease_ends_with_a_timer_that_started_before_its_heartbeat() {
     assert!(!answer(&mut reads, ME, 1) && !answer(&mut reads, THIRD, 0));
     assert!(answer(&mut reads, OTHER, 1), "a quorum has answered");
     reads.tick(&mut out);
-    assert!(!answer(&mut reads, ME, 2) || reads.has_lease());
+    assert!(answer(&mut reads, ME, 2), "the first lease lasts while the next one waits for its answers");
     reads.end_lease(1);
     assert!(!reads.has_lease(), "the next lease has only one answer");
     assert!(answer(&mut reads, OTHER, 2));
@@ -158,9 +158,26 @@ fn a_follower_waits_before_it_votes() {
     assert!(!detector.may_vote());
     detector.suspect();
     assert!(detector.may_vote());
-    detector.heard(OTHER, &mut out);
     detector.elected(&mut out);
     assert!(detector.may_vote(), "this ends its own lease");
+}
+
+/// Outdated voters can elect a node while another one has a lease. So neither a newer leader nor the node's own election
+/// ends the wait.
+#[test]
+fn a_follower_waits_for_every_leader_that_it_has_followed() {
+    let (mut detector, mut out) = (Detector::new(ME, majority(3)), Effects::new());
+    detector.set_leased(true);
+    detector.heard(OTHER, &mut out);
+    assert!(detector.may_vote_without(NodeSet::only(OTHER)));
+    detector.heard(THIRD, &mut out);
+    assert!(!detector.may_vote_without(NodeSet::only(THIRD)));
+    detector.elected(&mut out);
+    assert!(!detector.may_vote() && !out.timers.contains(&TimerOp::Cancel(Timer::Suspicion)));
+    detector.deposed(&mut out);
+    assert!(!detector.may_vote());
+    detector.suspect();
+    assert!(detector.may_vote());
 }
 
 /// A read may be answered only after a quorum has answered a heartbeat that was sent after the read was requested. This

@@ -26,7 +26,7 @@ use alloc::sync::Arc;
 use paxos_members::{Change, Changeable, Commands, Configuration, Membership, Report};
 use paxos_messages::{
     Slot,
-    multi::{Effects, Entry, Event, Message, Record, Request},
+    multi::{Effects, Entry, Event, Message, Proposals, Record, Request},
 };
 use paxos_process::{NodeSet, Process, Value};
 
@@ -143,13 +143,9 @@ impl<V: Value> Replica<V> {
     }
     // ANCHOR_END: settle
 
-    /// Whether the last leader that this node has answered is removed, so that this node need not wait for its lease. That
-    /// leader has ended its lease when it learned the change. If the change was chosen in a higher ballot instead, the
-    /// election of this ballot has waited for the lease.
-    pub(crate) fn has_removed_leader(&self) -> bool {
-        let is_removed =
-            self.followed.zip(self.configuration()).is_some_and(|(led, now)| now.removed.contains(led.node));
-        is_removed && !self.detector.has_just_started()
+    /// Rule 4, for proposals that have arrived in one message.
+    pub(crate) fn may_vote_for_all(&self, proposals: &Proposals<V>, out: &mut Effects<V>) -> bool {
+        self.members.is_none() || proposals.iter().all(|(_, value)| self.may_vote_for(value, out))
     }
 
     /// [`Record::Settled`] relies on the last vote in each slot. But while a slot waits behind a gap, the acceptor can vote

@@ -33,22 +33,10 @@ impl<V: Value> Replica<V> {
     /// may have a lease. A node that has lost its disk opens its ballot in `recollect`, after all other nodes have
     /// answered.
     pub(crate) fn campaign(&mut self, out: &mut Effects<V>) {
-        if self.recall.is_none()
-            && self.proposer.leads().is_none()
-            && self.may_lead()
-            && (self.has_removed_leader() || self.detector.may_campaign())
-        {
+        if self.recall.is_none() && self.proposer.leads().is_none() && self.may_lead() && self.may_open() {
             self.proposer.heard_of(self.acceptor.promised());
             self.open(NodeSet::EMPTY, out);
         }
-    }
-
-    /// With leases, a follower promises nothing while a leader that it has answered may have a lease. But a leader that
-    /// opens a higher ballot has ended its own lease, and those of lower ballots had ended before its election. So its
-    /// followers need not wait, and a change of members does not stop the log for the time of a lease.
-    pub(crate) fn may_promise(&self, candidate: NodeId, ballot: Ballot) -> bool {
-        let is_own_leader = self.followed.is_some_and(|led| led.node == candidate && led < ballot);
-        self.detector.may_vote() || is_own_leader && !self.detector.has_just_started() || self.has_removed_leader()
     }
 
     fn open(&mut self, needed: NodeSet, out: &mut Effects<V>) {
@@ -229,9 +217,7 @@ impl<V: Value> Replica<V> {
             return out.send(NodeSet::only(from), Message::Refused { ballot, promised, phase: Phase::Learn });
         }
         self.unanswered = None;
-        if self.members.is_some() && self.detector.is_leased() {
-            self.followed = self.followed.max(Some(ballot));
-        }
+        self.answers_heartbeat(ballot);
         self.proposer.heard_of(Some(ballot));
         if self.proposer.opened() < Some(ballot) {
             self.proposer.stop();
@@ -323,6 +309,7 @@ impl<V: Value> Replica<V> {
         {
             self.proposer.heard_of(highest);
             self.open(voters.members().without(self.id), out);
+            self.begin_long_election(out);
         }
     }
 }

@@ -31,6 +31,7 @@
 //! - The failure detector and the reads that are not in the log come from `paxos-leader`.
 //! - [`Recovery`] is the recovery of a node that has lost its disk.
 //! - `change.rs` changes the members of the log: see [`Replica::changeable`].
+//! - `leases.rs` decides when a node with leases may promise: see [`Replica::leased`].
 //! - [`ProgressTracker`] is what the leader knows about the logs of the other nodes.
 //! - [`Replica::thrifty`] makes the leader send proposals to a quorum instead of all nodes.
 //! - `Replica::step_all` proposes successive commands with one message, and the acceptors write one record.
@@ -93,6 +94,7 @@ extern crate alloc;
 mod replica;
 
 mod leading;
+mod leases;
 
 mod change;
 mod progress;

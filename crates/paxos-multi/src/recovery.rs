@@ -48,6 +48,8 @@ pub struct Recovery {
     highest: BTreeMap<NodeId, Option<Ballot>>,
     /// The ballot that all other nodes have promised, and the first slot after all those that they have reported.
     goal: Option<(Ballot, Slot)>,
+    /// With leases: the election timeouts for which this node has waited for promises.
+    waited: u32,
 }
 
 /// The earlier name of [`Recovery`].
@@ -58,7 +60,7 @@ impl Recovery {
     /// Creates the state before any node has answered.
     #[must_use]
     pub const fn new(life: u64) -> Self {
-        Self { life, highest: BTreeMap::new(), goal: None }
+        Self { life, highest: BTreeMap::new(), goal: None, waited: 0 }
     }
 
     /// The number of the current start of this node.
@@ -113,4 +115,16 @@ impl Recovery {
         self.goal.filter(|(_, until)| *until <= learned).map(|(ballot, _)| ballot)
     }
     // ANCHOR_END: recall
+
+    /// The election timer has fired during the election of this node. Returns whether it should wait longer for the promises of
+    /// `missing`. It does so if all of them have answered a `Recall` since the last call, up to a limit.
+    pub(crate) fn waits_longer(&mut self, missing: NodeSet) -> bool {
+        let answers = mem::take(&mut self.highest);
+        let waits = missing.iter().all(|node| answers.contains_key(&node)) && self.waited < LONGEST_ELECTION;
+        self.waited = if waits { self.waited + 1 } else { 0 };
+        waits
+    }
 }
+
+/// The maximum length of an election, in election timeouts. No other node leads in this time.
+const LONGEST_ELECTION: u32 = 32;

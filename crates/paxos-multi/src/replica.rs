@@ -175,6 +175,7 @@ impl<V: Value> Replica<V> {
                 }
                 self.proposed(from, ballot, voted, chosen, out);
             }
+            Message::AcceptAll { ref proposals, .. } if !self.may_vote_for_all(proposals, out) => {}
             Message::AcceptAll { proposals, chosen } => {
                 let voted = self.acceptor.accept_all(from, &proposals, out);
                 if voted || self.acceptor.is_recovering() {

@@ -8,6 +8,9 @@ use crate::Replica;
 impl<V: Value> Replica<V> {
     pub(crate) fn timeout(&mut self, timer: Timer, out: &mut Effects<V>) {
         match timer {
+            Timer::Heartbeat if self.recall.is_some() && self.proposer.leads().is_none() => {
+                self.keep_election_open(out);
+            }
             Timer::Heartbeat => {
                 let ballot = self.proposer.leads();
                 self.proposer.again(|slot| self.learner.voters(slot, ballot), out);
@@ -34,7 +37,9 @@ impl<V: Value> Replica<V> {
             }
             Timer::Election if self.recall.is_some() => {
                 out.set_timer(Timer::Election);
-                self.proposer.stop();
+                if !self.prolongs_election() {
+                    self.proposer.stop();
+                }
                 self.ask_for_memory(out);
             }
             Timer::Election => {

@@ -238,7 +238,6 @@ impl<V: Value> Process for Proposer<V> {
         }
     }
 
-    /// The highest ballot that was opened.
     /// The ballot of this node before its next one. A lost disk may have had any ballot up to the one in `Recalled`.
     fn checkpoint(&self) -> Vec<Record<V>> {
         let round = Ballot::above(self.opened.max(self.outbid), self.id).map_or(u64::MAX, |b| b.round.max(1) - 1);

@@ -23,7 +23,10 @@ impl<V: Value> Replica<V> {
         if !self.agrees(before) {
             let refused = before.end;
             let hint = self.log.position(self.log.meet(before).max(self.chosen)).unwrap_or(Position::ORIGIN);
-            out.send(NodeSet::only(from), Message::Behind { term, refused, hint, round });
+            // This answer can confirm a lease. Then the term must be on disk: otherwise, after a restart, a late `TimeoutNow`
+            // of an earlier term would end the wait for this lease.
+            let send = if self.detector.is_leased() { Effects::send_after_sync } else { Effects::send };
+            send(out, NodeSet::only(from), Message::Behind { term, refused, hint, round });
             return self.chosen;
         }
         let matched = add(self, out).max(self.chosen);

@@ -183,3 +183,14 @@ fn a_change_ends_the_lease() {
     }
     assert_eq!(outputs, [(N1, Output::Readable(1))]);
 }
+
+/// A follower that is behind confirms a lease too. If it forgot the term in a crash, a late `TimeoutNow` would end its wait.
+#[test]
+fn with_leases_a_follower_answers_only_when_the_term_is_on_disk() {
+    use paxos_raft::{Effects, Event, Message, Position, Term, messages::Slot};
+    let mut n2 = Replica::<String>::new(N2, Quorums::majority(ALL).unwrap(), Options::default()).leased(true);
+    let (term, before, mut out) = (Term(2), Position { term: Term(1), end: Slot(3) }, Effects::new());
+    let message = Message::AppendEntries { term, before, entry: None, chosen: Slot(0), everywhere: Slot(0), round: 1 };
+    n2.step(Event::Receive { from: N1, message }, &mut out);
+    assert!(out.sends.is_empty() && matches!(out.sends_after_sync[0].message, Message::Behind { .. }), "{out:?}");
+}

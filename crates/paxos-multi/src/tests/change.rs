@@ -4,7 +4,7 @@
 use alloc::string::String;
 
 use paxos_members::{Changeable, Commands};
-use paxos_messages::multi::{Effects, Event, Record};
+use paxos_messages::multi::{Effects, Event, Proposals, Record};
 use paxos_process::Process;
 
 use super::*;
@@ -72,10 +72,13 @@ fn a_node_that_votes_to_settle_restores_the_old_slots() {
 }
 
 #[test]
-fn with_leases_only_the_last_leader_gets_a_promise_at_once() {
-    for (has_started, heartbeats, is_promised) in
-        [(false, &[b(1, 1)][..], true), (false, &[b(2, 2), b(1, 1)], false), (true, &[b(1, 1)], false)]
-    {
+fn with_leases_only_the_sole_leader_gets_a_promise_at_once() {
+    for (has_started, heartbeats, is_promised) in [
+        (false, &[b(1, 1)][..], true),
+        (false, &[b(2, 2), b(1, 1)], false),
+        (false, &[b(1, 2), b(2, 1)], false),
+        (true, &[b(1, 1)], false),
+    ] {
         let mut n3 = Node::new(3, true);
         if has_started {
             n3.replica.step(Event::Start, &mut n3.out);
@@ -93,6 +96,25 @@ fn with_leases_only_a_removed_leader_is_replaced_at_once() {
         n3.learns(0, members).hears(b(1, 1), 1).gets(2, Message::Prepare { ballot: b(2, 2), from: Slot(1) });
         assert_eq!(n3.out.records.contains(&Record::Promised(b(2, 2))), is_promised, "{members}");
     }
+}
+
+/// n1 is removed, but it has not learned this, and outdated voters have elected it. n4 still has its lease.
+#[test]
+fn with_leases_a_removed_leader_does_not_end_the_lease_of_another() {
+    let mut n3 = Node::new(3, true);
+    n3.learns(0, "members 1: n2 n3 n4").hears(b(1, 4), 1).hears(b(2, 1), 0);
+    n3.gets(2, Message::Prepare { ballot: b(3, 2), from: Slot(1) });
+    n3.replica.step(Event::Request(Request::Campaign), &mut n3.out);
+    assert_eq!(n3.out.sends_after_sync, [], "neither a promise nor a ballot of its own");
+}
+
+#[test]
+fn a_joined_proposal_to_settle_needs_the_old_slots_too() {
+    let proposals = Proposals::new(Slot(1), b(1, 1), [command("settled below s1"), command("a")]).unwrap();
+    let (mut n3, joined) = (Node::new(3, false), Message::AcceptAll { proposals, chosen: Slot(0) });
+    assert_eq!(n3.gets(1, joined.clone()).replica.acceptor().accepted(Slot(1)), None, "it lacks s0");
+    n3.learns(0, "members 1: n1 n3").gets(1, joined);
+    assert!(n3.replica.acceptor().accepted(Slot(1)).is_some() && n3.out.records.contains(&Record::Settled(Slot(1))));
 }
 
 /// The new voters may not know about the change.

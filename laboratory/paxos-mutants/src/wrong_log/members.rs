@@ -4,11 +4,11 @@
 //! answered, the wrapper invents the messages that the replica still waits for.
 
 use paxos_messages::{
-    Ballot, Observed, Slot,
-    multi::{Effects, Entry, Event, Message, Proposals, Request, Until},
+    Ballot, Observed, Slot, Vote,
+    multi::{Effects, Entry, Event, Message, Record, Request, Until},
 };
 use paxos_multi::members::{Change, Changeable, Configuration};
-use paxos_process::{NodeId, NodeSet, Value};
+use paxos_process::{NodeId, NodeSet, Process as _, Value};
 use paxos_quorums::Quorums;
 
 use super::WrongLog;
@@ -47,12 +47,17 @@ impl<V: Value> WrongLog<V> {
             (Mutant::G6, Message::SnapshotAndMembers(part, _)) => {
                 return vec![Event::Receive { from, message: Message::Snapshot(part.clone()) }];
             }
-            // The replica checks rule 4 only for single proposals, because a leader always sends this one alone.
-            (Mutant::G8, &Message::Accept { ballot, slot, ref value, chosen }) if matches!(self.change(value), Some(Change::Settle(first)) if learned < first) =>
+            // The replica would not vote, so the wrapper gives it the record of a vote.
+            (Mutant::G8, &Message::Accept { ballot, slot, ref value, .. })
+                if matches!(self.change(value), Some(Change::Settle(first)) if learned < first)
+                    && self.replica.acceptor().promised() <= Some(ballot)
+                    && !self.replica.acceptor().is_recovering() =>
             {
-                let all = Proposals::new(slot, ballot, [value.clone()]);
-                let message = all.map_or(message, |proposals| Message::AcceptAll { proposals, chosen });
-                return vec![Event::Receive { from, message }];
+                let record = Record::Accepted(slot, Vote { ballot, value: value.clone() });
+                self.replica.replay(record.clone());
+                out.persist(record);
+                out.send_after_sync(NodeSet::only(from), Message::Accepted { ballot, slot });
+                None
             }
             // The answer of an old voter counts in place of that of a new one.
             (Mutant::G9, &Message::Alive { ballot, round, .. }) if leaving.contains(from) => {
