@@ -86,6 +86,13 @@ impl<T: Value + Copy> Clock<T> {
         self.deadlines.values().min().copied()
     }
 
+    /// The timers whose deadlines have passed at `now`, the earliest first.
+    pub(crate) fn overdue(&self, now: Instant) -> impl Iterator<Item = T> {
+        let mut overdue: Vec<_> = self.deadlines.iter().filter(|(_, deadline)| **deadline <= now).collect();
+        overdue.sort_by_key(|(_, deadline)| **deadline);
+        overdue.into_iter().map(|(timer, _)| *timer)
+    }
+
     /// Returns the timer with the earliest deadline, if it has passed at `now`. The timer is then no longer set.
     pub fn pop_due(&mut self, now: Instant) -> Option<T> {
         let (&timer, &deadline) = self.deadlines.iter().min_by_key(|(_, deadline)| **deadline)?;

@@ -62,12 +62,12 @@ pub fn drive<P: Process, D: Disk<P::Record>, A: Answers<P>>(
         if batch.is_empty() {
             // A sync that no vote needs would delay the next request, so it waits for a quiet moment.
             let quiet = around.unsynced.map(|since: Instant| QUIET.saturating_sub(since.elapsed()));
-            around.local.wait(&mut batch, quiet);
+            around.local.wait(&mut batch, quiet, process);
             if batch.is_empty() {
                 around.sync()?;
             }
         } else {
-            around.local.take(&mut batch);
+            around.local.take(&mut batch, process);
         }
     }
 }

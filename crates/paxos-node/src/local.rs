@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_process::{Event, EventOf, NodeSet, Process, TimerOp};
+use paxos_process::{Event, EventOf, NodeSet, Overdue, Process, TimerOp};
 
 use crate::{
     Answers, Clock, Inbox,
@@ -19,6 +19,10 @@ pub struct Local<P: Process, A: Answers<P>> {
     inbox: Inbox<P, A>,
     /// Inputs that were taken from the inbox, but are not in a batch yet.
     arrived: VecDeque<Posted<P, A>>,
+    /// The events of the node itself that wait for an overdue timer, such as its messages to itself.
+    own: Vec<EventOf<P>>,
+    /// The last look at the clock, while inputs wait for the timers that were overdue then.
+    looked: Option<Instant>,
     /// The places of the inputs in the current batch. They limit its size.
     taken: Vec<Place>,
     clock: Clock<P::Timer>,
@@ -44,9 +48,23 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
     #[must_use]
     pub fn new(inbox: Inbox<P, A>, clock: Clock<P::Timer>, answers: A, batch_limit: usize) -> Self {
         assert!(batch_limit > 0, "a batch holds at least one event");
-        let (arrived, taken, pending) = (VecDeque::new(), Vec::new(), PendingRequests::new());
-        let (stopping, closed, has_heard, network) = (false, NodeSet::EMPTY, false, None);
-        Self { inbox, arrived, taken, clock, answers, pending, batch_limit, stopping, closed, has_heard, network }
+        let (arrived, own, taken, pending) = (VecDeque::new(), Vec::new(), Vec::new(), PendingRequests::new());
+        let (looked, stopping, closed, has_heard, network) = (None, false, NodeSet::EMPTY, false, None);
+        Self {
+            inbox,
+            arrived,
+            own,
+            looked,
+            taken,
+            clock,
+            answers,
+            pending,
+            batch_limit,
+            stopping,
+            closed,
+            has_heard,
+            network,
+        }
     }
 
     /// Serves `network` while the process waits for inputs.
@@ -96,50 +114,43 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
 
     /// Adds the waiting inputs to `batch`, up to its limit. Does not wait for more.
     ///
-    /// A timer that is due becomes the first event of the batch. An event before it could cancel the timer, but the
-    /// timer would fire nevertheless, because it is already in the batch. For the same reason, each batch has at most
-    /// one such timer. If more timers are due, requests wait until these timers have fired: a leader must not answer a
-    /// read after the end of its lease. Messages do not wait, because they can show that a leader or a quorum is still
-    /// running.
-    pub(crate) fn take(&mut self, batch: &mut Vec<EventOf<P>>) {
-        self.take_after(Some(Duration::ZERO), batch);
+    /// Timers that are due come first, and inputs can have to wait for them: see [`Overdue`]. This includes the events that
+    /// `batch` already has.
+    pub(crate) fn take(&mut self, batch: &mut Vec<EventOf<P>>, process: &P) {
+        self.take_after(Some(Duration::ZERO), batch, process);
     }
 
     /// Waits for an input or a timer, but not longer than `limit`. Then adds events to `batch`, like `take`. If the
     /// process is stopping, this returns at once.
-    pub(crate) fn wait(&mut self, batch: &mut Vec<EventOf<P>>, limit: Option<Duration>) {
+    pub(crate) fn wait(&mut self, batch: &mut Vec<EventOf<P>>, limit: Option<Duration>, process: &P) {
         let timer = self.clock.next_deadline().map(|deadline| deadline.saturating_duration_since(Instant::now()));
-        self.take_after([timer, limit].into_iter().flatten().min(), batch);
+        self.take_after([timer, limit].into_iter().flatten().min(), batch, process);
     }
 
-    fn take_after(&mut self, limit: Option<Duration>, batch: &mut Vec<EventOf<P>>) {
+    fn take_after(&mut self, limit: Option<Duration>, batch: &mut Vec<EventOf<P>>, process: &P) {
         if self.stopping {
             return;
         }
         if batch.is_empty() {
             self.taken.clear();
         }
-        if self.arrived.is_empty() {
-            match self.receive(limit) {
-                Ok(posted) => self.arrived.push_back(posted),
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => self.stopping = true,
-            }
+        let now = self.looked.take().unwrap_or_else(|| self.collect(limit));
+        let Overdue { first, admits_messages, admits_requests, .. } = Overdue::of(process, self.clock.overdue(now));
+        if admits_messages {
+            batch.splice(..0, self.own.drain(..));
         } else {
-            self.network.iter().for_each(Network::read);
+            self.own.append(batch);
         }
-        // A request that arrives after this look at the clock must wait for the next one: a lease may have ended by then.
-        let room = self.batch_limit.saturating_sub(self.arrived.len());
-        self.arrived.extend(self.inbox.0.try_iter().take(room));
-        let now = Instant::now();
-        if let Some(timer) = self.clock.pop_due(now) {
+        if let Some(timer) = first {
+            self.clock.apply(TimerOp::Cancel(timer), now);
             batch.insert(0, Event::Timeout(timer));
         }
-        let more = self.clock.next_deadline().is_some_and(|deadline| deadline <= now);
         let mut waiting = VecDeque::new();
-        while !self.stopping && batch.len() < self.batch_limit {
+        while admits_messages && !self.stopping && batch.len() < self.batch_limit {
             match self.arrived.pop_front() {
-                Some(posted) if more && !matches!(posted.input, Input::Messages { .. } | Input::Closed { .. }) => {
+                Some(posted)
+                    if !admits_requests && !matches!(posted.input, Input::Messages { .. } | Input::Closed { .. }) =>
+                {
                     waiting.push_back(posted);
                 }
                 Some(Posted { input, place }) => {
@@ -151,8 +162,25 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         }
         waiting.append(&mut self.arrived);
         self.arrived = waiting;
+        self.looked = Some(now).filter(|_| !admits_requests);
         let Self { pending, answers, .. } = self;
         pending.sweep(|token| answers.forget(token));
+    }
+
+    /// Takes inputs from the inbox, and then returns the time. Waits for the first one, but not longer than `limit`.
+    fn collect(&mut self, limit: Option<Duration>) -> Instant {
+        if self.arrived.is_empty() {
+            match self.receive(limit) {
+                Ok(posted) => self.arrived.push_back(posted),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => self.stopping = true,
+            }
+        } else {
+            self.network.iter().for_each(Network::read);
+        }
+        let room = self.batch_limit.saturating_sub(self.arrived.len());
+        self.arrived.extend(self.inbox.0.try_iter().take(room));
+        Instant::now()
     }
 
     /// Waits for the next input, but not longer than `limit`.

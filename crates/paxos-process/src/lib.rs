@@ -40,7 +40,7 @@
 //! 4. **Timers are names.** The driver decides how long each timer runs. For some timers it selects a random length.
 //!    `Timeouts` of `paxos-messages` has good lengths for the timers of this workspace.
 //!    The state contains no time and no random numbers, so it is `Clone + Eq + Hash`, and a model checker can enumerate
-//!    it.
+//!    it. If several timers are overdue, for example after a slow sync, inputs must wait for them: see [`Overdue`].
 //! 5. **The driver makes batches.** It can run many steps with one `Effects`, sync once, and then send all votes. With
 //!    [`step_all`](Process::step_all), a process can also join the messages of these steps.
 //! 6. **A storage error never reaches a process.** When a sync fails, the driver ends the process.
@@ -106,6 +106,7 @@ extern crate alloc;
 mod backlog;
 mod effects;
 mod node;
+mod overdue;
 mod past;
 mod silence;
 mod turn;
@@ -116,6 +117,7 @@ use core::{fmt::Debug, hash::Hash, iter::Empty, time::Duration};
 pub use backlog::{Backlog, BulkId, Waiting};
 pub use effects::{Effects, Outgoing, TimerOp};
 pub use node::{NodeId, NodeIdOutOfRange, NodeSet, NodeSetIter};
+pub use overdue::Overdue;
 pub use past::{MissingPast, Past};
 pub use silence::{Awaited, Silence};
 pub use turn::{Environment, turn};
@@ -207,7 +209,8 @@ pub trait Process {
     }
 
     /// The messages for which `timer` waits now, such as those of the leader. A driver may then make the timer shorter or longer:
-    /// see [`Silence`]. So return `None` for a timer on whose length safety depends. By default, no timer waits for messages.
+    /// see [`Silence`], and messages may pass it: see [`Overdue`].
+    /// So return `None` for a timer on whose length safety depends. By default, no timer waits for messages.
     fn awaited(&self, timer: Self::Timer) -> Option<Awaited> {
         let _ = timer;
         None

@@ -8,10 +8,14 @@ use std::{cell::RefCell, time::Duration};
 
 use super::*;
 use crate::{Clock, Matching, Postbox, mailbox};
-use paxos_process::{EffectsOf, NodeSet};
+use paxos_process::{Awaited, EffectsOf, NodeSet};
 
 const ME: NodeId = NodeId(1);
 const PEER: NodeSet = NodeSet::only(NodeId(2));
+/// The only timer that waits for messages.
+const AWAITS: u8 = 9;
+/// The timers from this one on set themselves again, up to a limit.
+const AGAIN: u8 = 20;
 
 /// An instruction for the scripted process.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
@@ -45,6 +49,9 @@ impl Process for Scripted {
             Event::Timeout(timer) => {
                 self.events.push(format!("timeout {timer}"));
                 out.cancel_timer(timer + 1);
+                if AGAIN <= timer && self.events.len() < 20 {
+                    out.set_timer(timer);
+                }
             }
             Event::Request(instructions) => instructions.into_iter().for_each(|instruction| match instruction {
                 Do::Send(to, message) => out.send(to, message),
@@ -63,6 +70,10 @@ impl Process for Scripted {
 
     fn checkpoint(&self) -> Vec<u8> {
         vec![99]
+    }
+
+    fn awaited(&self, timer: u8) -> Option<Awaited> {
+        (timer == AWAITS).then_some(Awaited::Others)
     }
 
     /// 134 joins 3 and 4.
@@ -290,6 +301,48 @@ fn a_timer_fires_once_unless_it_is_cancelled() {
 fn requests_wait_for_all_timers_that_are_due() {
     let run = WORKS.run(2, &[&[Do::SetTimer(1), Do::SetTimer(3)], &[], &[Do::CancelTimer(3)]]);
     assert_eq!(run.events, ["start", "timeout 1", "timeout 3"], "the last request comes too late to cancel the timer");
+}
+
+/// A message can ask for a read too. The first request sets three timers, and sends message 7 to the process itself.
+#[test]
+fn messages_wait_for_timers_that_are_due_unless_these_wait_for_messages() {
+    for (timers, expected) in [
+        ([1, 3, AWAITS], ["start", "timeout 1", "timeout 3", "7 from n1", "8 from n2", "timeout 9"]),
+        ([1, 3, 5], ["start", "timeout 1", "timeout 3", "timeout 5", "7 from n1", "8 from n2"]),
+    ] {
+        let (postbox, inbox) = mailbox(MAILBOX);
+        let first = timers.map(Do::SetTimer).into_iter().chain([Do::Send(NodeSet::only(ME), 7)]);
+        let _answer = postbox.ask(first.collect(), 0).unwrap();
+        let mut local = Local::new(
+            inbox,
+            Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO)),
+            Matching::new(|_, _| true),
+            10,
+        );
+        let (calls, mut process) = (Calls::default(), Scripted::default());
+        let mut disk = TestDisk { calls: &calls, setting: WORKS };
+        drive(ME, &mut process, vec![], &mut disk, &mut &calls, &mut local, &mut Meanwhile(Some(postbox))).unwrap();
+        assert_eq!(process.events, expected);
+    }
+}
+
+/// On a slow machine, a timer is overdue again before the next one has fired. Here each of two timers sets itself again.
+#[test]
+fn new_timers_do_not_keep_waiting_inputs_out() {
+    let run = WORKS.run(1, &[&[Do::SetTimer(AGAIN), Do::SetTimer(AGAIN + 2)], &[Do::Output(1)]]);
+    assert!(run.answers[1].is_some() && run.events.len() < 20, "{:?}", run.events);
+}
+
+/// While the process handles its first request, message 8 arrives, and then the request to stop.
+struct Meanwhile(Option<Postbox<Scripted, Matching<Scripted>>>);
+
+impl Observer<Scripted> for Meanwhile {
+    fn stepping(&mut self, event: &EventOf<Scripted>) {
+        if let Some(postbox) = self.0.as_ref().filter(|_| matches!(event, Event::Request(_))) {
+            postbox.messages(NodeId(2), vec![8], 0);
+            postbox.stop();
+        }
+    }
 }
 
 #[test]
