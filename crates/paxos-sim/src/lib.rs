@@ -7,7 +7,8 @@
 //! - [`Random`] uses a seed. The same seed always gives exactly the same run.
 //! - [`Script`] uses a text file that you write. It contains the choices and the expected results, so it can be an
 //!   example, a test or a replay.
-//! - [`timed`] uses a simulated clock. Delays, syncs, timers and faults come from a seed.
+//! - [`timed`] uses a simulated clock. Delays, syncs, timers and faults come from a seed. Its runs can have [`Step`]s
+//!   that are no choices.
 //! - `paxos-check`, a model checker, tries all choices.
 //!
 //! [`conformance`](mod@conformance) checks that a protocol follows the rules of `paxos-process`. It uses runs of the
@@ -72,6 +73,7 @@ mod random;
 mod record;
 mod script;
 mod slot_voters;
+mod step;
 #[cfg(feature = "random")]
 mod trace;
 mod watch;
@@ -87,14 +89,15 @@ pub use choice::{Choice, ChoiceOf};
 pub use diagram::Diagram;
 pub use golden::golden;
 pub use invariants::{History, Invariant};
-pub use minimise::{Smaller, minimise, minimise_within};
+pub use minimise::{Smaller, minimise, minimise_steps, minimise_within};
 #[cfg(feature = "random")]
 pub use paxos_run::Recorder;
 pub use paxos_run::{Disk, Loopback, Scriptable, Setting};
 #[cfg(feature = "random")]
 pub use random::{Random, Tally};
-pub use script::{Command, Header, Links, Replayed, Script, ScriptError, Which, write_path};
+pub use script::{Command, Header, Links, Replayed, Script, ScriptError, Which, write_path, write_steps};
 pub use slot_voters::SlotVoters;
+pub use step::{Step, StepOf};
 #[cfg(feature = "random")]
 pub use trace::Trace;
 pub use watch::{Happening, Packet, Watch};

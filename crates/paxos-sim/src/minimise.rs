@@ -22,7 +22,10 @@ use std::{
 use paxos_messages::Observed;
 use paxos_process::NodeId;
 
-use crate::{Choice, ChoiceOf, Invariant, Packet, World};
+use crate::{
+    Choice, ChoiceOf, Invariant, Packet, Step, StepOf, World,
+    step::{choices_of, steps_of},
+};
 
 /// The result of [`minimise_within`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,9 +47,9 @@ pub fn minimise<P: Observed + Clone + Hash>(
     path: &[ChoiceOf<P>],
 ) -> Vec<ChoiceOf<P>> {
     let mut go_on = |_| true;
-    let mut search = Search::new(initial, invariant, path, u64::MAX, &mut go_on);
+    let mut search = Search::new(initial, invariant, &steps_of(path), u64::MAX, &mut go_on);
     search.leave_out_all(Match::Same);
-    search.path()
+    choices_of(search.path())
 }
 
 /// Returns a shorter run that violates the same `invariant` as `path`. It first removes faults, then nodes, then
@@ -63,6 +66,22 @@ pub fn minimise_within<P: Observed + Clone + Hash>(
     effort: u64,
     go_on: &mut dyn FnMut(usize) -> bool,
 ) -> Smaller<ChoiceOf<P>> {
+    let Smaller { path, is_least } = minimise_steps(initial, invariant, &steps_of(path), effort, go_on);
+    Smaller { path: choices_of(path), is_least }
+}
+
+/// The same as [`minimise_within`], for steps.
+///
+/// # Panics
+///
+/// If `path` is not a run from `initial`, or does not violate `invariant`.
+pub fn minimise_steps<P: Observed + Clone + Hash>(
+    initial: &World<P>,
+    invariant: Invariant,
+    path: &[StepOf<P>],
+    effort: u64,
+    go_on: &mut dyn FnMut(usize) -> bool,
+) -> Smaller<StepOf<P>> {
     let mut search = Search::new(initial, invariant, path, effort, go_on);
     loop {
         let before = search.named.len();
@@ -90,14 +109,14 @@ impl<'a, P: Observed + Clone + Hash> Search<'a, P> {
     fn new(
         initial: &'a World<P>,
         invariant: Invariant,
-        path: &[ChoiceOf<P>],
+        path: &[StepOf<P>],
         effort: u64,
         go_on: &'a mut dyn FnMut(usize) -> bool,
     ) -> Self {
         let mut world = initial.clone();
-        let name = |choice: &ChoiceOf<P>| {
-            let named = Named::of(choice.clone(), &world);
-            world.apply(choice, &mut ());
+        let name = |step: &StepOf<P>| {
+            let named = Named::of(step.clone(), &world);
+            world.take_step(step, &mut ());
             named
         };
         let named: Vec<_> = path.iter().map(name).collect();
@@ -107,8 +126,8 @@ impl<'a, P: Observed + Clone + Hash> Search<'a, P> {
     }
 
     /// The choices of the shortest run so far.
-    fn path(self) -> Vec<ChoiceOf<P>> {
-        self.named.into_iter().map(|named| named.choice).collect()
+    fn path(self) -> Vec<StepOf<P>> {
+        self.named.into_iter().map(|named| named.step).collect()
     }
 
     /// Removes choices until no more can be removed.
@@ -118,7 +137,7 @@ impl<'a, P: Observed + Clone + Hash> Search<'a, P> {
             self.without_faults(by);
             self.without_nodes(by);
             if by == Match::Alike {
-                self.in_pieces(|choice| matches!(choice, Choice::Request(..)), by);
+                self.in_pieces(|step| matches!(step, Step::Choose(Choice::Request(..)) | Step::Hold(..)), by);
             }
             self.in_pieces(|_| true, by);
             if self.is_over || self.named.len() == before {
@@ -145,18 +164,17 @@ impl<'a, P: Observed + Clone + Hash> Search<'a, P> {
 
     /// Removes each kind of fault completely. If this is not possible, removes as many faults of this kind as possible.
     fn without_faults(&mut self, by: Match) {
-        let kinds: [fn(&ChoiceOf<P>) -> bool; 5] = [
-            |choice| matches!(choice, Choice::Lose(_)),
-            |choice| matches!(choice, Choice::Cut(..) | Choice::Heal(..)),
-            |choice| {
-                matches!(choice, Choice::Crash(_) | Choice::CrashKeeping(..) | Choice::Restart(_) | Choice::Lose(_))
-            },
-            |choice| matches!(choice, Choice::Drop(_)),
-            |choice| matches!(choice, Choice::Duplicate(_)),
+        use Choice::{Crash, CrashKeeping, Cut, Drop, Duplicate, Heal, Lose, Restart};
+        let kinds: [fn(&StepOf<P>) -> bool; 5] = [
+            |step| matches!(step, Step::Choose(Lose(_))),
+            |step| matches!(step, Step::Choose(Cut(..) | Heal(..))),
+            |step| matches!(step, Step::Choose(Crash(_) | CrashKeeping(..) | Restart(_) | Lose(_))),
+            |step| matches!(step, Step::Choose(Drop(_))),
+            |step| matches!(step, Step::Choose(Duplicate(_))),
         ];
         for kind in kinds {
-            let there_are = self.named.iter().any(|named| kind(&named.choice));
-            if there_are && !self.leaves_out(&|_, named| !kind(&named.choice), by) {
+            let there_are = self.named.iter().any(|named| kind(&named.step));
+            if there_are && !self.leaves_out(&|_, named| !kind(&named.step), by) {
                 self.in_pieces(kind, by);
             }
         }
@@ -173,9 +191,9 @@ impl<'a, P: Observed + Clone + Hash> Search<'a, P> {
 
     /// Removes parts of the choices for which `may_go` returns true: first halves, then quarters, and so on, down to
     /// single choices. The last part is tried first, because the fewest other choices depend on it.
-    fn in_pieces(&mut self, may_go: fn(&ChoiceOf<P>) -> bool, by: Match) {
+    fn in_pieces(&mut self, may_go: fn(&StepOf<P>) -> bool, by: Match) {
         let those = |named: &[Named<P>]| -> Vec<usize> {
-            (0..named.len()).filter(|position| may_go(&named[*position].choice)).collect()
+            (0..named.len()).filter(|position| may_go(&named[*position].step)).collect()
         };
         let mut size = those(&self.named).len().div_ceil(2);
         while 0 < size && !self.is_over {
@@ -196,7 +214,7 @@ impl<'a, P: Observed + Clone + Hash> Search<'a, P> {
 /// A choice that can be found again after other choices were removed. In a path, a message is a position in the network,
 /// and another message can be there when an earlier choice is removed. So this contains the message.
 struct Named<P: Observed> {
-    choice: ChoiceOf<P>,
+    step: StepOf<P>,
     packet: Option<Packet<P::Message>>,
 }
 
@@ -214,7 +232,11 @@ enum Match {
 impl<P: Observed> Named<P> {
     /// Whether this choice concerns a node.
     fn concerns(&self, id: NodeId) -> bool {
-        match &self.choice {
+        let choice = match &self.step {
+            Step::Choose(choice) => choice,
+            Step::Hold(node, _) | Step::Copy(node) | Step::Restore(node) => return *node == id,
+        };
+        match choice {
             Choice::Deliver(_) | Choice::Duplicate(_) | Choice::Drop(_) => {
                 self.packet.as_ref().is_some_and(|packet| packet.from == id || packet.to == id)
             }
@@ -231,26 +253,26 @@ impl<P: Observed> Named<P> {
 }
 
 impl<P: Observed + Clone + Hash> Named<P> {
-    /// Stores `choice` with its message. `world` is the world before the choice.
-    fn of(choice: ChoiceOf<P>, world: &World<P>) -> Self {
-        let packet = choice.message().map(|index| world.network()[index].clone());
-        Self { choice, packet }
+    /// Stores `step` with its message. `world` is the world before the step.
+    fn of(step: StepOf<P>, world: &World<P>) -> Self {
+        let index = if let Step::Choose(choice) = &step { choice.message() } else { None };
+        Self { step, packet: index.map(|index| world.network()[index].clone()) }
     }
 
-    /// The same choice in `world`, if it is possible there.
-    fn found(&self, world: &World<P>, by: Match) -> Option<ChoiceOf<P>> {
+    /// The same step in `world`, if it is possible there.
+    fn found(&self, world: &World<P>, by: Match) -> Option<StepOf<P>> {
         let position = || position(world.network(), self.packet.as_ref()?, by);
-        let choice = match &self.choice {
-            Choice::Deliver(_) => Choice::Deliver(position()?),
-            Choice::Duplicate(_) => Choice::Duplicate(position()?),
-            Choice::Drop(_) => Choice::Drop(position()?),
-            Choice::CrashKeeping(id, kept) => match world.unsynced(*id).min(*kept) {
-                0 => Choice::Crash(*id),
-                kept => Choice::CrashKeeping(*id, kept),
+        let step = match &self.step {
+            Step::Choose(Choice::Deliver(_)) => Step::Choose(Choice::Deliver(position()?)),
+            Step::Choose(Choice::Duplicate(_)) => Step::Choose(Choice::Duplicate(position()?)),
+            Step::Choose(Choice::Drop(_)) => Step::Choose(Choice::Drop(position()?)),
+            Step::Choose(Choice::CrashKeeping(id, kept)) => match world.unsynced(*id).min(*kept) {
+                0 => Step::Choose(Choice::Crash(*id)),
+                kept => Step::Choose(Choice::CrashKeeping(*id, kept)),
             },
             other => other.clone(),
         };
-        world.obstacle(&choice).is_none().then_some(choice)
+        world.obstacle_of_step(&step).is_none().then_some(step)
     }
 }
 
@@ -279,9 +301,9 @@ fn replay<'a, P: Observed + Clone + Hash + 'a>(
 ) -> (Vec<Named<P>>, bool) {
     let (mut world, mut made) = (initial.clone(), Vec::new());
     for named in named {
-        let Some(choice) = named.found(&world, by) else { continue };
-        made.push(Named::of(choice.clone(), &world));
-        let applied = catch_unwind(AssertUnwindSafe(|| world.apply(&choice, &mut ())));
+        let Some(step) = named.found(&world, by) else { continue };
+        made.push(Named::of(step.clone(), &world));
+        let applied = catch_unwind(AssertUnwindSafe(|| world.take_step(&step, &mut ())));
         if applied.is_err() {
             break;
         }

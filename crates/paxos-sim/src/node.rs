@@ -1,6 +1,9 @@
 //! One node of the world: a process, its disk, and the records and messages that wait for a sync.
 
-use std::hash::{Hash, Hasher};
+use std::{
+    hash::{Hash, Hasher},
+    sync::Arc,
+};
 
 use paxos_messages::{Fact, Observed};
 use paxos_process::{NodeId, NodeSet, Outgoing, Process};
@@ -25,6 +28,10 @@ pub(crate) struct Node<P: Observed> {
     pub(crate) timers: Vec<P::Timer>,
     /// The nodes from which the link to this one is cut.
     pub(crate) cut_from: NodeSet,
+    /// The requests that wait for the next event: see [`Step::Hold`](crate::Step::Hold).
+    pub(crate) requests: Vec<P::Request>,
+    /// The last copy of `disk`.
+    pub(crate) copy: Option<Arc<P>>,
     /// How far the log was delivered to the application.
     pub(crate) delivered: Delivered,
     /// The fingerprint of all fields above except `delivered`.
@@ -46,6 +53,10 @@ impl<P: Observed + Hash> Hash for Node<P> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.id, self.up, self.cut_from, &self.process, &self.disk, &self.unsynced, &self.held, &self.timers)
             .hash(state);
+        // A search has neither, so its fingerprints do not depend on them.
+        if !self.requests.is_empty() || self.copy.is_some() {
+            (&self.requests, &self.copy).hash(state);
+        }
     }
 }
 
@@ -54,8 +65,8 @@ impl<P: Observed + Clone> Node<P> {
         let disk = process.clone();
         let (unsynced, held, timers) = (Vec::new(), Vec::new(), Vec::new());
         let (delivered, fingerprint) = (Delivered::NOTHING, CachedFingerprint::default());
-        let cut_from = NodeSet::EMPTY;
-        Self { id, up: true, cut_from, process, disk, unsynced, held, timers, delivered, fingerprint }
+        let (cut_from, requests, copy) = (NodeSet::EMPTY, Vec::new(), None);
+        Self { id, up: true, cut_from, process, disk, unsynced, held, timers, requests, copy, delivered, fingerprint }
     }
 
     /// Syncs the disk. Returns the messages that may leave now.
@@ -83,6 +94,7 @@ impl<P: Observed + Clone> Node<P> {
         for record in self.unsynced.drain(..kept) {
             self.disk.replay(record);
         }
+        self.requests.clear();
         self.crash();
     }
 

@@ -33,6 +33,7 @@
 //! These are the commands:
 //!
 //! - `request n1 …`: the application of n1 sends a request
+//! - `hold n1 …`: the same, but n1 handles the request together with its next event, so it can join their messages
 //! - `deliver`, `duplicate` or `drop` with a message: its sender, its receiver and the beginning of its text, such as
 //!   `n1 n2 Prepare b1.1`, or its number
 //! - `deliver` alone: every message that is in flight now, once
@@ -41,17 +42,20 @@
 //! - `crash n1`, or `crash n1 keeping 2` if the first two of its unsynced records are on disk
 //! - `restart n1`
 //! - `lose n1`: n1 loses its disk while it is down
+//! - `copy n1`, and later `restore n1` while n1 is down: n1 gets an old copy of its disk, and does not notice this
 //! - `cut n1 n2` for the link from n1 to n2 in this direction, or `cut n1` for all its links in both directions
 //! - `heal` with the same nodes as `cut`, or `heal` alone for all links
 //! - `stabilize`: sync and deliver until nothing more happens
 
 mod parse;
 mod replay;
+mod write;
 
 use paxos_process::NodeId;
 use paxos_text::LineError;
 
-pub use replay::{Replayed, write_path};
+pub use replay::Replayed;
+pub use write::{write_path, write_steps};
 
 use crate::Invariant;
 
@@ -84,7 +88,16 @@ impl Script {
 pub(crate) struct Line {
     pub(crate) number: usize,
     pub(crate) text: String,
-    pub(crate) command: Option<Command>,
+    pub(crate) command: Option<Order>,
+}
+
+/// A [`Command`], or the command for a [`Step`](crate::Step) that is no choice.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Order {
+    Command(Command),
+    Hold(NodeId, String),
+    Copy(NodeId),
+    Restore(NodeId),
 }
 
 /// One command of a script. Its text is not yet converted to the types of a protocol.

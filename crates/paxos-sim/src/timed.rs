@@ -15,13 +15,16 @@
 //! 2. All faults end. The cluster must then make progress within [`Limits::healing`] of virtual time. Earlier faults
 //!    may delay it, but must not stop it.
 //!
-//! A node works in batches, like a real node: it handles no event while votes wait for a sync. [`Random`](crate::Random)
-//! and the model checker also try the events that come during a sync.
+//! A node works in batches, like a real node: it handles no event while votes wait for a sync, and its inputs wait for
+//! [overdue timers](paxos_process::Overdue). [`Random`](crate::Random) and the model checker also try the events that come
+//! during a sync.
 //!
 //! The simulation does not cause faults that no protocol can survive. It never damages more disks than the other nodes
 //! can replace. If a store refuses to open, its node stays down, or it restarts and knows that it has lost its data.
 
 mod agenda;
+mod aim;
+mod aiming;
 mod batch;
 mod conditions;
 mod cores;
@@ -32,6 +35,7 @@ mod failing;
 mod links;
 mod machine;
 mod network;
+mod old_copy;
 mod shrink;
 mod store;
 mod strike;
@@ -42,9 +46,10 @@ use paxos_messages::Observed;
 use paxos_process::{NodeId, NodeSet, Process};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{ChoiceOf, Happening, Invariant, Packet, Setting, Watch, World};
+use crate::{ChoiceOf, Happening, Invariant, Packet, Setting, StepOf, Watch, World, step::choices_of};
 
 pub use agenda::Agenda;
+pub use aim::Aim;
 pub use conditions::{Conditions, Costs, DiskFaults, Hardware};
 pub use counts::{Counts, Kind};
 pub use delay::Jitter;
@@ -99,6 +104,16 @@ pub trait System {
         Vec::new()
     }
 
+    /// The faults that aim at rare moments, besides those of the [`Conditions`].
+    fn aims(&self) -> &[Aim] {
+        &[]
+    }
+
+    /// Whether a node handles the requests of a batch with [`Process::step_all`], so that it can join their messages.
+    fn joins(&self) -> bool {
+        false
+    }
+
     /// The rules for storage on disk.
     fn storage(&self) -> Storage {
         Storage::SOUND
@@ -142,6 +157,10 @@ pub struct Limits {
 pub trait Load<P: Observed> {
     /// Appends the requests of this moment to `requests`. Returns the time of the next call.
     fn ask(&mut self, now: Duration, world: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration>;
+
+    /// Appends requests that cannot wait for the next call of [`ask`](Self::ask), because they aim at the moment after an
+    /// event.
+    fn react(&mut self, _requests: &mut Vec<(NodeId, P::Request)>) {}
 
     /// Called after each event of the run.
     fn see(&mut self, now: Duration, happening: &Happening<'_, P>);
@@ -212,7 +231,8 @@ impl fmt::Display for Violation {
 /// A finished run.
 #[derive(Debug)]
 pub struct Run<S: System> {
-    /// The choices.
+    /// The choices. If the system [joins](System::joins) messages or has [aims](System::aims), they may not be enough to repeat
+    /// the run: see [`simulate_steps`].
     pub path: Vec<ChoiceOf<S::Process>>,
     /// The number of choices before the faults ended.
     pub broken: usize,
@@ -263,5 +283,21 @@ pub fn simulate_under<S: System>(
     seed: u64,
     watch: &mut dyn Watch<S::Process>,
 ) -> Run<S> {
-    Engine::new(system, conditions, seed, watch).run()
+    let (run, steps) = Engine::new(system, conditions, seed, watch).run();
+    Run { path: choices_of(steps), ..run }
+}
+
+/// The same as [`simulate_under`], but also returns the steps with which a [`World`] repeats the run.
+///
+/// # Panics
+///
+/// As for [`simulate_under`].
+pub fn simulate_steps<S: System>(
+    system: &S,
+    conditions: Conditions,
+    seed: u64,
+    watch: &mut dyn Watch<S::Process>,
+) -> (Run<S>, Vec<StepOf<S::Process>>) {
+    let (run, steps) = Engine::new(system, conditions, seed, watch).run();
+    (Run { path: choices_of(steps.clone()), ..run }, steps)
 }

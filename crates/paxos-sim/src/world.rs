@@ -3,6 +3,7 @@
 mod carry_out;
 mod commuting;
 mod links;
+mod steps;
 
 use std::{
     hash::{Hash, Hasher},
@@ -187,13 +188,7 @@ impl<P: Observed + Clone + Hash> World<P> {
                 self.step(position, Event::Timeout(*timer), watch);
             }
             Choice::Request(id, request) => {
-                watch.see(Happening::Asked(*id, request));
-                if let Some(value) = P::wanted(request) {
-                    self.record().want(value);
-                }
-                if let Some(read) = P::read(request) {
-                    self.record().read(*id, read);
-                }
+                self.note_request(*id, request, watch);
                 self.step(self.known(*id), Event::Request(request.clone()), watch);
             }
             Choice::Sync(id) => self.sync(self.known(*id), watch),
@@ -203,6 +198,16 @@ impl<P: Observed + Clone + Hash> World<P> {
             Choice::Lose(id) => self.lose(self.known(*id), watch),
             Choice::Cut(from, to) => self.cut(*from, *to, watch),
             Choice::Heal(from, to) => self.heal(*from, *to, watch),
+        }
+    }
+
+    fn note_request(&mut self, id: NodeId, request: &P::Request, watch: &mut (impl Watch<P> + ?Sized)) {
+        watch.see(Happening::Asked(id, request));
+        if let Some(value) = P::wanted(request) {
+            self.record().want(value);
+        }
+        if let Some(read) = P::read(request) {
+            self.record().read(id, read);
         }
     }
 

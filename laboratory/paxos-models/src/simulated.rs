@@ -36,10 +36,10 @@ use rand_chacha::ChaCha8Rng;
 
 pub use basic::{Basic, BasicLoad, basic, fast};
 pub use cas::{Cas, CasLoad, cas};
-pub use cluster::{Clocked, Cluster};
+pub use cluster::{Clocked, Cluster, Mix};
 #[cfg(feature = "coordination")]
-pub use coordination::{CoordinationLoad, Coordinator, coordination};
-pub use custom::{CustomLoad, Example, custom, custom_with_part};
+pub use coordination::{CoordinationLoad, Coordinator, coordination, coordination_of};
+pub use custom::{CustomLoad, Example, custom, custom_of, custom_with_part};
 pub use graph::{GraphLoad, graph, graph_bounds};
 pub use kv::{Kv, KvLoad, STORE, Tally, kv, service};
 pub use multi::{Multi, MultiLoad, OPTIONS, multi};

@@ -1,4 +1,5 @@
-//! Simulates the coordination service with all faults, always with the same seeds. Its mutants are in `paxos-mutants`.
+//! Simulates the coordination service with all faults, always with the same seeds. Its mutants are in `paxos-mutants`, and
+//! `paxos-sweep` runs it with all features.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -18,11 +19,6 @@ conformance!(
     the_same_seed_is_the_same_run,
     every_step_is_deterministic
 );
-
-#[test]
-fn every_run_holds_and_recovers() {
-    conformance::every_run_holds_and_recovers(&coordination(3, |member: Member| member), seeds(32));
-}
 
 #[test]
 fn watches_and_leases_outlast_changes_of_members() {

@@ -10,12 +10,12 @@ use paxos_messages::{
     Observed, Timed as _, Timeouts,
     multi::{Request, Timer},
 };
-use paxos_models::simulated::Schedule;
+use paxos_models::simulated::{Mix, Schedule, multi};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_sim::{
     Invariant,
-    timed::{Conditions, Violation, simulate_under},
+    timed::{Conditions, Kind, Violation, simulate_under},
 };
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -72,4 +72,20 @@ fn a_lease_is_limited_by_the_timeouts_of_the_followers() {
     let raft = |id, quorums| paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default()).leased(true);
     assert_eq!([stale(multi, true), stale(raft, true)], [0, 0]);
     assert_eq!([stale(multi, false), stale(raft, false)], [40, 40], "the schedule must show the mistake");
+}
+
+/// A node that has lost its disk needs the promise of n3, which waits for 800 ms. The others must not elect a new leader meanwhile.
+#[test]
+fn a_lost_disk_is_recovered_although_one_node_waits_longer() {
+    let replica = |id, quorums, options| paxos_multi::Replica::<String>::new(id, quorums, options).leased(true);
+    let system =
+        multi(5, replica).mixed(Mix { elections: [(NodeId(3), ms(800)..=ms(1_600))].into(), ..Mix::default() });
+    let recovers = |seed| {
+        let conditions = Conditions { strikes: vec![(Kind::Replaced, 1_000_000_000)], ..Conditions::calm(5) };
+        let run = simulate_under(&system, conditions, seed, &mut ());
+        assert_eq!(run.violation, None, "seed {seed}");
+        assert!(NodeSet::first(5).iter().all(|id| !run.world.process(id).acceptor().is_recovering()), "seed {seed}");
+        run.counts.of(Kind::Replaced)
+    };
+    assert!(0 < (0..8).map(recovers).sum::<u64>());
 }

@@ -57,6 +57,12 @@ impl<V: Value> Voters<V> {
         }
     }
 
+    /// The number of chosen changes of the voters.
+    #[cfg(feature = "random")]
+    pub(crate) const fn switches(&self) -> usize {
+        self.switches.len()
+    }
+
     /// The voters of `slot`, if a chosen change has named them.
     pub(crate) fn of(&self, slot: Slot) -> Option<Quorums> {
         self.switches.iter().rfind(|(switch, ..)| *switch <= slot).map(|(.., quorums)| *quorums)

@@ -5,7 +5,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 use paxos_text::without_comment;
 
-use super::{Command, Header, Line, Links, Script, ScriptError, Which};
+use super::{Command, Header, Line, Links, Order, Script, ScriptError, Which};
 use crate::{Disk, Loopback};
 
 /// The maximum size of a script in bytes. A script that people write, or a run of some seconds, is always smaller.
@@ -30,7 +30,8 @@ impl Script {
             }
             // A value may contain ` # `. So in a command that can have a value, a comment begins only after two spaces
             // or a tab.
-            let has_value = ["request", "deliver", "duplicate", "drop"].iter().any(|name| line.starts_with(name));
+            let has_value =
+                ["request", "hold", "deliver", "duplicate", "drop"].iter().any(|name| line.starts_with(name));
             let typed =
                 if has_value && !line.contains("  #") && !line.contains("\t#") { line } else { without_comment(line) };
             let words = typed.split_whitespace().map(|word| word.trim_end_matches(',')).filter(|word| !word.is_empty());
@@ -44,7 +45,7 @@ impl Script {
                     }
                     None
                 }
-                words => Some(command(words, typed).map_err(at)?),
+                words => Some(order(words, typed).map_err(at)?),
             };
             lines.push(Line { number, text: line.to_owned(), command });
         }
@@ -132,6 +133,15 @@ impl Head {
     }
 }
 
+fn order(words: &[&str], line: &str) -> Result<Order, String> {
+    Ok(match words {
+        ["hold", id, _, ..] => Order::Hold(node(id)?, rest(line, 2).to_owned()),
+        ["copy", id] => Order::Copy(node(id)?),
+        ["restore", id] => Order::Restore(node(id)?),
+        _ => Order::Command(command(words, line)?),
+    })
+}
+
 fn command(words: &[&str], line: &str) -> Result<Command, String> {
     Ok(match words {
         ["deliver"] => Command::Deliver(Which::All),
@@ -153,8 +163,8 @@ fn command(words: &[&str], line: &str) -> Result<Command, String> {
         _ => {
             return Err(format!(
                 "invalid command `{}`: expected request n1 …, deliver [n1 n2 MESSAGE | NUMBER], duplicate …, drop …, \
-                 sync [n1], fire n1 TIMER, crash n1 [keeping 3], restart n1, lose n1, cut n1 [n2], heal [n1 [n2]] or \
-                 stabilize",
+                 sync [n1], fire n1 TIMER, crash n1 [keeping 3], restart n1, lose n1, cut n1 [n2], heal [n1 [n2]], \
+                 stabilize, hold n1 …, copy n1 or restore n1",
                 words.join(" ")
             ));
         }

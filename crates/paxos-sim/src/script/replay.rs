@@ -1,12 +1,11 @@
-//! Replays scripts, and writes a script for a run that was chosen in another way.
+//! Replays scripts.
 
 use std::fmt::Write as _;
 
 use paxos_process::NodeId;
-use paxos_quorums::Rule;
 
-use super::{Command, Header, Line, Links, Script, ScriptError, Which};
-use crate::{Choice, ChoiceOf, Disk, Happening, Invariant, Loopback, Scriptable, Watch, World};
+use super::{Command, Header, Line, Links, Order, Script, ScriptError, Which};
+use crate::{Choice, ChoiceOf, Happening, Invariant, Scriptable, Step, Watch, World};
 
 /// The result of replaying a script.
 #[derive(Clone, Debug)]
@@ -49,7 +48,7 @@ impl Script {
             });
         }
         let number = self.lines.last().map_or(1, |line| line.number + 1);
-        lines.push(Line { number, text: "stabilize".to_owned(), command: Some(Command::Stabilize) });
+        lines.push(Line { number, text: "stabilize".to_owned(), command: Some(Order::Command(Command::Stabilize)) });
         Self { header, lines }
     }
 
@@ -79,7 +78,10 @@ impl Script {
         for Line { number, text: source, command } in &self.lines {
             _ = writeln!(text, "{source}");
             let Some(command) = command else { continue };
-            let mut lines = EventLines::<P>::new(matches!(command, Command::Deliver(Which::All) | Command::Stabilize));
+            let mut lines = EventLines::<P>::new(matches!(
+                command,
+                Order::Command(Command::Deliver(Which::All) | Command::Stabilize)
+            ));
             let mut both = |happening: Happening<'_, P>| {
                 lines.see(&happening);
                 watch.see(happening);
@@ -115,8 +117,26 @@ impl Script {
     }
 }
 
-/// Carries out a command, and calls `after` after each of its choices.
+/// Carries out a command, and calls `after` after each of its steps.
 fn carry_out<P: Scriptable>(
+    order: &Order,
+    world: &mut World<P>,
+    watch: &mut dyn Watch<P>,
+    after: &mut dyn FnMut(&mut World<P>),
+) -> Result<(), String> {
+    let step = match order {
+        Order::Command(command) => return choose(command, world, watch, after),
+        Order::Hold(id, words) => Step::Hold(*id, words.parse().map_err(|error| format!("{error}"))?),
+        Order::Copy(id) => Step::Copy(*id),
+        Order::Restore(id) => Step::Restore(*id),
+    };
+    world.obstacle_of_step(&step).map_or(Ok(()), Err)?;
+    world.take_step(&step, watch);
+    Ok(())
+}
+
+/// The same for a command that consists of choices.
+fn choose<P: Scriptable>(
     command: &Command,
     world: &mut World<P>,
     watch: &mut dyn Watch<P>,
@@ -191,7 +211,7 @@ fn apply_to_links<P: Scriptable>(
 
 /// The position of the message that `which` refers to. A message with exactly this text is preferred to one that only
 /// begins with it.
-fn find<P: Scriptable>(which: &Which, world: &World<P>) -> Result<usize, String> {
+pub(super) fn find<P: Scriptable>(which: &Which, world: &World<P>) -> Result<usize, String> {
     match which {
         Which::All => Err("this command needs one message".to_owned()),
         Which::Number(index) => Ok(*index),
@@ -288,81 +308,4 @@ impl<P: Scriptable> EventLines<P> {
         self.close();
         self.text
     }
-}
-
-/// Writes a script for `path`, a run from a new world that `header` describes. Messages are written as text, so the
-/// script still works if the order of the network changes. A number is used only if the text would select another
-/// message.
-///
-/// # Panics
-///
-/// If `path` is not a run of that world.
-pub fn write_path<P: Scriptable>(header: &Header, about: &str, mut world: World<P>, path: &[ChoiceOf<P>]) -> String {
-    let mut text = String::new();
-    for line in about.lines() {
-        _ = writeln!(text, "{}", format!("# {line}").trim_end());
-    }
-    text += &head(header);
-    for choice in path {
-        let message = |index: &usize| {
-            let packet = &world.network()[*index];
-            let text = format!("{} {} {}", packet.from, packet.to, packet.message);
-            // Two messages can have the same text, but differ in a part that is not shown. The text then refers to the
-            // first of them. A value can also contain text that does not fit into one line.
-            match read_message(&text).and_then(|which| find(&which, &world).ok()) {
-                Some(found) if world.network()[found] == *packet => text,
-                _ => index.to_string(),
-            }
-        };
-        let line = match choice {
-            Choice::Deliver(index) => format!("deliver {}", message(index)),
-            Choice::Duplicate(index) => format!("duplicate {}", message(index)),
-            Choice::Drop(index) => format!("drop {}", message(index)),
-            Choice::Fire(id, timer) => format!("fire {id} {timer}"),
-            Choice::Request(id, request) => format!("request {id} {request}"),
-            Choice::Sync(id) => format!("sync {id}"),
-            Choice::Crash(id) | Choice::CrashKeeping(id, 0) => format!("crash {id}"),
-            Choice::CrashKeeping(id, kept) => format!("crash {id} keeping {kept}"),
-            Choice::Restart(id) => format!("restart {id}"),
-            Choice::Lose(id) => format!("lose {id}"),
-            Choice::Cut(from, to) => format!("cut {from} {to}"),
-            Choice::Heal(from, to) => format!("heal {from} {to}"),
-        };
-        _ = writeln!(text, "{line}");
-        world.apply(choice, &mut ());
-    }
-    text
-}
-
-/// The message that a script refers to with this text.
-fn read_message(text: &str) -> Option<Which> {
-    let script = Script::parse(&format!("protocol any\nnodes 1\ndeliver {text}")).ok()?;
-    match script.lines.into_iter().nth(2)?.command? {
-        Command::Deliver(which) => Some(which),
-        _ => None,
-    }
-}
-
-fn head(header: &Header) -> String {
-    let mut text = format!("protocol {}\nnodes {}\n", header.protocol, header.quorums.members().len());
-    let rule = header.quorums.rule();
-    if rule != Rule::Majority {
-        _ = writeln!(text, "quorums {rule}");
-    }
-    if header.disk == Disk::AtOnce {
-        text += "disk at-once\n";
-    }
-    if header.loopback == Loopback::AtOnce {
-        text += "loopback at-once\n";
-    }
-    for (name, value) in &header.options {
-        _ = writeln!(text, "option {name} {value}");
-    }
-    if let Some(mutant) = &header.mutant {
-        _ = writeln!(text, "mutant {mutant}");
-    }
-    if let Some(invariant) = header.expect {
-        _ = writeln!(text, "expect {invariant}");
-    }
-    text + "\n"
 }

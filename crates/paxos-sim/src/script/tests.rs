@@ -11,7 +11,11 @@ fn error(text: &str) -> String {
 /// The commands of a script for three nodes.
 fn commands(text: &str) -> Vec<Command> {
     let script = Script::parse(&format!("{HEAD}{text}")).unwrap_or_else(|error| panic!("{text:?}: {error}"));
-    script.lines.into_iter().filter_map(|line| line.command).collect()
+    script
+        .lines
+        .into_iter()
+        .filter_map(|line| if let Order::Command(command) = line.command? { Some(command) } else { None })
+        .collect()
 }
 
 #[test]

@@ -1,24 +1,24 @@
 //! The loop of a node. Like `paxos_node::drive`, a node works in batches:
 //!
-//! 1. It processes everything that has arrived, and sends the messages that do not need a sync.
+//! 1. It processes an overdue timer, and the inputs that [`Overdue`] admits. It sends the messages that do not need a sync.
 //! 2. If votes wait for its records, it syncs them once. Then it sends the votes.
 //! 3. It sets its timers. Events that have arrived in the meantime are the next batch.
 //!
 //! So a node uses its processor, its link and its disk in the same order as a real node.
 
-use std::time::Duration;
+use std::{collections::VecDeque, time::Duration};
 
-use paxos_process::{Awaited, NodeId, Process, QUIET, Silence};
+use paxos_process::{Awaited, NodeId, Overdue, Process, QUIET, Silence};
 use rand::{Rng, RngExt};
 
 use super::{
     Kind, System,
     agenda::{Time, nanoseconds},
     engine::Engine,
-    machine::{Due, Job, Work},
+    machine::{Due, Job, Machine, Work},
     store::encoded,
 };
-use crate::Choice;
+use crate::{Choice, Step};
 
 impl<S: System> Engine<'_, S> {
     /// Gives a node a request with this size in bytes. Returns false if the node is down. Then the request is lost.
@@ -76,12 +76,13 @@ impl<S: System> Engine<'_, S> {
 
     /// Starts the next batch of a node, if the node is idle and has work.
     pub(super) fn go(&mut self, position: usize) {
-        let node = &mut self.nodes[position];
+        let node = &self.nodes[position];
         if node.is_busy || node.inbox.is_empty() || self.now < node.paused_until {
             return;
         }
-        let (mut events, mut bytes) = (0, 0);
-        for job in &node.inbox {
+        let batch = self.admit(position);
+        let (node, mut events, mut bytes) = (&mut self.nodes[position], 0, 0);
+        for job in node.inbox.range(..batch) {
             let size = match job {
                 // It does not come through the network.
                 Job::Deliver(packet, _) if packet.from == packet.to => continue,
@@ -92,12 +93,12 @@ impl<S: System> Engine<'_, S> {
         }
         let slow = if self.now < node.slow.0 { node.slow.1 } else { 0 };
         let steps = events * (self.conditions.costs.step + slow) + bytes * self.hardware.kilobyte / 1_000;
-        let (batch, life, begins) = (node.inbox.len(), node.life, self.cores.begin(self.now));
+        let (life, begins) = (node.life, self.cores.begin(self.now));
         self.leaves = begins + node.slowness.0 * steps;
         node.is_busy = true;
-        for _ in 0..batch {
+        for left in (0..batch).rev() {
             let Some(job) = self.nodes[position].inbox.pop_front() else { return };
-            self.process(position, job);
+            self.process(position, job, 0 < left);
             if self.nodes[position].life != life {
                 return; // it has crashed
             }
@@ -105,13 +106,56 @@ impl<S: System> Engine<'_, S> {
         self.finish_steps(position, begins, false);
     }
 
-    fn process(&mut self, position: usize, job: Job<S::Process>) {
+    /// Moves the events of the next batch to the front of the inbox, and returns their number.
+    fn admit(&mut self, position: usize) -> usize {
+        let Machine { id, inbox, collected, .. } = &self.nodes[position];
+        let fired = inbox.iter().take_while(|job| matches!(job, Job::Fire(..))).count();
+        let (timers, inputs) = collected.unwrap_or((fired, inbox.len() - fired));
+        let is_set = |job: &Job<S::Process>| match job {
+            Job::Fire(timer, set) => Some(*timer).filter(|timer| self.is_set(position, *timer, *set)),
+            _ => None,
+        };
+        let overdue = Overdue::of(self.world.process(*id), inbox.range(..timers).filter_map(is_set));
+        let Machine { inbox, collected, .. } = &mut self.nodes[position];
+        if collected.take().is_none() && overdue.admits_requests {
+            return inbox.len();
+        }
+        let (mut batch, mut waiting, mut left) = (VecDeque::new(), VecDeque::new(), (timers, inputs));
+        for (nth, job) in inbox.drain(..).enumerate() {
+            let (is_admitted, left) = match &job {
+                Job::Fire(timer, _) => (nth < timers && Some(*timer) == overdue.first, &mut left.0),
+                Job::Deliver(..) | Job::Closed(_) => (nth < fired + inputs && overdue.admits_messages, &mut left.1),
+                Job::Request(..) => (nth < fired + inputs && overdue.admits_requests, &mut left.1),
+            };
+            *left -= usize::from(is_admitted);
+            if is_admitted { &mut batch } else { &mut waiting }.push_back(job);
+        }
+        let count = batch.len();
+        (*inbox, *collected) = (batch, Some(left).filter(|_| !overdue.admits_requests));
+        inbox.append(&mut waiting);
+        count
+    }
+
+    /// Whether a request can wait for the next event in the inbox, because this event will be a step of the process.
+    fn is_step_next(&self, position: usize) -> bool {
+        match self.nodes[position].inbox.front() {
+            Some(Job::Request(..)) => true,
+            Some(Job::Deliver(packet, _)) => self.world.arrives(packet),
+            Some(Job::Fire(..) | Job::Closed(_)) | None => false,
+        }
+    }
+
+    /// `has_more` is whether the batch has further events.
+    fn process(&mut self, position: usize, job: Job<S::Process>, has_more: bool) {
         let id = self.nodes[position].id;
         match job {
             Job::Deliver(packet, bytes) => {
                 let node = &mut self.nodes[position];
                 (node.closed, node.has_heard) = (node.closed.without(packet.from), node.has_heard || packet.from != id);
                 self.deliver(packet, bytes);
+            }
+            Job::Request(request, _) if has_more && self.system.joins() && self.is_step_next(position) => {
+                self.take_step(Step::Hold(id, request));
             }
             Job::Request(request, _) => self.apply(Choice::Request(id, request)),
             Job::Fire(timer, set) if self.is_set(position, timer, set) => self.apply(Choice::Fire(id, timer)),

@@ -3,6 +3,8 @@
 
 use std::{fmt, str::FromStr};
 
+use super::Aim;
+
 macro_rules! kinds {
     ($($kind:ident, $name:literal, $what:literal;)*) => {
         /// A kind of event in a simulation.
@@ -107,6 +109,7 @@ impl FromStr for Kind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Counts {
     counts: [u64; Kind::ALL.len()],
+    aimed: [u64; Aim::ALL.len()],
     /// The number of choices.
     pub choices: u64,
     /// The number of messages that arrived.
@@ -117,7 +120,7 @@ impl Counts {
     /// Creates counters that are all 0.
     #[must_use]
     pub const fn new() -> Self {
-        Self { counts: [0; Kind::ALL.len()], choices: 0, delivered: 0 }
+        Self { counts: [0; Kind::ALL.len()], aimed: [0; Aim::ALL.len()], choices: 0, delivered: 0 }
     }
 
     pub(super) const fn add(&mut self, kind: Kind) {
@@ -130,10 +133,23 @@ impl Counts {
         self.counts[kind as usize]
     }
 
+    pub(super) const fn add_aim(&mut self, aim: Aim) {
+        self.aimed[aim as usize] += 1;
+    }
+
+    /// The number of aimed faults of this kind.
+    #[must_use]
+    pub const fn of_aim(&self, aim: Aim) -> u64 {
+        self.aimed[aim as usize]
+    }
+
     /// Adds the counters of another run.
     pub fn merge(&mut self, other: &Self) {
         for kind in Kind::ALL {
             self.counts[kind as usize] += other.of(kind);
+        }
+        for aim in Aim::ALL {
+            self.aimed[*aim as usize] += other.of_aim(*aim);
         }
         self.choices += other.choices;
         self.delivered += other.delivered;

@@ -21,7 +21,7 @@ use super::{
     machine::{Due, Machine, NewEvents, Work, position},
     store::Store,
 };
-use crate::{Choice, ChoiceOf, Disk, Happening, Invariant, Packet, Watch, World};
+use crate::{Choice, ChoiceOf, Disk, Happening, Invariant, Packet, Step, StepOf, Watch, World};
 
 /// A simulated cluster with a clock. [`simulate`](super::simulate) uses it to run a cluster with random faults. A
 /// benchmark uses it directly: it makes the requests, decides when a fault happens, and how long the run is. Then the
@@ -50,13 +50,15 @@ pub struct Engine<'a, S: System> {
     pub(super) blocked: Vec<Time>,
     /// The applications and clients of the nodes.
     pub load: S::Load,
-    pub(super) path: Vec<ChoiceOf<S::Process>>,
+    pub(super) path: Vec<StepOf<S::Process>>,
     pub(super) counts: Counts,
     pub(super) new: NewEvents<S::Process>,
     /// Whether the protocol has a rule for a lost disk.
     pub(super) has_rule: bool,
     /// The number of damaged or lost disks.
     pub(super) lost_disks: usize,
+    /// A node that has returned behind a partition, and the end of this partition.
+    pub(super) returned: Option<(NodeId, Time)>,
     pub(super) mended: Option<(Time, usize)>,
     pub(super) violation: Option<Violation>,
 }
@@ -86,6 +88,7 @@ impl<'a, S: System> Engine<'a, S> {
             id,
             life: 0,
             inbox: VecDeque::new(),
+            collected: None,
             is_busy: false,
             is_done: false,
             is_syncing: false,
@@ -102,6 +105,8 @@ impl<'a, S: System> Engine<'a, S> {
             failing: None,
             loops: 0,
             refused: false,
+            has_lost_disk: false,
+            witnessed: BTreeMap::new(),
             blank: system.make(id),
             store: (!system.is_measurement()).then(|| Store::new(system.storage())),
             unsynced: 0,
@@ -130,6 +135,7 @@ impl<'a, S: System> Engine<'a, S> {
             new: NewEvents::new(),
             has_rule,
             lost_disks: 0,
+            returned: None,
             mended: None,
             violation: None,
         };
@@ -152,14 +158,15 @@ impl<'a, S: System> Engine<'a, S> {
         (0..self.nodes.len()).for_each(|position| self.go(position));
     }
 
-    /// Runs the cluster with random faults, until it has recovered from them.
-    pub(super) fn run(mut self) -> Run<S> {
+    /// Runs the cluster with random faults, until it has recovered from them. Returns the steps beside a run without
+    /// choices.
+    pub(super) fn run(mut self) -> (Run<S>, Vec<StepOf<S::Process>>) {
         let limits = self.system.limits();
         self.plan_faults(nanoseconds(limits.faults).min(self.conditions.lasting));
         let mut healing = Duration::ZERO;
         while self.violation.is_none() {
             // A panic of a process is also a result of the run. The choice that caused it is the last one.
-            match catch_unwind(AssertUnwindSafe(|| self.next_before(Time::MAX))) {
+            match catch_unwind(AssertUnwindSafe(|| self.next_before(Time::MAX).then(|| self.react()).is_some())) {
                 Ok(true) => {}
                 Ok(false) => break,
                 Err(panic) => self.violation = Some(Violation::Panicked(panic_message(&*panic).to_owned())),
@@ -181,8 +188,12 @@ impl<'a, S: System> Engine<'a, S> {
         }
         self.counts.choices = self.path.len() as u64;
         let Self { path, world, load, counts, violation, now, mended, .. } = self;
-        let broken = mended.map_or(path.len(), |(_, choices)| choices);
-        Run { path, broken, world, load, counts, violation, time: Duration::from_nanos(now), healing }
+        let before = &path[..mended.map_or(path.len(), |(_, steps)| steps)];
+        let broken = before.iter().filter(|step| !matches!(step, Step::Copy(_) | Step::Restore(_))).count();
+        (
+            Run { path: Vec::new(), broken, world, load, counts, violation, time: Duration::from_nanos(now), healing },
+            path,
+        )
     }
 
     /// Plans the first requests, the faults, and the end of all faults.
@@ -196,6 +207,7 @@ impl<'a, S: System> Engine<'a, S> {
             let first = exponential(&mut self.rng, mean);
             self.agenda.enter(first, Due::Strike(kind, mean));
         }
+        self.system.aims().iter().for_each(|aim| self.plan_aim(*aim, 0));
     }
 
     /// The current time, in nanoseconds.
@@ -243,7 +255,8 @@ impl<'a, S: System> Engine<'a, S> {
             | Due::Restart(position, life)
             | Due::Crash(position, life)
                 if !lives(position, life) => {}
-            Due::Strike(..) | Due::Cut(_) | Due::Clog(..) | Due::Crash(..) if self.mended.is_some() => {}
+            Due::Strike(..) | Due::Cut(_) | Due::Clog(..) | Due::Crash(..) | Due::Aim(_) | Due::Return(_)
+                if self.mended.is_some() => {}
             Due::Transmit(from, to) => self.transmit(from, to),
             Due::Deliver(packet, bytes) => self.arrive(packet, bytes),
             Due::Closed(from, to) => self.receive_closed(from, to),
@@ -259,6 +272,8 @@ impl<'a, S: System> Engine<'a, S> {
             Due::Restart(position, _) => self.restart(position),
             Due::Crash(position, _) => self.fail(position),
             Due::Strike(kind, mean) => self.strike(kind, mean),
+            Due::Aim(aim) => self.aim(aim),
+            Due::Return(away) => self.come_back(away),
             Due::Cut(links) => links.into_iter().for_each(|(from, to)| self.apply_if_possible(Choice::Cut(from, to))),
             Due::Heal(links) => links.into_iter().for_each(|(from, to)| self.apply_if_possible(Choice::Heal(from, to))),
             Due::Clog(position, until) => {
@@ -287,6 +302,16 @@ impl<'a, S: System> Engine<'a, S> {
         }
     }
 
+    /// Lets the aimed faults and the load react to an event.
+    fn react(&mut self) {
+        self.watch_returned();
+        let mut requests = Vec::new();
+        self.load.react(&mut requests);
+        for (id, request) in requests {
+            self.request(id, request, 0);
+        }
+    }
+
     pub(super) fn apply_if_possible(&mut self, choice: ChoiceOf<S::Process>) {
         if self.violation.is_none() && self.world.obstacle(&choice).is_none() {
             self.apply(choice);
@@ -294,11 +319,15 @@ impl<'a, S: System> Engine<'a, S> {
     }
 
     pub(super) fn apply(&mut self, choice: ChoiceOf<S::Process>) {
+        self.take_step(Step::Choose(choice));
+    }
+
+    pub(super) fn take_step(&mut self, step: StepOf<S::Process>) {
         if self.violation.is_some() {
             return;
         }
         if !self.system.is_measurement() {
-            self.path.push(choice.clone());
+            self.path.push(step.clone());
         }
         let Self { system, world, watch, load, nodes, counts, new, now, .. } = self;
         let observer: &mut dyn Watch<_> = &mut |happening: Happening<'_, S::Process>| {
@@ -306,7 +335,7 @@ impl<'a, S: System> Engine<'a, S> {
             load.see(Duration::from_nanos(*now), &happening);
             watch.see(happening);
         };
-        world.apply(&choice, observer);
+        world.take_step(&step, observer);
         self.violation = self.world.newly_violated(&self.invariants).map(Violation::Invariant);
         self.send_all();
     }

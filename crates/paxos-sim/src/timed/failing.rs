@@ -40,8 +40,9 @@ impl<S: System> Engine<'_, S> {
         });
         (node.life, node.failing, node.unsynced) = (node.life + 1, None, 0);
         (node.is_busy, node.is_done, node.is_syncing, node.awaits_quiet) = (false, false, false, false);
-        (node.paused_until, node.closed, node.silence) = Default::default();
+        (node.paused_until, node.closed, node.silence, node.collected) = Default::default();
         node.new_timers.clear();
+        node.witnessed.clear();
         let unread = take(&mut node.inbox).into_iter();
         let unread = unread.filter_map(|job| if let Job::Deliver(packet, _) = job { Some(packet) } else { None });
         self.lose_all(unread.collect());
@@ -114,10 +115,23 @@ impl<S: System> Engine<'_, S> {
             }
             self.apply(Choice::Lose(id));
             self.counts.add(Kind::Replaced);
-            let node = &mut self.nodes[position];
-            (node.refused, node.blank) = (false, self.world.process(id).clone());
-            node.store = node.store.take().map(|_| Store::new(self.system.storage()));
+            self.nodes.iter_mut().for_each(|peer| _ = peer.witnessed.remove(&id));
+            (self.nodes[position].refused, self.nodes[position].has_lost_disk) = (false, true);
+            self.replace_store(position);
         }
+        self.check_past(id);
+        self.start(position);
+    }
+
+    /// The world has given a crashed node another disk. Its log begins there.
+    pub(super) fn replace_store(&mut self, position: usize) {
+        let node = &mut self.nodes[position];
+        node.blank = self.world.process(node.id).clone();
+        node.store = node.store.take().map(|_| Store::new(self.system.storage()));
+    }
+
+    pub(super) fn start(&mut self, position: usize) {
+        let id = self.nodes[position].id;
         self.nodes[position].is_busy = true;
         self.links.start(position);
         self.apply_if_possible(Choice::Restart(id));

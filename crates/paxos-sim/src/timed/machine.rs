@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use paxos_codec::encoded_len;
-use paxos_messages::{Fact, Observed};
-use paxos_process::{NodeId, NodeSet, Silence};
+use paxos_messages::{Fact, Observed, Slot};
+use paxos_process::{NodeId, NodeSet, Past, Silence};
 use paxos_wal::Image;
 use serde::Serialize;
 
 use super::{
-    Counts, Kind, System,
+    Aim, Counts, Kind, System,
     agenda::Time,
     store::{Store, encoded},
 };
@@ -43,6 +43,10 @@ pub(super) enum Due<P: Observed> {
     Crash(usize, u32),
     /// A fault of this kind begins. The time is the average time to the next one.
     Strike(Kind, Time),
+    /// An aimed fault begins.
+    Aim(Aim),
+    /// A node that is away may return.
+    Return(Away),
     /// Links are cut, and lose all messages.
     Cut(Vec<(NodeId, NodeId)>),
     Heal(Vec<(NodeId, NodeId)>),
@@ -61,6 +65,8 @@ pub(super) struct Machine<P: Observed> {
     pub(super) life: u32,
     /// The events that have arrived, and that the node has not processed yet.
     pub(super) inbox: VecDeque<Job<P>>,
+    /// While inputs wait for overdue timers: how many of the timers and of the inputs were there at the last look at the clock.
+    pub(super) collected: Option<(usize, usize)>,
     /// Whether it works on a batch.
     pub(super) is_busy: bool,
     /// Whether it has completed the batch during a pause, which still lasts.
@@ -91,6 +97,10 @@ pub(super) struct Machine<P: Observed> {
     pub(super) loops: u32,
     /// Whether its disk is damaged or lost.
     pub(super) refused: bool,
+    /// Whether it has restarted without its data.
+    pub(super) has_lost_disk: bool,
+    /// What it has received from each peer, in a run with old copies.
+    pub(super) witnessed: BTreeMap<NodeId, Witnessed>,
     /// The process before the first record in `store`. A check replays the records on a copy of it.
     pub(super) blank: P,
     /// The bytes on its disk, unless the run is only a [measurement](System::is_measurement).
@@ -100,6 +110,27 @@ pub(super) struct Machine<P: Observed> {
     /// The time at which the first of these records was written.
     pub(super) unsynced_since: Time,
     pub(super) work: Work,
+}
+
+/// A node that is away.
+pub(super) struct Away {
+    pub(super) position: usize,
+    /// The voters when it left.
+    pub(super) voters: NodeSet,
+    /// It returns when the run has this number of changes of the voters, or at the latest at the time `until`.
+    pub(super) changes: usize,
+    pub(super) until: Time,
+}
+
+/// What a node has received from one peer since its own start.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Witnessed {
+    /// What a driver collects.
+    pub(super) past: Past,
+    /// The highest round in which the peer has promised, and the last command that it has begun as its owner. These come
+    /// from the facts of the invariants. So they also show a missing past if a process reports no [`Past`] (mutant X3).
+    pub(super) round: Option<u64>,
+    pub(super) command: Option<Slot>,
 }
 
 /// An event that a node has not processed yet. Messages and requests have a size in bytes.
@@ -133,11 +164,15 @@ pub(super) fn position<P: Observed>(nodes: &[Machine<P>], id: NodeId) -> usize {
 pub(super) struct NewEvents<P: Observed> {
     pub(super) sent: Vec<Packet<P::Message>>,
     pub(super) answers: Vec<(NodeId, P::Output, usize)>,
+    /// The node that has proposed last. In a log with a leader, it probably leads.
+    pub(super) proposer: Option<NodeId>,
+    /// A node that has just opened a ballot.
+    pub(super) opener: Option<NodeId>,
 }
 
 impl<P: Observed<Record: Serialize>> NewEvents<P> {
     pub(super) const fn new() -> Self {
-        Self { sent: Vec::new(), answers: Vec::new() }
+        Self { sent: Vec::new(), answers: Vec::new(), proposer: None, opener: None }
     }
 
     /// Observes a choice while it is made: collects what leaves the node, writes records to the stores, and counts
@@ -187,10 +222,16 @@ impl<P: Observed<Record: Serialize>> NewEvents<P> {
                     store.synced();
                 }
             }
-            Happening::Fact(_, fact) => counts.add(match fact {
-                Fact::Opened { .. } => Kind::Opened,
+            Happening::Fact(id, fact) => counts.add(match fact {
+                Fact::Opened { .. } => {
+                    self.opener = Some(*id);
+                    Kind::Opened
+                }
                 Fact::Promised { .. } => Kind::Promised,
-                Fact::Proposed { .. } => Kind::Proposed,
+                Fact::Proposed { .. } => {
+                    self.proposer = Some(*id);
+                    Kind::Proposed
+                }
                 Fact::Voted { .. } | Fact::VotedAll { .. } => Kind::Voted,
                 Fact::Learned { .. } => Kind::Learned,
                 Fact::Installed { .. } => Kind::Installed,

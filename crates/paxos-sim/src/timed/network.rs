@@ -131,6 +131,7 @@ impl<S: System> Engine<'_, S> {
             return self.arrive(packet, bytes); // its link was cut before the node has processed it
         }
         self.counts.delivered += 1;
+        self.witness(&packet);
         if packet.from != packet.to && self.mended.is_none() && per_mille(&mut self.rng, self.conditions.copies) {
             self.counts.add(Kind::Copied);
             let again = self.now + heavy_tail(&mut self.rng, 10 * MILLISECOND);

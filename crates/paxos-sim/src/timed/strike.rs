@@ -79,6 +79,10 @@ impl<S: System> Engine<'_, S> {
         if !cut.is_empty() {
             self.counts.add(kind);
         }
+        self.cut_until(cut, end);
+    }
+
+    pub(super) fn cut_until(&mut self, cut: Vec<(NodeId, NodeId)>, end: Time) {
         for (from, to) in &cut {
             self.apply_if_possible(Choice::Cut(*from, *to));
         }

@@ -72,8 +72,14 @@ impl<P: Observed + Clone + Hash> World<P> {
         // apart.
         let life = 1_000 * u64::from(self.spent.losses);
         let blank = self.nodes[position].disk.without_memory(life).expect("the protocol has a rule for it");
+        self.replace_disk(position, blank);
+    }
+
+    /// Gives a crashed node another disk. `disk` is the process that its records restore.
+    pub(super) fn replace_disk(&mut self, position: usize, disk: P) {
         let node = self.node(position);
-        (node.process, node.disk) = (blank.clone(), blank);
+        let id = node.id;
+        (node.process, node.disk) = (disk.clone(), disk);
         // Messages from a node to itself never leave the node, so the new process must not receive those of the old
         // one.
         while let Some(index) = self.network.iter().position(|packet| packet.from == id && packet.to == id) {
@@ -136,7 +142,12 @@ impl<'a, P: Observed + Clone + Hash, W: Watch<P> + ?Sized> Driver<'a, P, W> {
     fn run(&mut self, event: Option<EventOf<P>>) {
         let (mut out, mut next) = (Effects::new(), event.or_else(|| self.to_self.pop_front()));
         while let Some(event) = next {
-            self.node().process.step(event, &mut out);
+            let Node { process, requests, .. } = self.node();
+            if requests.is_empty() {
+                process.step(event, &mut out);
+            } else {
+                process.step_all(requests.drain(..).map(Event::Request).chain([event]), &mut out);
+            }
             self.carry_out(&mut out);
             next = self.to_self.pop_front();
         }

@@ -31,7 +31,7 @@ impl<P: Observed + Clone + Hash> World<P> {
         }
     }
 
-    pub(super) fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
+    pub(crate) fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
         self.nodes.iter().any(|node| node.id == to && node.cut_from.contains(from))
     }
 

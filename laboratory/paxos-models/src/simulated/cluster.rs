@@ -1,13 +1,13 @@
 //! A simulated cluster: the processes on its nodes, and the requests that they get.
 
-use std::{hash::Hash, ops::RangeInclusive, time::Duration};
+use std::{collections::BTreeMap, hash::Hash, ops::RangeInclusive, time::Duration};
 
 use paxos_messages::{Observed, Timed, Timeouts};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_sim::{
     Invariant, Setting,
-    timed::{Limits, Load, Storage, System},
+    timed::{Aim, Limits, Load, Storage, System},
 };
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -22,15 +22,39 @@ pub struct Cluster<F, L> {
     pub(super) make: F,
     /// Creates the load for the members, with random numbers from the seed of a run.
     pub(super) load: fn(ChaCha8Rng, NodeSet) -> L,
+    /// Adapts a new load to `mix`.
+    pub(super) adapt: fn(&mut L, &Mix),
+    pub(super) mix: Mix,
     pub(super) limits: Limits,
     pub(super) storage: Storage,
     pub(super) invariants: Vec<Invariant>,
 }
 
+/// What a run has besides its processes and its random faults. By default, it has none of this.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Mix {
+    /// The nodes handle several requests at once, and join their messages.
+    pub joined: bool,
+    /// The election timeouts of the nodes that do not have the default one. None may be shorter than the default.
+    pub elections: BTreeMap<NodeId, RangeInclusive<Duration>>,
+    /// The load asks for no snapshots.
+    pub without_snapshots: bool,
+    /// The faults that aim at rare moments. The load then aims its requests too.
+    pub aims: Vec<Aim>,
+}
+
 impl<F, L> Cluster<F, L> {
     pub(super) fn new(quorums: Quorums, make: F, load: fn(ChaCha8Rng, NodeSet) -> L) -> Self {
         let limits = Limits { faults: Duration::from_secs(4), healing: Duration::from_secs(20), choices: 4_000 };
-        Self { quorums, spare: 0, make, load, limits, storage: Storage::SOUND, invariants: Invariant::ALL.to_vec() }
+        let (mix, storage, invariants) = (Mix::default(), Storage::SOUND, Invariant::ALL.to_vec());
+        Self { quorums, spare: 0, make, load, adapt: |_, _| {}, mix, limits, storage, invariants }
+    }
+
+    /// Adds `mix` to all runs. With aimed faults, a run can have more choices, because these faults wait for their moments.
+    #[must_use]
+    pub fn mixed(self, mix: Mix) -> Self {
+        let choices = self.limits.choices * if mix.aims.is_empty() { 1 } else { 2 };
+        Self { mix, limits: Limits { choices, ..self.limits }, ..self }
     }
 
     /// Changes the rules for storage on disk.
@@ -81,10 +105,29 @@ where
         timer.takes()
     }
 
+    /// A lease is as short as the shortest election timeout of all nodes, as on a real node.
+    fn clock_of(&self, node: NodeId, timer: P::Timer) -> RangeInclusive<Duration> {
+        let mut timeouts = Timeouts::default();
+        if let Some(election) = self.mix.elections.get(&node).filter(|_| !timer.is_lease()) {
+            timeouts.election = election.clone();
+        }
+        timer.length(&timeouts)
+    }
+
+    fn aims(&self) -> &[Aim] {
+        &self.mix.aims
+    }
+
+    fn joins(&self) -> bool {
+        self.mix.joined
+    }
+
     fn load(&self, seed: u64) -> L {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(LOAD);
-        (self.load)(rng, self.setting().quorums.members())
+        let mut load = (self.load)(rng, self.setting().quorums.members());
+        (self.adapt)(&mut load, &self.mix);
+        load
     }
 
     fn invariants(&self) -> Vec<Invariant> {

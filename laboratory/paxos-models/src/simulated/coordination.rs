@@ -25,7 +25,7 @@ use rand::{RngExt, seq::IteratorRandom as _};
 use rand_chacha::ChaCha8Rng;
 
 use self::{record::Record, watcher::Watcher};
-use super::{Cluster, OPTIONS, STORE, operator::Operator, random_node};
+use super::{Cluster, Mix, OPTIONS, STORE, operator::Operator, random_node};
 use crate::changed::{Change, Changed};
 
 /// A [`Member`], or a process around one.
@@ -55,9 +55,18 @@ pub fn coordination<S: Hosted, P>(
     nodes: u8,
     wrap: impl Fn(Member<S>) -> P,
 ) -> Cluster<impl Fn(NodeId, Quorums) -> P, CoordinationLoad> {
+    coordination_of(nodes, move |id, quorums| wrap(Member::new(Replica::new(id, quorums, OPTIONS), STORE, false)))
+}
+
+/// The same as [`coordination`], for members with other settings, such as leases. `make` creates each node.
+///
+/// # Panics
+///
+/// If `nodes` is 0.
+pub fn coordination_of<P, F: Fn(NodeId, Quorums) -> P>(nodes: u8, make: F) -> Cluster<F, CoordinationLoad> {
     let quorums = Quorums::majority(NodeSet::first(nodes)).expect("a cluster has nodes");
-    let make = move |id, quorums| wrap(Member::new(Replica::new(id, quorums, OPTIONS), STORE, false));
     let mut cluster = Cluster::new(quorums, make, CoordinationLoad::new);
+    cluster.adapt = CoordinationLoad::adapt;
     cluster.invariants.retain(|invariant| *invariant != Invariant::Validity); // the nodes make their own commands
     (cluster.limits.faults, cluster.limits.choices) = (Duration::from_secs(8), 12_000); // several times a lease
     cluster
@@ -77,6 +86,7 @@ pub struct CoordinationLoad {
     watchers: [Watcher; 3],
     record: Record,
     operator: Operator,
+    mix: Mix,
     /// When the faults have ended.
     mended: Option<Duration>,
 }
@@ -84,7 +94,14 @@ pub struct CoordinationLoad {
 impl CoordinationLoad {
     fn new(rng: ChaCha8Rng, nodes: NodeSet) -> Self {
         let (waiting, held, watchers, record, operator) = Default::default();
-        Self { rng, nodes, number: 0, waiting, held, watchers, record, operator, mended: None }
+        Self { rng, nodes, number: 0, waiting, held, watchers, record, operator, mix: Mix::default(), mended: None }
+    }
+
+    fn adapt(&mut self, mix: &Mix) {
+        self.mix = mix.clone();
+        if !mix.aims.is_empty() {
+            self.operator.aim(&mut self.rng);
+        }
     }
 
     /// The number of events of each kind. They show what a run has tested.
@@ -164,12 +181,20 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
         } else if self.mended.is_none() {
             let call = self.random_call();
             requests.push(self.send(now, node, call));
+            // While the nodes follow two leaders, one of them was replaced. Only a read in this time can get old data.
+            let leaders: NodeSet =
+                up.iter().filter_map(|id| world.process(id).member().service().replica().leader()).collect();
+            if !self.mix.aims.is_empty() && 1 < leaders.len() {
+                let all = RangeRequest { key: KEYS[0].into(), range_end: END.into(), ..RangeRequest::default() };
+                requests.push(self.send(now, node, Call::Range(all)));
+            }
             if let Some(next) = self.operator.next(self.nodes, &mut self.rng) {
                 let change = paxos_kv::Request::client(0, Ask::Change(Box::new(next)));
                 requests.extend(up.iter().map(|node| (node, change.clone())));
             }
             let other = random_node(self.nodes, &mut self.rng);
             let rare = [paxos_kv::Request::Campaign, paxos_kv::Request::Transfer(other), paxos_kv::Request::Snapshot];
+            let rare = rare.into_iter().take(2 + usize::from(!self.mix.without_snapshots));
             requests.extend(rare.into_iter().nth(self.rng.random_range(0..150)).map(|request| (node, request)));
         }
         next

@@ -42,7 +42,7 @@ use paxos_sim::{Happening, Invariant, World, timed::Load};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use super::{Cluster, OPTIONS, STORE, random_node};
+use super::{Cluster, OPTIONS, STORE, operator::Operator, random_node};
 
 /// A state machine that a simulation can test.
 pub trait Example: StateMachine {
@@ -76,9 +76,21 @@ pub fn custom<M: Example>(nodes: u8) -> Cluster<impl Fn(NodeId, Quorums) -> Node
 pub fn custom_with_part<M: Example, P: NodePart<M>>(
     nodes: u8,
 ) -> Cluster<impl Fn(NodeId, Quorums) -> Node<M, P>, CustomLoad<M>> {
+    custom_of(nodes, |id, quorums| Service::of(Replica::new(id, quorums, OPTIONS), STORE))
+}
+
+/// The same for nodes with other settings, such as leases. `make` creates each node.
+///
+/// # Panics
+///
+/// If `nodes` is 0.
+pub fn custom_of<M: Example, P: NodePart<M>, F>(nodes: u8, make: F) -> Cluster<F, CustomLoad<M>>
+where
+    F: Fn(NodeId, Quorums) -> Node<M, P>,
+{
     let quorums = Quorums::majority(NodeSet::first(nodes)).expect("a cluster has nodes");
-    let make = |id, quorums| Service::of(Replica::new(id, quorums, OPTIONS), STORE);
     let mut cluster = Cluster::new(quorums, make, CustomLoad::new);
+    cluster.adapt = |load, mix| load.makes_snapshots = !mix.without_snapshots;
     cluster.invariants.retain(|invariant| *invariant != Invariant::Validity); // as for the key-value store
     cluster
 }
@@ -98,13 +110,34 @@ pub struct CustomLoad<M> {
     goal: Option<Slot>,
     /// The first node with a wrong state.
     wrong: Option<String>,
+    operator: Operator,
+    makes_snapshots: bool,
     machine: PhantomData<M>,
 }
 
 impl<M: Example> CustomLoad<M> {
     fn new(rng: ChaCha8Rng, members: NodeSet) -> Self {
         let (leads, states, machine) = (NodeSet::EMPTY, BTreeMap::new(), PhantomData);
-        Self { rng, members, leads, session: None, commands: 0, states, goal: None, wrong: None, machine }
+        let (session, goal, wrong, operator) = Default::default();
+        Self {
+            rng,
+            members,
+            leads,
+            session,
+            commands: 0,
+            states,
+            goal,
+            wrong,
+            operator,
+            makes_snapshots: true,
+            machine,
+        }
+    }
+
+    /// The number of changes of the voters that were chosen and settled.
+    #[must_use]
+    pub const fn changes(&self) -> u64 {
+        self.operator.settled
     }
 
     /// The next command, or one of the last commands again.
@@ -147,6 +180,7 @@ impl<M: Example, P: NodePart<M>> Load<Node<M, P>> for CustomLoad<M> {
         for id in self.members.iter().filter(|id| world.is_up(*id)) {
             self.check(id, world.process(id).machine());
         }
+        self.operator.follow(world);
         let command = self.command();
         let ask = |node| (node, Request::client(self.commands, Ask::Execute(command.clone())));
         requests.extend(self.leads.iter().map(ask));
@@ -157,10 +191,14 @@ impl<M: Example, P: NodePart<M>> Load<Node<M, P>> for CustomLoad<M> {
                 .push((random_node(self.members, &mut self.rng), Request::client(self.rng.random::<u64>() / 2, ask)));
         }
         if self.goal.is_none() {
+            if let Some(next) = self.operator.next(self.members, &mut self.rng) {
+                let change = Request::client(1 << 63, Ask::Change(Box::new(next)));
+                requests.extend(self.leads.iter().map(|node| (node, change.clone())));
+            }
             let node = random_node(self.members, &mut self.rng);
             match self.rng.random_range(0..40) {
                 0 => requests.push((node, Request::Campaign)),
-                1 => requests.push((node, Request::Snapshot)),
+                1 if self.makes_snapshots => requests.push((node, Request::Snapshot)),
                 _ => {}
             }
         }
@@ -184,8 +222,13 @@ impl<M: Example, P: NodePart<M>> Load<Node<M, P>> for CustomLoad<M> {
         self.goal = self.states.last_key_value().map(|(applied, _)| Slot(applied.0 + 10));
     }
 
+    fn stopped(&self) -> NodeSet {
+        self.operator.may_stop()
+    }
+
     fn has_recovered(&self, nodes: NodeSet, world: &World<Node<M, P>>) -> bool {
-        self.goal.is_some_and(|goal| nodes.iter().all(|id| goal <= world.process(id).machine().applied()))
+        let Some((goal, nodes)) = self.goal.zip(self.operator.members(nodes)) else { return false };
+        nodes.iter().all(|id| goal <= world.process(id).machine().applied())
     }
 
     fn complaint(&mut self, _: &World<Node<M, P>>) -> Option<String> {

@@ -53,6 +53,11 @@ where
     // The store does not report its reads to the invariant `FreshReads`. The check of the client history finds outdated
     // reads instead.
     cluster.invariants.retain(|invariant| options.batch_commands == 1 || *invariant != Invariant::Validity);
+    cluster.adapt = |load, mix| {
+        if !mix.aims.is_empty() {
+            load.operator.aim(&mut load.rng);
+        }
+    };
     cluster
 }
 

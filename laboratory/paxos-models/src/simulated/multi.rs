@@ -14,7 +14,7 @@ use paxos_sim::{Happening, World, timed::Load};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use super::{Cluster, operator::Operator, random_node};
+use super::{Cluster, Mix, operator::Operator, random_node};
 
 /// A cluster that keeps a log.
 pub type Multi<F> = Cluster<F, MultiLoad>;
@@ -37,7 +37,8 @@ pub const OPTIONS: Options = Options { window: 8, retain: 8 };
 /// If `nodes` is 0.
 pub fn multi<P, F: Fn(NodeId, Quorums, Options) -> P>(nodes: u8, make: F) -> Multi<impl Fn(NodeId, Quorums) -> P> {
     let quorums = Quorums::majority(NodeSet::first(nodes)).expect("a cluster has nodes");
-    Cluster::new(quorums, move |id, quorums| make(id, quorums, OPTIONS), MultiLoad::new)
+    let cluster = Cluster::new(quorums, move |id, quorums| make(id, quorums, OPTIONS), MultiLoad::new);
+    Cluster { adapt: MultiLoad::adapt, ..cluster }
 }
 
 /// The requests to the nodes.
@@ -57,6 +58,13 @@ pub struct MultiLoad {
     /// one.
     marked: Option<Slot>,
     operator: Operator,
+    mix: Mix,
+    /// Whether nodes are asked to take over. An aimed fault needs a leader that lasts until its moment.
+    is_restless: bool,
+    /// A node that has just begun to lead, although another one still believes that it leads.
+    successor: Option<NodeId>,
+    /// The nodes that believe that they lead, although another leader has just delivered a slot.
+    rivals: NodeSet,
 }
 
 impl MultiLoad {
@@ -73,6 +81,18 @@ impl MultiLoad {
             delivered,
             marked: None,
             operator: Operator::default(),
+            mix: Mix::default(),
+            is_restless: true,
+            successor: None,
+            rivals: NodeSet::EMPTY,
+        }
+    }
+
+    fn adapt(&mut self, mix: &Mix) {
+        self.mix = mix.clone();
+        if !mix.aims.is_empty() {
+            self.operator.aim(&mut self.rng);
+            self.is_restless = self.rng.random_bool(0.3);
         }
     }
 
@@ -96,6 +116,10 @@ where
         for leader in self.leads {
             let what = if self.mended { "after" } else { "c" };
             requests.push((leader, Request::Propose(format!("{what}{}at{leader}", self.asked))));
+            let more = if self.mix.joined { self.rng.random_range(0..3) } else { 0 };
+            requests.extend(
+                (0..more).map(|nth| (leader, Request::Propose(format!("{what}{}.{nth}at{leader}", self.asked)))),
+            );
             requests.push((leader, Request::Read(self.asked)));
         }
         if self.mended {
@@ -103,23 +127,39 @@ where
         }
         let node = random_node(self.members, &mut self.rng);
         match self.rng.random_range(0..20) {
-            0..3 => {
+            0..3 if !self.mix.without_snapshots => {
                 // All nodes must have the same state after the same slots. So the state is a text that depends only on
                 // the slot.
                 if let Some(upto) = self.delivered.get(&node).copied() {
                     requests.push((node, Request::Compact { upto, state: format!("to {upto}").as_bytes().into() }));
                 }
             }
-            3 => requests.push((node, Request::Campaign)),
-            4 => requests.extend(self.leads.iter().map(|leader| (leader, Request::Transfer(node)))),
+            3 if self.is_restless => requests.push((node, Request::Campaign)),
+            4 if self.is_restless => requests.extend(self.leads.iter().map(|leader| (leader, Request::Transfer(node)))),
             _ => {}
         }
         Some(now + Duration::from_millis(self.rng.random_range(1..=self.pace)))
     }
 
+    /// A replaced leader can answer with old data only until its next heartbeat is refused. Random requests would miss this moment. So its
+    /// successor gets a command at once, and it gets a read as soon as this command is chosen.
+    fn react(&mut self, requests: &mut Vec<(NodeId, P::Request)>) {
+        if let Some(successor) = self.successor.take() {
+            self.asked += 1;
+            requests.push((successor, Request::Propose(format!("c{}at{successor}", self.asked))));
+        }
+        for rival in std::mem::take(&mut self.rivals) {
+            self.asked += 1;
+            requests.push((rival, Request::Read(self.asked)));
+        }
+    }
+
     fn see(&mut self, _: Duration, happening: &Happening<'_, P>) {
         match happening {
-            Happening::Told(id, Output::Leads { .. }) => _ = self.leads.insert(*id),
+            Happening::Told(id, Output::Leads { .. }) => {
+                self.successor = Some(*id).filter(|_| !self.mix.aims.is_empty() && !self.leads.is_empty());
+                self.leads.insert(*id);
+            }
             Happening::Told(id, Output::Follows { .. }) => self.leads = self.leads.without(*id),
             Happening::Crashed(id, _) => {
                 self.leads = self.leads.without(*id);
@@ -127,6 +167,9 @@ where
             }
             Happening::Fact(id, Fact::Learned { slot, value }) => {
                 self.delivered.insert(*id, slot.next());
+                if !self.mix.aims.is_empty() && self.leads.contains(*id) {
+                    self.rivals = self.leads.without(*id);
+                }
                 if let Entry::Command(command) = value
                     && command.starts_with("after")
                 {

@@ -19,11 +19,28 @@ pub(super) struct Operator {
     now: Option<Configuration>,
     read: u64,
     goal: Goal,
+    habits: Habits,
+    /// Whether a voter is down or a link is cut.
+    misses_voter: bool,
     /// The number of settled changes of the voters.
     pub(super) settled: u64,
 }
 
+/// How an operator acts in one run.
+#[derive(Clone, Copy, Debug, Default)]
+struct Habits {
+    /// It only adds the spare nodes. Otherwise it removes nodes so often that the cluster is hardly ever large.
+    grows: bool,
+    /// It changes the members only during a fault, so that a voter can miss the change.
+    waits: bool,
+}
+
 impl Operator {
+    /// Draws the habits of this operator, for a run with aimed faults.
+    pub(super) fn aim(&mut self, rng: &mut ChaCha8Rng) {
+        self.habits = Habits { grows: rng.random_bool(0.6), waits: rng.random_bool(0.7) };
+    }
+
     /// Applies the changes that any node has learned since the last call.
     pub(super) fn follow<P: Observed + Clone + Hash>(&mut self, world: &World<P>) {
         let process = world.process(NodeId(1));
@@ -40,19 +57,26 @@ impl Operator {
                 *now = next;
             }
         }
+        self.misses_voter = self.habits.waits
+            && (now.members.voters().iter().any(|id| !world.is_up(id)) || !world.cut_links().is_empty());
     }
 
     /// Sometimes returns the next change. `all` are the members and the spare nodes.
     pub(super) fn next(&mut self, all: NodeSet, rng: &mut ChaCha8Rng) -> Option<Members> {
-        let now = self.now.as_ref().filter(|_| rng.random_bool(0.5))?;
+        let Habits { grows, waits } = self.habits;
+        let now = self.now.as_ref().filter(|_| rng.random_bool(0.5) && (!waits || self.misses_voter))?;
         let (voters, unused) = (now.members.voters(), all.difference(now.removed));
-        let next = if rng.random_bool(0.2) {
+        let next = if rng.random_bool(0.2) && !grows {
             // Any voters can follow any others, without learning first. A store refuses most of these changes.
             let voters = unused.iter().filter(|_| rng.random_bool(0.6)).collect();
             let (number, quorums) = (now.members.number + 1, Rule::Majority.of(voters).ok()?);
             Members { number, quorums, learners: NodeSet::EMPTY, ..now.members.clone() }
         } else if let (true, Ok(Some(next))) = (rng.random_bool(0.9), self.goal.next(now)) {
             next
+        } else if grows {
+            let node = unused.difference(voters).iter().next()?;
+            self.goal = Goal { joins: Some((node, node.to_string())), ..Goal::default() };
+            self.goal.next(now).ok()??
         } else {
             let joins = Some(random_node(unused, rng)).filter(|node| !voters.contains(*node));
             let leaves = Some(random_node(voters, rng)).filter(|_| rng.random_bool(0.6));

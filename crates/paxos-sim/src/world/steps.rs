@@ -1,0 +1,52 @@
+//! What the steps that are no choices do to a world.
+
+use std::{hash::Hash, sync::Arc};
+
+use paxos_messages::Observed;
+use paxos_process::NodeId;
+
+use super::World;
+use crate::{Choice, Step, StepOf, Watch};
+
+impl<P: Observed + Clone + Hash> World<P> {
+    /// The reason why `step` is not possible now. `None` if it is possible.
+    #[must_use]
+    pub fn obstacle_of_step(&self, step: &StepOf<P>) -> Option<String> {
+        match step {
+            Step::Choose(choice) => self.obstacle(choice),
+            Step::Hold(id, _) => self.obstacle(&Choice::Crash(*id)), // both need a running node
+            Step::Copy(id) => self.position(*id).is_none().then(|| format!("there is no node {id}")),
+            Step::Restore(id) => self.obstacle(&Choice::Restart(*id)).or_else(|| {
+                self.nodes[self.known(*id)].copy.is_none().then(|| format!("there is no copy of {id}: `copy {id}`"))
+            }),
+        }
+    }
+
+    /// Applies `step`.
+    ///
+    /// # Panics
+    ///
+    /// If there is an [obstacle](Self::obstacle_of_step).
+    pub fn take_step(&mut self, step: &StepOf<P>, watch: &mut (impl Watch<P> + ?Sized)) {
+        match step {
+            Step::Choose(choice) => self.apply(choice, watch),
+            Step::Hold(id, request) => {
+                self.note_request(*id, request, watch);
+                self.node(self.known(*id)).requests.push(request.clone());
+            }
+            Step::Copy(id) => {
+                let node = self.node(self.known(*id));
+                node.copy = Some(Arc::new(node.disk.clone()));
+            }
+            Step::Restore(id) => {
+                let copy = self.copy(*id).expect("there is a copy").clone();
+                self.replace_disk(self.known(*id), copy);
+            }
+        }
+    }
+
+    /// The process that a replay of the last copy of a node's disk gives.
+    pub(crate) fn copy(&self, id: NodeId) -> Option<&P> {
+        self.nodes[self.known(id)].copy.as_deref()
+    }
+}
