@@ -59,6 +59,10 @@ mod tests {
         for mutant in Mutant::all() {
             let _ = writeln!(names, "mutant {mutant} {}", mutant.protocol());
         }
+        for mutant in paxos_sweep::Undone::ALL {
+            let _ = writeln!(names, "undone {mutant} {}", mutant.protocol());
+        }
+        paxos_sweep::Feature::ALL.iter().for_each(|feature| _ = writeln!(names, "feature {feature}"));
         paxos_models::claims::all().iter().for_each(|claim| _ = writeln!(names, "claim {}", claim.name));
         for scenario in paxos_bench::scenarios() {
             let more = if scenario.for_real { " measured" } else { "" };

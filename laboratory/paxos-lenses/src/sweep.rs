@@ -17,102 +17,55 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_catalogue::{Decision, Graph, Log, Make, Options, Registered, Visitor};
-use paxos_coordination::Member;
-use paxos_kv::Batch;
-use paxos_models::simulated;
-use paxos_multi::Replica;
-use paxos_mutants::WrongService;
-use paxos_quick::{
-    flags::sweep::{Faults, Sweep},
-    output::invalid,
-    progress,
-};
-use paxos_registers::Egalitarian;
-use paxos_sim::timed::{Conditions, System, simulate_under};
+use paxos_quick::{flags::sweep::Sweep, output::invalid, progress};
+use paxos_sweep::{Faults, Plan, Wanted};
 
 use self::{
     found::save,
     report::Report,
-    total::{SeedResults, Swept, Total},
+    total::{Files, SeedResults, Total},
 };
-use paxos_play::{mutants::mutant, worlds::visit};
 
 pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
-    let mutant = mutant(flags.mutant);
-    match (flags.protocol.as_str(), mutant) {
-        ("kv", None) => sweep(flags, |nodes| {
-            let log = |id, quorums, options| Replica::new(id, quorums, options).changeable(Batch::CHANGES);
-            let store = move |id, quorums, options| simulated::service(log)(id, quorums, options).changeable();
-            simulated::kv(nodes, simulated::STORE, store).spare(flags.spare)
-        }),
-        ("kv", Some(_)) if 0 < flags.spare => {
-            Err(invalid("the mutants of the store have fixed members: leave out --spare").into())
-        }
-        ("kv", Some(_)) => sweep(flags, |nodes| {
-            let wrong = |id, quorums, options| WrongService::new(mutant, id, quorums, options);
-            simulated::kv(nodes, simulated::STORE, wrong)
-        }),
-        ("etcd", _) => sweep(flags, |nodes| simulated::coordination(nodes, |member: Member| member).spare(flags.spare)),
-        ("epaxos", None) => sweep(flags, |nodes| {
-            let store = |id, quorums, _| Egalitarian::new(id, quorums).retaining(simulated::OPTIONS.retain);
-            simulated::kv(nodes, simulated::STORE, store)
-        }),
-        (protocol, _) => {
-            let options = Options { log: simulated::OPTIONS, ..Options::default() };
-            visit(protocol, mutant, &options, Sweeping(flags))
-        }
-    }
-}
-
-/// A sweep of a protocol of the catalogue, or of one of its mutants.
-struct Sweeping<'a>(&'a Sweep);
-
-impl Visitor<String> for Sweeping<'_> {
-    type Output = anyhow::Result<ExitCode>;
-
-    fn decision<P: Decision<String>>(self, make: impl Make<P>) -> Self::Output {
-        let is_fast = self.0.protocol == "fast";
-        sweep(self.0, |nodes| if is_fast { simulated::fast(nodes, make) } else { simulated::basic(nodes, make) })
-    }
-
-    fn log<P: Log<String>>(self, make: impl Make<P>) -> Self::Output {
-        // Looking for changes in all commands takes time, so only a sweep with spare nodes does it.
-        let spare = self.0.spare;
-        let make = move |id, quorums, _| if 0 < spare { make(id, quorums).with_changes() } else { make(id, quorums) };
-        sweep(self.0, |nodes| simulated::multi(nodes, make).spare(spare))
-    }
-
-    fn registers<P: Registered>(self, make: impl Make<P>) -> Self::Output {
-        sweep(self.0, |nodes| simulated::cas(nodes, make))
-    }
-
-    fn graph<P: Graph>(self, make: impl Make<P>) -> Self::Output {
-        sweep(self.0, |nodes| simulated::graph(nodes, make))
-    }
-}
-
-fn sweep<S: Swept + Sync>(flags: &Sweep, system: impl Fn(u8) -> S) -> anyhow::Result<ExitCode> {
-    let (first, end) = part(flags.seeds, flags.shard);
-    let (whole, stop) = (system(flags.nodes), progress::stop_on_interrupt()?);
-    let began = Instant::now();
-    let total = run_all(flags, &whole, (first, end), &stop)?;
-    let seconds = began.elapsed().as_secs_f64();
-    let broken = match &total.violation {
-        Some((seed, violation)) => Some(save(flags, &system, *seed, violation, &stop)?),
-        None => None,
-    };
-    let first_run = simulate_under(&whole, conditions(flags, &whole, flags.seeds.0), flags.seeds.0, &mut ());
-    let report = Report {
-        protocol: flags.protocol.clone(),
+    let features =
+        flags.with.as_ref().map(|with| with.0.iter().map(|name| name.parse()).collect::<Result<_, String>>());
+    let plan = Plan {
+        protocol: flags.protocol().map(str::to_owned),
+        mutant: flags.mutant.map(|mutant| mutant.to_string()),
         nodes: flags.nodes,
         spare: flags.spare,
-        mutant: flags.mutant.map(|mutant| mutant.to_string()),
-        faults: flags.faults.as_ref().map(ToString::to_string),
+        features: features.transpose().map_err(invalid)?,
+        faults: flags.faults.clone().map(|faults| Faults { kinds: faults.0, aims: faults.1 }),
+        failing: flags.failing,
+        is_traced: flags.trace.is_some(),
+    };
+    plan.check().map_err(invalid)?;
+    let (first, end) = part(flags.seeds, flags.shard);
+    let (began, stop) = (Instant::now(), progress::stop_on_interrupt()?);
+    let files = Files { history: flags.history.as_deref(), trace: flags.trace.as_deref(), origin: flags.seeds.0 };
+    let total = run_all(&plan, (first, end), &files, (flags.jobs, flags.json), &stop)?;
+    let seconds = began.elapsed().as_secs_f64();
+    let broken = match &total.violation {
+        Some((seed, violation)) => Some(save(flags, &plan.draw(*seed), violation, &stop)?),
+        None => None,
+    };
+    let first_run = plan.draw(flags.seeds.0).run(Wanted { fingerprint: true, ..Wanted::default() });
+    let report = Report {
+        protocol: plan.protocol.unwrap_or_else(|| "all".to_owned()),
+        nodes: flags.nodes.unwrap_or(3),
+        drawn: [("nodes", flags.nodes), ("spare", flags.spare)]
+            .iter()
+            .filter(|(_, given)| given.is_none())
+            .map(|(flag, _)| (*flag).to_owned())
+            .collect(),
+        spare: flags.spare.unwrap_or(0),
+        mutant: plan.mutant,
+        features: flags.with.clone().map(|with| with.0.join(",")),
+        faults: plan.faults.as_ref().map(ToString::to_string),
         failing_ms: flags.failing.map(|failing| failing.as_millis() as u64),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         commit: report::commit(),
-        first_run: format!("{:016x}", first_run.fingerprint()),
+        first_run: format!("{:016x}", first_run.fingerprint),
         seeds: vec![(first, total.next)],
         wanted: (first, end),
         of: flags.seeds,
@@ -131,15 +84,16 @@ fn sweep<S: Swept + Sync>(flags: &Sweep, system: impl Fn(u8) -> S) -> anyhow::Re
 
 /// Runs these seeds on all cores, until all are run, one has failed, or the sweep is stopped. Each run that has begun
 /// is finished.
-pub(crate) fn run_all<S: Swept + Sync>(
-    flags: &Sweep,
-    system: &S,
+pub(crate) fn run_all(
+    plan: &Plan,
     (first, end): (u64, u64),
+    files: &Files<'_>,
+    (jobs, json): (Option<u8>, bool),
     stop: &AtomicBool,
 ) -> anyhow::Result<Total> {
-    let mut total = Total::new(first, flags.nodes, flags.history.as_deref(), flags.trace.as_deref())?;
-    let bar = progress::bar("sweeping", "seeds", end - first, flags.json);
-    let jobs = flags.jobs.map_or_else(|| thread::available_parallelism().map_or(1, usize::from), usize::from);
+    let mut total = Total::new(first, plan.nodes.unwrap_or(3), files)?;
+    let bar = progress::bar("sweeping", "seeds", end - first, json);
+    let jobs = jobs.map_or_else(|| thread::available_parallelism().map_or(1, usize::from), usize::from);
     let (next, added) = (AtomicU64::new(first), AtomicU64::new(first));
     let (done, results) = mpsc::channel();
     let work = |done: mpsc::Sender<_>| {
@@ -152,7 +106,7 @@ pub(crate) fn run_all<S: Swept + Sync>(
             while added.load(Relaxed).saturating_add(AHEAD) <= seed {
                 thread::sleep(PAUSE);
             }
-            if done.send((seed, SeedResults::of(flags, system, seed))).is_err() {
+            if done.send((seed, SeedResults::of(&plan.draw(seed), files))).is_err() {
                 break; // no more results are needed: a seed has failed, or a file cannot be written
             }
         }
@@ -180,19 +134,6 @@ pub(crate) fn run_all<S: Swept + Sync>(
     bar.finish_and_clear();
     total.finish()?;
     Ok(total)
-}
-
-/// The conditions for the run of a seed, such as its faults.
-pub(crate) fn conditions(flags: &Sweep, system: &impl System, seed: u64) -> Conditions {
-    let mut conditions = Conditions::swarm(seed, system.setting().quorums.members(), &system.limits());
-    if let Some(Faults(kinds)) = &flags.faults {
-        conditions.only(kinds);
-    }
-    if let Some(failing) = flags.failing {
-        let failing = u64::try_from(failing.as_nanos()).unwrap_or(u64::MAX);
-        conditions.lasting = conditions.lasting.min(failing);
-    }
-    conditions
 }
 
 /// How many seeds the threads may run ahead of a slow one.

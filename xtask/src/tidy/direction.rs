@@ -91,6 +91,11 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // paxos-board contains no protocol, so that a student waits for few crates.
     (Both, "paxos-board", "process messages quorums members sim check trace judge text"),
     (Both, "paxos-site", "node quick"),
+    (
+        Both,
+        "paxos-sweep",
+        "process messages quorums catalogue multi kv registers coordination judge sim models mutants",
+    ),
     (Both, "paxos-lenses", ANYTHING),
     // paxos-course is built before the first lab, so it needs hardly more crates than paxos-quick.
     (Both, "paxos-course", "quick server site"),

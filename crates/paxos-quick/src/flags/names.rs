@@ -31,6 +31,11 @@ impl Mutant {
     pub const fn protocol(self) -> &'static str {
         self.protocol
     }
+
+    /// Reads the name of a mutant, which can also be one that only a sweep has.
+    pub(super) fn of_sweep(text: &str) -> Result<Self, String> {
+        find("undone", text).map(|(name, protocol)| Self { name, protocol }).or_else(|_| text.parse())
+    }
 }
 
 impl fmt::Display for Mutant {
@@ -43,6 +48,9 @@ impl FromStr for Mutant {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        if let Ok((name, _)) = find("undone", text) {
+            return Err(format!("only a sweep has {name}: `{} sweep --mutant {name} --seeds 0..1000`", called()));
+        }
         let (name, protocol) = find("mutant", text)?;
         Ok(Self { name, protocol })
     }
@@ -54,7 +62,9 @@ pub(super) fn check_protocol(mutant: Option<Mutant>, protocol: &str) -> Result<(
         None => Ok(()),
         Some(other) => {
             let (its, paxos) = (other.protocol, called());
-            Err(format!("{other} is a mutant of protocol {its}: see `{paxos} mutants {other}`"))
+            let see =
+                if find("undone", other.name).is_ok() { "sweep --help".to_owned() } else { format!("mutants {other}") };
+            Err(format!("{other} is a mutant of protocol {its}: see `{paxos} {see}`"))
         }
     }
 }

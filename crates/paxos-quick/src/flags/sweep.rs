@@ -1,6 +1,6 @@
 //! The flags of `paxos sweep` and `paxos merge`.
 
-use std::{fmt, path::PathBuf, str::FromStr, time::Duration};
+use std::{path::PathBuf, str::FromStr, time::Duration};
 
 use clap::{
     Args,
@@ -8,7 +8,7 @@ use clap::{
 };
 use paxos_catalogue::{ENTRIES, Purpose};
 use paxos_server::args;
-use paxos_sim::timed::Kind;
+use paxos_sim::timed::{Aim, Kind};
 
 use super::{
     names::{self, Mutant},
@@ -17,12 +17,13 @@ use super::{
 
 const EXAMPLES: &str = "\
 Examples:
+  cargo paxos sweep --seeds 0..1000                        each seed draws a service, its features and its faults
   cargo paxos sweep --protocol multi --seeds 0..1000       run a log a thousand times, on all cores
   cargo paxos sweep --protocol kv --seeds 0..1000          run a store, and check its answers
   cargo paxos sweep --protocol kv --seeds 7..8 --history h.ndjson --trace t.ndjson
                                                            save the client history and the trace
-  cargo paxos sweep --protocol kv --seeds 0..1000 --spare 3
-                                                           change the members during the faults
+  cargo paxos sweep --protocol kv --seeds 0..1000 --with leases,members
+                                                           use exactly these features in every run
   cargo paxos sweep --protocol basic --seeds 42..43        repeat one run
   cargo paxos sweep --protocol multi --seeds 0..1000 --mutant L6
                                                            see how many runs it takes to find a bug
@@ -31,13 +32,17 @@ Examples:
   cargo paxos sweep --protocol multi --seeds 0..100000 --shard 0/4 --out 0.json
                                                            run a quarter of the seeds, for `merge`
 
-The seed of a run selects its faults, and how often they happen: lost, duplicated and late messages, partitions of \
-every shape, congested links, slow and paused nodes, clocks that drift, crashes between any two effects, incomplete \
-writes and damaged disks. Then all faults end, and the cluster must make progress again in time.
+The seed of a run selects all that no flag fixes: the service, the number of nodes, the features, and the faults. \
+Random faults are lost, duplicated and late messages, partitions of every shape, congested links, slow and paused nodes, \
+clocks that drift, crashes between any two effects, incomplete writes, and damaged or lost disks. Four faults aim at rare \
+moments: a node that is away while the members change (away), a leader that pauses for longer than its lease (stall), \
+nodes that pause together (freeze), and a start with an old copy of a disk (old-copy). Then all faults end, and the \
+cluster must make progress again in time.
 
-The first violation ends the sweep. The command then looks for a smaller run with the same violation: first with fewer \
-kinds of faults, then with fewer choices. It saves this run, and the last lines of the output show how to repeat it. \
-Ctrl-C ends this search too, and the smallest run that was found is saved.
+The first violation ends the sweep, which prints the combination of this seed. The command then looks for a smaller run \
+with the same violation: first with fewer features and kinds of faults, then with fewer choices. It saves this run, and \
+the last lines of the output show how to repeat it. Ctrl-C ends this search too, and the smallest run that was found is \
+saved.
 
 Exit code: 0 all checks passed in every run; 1 a check failed; 2 invalid arguments; 3 undecided: stopped before the \
 last run, or a client history was too hard to check; 4 the command could not finish.";
@@ -46,34 +51,40 @@ last run, or a client history was too hard to check; 4 the command could not fin
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Sweep {
-    /// Protocol to simulate
+    /// Protocol or service to simulate [default: that of the mutant, or each seed draws one]
     #[arg(long, value_parser = protocols())]
-    pub protocol: String,
+    pub protocol: Option<String>,
     /// Seeds to run, from A to B - 1
     #[arg(long, value_name = "A..B", value_parser = seeds)]
     pub seeds: (u64, u64),
-    /// Number of nodes
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=26))]
-    pub nodes: u8,
-    /// Number of further nodes. An operator then adds, replaces and removes members during the faults. For multi, raft and kv
-    #[arg(long, value_name = "NODES", default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=26))]
-    pub spare: u8,
+    /// Number of nodes [default: each seed draws 3, 4 or 5; with --with, as few as possible]
+    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=26))]
+    pub nodes: Option<u8>,
+    /// Number of further nodes. An operator then adds, replaces and removes members during the faults. For logs with a leader
+    /// and their services [default: each seed draws 0, 2 or 3]
+    #[arg(long, value_name = "NODES", value_parser = clap::value_parser!(u8).range(0..=26))]
+    pub spare: Option<u8>,
+    /// Use exactly these features, separated by commas, or `none`: leases, members, quorums (other than majorities), thrifty,
+    /// joined (messages), snapshots, uneven (election timeouts) [default: each seed draws some]
+    #[arg(long, value_name = "FEATURES")]
+    pub with: Option<Features>,
     /// Number of runs at the same time [default: one on each core]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..))]
     pub jobs: Option<u8>,
     /// Divide the seeds into N parts, and run only part I. The first part is 0
     #[arg(long, value_name = "I/N", value_parser = shard)]
     pub shard: Option<(u64, u64)>,
-    /// Run a mutant, which has one wrong rule, instead of the protocol: see `cargo paxos mutants`
-    #[arg(long)]
+    /// Run a mutant, which has one wrong rule, instead of the protocol: see `cargo paxos mutants`. Only a sweep has
+    /// X1 (leases and members), X2 (an overdue lease) and X3 (an old copy)
+    #[arg(long, value_parser = Mutant::of_sweep)]
     pub mutant: Option<Mutant>,
     /// Allow only these kinds of faults, separated by commas, or `none` [default: all that the seed selects]
     #[arg(long, value_name = "FAULTS")]
     pub faults: Option<Faults>,
-    /// How long faults happen, such as 500ms [default and maximum: 2s for basic and fast, 4s for other protocols]
+    /// How long faults happen, such as 500ms [default and maximum: 2s for basic and fast, 8s for etcd, 4s for all others]
     #[arg(long, value_name = "TIME", value_parser = args::duration)]
     pub failing: Option<Duration>,
-    /// Write the client history to this file, in the format paxos-history/1. Only for kv, cas and epaxos
+    /// Write the client history to this file, in the format paxos-history/1. Only for cas, epaxos and the stores kv…
     #[arg(long, value_name = "FILE")]
     pub history: Option<PathBuf>,
     /// Write all promises, proposals, votes and learned values to this file, in the format paxos-trace/1
@@ -91,65 +102,102 @@ pub struct Sweep {
 }
 
 impl Sweep {
+    /// The protocol of all runs. `None` if each seed draws one.
+    #[must_use]
+    pub fn protocol(&self) -> Option<&str> {
+        self.protocol.as_deref().or(self.mutant.map(Mutant::protocol))
+    }
+
     /// Checks that the flags can be combined.
     pub(super) fn check(&self) -> Result<(), String> {
-        names::check_protocol(self.mutant, &self.protocol)?;
-        if self.history.is_some() && !["kv", "cas", "epaxos"].contains(&self.protocol.as_str()) {
+        let (protocol, has_spare) = (self.protocol().unwrap_or_default(), self.spare.is_some_and(|spare| 0 < spare));
+        names::check_protocol(self.mutant, protocol)?;
+        if self.history.is_some() && !(protocol.starts_with("kv") || ["cas", "epaxos"].contains(&protocol)) {
             return Err("--history needs clients: use it with --protocol kv, cas or epaxos".to_owned());
         }
-        if 0 < self.spare && !["multi", "raft", "kv", "etcd"].contains(&self.protocol.as_str()) {
+        if has_spare && !["", "multi", "raft", "kv", "kv-raft", "etcd", "own"].contains(&protocol) {
             return Err(
-                "only the members of a log with a leader can change: use --protocol multi, raft, kv or etcd".to_owned()
+                "only the members of a log with a leader can change: use --protocol multi, raft, kv, kv-raft, etcd or own".to_owned()
             );
         }
-        if 0 < self.spare && self.trace.is_some() {
+        if has_spare && protocol == "kv" && self.mutant.is_some() {
+            return Err("the mutants of the store have fixed members: leave out --spare".to_owned());
+        }
+        if has_spare && self.trace.is_some() {
             return Err("a trace has one set of voters: leave out --trace or --spare".to_owned());
         }
-        if 0 < self.spare && self.nodes < 3 {
+        if has_spare && self.nodes.is_some_and(|nodes| nodes < 3) {
             return Err("--spare needs --nodes 3 or more, because a node may lose its disk".to_owned());
         }
-        if self.trace.is_some() && !has_traces(&self.protocol) {
-            return Err(NO_PAXOS.to_owned());
+        match protocol {
+            "" if self.trace.is_some() => {
+                Err("--trace needs one protocol: add --protocol basic, multi or kv".to_owned())
+            }
+            _ if self.trace.is_some() && !has_traces(protocol) => Err(NO_PAXOS.to_owned()),
+            _ => Ok(()),
         }
-        Ok(())
     }
 }
 
-/// The names of the protocols that can be simulated, with their descriptions. `kv` is a store on Multi-Paxos. `epaxos`
-/// is a store too, but its mutants have only the commands of scripts.
+/// The names of the protocols that can be simulated, with their descriptions. `epaxos` is a store, but its mutants have only
+/// the commands of scripts.
 fn protocols() -> PossibleValuesParser {
     let entries = ENTRIES.iter().filter(|entry| entry.purpose != Purpose::LogWithoutLeader);
-    let names = entries.map(|entry| PossibleValue::new(entry.name).help(entry.about));
-    let store = PossibleValue::new("kv").help("A key-value store on Multi-Paxos, and its clients");
-    let etcd = PossibleValue::new("etcd").help("The coordination service, and clients with watches and leases");
-    PossibleValuesParser::new(names.chain([store, etcd]).collect::<Vec<_>>())
+    let services = [
+        ("kv", "A key-value store on Multi-Paxos, and its clients"),
+        ("kv-raft", "The same store on Raft"),
+        ("kv-basic", "The same store on Basic Paxos for each slot"),
+        ("kv-fast", "The same store on Fast Paxos for each slot"),
+        ("kv-cas", "The same store on CASPaxos"),
+        ("etcd", "The coordination service, and clients with watches and leases"),
+        ("own", "A state machine of an application, on Multi-Paxos"),
+    ];
+    let all = entries.map(|entry| (entry.name, entry.about)).chain(services);
+    PossibleValuesParser::new(all.map(|(name, about)| PossibleValue::new(name).help(about)).collect::<Vec<_>>())
+}
+
+/// The names of features.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Features(pub Vec<String>);
+
+impl FromStr for Features {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        words(text, "features")?
+            .into_iter()
+            .map(|word| names::name_of("feature")(word))
+            .collect::<Result<_, _>>()
+            .map(Self)
+    }
 }
 
 /// Kinds of faults, with the names that the command line uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Faults(pub Vec<Kind>);
+pub struct Faults(pub Vec<Kind>, pub Vec<Aim>);
 
 impl FromStr for Faults {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        if text.trim() == "none" {
-            return Ok(Self(Vec::new()));
+        let (mut kinds, mut aims) = (Vec::new(), Vec::new());
+        for word in words(text, "kinds of faults")? {
+            let or_aims = |error| Aim::ALL.iter().fold(error, |error: String, aim| format!("{error}, {}", aim.word()));
+            match Aim::ALL.iter().find(|aim| aim.word() == word) {
+                Some(aim) => aims.push(*aim),
+                None => kinds.push(word.parse().map_err(or_aims)?),
+            }
         }
-        let names = text.split(',').map(str::trim).filter(|name| !name.is_empty());
-        let kinds: Vec<Kind> = names.map(str::parse).collect::<Result<_, _>>()?;
-        // An empty list would mean a sweep without faults, but the user must write `none` for that.
-        if kinds.is_empty() { Err("expected kinds of faults, or `none`".to_owned()) } else { Ok(Self(kinds)) }
+        Ok(Self(kinds, aims))
     }
 }
 
-impl fmt::Display for Faults {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.0.is_empty() {
-            return f.write_str("none");
-        }
-        let words: Vec<String> = self.0.iter().map(|kind| kind.word()).collect();
-        f.write_str(&words.join(","))
+/// The words of a list with commas. An empty list must be written as `none`.
+fn words<'a>(text: &'a str, what: &str) -> Result<Vec<&'a str>, String> {
+    match text.split(',').map(str::trim).filter(|word| !word.is_empty()).collect::<Vec<_>>() {
+        words if words.is_empty() => Err(format!("expected {what}, or `none`")),
+        words if words == ["none"] => Ok(Vec::new()),
+        words => Ok(words),
     }
 }
 
@@ -203,7 +251,7 @@ mod tests {
         let list: Faults = "lost,one-way".parse().expect("two kinds");
         assert_eq!(list.0.len(), 2);
         assert_eq!(" lost, one-way,".parse(), Ok(list));
-        assert_eq!("none".parse(), Ok(Faults(Vec::new())));
+        assert_eq!("none".parse(), Ok(Faults(Vec::new(), Vec::new())));
         assert!(",".parse::<Faults>().is_err());
     }
 

@@ -1,62 +1,33 @@
 //! `paxos sim kv`: simulates the store and its clients in virtual time, and checks the client history. The runs are those
-//! of a sweep.
+//! of a sweep with random faults, and with snapshots as its only feature.
 
 use std::process::ExitCode;
 
-use paxos_catalogue::{Make, Options, StoreNode, Visitor, enter};
-use paxos_models::simulated;
-use paxos_process::NodeSet;
 use paxos_quick::{
-    flags::{sim::Kv, sweep::Sweep},
+    flags::sim::Kv,
     output::{UNDECIDED, called, say},
     progress,
 };
 use paxos_sim::timed::Kind;
+use paxos_sweep::{Faults, Feature, OPERATIONS, Plan};
 use serde_json::json;
 
 use crate::sweep::{
     run_all,
-    total::{OPERATIONS, Total},
+    total::{Files, Total},
 };
 
 pub(super) fn run(flags: &Kv) -> anyhow::Result<ExitCode> {
-    // On CASPaxos, each register keeps only three answers to clients, so that sessions also expire in these short runs.
-    let options = Options { log: simulated::OPTIONS, store: simulated::STORE, answers: Some(3), ..Options::default() };
-    enter(flags.protocol.world(), &options, Simulation(flags)).expect("the catalogue has a store on each protocol")
-}
-
-/// Simulates the store on any protocol.
-struct Simulation<'a>(&'a Kv);
-
-impl Visitor<String> for Simulation<'_> {
-    type Output = anyhow::Result<ExitCode>;
-
-    fn store<P: StoreNode>(self, make: impl Make<P>) -> Self::Output {
-        let Kv { protocol, seed, runs, nodes, ref history, ref trace, json } = *self.0;
-        let quorums = protocol.quorums().of(NodeSet::first(nodes))?;
-        let system = simulated::kv(nodes, simulated::STORE, |id, quorums, _| make(id, quorums)).with(quorums);
-        let (protocol, seeds) = (protocol.world().to_owned(), (seed, seed + runs));
-        let (history, trace) = (history.clone(), trace.clone());
-        let (jobs, shard, mutant, faults, failing, out, script) = Default::default();
-        let sweep = Sweep {
-            protocol,
-            seeds,
-            nodes,
-            spare: 0,
-            jobs,
-            shard,
-            mutant,
-            faults,
-            failing,
-            history,
-            trace,
-            out,
-            script,
-            json,
-        };
-        let total = run_all(&sweep, &system, seeds, &*progress::stop_on_interrupt()?)?;
-        Ok(ExitCode::from(report(self.0, &total)))
-    }
+    let plan = Plan {
+        protocol: Some(flags.protocol.world().to_owned()),
+        nodes: Some(flags.nodes),
+        features: Some(vec![Feature::Snapshots]),
+        faults: Some(Faults { kinds: Kind::FAULTS.to_vec(), aims: Vec::new() }),
+        ..Plan::default()
+    };
+    let files = Files { history: flags.history.as_deref(), trace: flags.trace.as_deref(), origin: flags.seed };
+    let (seeds, stop) = ((flags.seed, flags.seed + flags.runs), progress::stop_on_interrupt()?);
+    Ok(ExitCode::from(report(flags, &run_all(&plan, seeds, &files, (None, flags.json), &stop)?)))
 }
 
 /// Prints the results, and returns the exit code.

@@ -16,17 +16,23 @@ use paxos_sim::Invariant;
 use paxos_text::{MAX_TEXT, json_value, read_file};
 use serde::{Deserialize, Serialize};
 
-use super::total;
 use crate::search::say_how_to_play;
 
 /// The results of the seeds that were run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Report {
+    /// `all` if each seed has drawn one.
     pub(super) protocol: String,
+    /// The number of nodes, or the least one if the seeds have drawn it.
     pub(super) nodes: u8,
     #[serde(default)]
     pub(super) spare: u8,
+    /// Those of `nodes` and `spare` that the user has not set.
+    #[serde(default)]
+    pub(super) drawn: Vec<String>,
     pub(super) mutant: Option<String>,
+    /// The features of all runs, if the user has set them.
+    pub(super) features: Option<String>,
     /// The only allowed kinds of faults, if the user has set them.
     pub(super) faults: Option<String>,
     /// How long faults happen, in milliseconds, if the user has set this.
@@ -57,6 +63,9 @@ pub(super) struct Report {
 pub(super) struct Broken {
     pub(super) seed: u64,
     pub(super) violation: String,
+    /// What the seed has drawn.
+    #[serde(default)]
+    pub(super) combination: String,
     /// The command that repeats the run after it was made smaller.
     pub(super) again: String,
     /// The file with the run as a script. If an invariant is violated, the script shows this.
@@ -89,7 +98,7 @@ impl Report {
 
     /// Whether a client history was too hard to check.
     pub(super) fn is_undecided(&self) -> bool {
-        self.counts.get(total::UNDECIDED).is_some_and(|many| 0 < *many)
+        self.counts.get(paxos_sweep::UNDECIDED).is_some_and(|many| 0 < *many)
     }
 
     /// The exit code of `sweep` and `merge`.
@@ -109,8 +118,9 @@ impl Report {
         let runs = self.runs();
         let ranges: Vec<String> = self.seeds.iter().map(|(first, end)| format!("{first}..{end}")).collect();
         say(format_args!(
-            "{} of {} nodes, seeds {}: {runs} runs, {} choices, {} s simulated in {:.1} s ({:.0} seeds/s)",
+            "{} of {}{} nodes, seeds {}: {runs} runs, {} choices, {} s simulated in {:.1} s ({:.0} seeds/s)",
             self.mutant.as_deref().unwrap_or(&self.protocol),
+            if self.drawn.iter().any(|flag| flag == "nodes") { "at least " } else { "" },
             self.nodes,
             ranges.join(", "),
             self.choices,
@@ -124,6 +134,9 @@ impl Report {
             Some(broken) => {
                 say(format_args!("violated: {}, with seed {}", broken.violation, broken.seed));
                 let paxos = called();
+                if !broken.combination.is_empty() {
+                    say(format_args!("its combination: {}", broken.combination));
+                }
                 say(format_args!("to repeat the run: {}", broken.again));
                 if let Some(history) = &broken.history {
                     say(format_args!("to check its client history: {paxos} judge {}", quoted(history)));
@@ -189,6 +202,7 @@ fn merge(reports: Vec<Report>) -> Result<(Report, Vec<(u64, u64)>), String> {
             ("mutants", whole.mutant.as_ref(), other.mutant.as_ref()),
             ("versions", Some(&whole.version), Some(&other.version)),
             ("commits", whole.commit.as_ref(), other.commit.as_ref()),
+            ("features", whole.features.as_ref(), other.features.as_ref()),
             ("faults", whole.faults.as_ref(), other.faults.as_ref()),
             ("code (the first seed gives different runs)", Some(&whole.first_run), Some(&other.first_run)),
         ] {
@@ -206,6 +220,9 @@ fn merge(reports: Vec<Report>) -> Result<(Report, Vec<(u64, u64)>), String> {
         if whole.nodes != other.nodes {
             let (here, there) = (whole.nodes, other.nodes);
             return Err(format!("cannot combine results of clusters of {here} nodes and of {there} nodes"));
+        }
+        if (whole.spare, &whole.drawn) != (other.spare, &other.drawn) {
+            return Err("cannot combine results with different values of --nodes or --spare".to_owned());
         }
         whole.seeds.extend(other.seeds);
         whole.choices += other.choices;

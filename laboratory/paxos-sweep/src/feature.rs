@@ -1,0 +1,99 @@
+//! The features that a seed can turn on, and the services that have them.
+
+use std::{fmt, str::FromStr};
+
+/// Something that a user can turn on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Feature {
+    /// Leaders have leases.
+    Leases,
+    /// An operator adds, replaces and removes members, and changes their quorums.
+    Members,
+    /// The first quorums are no majorities.
+    Quorums,
+    /// A leader asks only as many acceptors as it needs.
+    Thrifty,
+    /// Nodes handle several requests at once, and join their messages.
+    Joined,
+    /// Nodes replace their logs by snapshots.
+    Snapshots,
+    /// The nodes have different election timeouts.
+    Uneven,
+}
+
+impl Feature {
+    /// All features.
+    pub const ALL: [Self; 7] =
+        [Self::Leases, Self::Members, Self::Quorums, Self::Thrifty, Self::Joined, Self::Snapshots, Self::Uneven];
+
+    /// The name on the command line.
+    #[must_use]
+    pub const fn word(self) -> &'static str {
+        self.names()[0]
+    }
+
+    /// The name for the number of runs with this feature.
+    #[must_use]
+    pub const fn runs(self) -> &'static str {
+        self.names()[1]
+    }
+
+    const fn names(self) -> [&'static str; 2] {
+        match self {
+            Self::Leases => ["leases", "runs with leases"],
+            Self::Members => ["members", "runs with changing members"],
+            Self::Quorums => ["quorums", "runs with other quorums"],
+            Self::Thrifty => ["thrifty", "runs with thrifty leaders"],
+            Self::Joined => ["joined", "runs with joined messages"],
+            Self::Snapshots => ["snapshots", "runs with snapshots"],
+            Self::Uneven => ["uneven", "runs with uneven timeouts"],
+        }
+    }
+
+    /// The features of a service.
+    #[must_use]
+    pub fn of(protocol: &str) -> &'static [Self] {
+        use Feature::{Joined, Leases, Members, Quorums, Snapshots, Thrifty, Uneven};
+        match protocol {
+            "multi" | "kv" | "own" => &Self::ALL,
+            "etcd" => &[Leases, Members, Quorums, Thrifty, Snapshots, Uneven],
+            "raft" | "kv-raft" => &[Leases, Members, Quorums, Joined, Snapshots, Uneven],
+            "kv-basic" => &[Quorums, Joined, Snapshots, Uneven],
+            "kv-fast" => &[Joined, Snapshots, Uneven],
+            "epaxos" => &[Uneven],
+            "basic" | "cas" | "kv-cas" => &[Quorums],
+            _ => &[],
+        }
+    }
+}
+
+impl fmt::Display for Feature {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.word())
+    }
+}
+
+impl FromStr for Feature {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        Self::ALL.into_iter().find(|feature| feature.word() == text).ok_or_else(|| format!("invalid feature {text:?}"))
+    }
+}
+
+/// The protocols and services, each with its share of the seeds. Those with more features need more seeds.
+pub const SERVICES: [(&str, u32); 13] = [
+    ("multi", 5),
+    ("raft", 3),
+    ("kv", 4),
+    ("kv-raft", 3),
+    ("etcd", 3),
+    ("own", 1),
+    ("epaxos", 2),
+    ("kv-basic", 1),
+    ("kv-fast", 1),
+    ("kv-cas", 1),
+    ("cas", 1),
+    ("basic", 1),
+    ("fast", 1),
+];

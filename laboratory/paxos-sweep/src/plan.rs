@@ -1,0 +1,150 @@
+//! What all runs of a sweep have in common, and how a seed draws the rest.
+
+use std::time::Duration;
+
+use paxos_sim::timed::{Aim, Kind};
+use rand::{RngExt, seq::IndexedRandom};
+
+use crate::{
+    Combination, Faults, Feature, SERVICES, Undone,
+    combination::{rules, stream},
+};
+
+/// What the user has fixed. Each seed draws all that is `None`.
+#[derive(Clone, Debug, Default)]
+pub struct Plan {
+    /// One of [`SERVICES`], or the name of a store in scripts.
+    pub protocol: Option<String>,
+    /// The name of an [`Undone`] repair, or of a mutant of `paxos-mutants`. The latter is written for one small cluster, so it runs
+    /// without features and aimed faults.
+    pub mutant: Option<String>,
+    /// The number of first members.
+    pub nodes: Option<u8>,
+    /// The number of further nodes. More than 0 means [`Feature::Members`].
+    pub spare: Option<u8>,
+    /// Exactly these features, as far as the service has them. The cluster then has as few nodes as they allow.
+    pub features: Option<Vec<Feature>>,
+    /// The faults that a seed may draw.
+    pub faults: Option<Faults>,
+    /// How long faults happen at most.
+    pub failing: Option<Duration>,
+    /// Whether the runs are written as one trace, which has one set of voters with majorities, and one step for each event.
+    pub is_traced: bool,
+}
+
+impl Plan {
+    /// Checks that the runs can have the features that the user has named.
+    ///
+    /// # Errors
+    ///
+    /// If they cannot. The error is for the user.
+    pub fn check(&self) -> Result<(), String> {
+        if let Some(aim) = self.faults.iter().flat_map(|faults| &faults.aims).find(|_| self.is_plain()) {
+            return Err(format!("cannot use --faults {}: this mutant runs only with random faults", aim.word()));
+        }
+        for feature in self.features.iter().flatten() {
+            let problem = match (feature, self.protocol.as_deref(), self.nodes) {
+                (Feature::Members, ..) if self.spare.is_some_and(|spare| 0 < spare) => continue,
+                _ if self.is_plain() && *feature != Feature::Snapshots => {
+                    "this mutant is written for a cluster without it"
+                }
+                (_, Some(protocol), _) if !Feature::of(protocol).contains(feature) => "this protocol does not have it",
+                (Feature::Members | Feature::Quorums | Feature::Joined, ..) if self.is_traced => {
+                    "a trace cannot show it"
+                }
+                (Feature::Members, ..) if self.spare == Some(0) => "it needs spare nodes",
+                (Feature::Members, _, Some(..3)) => "it needs 3 nodes or more, because a node may lose its disk",
+                (Feature::Quorums, ..) if self.has(Feature::Members) == Some(true) => {
+                    "with members, the operator selects the quorums"
+                }
+                (Feature::Quorums, _, Some(nodes)) if rules(nodes).is_empty() => "it needs 4 or 5 nodes",
+                _ => continue,
+            };
+            return Err(format!("cannot use --with {feature}: {problem}"));
+        }
+        Ok(())
+    }
+
+    /// The combination of `seed`. Each part has its own random numbers. So fixing one part does not change the others, and the
+    /// [flags](Combination::flags) of a combination lead to the same run.
+    #[must_use]
+    pub fn draw(&self, seed: u64) -> Combination {
+        let protocol = self.protocol.clone().unwrap_or_else(|| {
+            let possible = SERVICES.iter().filter(|(name, _)| self.may_draw(name)).collect::<Vec<_>>();
+            possible
+                .choose_weighted(&mut stream(seed, 0), |(_, share)| *share)
+                .expect("multi has all features")
+                .0
+                .to_owned()
+        });
+        let mut rng = stream(seed, 1);
+        let focus = FOCUS.choose(&mut rng).copied().flatten().filter(|_| !self.is_plain());
+        let drawn = Feature::ALL.map(|feature| rng.random_bool(share(feature, focus)));
+        let (size, spare) = ([3, 3, 4, 5, 5][rng.random_range(0..5)], rng.random_range(2..=3));
+        let is_free = self.features.is_none() && !self.is_plain() && !self.is_traced;
+        let mut features: Vec<_> = Feature::of(&protocol).to_vec();
+        features.retain(|feature| self.has(*feature).unwrap_or(drawn[*feature as usize]));
+        if features.contains(&Feature::Members) {
+            features.retain(|feature| *feature != Feature::Quorums);
+        }
+        let spare = if features.contains(&Feature::Members) { self.spare.unwrap_or(spare) } else { 0 };
+        let least = if features.contains(&Feature::Quorums) { 4 } else { 3 };
+        let nodes = self.nodes.unwrap_or(if is_free && spare == 0 { size.max(least) } else { least });
+        features.retain(|feature| *feature != Feature::Quorums || !rules(nodes).is_empty());
+        let (mutant, faults, failing) = (self.mutant.clone(), self.draw_faults(seed, focus), self.failing);
+        Combination { seed, protocol, mutant, nodes, spare, features, faults, failing }
+    }
+
+    /// The aimed faults, and the random faults among which [`Conditions::swarm`](paxos_sim::timed::Conditions::swarm) selects.
+    fn draw_faults(&self, seed: u64, focus: Option<Aim>) -> Faults {
+        let mut rng = stream(seed, 2);
+        let mut aims = Aim::ALL.to_vec();
+        aims.retain(|aim| {
+            rng.random_bool(if focus.is_some() { 0.1 } else { 0.4 }) && !self.is_plain() || focus == Some(*aim)
+        });
+        if let Some(allowed) = &self.faults {
+            aims.retain(|aim| allowed.aims.contains(aim));
+            return Faults { kinds: allowed.kinds.clone(), aims };
+        }
+        let share = if focus.is_some() { 0.1 } else { 1.0 };
+        Faults { kinds: Kind::FAULTS.into_iter().filter(|_| rng.random_bool(share)).collect(), aims }
+    }
+
+    /// Whether all runs have this feature, or none. `None` if the seed decides.
+    fn has(&self, feature: Feature) -> Option<bool> {
+        match (feature, self.spare, &self.features) {
+            (Feature::Members, Some(spare), _) => Some(0 < spare),
+            (.., Some(features)) => Some(features.contains(&feature)),
+            _ if self.is_plain() => Some(feature == Feature::Snapshots),
+            (Feature::Members | Feature::Quorums | Feature::Joined, ..) if self.is_traced => Some(false),
+            (Feature::Members, ..) if self.nodes.is_some_and(|nodes| nodes < 3) => Some(false),
+            _ => None,
+        }
+    }
+
+    /// Whether a service has all features that the user has asked for.
+    fn may_draw(&self, protocol: &str) -> bool {
+        Feature::ALL.iter().all(|feature| self.has(*feature) != Some(true) || Feature::of(protocol).contains(feature))
+    }
+
+    fn is_plain(&self) -> bool {
+        self.mutant.as_deref().is_some_and(|name| name.parse::<Undone>().is_err())
+    }
+}
+
+/// The probability that a seed with this focus draws `feature`. An aimed fault is wasted without the features whose moments it
+/// aims at.
+const fn share(feature: Feature, focus: Option<Aim>) -> f64 {
+    match (feature, focus) {
+        (Feature::Snapshots, _)
+        | (Feature::Leases, Some(_))
+        | (Feature::Members, Some(Aim::Away))
+        | (Feature::Uneven, Some(Aim::Stall)) => 0.8,
+        (Feature::Members | Feature::Uneven, Some(_)) => 0.3,
+        _ => 0.5,
+    }
+}
+
+/// The aimed fault on which a seed concentrates. These two need a cluster that works until their moment, so such a seed has only
+/// a few other faults.
+const FOCUS: [Option<Aim>; 4] = [None, None, Some(Aim::Away), Some(Aim::Stall)];

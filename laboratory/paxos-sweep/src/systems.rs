@@ -1,0 +1,173 @@
+//! Creates the simulated cluster of a combination.
+
+use std::collections::BTreeMap;
+
+use paxos_catalogue::{Decision, Graph, Log, Make, Options, Registered, StoreNode, Visitor, enter};
+use paxos_coordination::Member;
+use paxos_kv::{Batch, Custom, Service, StateMachine};
+use paxos_models::{
+    changed::Changed,
+    simulated::{self, Cluster, Example, Mix},
+};
+use paxos_multi::Replica;
+use paxos_mutants::{Mutant, Subject as _, WrongService, visit};
+use paxos_process::{NodeId, Value};
+use paxos_quorums::Quorums;
+use paxos_registers::Egalitarian;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Combination, Feature, Undone,
+    combination::uneven_elections,
+    simulated::{Simulated, scripted, unscripted},
+    undone::{LastLeader, NoPast, PassedLease},
+};
+
+/// Calls `task` with the cluster of `combination`.
+pub(crate) fn with_system<R>(combination: &Combination, task: impl FnOnce(&dyn Simulated) -> R) -> R {
+    let (mut task, mut result) = (Some(task), None);
+    Creating { combination, task: &mut |system| result = task.take().map(|task| task(system)) }.create();
+    result.expect("the task was called")
+}
+
+/// The options of the processes. They are small, so that short runs reach their limits.
+pub(crate) fn options(combination: &Combination) -> Options {
+    let compact_after = if combination.has(Feature::Snapshots) { simulated::STORE.compact_after } else { NEVER };
+    Options {
+        log: simulated::OPTIONS,
+        thrifty: combination.has(Feature::Thrifty),
+        leases: combination.has(Feature::Leases),
+        store: paxos_kv::Options { compact_after, ..simulated::STORE },
+        // Each register keeps only three answers to clients, so that sessions also expire in these short runs. Scripts do not have
+        // this option, so the store with the name `epaxos` keeps the default.
+        answers: (combination.protocol != "epaxos").then_some(3),
+    }
+}
+
+struct Creating<'a> {
+    combination: &'a Combination,
+    task: &'a mut dyn FnMut(&dyn Simulated),
+}
+
+impl Creating<'_> {
+    fn create(self) {
+        let Combination { protocol, mutant, nodes, .. } = self.combination;
+        let (options, nodes) = (options(self.combination), *nodes);
+        let undone = mutant.as_deref().and_then(|name| name.parse::<Undone>().ok());
+        let wrong =
+            mutant.as_deref().filter(|_| undone.is_none()).map(|name| name.parse::<Mutant>().expect("a mutant"));
+        let member = move |id, quorums| -> Member { Member::new(replica(id, quorums, &options), options.store, false) };
+        match (protocol.as_str(), undone, wrong) {
+            (_, Some(Undone::X1), _) => {
+                let make = |id, quorums, _| {
+                    Changed(replica::<String>(id, quorums, &options).with_changes(), LastLeader::default())
+                };
+                (self.task)(&unscripted(mixed(self.combination, simulated::multi(nodes, make))));
+            }
+            (_, Some(Undone::X2), _) => {
+                let make = |id, quorums| Changed(member(id, quorums), PassedLease);
+                (self.task)(&unscripted(mixed(self.combination, simulated::coordination_of(nodes, make))));
+            }
+            (_, Some(Undone::X3), _) => {
+                let make =
+                    |id, quorums, _| Changed(Egalitarian::new(id, quorums).retaining(options.log.retain), NoPast);
+                (self.task)(&unscripted(mixed(self.combination, simulated::kv(nodes, options.store, make))));
+            }
+            ("etcd", ..) => {
+                (self.task)(&unscripted(mixed(self.combination, simulated::coordination_of(nodes, member))));
+            }
+            ("own", ..) => {
+                let make = |id, quorums| {
+                    let replica = replica(id, quorums, &options).changeable(Batch::CHANGES);
+                    Service::<_, Custom<Digits>>::of(replica, options.store).changeable()
+                };
+                (self.task)(&unscripted(mixed(self.combination, simulated::custom_of(nodes, make))));
+            }
+            // A script cannot express the requests to these mutants.
+            ("kv", _, Some(_)) => {
+                let make = |id, quorums, options| WrongService::new(wrong, id, quorums, options);
+                (self.task)(&unscripted(mixed(self.combination, simulated::kv(nodes, options.store, make))));
+            }
+            ("epaxos", _, None) => enter("kv-epaxos", &options, self).expect("the catalogue has this store"),
+            _ => visit(protocol, wrong, &options, self),
+        }
+    }
+}
+
+impl Visitor<String> for Creating<'_> {
+    type Output = ();
+
+    fn decision<P: Decision<String>>(self, make: impl Make<P>) {
+        (self.task)(&scripted(mixed(self.combination, simulated::basic(self.combination.nodes, make))));
+    }
+
+    fn log<P: Log<String>>(self, make: impl Make<P>) {
+        // Looking for changes in all commands takes time, so only a run with spare nodes does it.
+        let Combination { nodes, spare, .. } = *self.combination;
+        let make = move |id, quorums, _| if 0 < spare { make(id, quorums).with_changes() } else { make(id, quorums) };
+        (self.task)(&scripted(mixed(self.combination, simulated::multi(nodes, make))));
+    }
+
+    fn registers<P: Registered>(self, make: impl Make<P>) {
+        (self.task)(&scripted(mixed(self.combination, simulated::cas(self.combination.nodes, make))));
+    }
+
+    fn graph<P: Graph>(self, make: impl Make<P>) {
+        (self.task)(&scripted(mixed(self.combination, simulated::graph(self.combination.nodes, make))));
+    }
+
+    fn store<P: StoreNode>(self, make: impl Make<P>) {
+        let cluster = simulated::kv(self.combination.nodes, simulated::STORE, |id, quorums, _| make(id, quorums));
+        (self.task)(&scripted(mixed(self.combination, cluster)));
+    }
+}
+
+fn replica<V: Value>(id: NodeId, quorums: Quorums, options: &Options) -> Replica<V> {
+    Replica::new(id, quorums, options.log).thrifty(options.thrifty).leased(options.leases)
+}
+
+/// Adds the features that are no options of the processes.
+fn mixed<F, L>(combination: &Combination, cluster: Cluster<F, L>) -> Cluster<F, L> {
+    let [joined, uneven, snapshots] =
+        [Feature::Joined, Feature::Uneven, Feature::Snapshots].map(|it| combination.has(it));
+    let elections = if uneven {
+        uneven_elections(combination.seed, combination.nodes + combination.spare)
+    } else {
+        BTreeMap::new()
+    };
+    let mix = Mix { joined, elections, without_snapshots: !snapshots, aims: combination.faults.aims.clone() };
+    cluster.with(combination.quorums()).spare(combination.spare).mixed(mix)
+}
+
+/// The state machine of the service `own`. Its state depends on the order of the commands.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct Digits(u64);
+
+impl StateMachine for Digits {
+    const NAME: &'static str = "digits/1";
+    type Command = u64;
+    type Query = ();
+    type Answer = u64;
+
+    fn apply(&mut self, digit: u64) -> u64 {
+        self.0 = self.0.wrapping_mul(11).wrapping_add(digit);
+        self.0
+    }
+
+    fn read(&self, (): ()) -> u64 {
+        self.0
+    }
+}
+
+impl Example for Digits {
+    fn example(number: u64) -> u64 {
+        number % 11
+    }
+
+    fn query(_: u64) -> Option<()> {
+        Some(())
+    }
+}
+
+/// No run applies this many bytes.
+const NEVER: u64 = 1 << 40;

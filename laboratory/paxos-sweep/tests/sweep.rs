@@ -1,0 +1,141 @@
+//! The ordinary sweep, with the seeds that CI runs. The correct code holds in all of them, and each mutant fails in one. Without
+//! `PAXOS_FULL`, the correct code runs only a tenth of the seeds.
+
+use std::{collections::BTreeMap, ops::Range};
+
+use paxos_sim::{
+    Invariant,
+    timed::{Aim, Kind, Violation},
+};
+use paxos_sweep::{Combination, Faults, Feature, Plan, SERVICES, Undone, Wanted};
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// The seeds of CI for one service, or for all.
+fn seeds(protocol: Option<&str>) -> Range<u64> {
+    0..match protocol {
+        Some("multi") | None => 800,
+        Some("etcd") => 300,
+        Some(_) => 40,
+    }
+}
+
+fn is_full() -> bool {
+    std::env::var_os("PAXOS_FULL").is_some()
+}
+
+/// Runs the seeds with the correct code. Returns how often each aimed fault and each other event has happened.
+fn holds(protocol: Option<&str>) -> BTreeMap<&'static str, u64> {
+    let (plan, mut happened) = (Plan { protocol: protocol.map(str::to_owned), ..Plan::default() }, BTreeMap::new());
+    for seed in 0..seeds(protocol).end / if is_full() { 1 } else { 10 } {
+        let combination = plan.draw(seed);
+        let outcome = combination.run(Wanted::default());
+        assert_eq!(outcome.violation, None, "cargo paxos sweep {}", combination.flags());
+        for (what, count) in Aim::ALL.iter().map(|aim| (aim.name(), outcome.counts.of_aim(*aim))).chain(outcome.tally) {
+            *happened.entry(what).or_default() += count;
+        }
+    }
+    happened
+}
+
+#[test]
+fn all_services_hold() {
+    let happened = holds(None);
+    let names =
+        Aim::ALL.iter().map(|aim| aim.name()).chain(Feature::ALL.map(Feature::runs)).chain(["changes of the voters"]);
+    names.for_each(|name| assert!(0 < happened[name], "no {name}"));
+}
+
+#[test]
+fn the_services_of_the_mutants_hold() {
+    Undone::ALL.into_iter().for_each(|mutant| drop(holds(Some(mutant.protocol()))));
+}
+
+/// The first seed of CI in which `mutant` fails.
+fn kill(mutant: Undone) -> (Combination, Violation) {
+    let plan =
+        Plan { protocol: Some(mutant.protocol().to_owned()), mutant: Some(mutant.to_string()), ..Plan::default() };
+    let fails = |run: Combination| run.run(Wanted::default()).violation.map(|violation| (run, violation));
+    let (run, violation) =
+        seeds(Some(mutant.protocol())).map(|seed| plan.draw(seed)).find_map(fails).expect("the mutant survives");
+    println!("{mutant}, seed {}: {violation}\n{run}", run.seed);
+    (run, violation)
+}
+
+#[test]
+fn a_follower_that_waits_only_for_its_last_leader_is_found() {
+    let (run, violation) = kill(Undone::X1);
+    assert_eq!(violation, Violation::Invariant(Invariant::FreshReads));
+    let needed = run.shrunk(&violation, &mut || true).features;
+    assert!(needed.contains(&Feature::Leases) && needed.contains(&Feature::Members), "{needed:?}");
+}
+
+#[test]
+fn a_message_that_passes_an_overdue_lease_is_found() {
+    let (run, violation) = kill(Undone::X2);
+    assert!(violation.to_string().contains("real time") && run.features.contains(&Feature::Leases), "{violation}");
+}
+
+#[test]
+fn a_node_that_runs_without_its_past_is_found() {
+    let (run, violation) = kill(Undone::X3);
+    assert_eq!(violation, Violation::Invariant(Invariant::DurableBeforeVote));
+    assert_eq!(run.shrunk(&violation, &mut || true).faults.aims, [Aim::OldCopy]);
+}
+
+/// Each feature and each aimed fault of a service meets each other one within a thousand seeds. Only with members are the first
+/// quorums always majorities, because the operator changes them.
+#[test]
+fn all_pairs_meet() {
+    for (protocol, _) in SERVICES {
+        let plan = Plan { protocol: Some(protocol.to_owned()), ..Plan::default() };
+        let words = |run: Combination| -> Vec<_> {
+            let lost = run.faults.kinds.contains(&Kind::Replaced).then_some("replaced");
+            run.features
+                .iter()
+                .map(|it| it.word())
+                .chain(run.faults.aims.iter().map(|it| it.word()))
+                .chain(lost)
+                .collect()
+        };
+        let runs: Vec<_> = (0..1_000).map(|seed| words(plan.draw(seed))).collect();
+        let all = Feature::of(protocol)
+            .iter()
+            .map(|it| it.word())
+            .chain(Aim::ALL.iter().map(|it| it.word()))
+            .chain(["replaced"]);
+        for pair in all.clone().flat_map(|one| all.clone().map(move |other| [one, other])) {
+            let meets = runs.iter().any(|run| pair.iter().all(|word| run.contains(word)));
+            assert_eq!(meets, pair != ["members", "quorums"] && pair != ["quorums", "members"], "{protocol}: {pair:?}");
+        }
+    }
+}
+
+/// The command that a failing seed prints fixes all that the seed has drawn. It must lead to the same run.
+#[test]
+fn a_combination_can_be_fixed() {
+    let (protocol, mutant) = (Some("multi".to_owned()), Some("G8".to_owned()));
+    let plans = [Plan::default(), Plan { protocol, mutant, spare: Some(2), ..Plan::default() }];
+    for (plan, seed) in plans.iter().flat_map(|plan| (0..500).map(move |seed| (plan, seed))) {
+        let drawn = plan.draw(seed);
+        let Combination { protocol, mutant, nodes, spare, features, faults, .. } = drawn.clone();
+        let (protocol, nodes, spare) = (Some(protocol), Some(nodes), (0 < spare).then_some(spare));
+        let fixed =
+            Plan { protocol, mutant, nodes, spare, features: Some(features), faults: Some(faults), ..Plan::default() };
+        assert_eq!((fixed.check(), fixed.draw(seed)), (Ok(()), drawn));
+    }
+}
+
+#[test]
+fn nodes_join_their_messages_only_with_the_feature() {
+    let steps = |features| {
+        let (protocol, faults) = (Some("multi".to_owned()), Some(Faults::default()));
+        let counts = Plan { protocol, features: Some(features), faults, ..Plan::default() }
+            .draw(1)
+            .run(Wanted::default())
+            .counts;
+        counts.delivered as f64 / counts.of(Kind::Proposed) as f64
+    };
+    assert!(steps(vec![Feature::Joined]) < 0.8 * steps(Vec::new()), "a proposal needs fewer messages");
+}
