@@ -46,6 +46,7 @@ impl Following {
         let roster =
             Roster::new(node, settings.peers.clone().into_iter().chain([(node, settings.own.clone())]).collect());
         settings.roll.iter().for_each(|roll| roster.change(roll.peers.clone(), roll.removed));
+        roster.call_first(settings.alive);
         let (protocol, used) = (words_with(settings.protocol, settings.machine.as_deref()), version(first));
         Self { roster, node, first: first.members.clone(), protocol, file, log_format, used, chosen: used }
     }

@@ -35,7 +35,7 @@ impl Settings {
         if self.expect_data {
             expect_data(&self.data, self.id).map_err(anyhow::Error::msg)?;
         }
-        let Some((first, Report { configuration: now, progress, .. })) = self.wait_for_leader(stopping)? else {
+        let Some((first, Report { configuration: now, progress, alive, .. })) = self.wait_for_leader(stopping)? else {
             return Ok(false);
         };
         if now.may_stop().contains(self.id) {
@@ -44,7 +44,7 @@ impl Settings {
         }
         // If the leader believes that this node has some slots, it could make it a voter before it has them again.
         let had_slots = progress.get(&self.id).is_some_and(|slot| 0 < slot.0);
-        self.is_new_learner = now.members.learners.contains(self.id);
+        (self.is_new_learner, self.alive) = (now.members.learners.contains(self.id), alive);
         // A recovery would need all voters, and a learner often waits to replace a dead one.
         ensure!(
             !(self.is_new_learner && had_slots),

@@ -157,6 +157,8 @@ pub(super) struct Settings {
     pub(super) roll: Option<Roll>,
     /// Whether the node has no data, and the leader has confirmed that it is a learner.
     pub(super) is_new_learner: bool,
+    /// If the node has no data: the members that answer the leader.
+    pub(super) alive: NodeSet,
     pub(super) data: PathBuf,
     /// Whether an empty data directory is an error.
     pub(super) expect_data: bool,
@@ -255,6 +257,7 @@ impl Flags {
             quorums,
             roll,
             is_new_learner: false,
+            alive: NodeSet::EMPTY,
             data,
             expect_data,
             cluster: common.cluster.clone().or(written.cluster).unwrap_or_else(|| "paxos".into()),

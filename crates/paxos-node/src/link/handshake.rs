@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     Leases, Stats,
-    store::{Contact, Identity, KnownNodes, Unmet},
+    store::{Contact, Identity, KnownNodes, NewDisks, Unmet},
 };
 
 /// What a node needs for all its connections.
@@ -45,23 +45,30 @@ impl Own {
     /// know more about this node than its data show. Call this only after the proof of the key. `side` is the side of this node.
     pub(crate) fn recognize(&self, peer: NodeId, fields: Option<&Fields>, side: Side) -> Result<(), ReadError> {
         let (understands, mut has_id) = (fields.is_some_and(Fields::knows_changes), false);
+        let mut new_disks = NewDisks::default();
         if let Some(known) = &self.known {
             let introduction = fields.map_or(Ok(None), Fields::introduction).map_err(ReadError::Wrong)?;
             let cluster = fields.map_or(Ok(None), Fields::cluster_id).map_err(ReadError::Wrong)?;
             let can_be_called = self.roster.as_ref().is_none_or(|roster| roster.address(peer).is_some());
-            has_id = introduction.is_some();
+            (has_id, new_disks) = (introduction.is_some(), known.new_disks(peer, introduction.as_ref()));
             known.meet(&Contact { peer, introduction, cluster, is_own_call: side == Side::Caller, can_be_called })?;
         }
         // This comes second, because a removed node stops. A node of another cluster with the same name must not.
         self.roster.iter().try_for_each(|roster| roster.check(peer, understands)).map_err(ReadError::Wrong)?;
         let testimony = fields.map_or(Ok(None), Fields::testimony).map_err(ReadError::Wrong)?;
-        self.pasts.meet(peer, testimony).map_err(ReadError::Wrong)?;
+        self.pasts.meet(peer, testimony, new_disks).map_err(ReadError::Wrong)?;
         self.roster.iter().for_each(|roster| roster.met(peer, understands, fields.and_then(Fields::address)));
         self.versions.met(peer, fields.is_some());
         if let Some(known) = self.known.as_ref().filter(|_| has_id && side == Side::Caller) {
             known.introduced(peer);
         }
         Ok(())
+    }
+
+    /// Whether this node may call `peer` now: see [`Roster::call_first`].
+    pub(crate) fn may_call(&self, peer: NodeId) -> bool {
+        self.roster.as_ref().is_none_or(|roster| roster.is_called_first(peer))
+            || !self.known.as_ref().is_some_and(KnownNodes::seeks_cluster)
     }
 
     /// Acts on the reason of a [`ReadError::RefusedByPeer`].

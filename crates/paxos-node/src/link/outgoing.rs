@@ -130,6 +130,9 @@ impl Link {
 
     /// Opens a connection that the peer accepts. Also returns whether the peer knows joined messages.
     pub(crate) async fn connect(&self) -> Result<(Channel<TcpStream>, bool), ReadError> {
+        if !self.own.may_call(self.peer) {
+            return Err(io::Error::other("this new node first calls the peers that answer the leader").into());
+        }
         let mut failed = None;
         for address in self.address.resolved((Instant::now() + LOOKUP).into_std()).await? {
             match self.introduce(address).await {

@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::SetOnce;
 use tracing::warn;
 
-use crate::store::{KnownNodes, OldCopy};
+use crate::store::{KnownNodes, NewDisks, OldCopy};
 
 /// The past of a node, and what it knows about the pasts of its peers. Clones share them.
 #[derive(Clone)]
@@ -117,19 +117,20 @@ impl Pasts {
     }
 
     pub(crate) fn testimony(&self, to: NodeId) -> Testimony {
-        let (own, state) = (self.own_for(to), self.state());
+        let (own, state) = (self.at_start(), self.state());
         let Peer { heard, recorded, .. } = state.peers.get(&to).copied().unwrap_or_default();
         Testimony { run: self.0.run, own, has_met: !state.met.is_empty(), heard, recorded }
     }
 
     /// Compares the testimony of a peer that has proved the key and belongs to this cluster. It is `None` if the version of
-    /// the peer has none.
+    /// the peer has none. What a node knows about a disk that the other one has lost does not count.
     ///
     /// # Errors
     ///
     /// If this node has an old copy of its data. The text explains this.
-    pub(crate) fn meet(&self, id: NodeId, testimony: Option<Testimony>) -> Result<(), String> {
-        let (own, mut state) = (self.own_for(id), self.state());
+    pub(crate) fn meet(&self, id: NodeId, testimony: Option<Testimony>, new: NewDisks) -> Result<(), String> {
+        let (own, mut state) = (if new.own { Past::ALL } else { self.at_start() }, self.state());
+        let testimony = testimony.map(|it| if new.of_peer { Testimony { own: Past::ALL, ..it } } else { it });
         if let Some(missing) = testimony.and_then(|testimony| state.lacks(own, id, &testimony)) {
             self.note(Some(id), missing, &state);
         }
@@ -170,10 +171,8 @@ impl Pasts {
         }
     }
 
-    /// The past of this node at its start. What a peer knows about a disk that this node has lost does not count.
-    fn own_for(&self, peer: NodeId) -> Past {
-        let is_new_disk = self.0.known.as_ref().is_some_and(|known| known.is_changed_for(peer));
-        self.0.at_start.get().copied().filter(|_| !is_new_disk).unwrap_or(Past::ALL)
+    fn at_start(&self) -> Past {
+        self.0.at_start.get().copied().unwrap_or(Past::ALL)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -23,6 +23,8 @@ struct State {
     addresses: BTreeMap<NodeId, (Source, Address)>,
     removed: NodeSet,
     has_changed: bool,
+    /// See [`Roster::call_first`]. Empty if all peers are equal.
+    first: NodeSet,
     /// Whether each peer has said in its last handshake that it understands changes of members.
     understands: BTreeMap<NodeId, bool>,
 }
@@ -41,8 +43,8 @@ impl Roster {
     #[must_use]
     pub fn new(node: NodeId, addresses: BTreeMap<NodeId, Address>) -> Self {
         let addresses = addresses.into_iter().map(|(id, address)| (id, (Source::Operator, address))).collect();
-        let (removed, understands) = (NodeSet::EMPTY, BTreeMap::new());
-        Self(watch::Sender::new(State { node, addresses, removed, has_changed: false, understands }))
+        let (removed, first, understands) = (NodeSet::EMPTY, NodeSet::EMPTY, BTreeMap::new());
+        Self(watch::Sender::new(State { node, addresses, removed, has_changed: false, first, understands }))
     }
 
     /// The members have changed. The node connects to these `members`, and refuses the `removed` nodes permanently. If it
@@ -52,6 +54,12 @@ impl Roster {
             members.into_iter().for_each(|(node, address)| state.locate(node, Source::Log, address));
             (state.removed, state.has_changed) = (state.removed.union(removed), true);
         });
+    }
+
+    /// A node without data takes its cluster ID from the first peer that it reaches. But the address of a dead member may
+    /// now belong to another cluster. So for a few seconds, such a node calls only these `peers`, which are known to run.
+    pub fn call_first(&self, peers: NodeSet) {
+        self.0.send_modify(|state| state.first = peers.without(state.node));
     }
 
     /// The address of a peer, or of this node.
@@ -106,6 +114,11 @@ impl Roster {
     pub(crate) async fn more_than(&self, linked: NodeSet) -> NodeSet {
         self.until(|state| !state.peers().is_subset(linked)).await;
         self.peers().difference(linked)
+    }
+
+    pub(crate) fn is_called_first(&self, peer: NodeId) -> bool {
+        let first = self.0.borrow().first;
+        first.is_empty() || first.contains(peer)
     }
 
     pub(crate) fn peers(&self) -> NodeSet {

@@ -35,7 +35,7 @@ mod meeting;
 pub(crate) use cluster_id::ClusterId;
 use file::damaged;
 use meeting::Cluster;
-pub(crate) use meeting::{Contact, Unmet};
+pub(crate) use meeting::{Contact, NewDisks, Unmet};
 
 /// The data IDs of a node and its peers, and the ID of their cluster. They are stored in the data directory of the node.
 /// Clones share them.
@@ -189,11 +189,6 @@ impl KnownNodes {
         if let Err(error) = old_copy.store(self.0.file.parent().expect("the file is in a directory")) {
             warn!(node = %self.0.node, %error, "the data directory cannot be marked as an old copy");
         }
-    }
-
-    /// Whether the peer may still know the data that this node has lost.
-    pub(crate) fn is_changed_for(&self, peer: NodeId) -> bool {
-        self.known().is_changed_for(peer)
     }
 
     /// The message about its data that this node sends to a peer.

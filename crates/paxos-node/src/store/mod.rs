@@ -21,4 +21,4 @@ pub use known::{KnownNodes, Origin};
 pub use log::Store;
 pub use old_copy::OldCopy;
 
-pub(crate) use known::{ClusterId, Contact, Introduction, Unmet};
+pub(crate) use known::{ClusterId, Contact, Introduction, NewDisks, Unmet};

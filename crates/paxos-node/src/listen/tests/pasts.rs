@@ -1,7 +1,7 @@
 //! Tests of what the two ends of a connection tell each other about their pasts.
 
 use super::*;
-use crate::link::SILENCE;
+use crate::{KnownNodes, Origin, link::SILENCE, store::NewDisks};
 
 /// n1 sends no message here, like a leader whose votes go only to itself.
 #[tokio::test]
@@ -11,7 +11,9 @@ async fn a_peer_learns_the_past_of_a_node_from_its_heartbeats_and_stops_an_old_c
     let (listener_of_first, inbox) = listener(first.clone(), 1000);
     let _send = run(link(witness.clone(), listen(&listener_of_first).await.into(), SILENCE), &inbox);
     first.pasts.proves(Past::proposed(5));
-    let is_known = || replayed(1, &key).pasts.meet(NodeId(2), Some(witness.pasts.testimony(NodeId(1)))).is_err();
+    let is_known = || {
+        replayed(1, &key).pasts.meet(NodeId(2), Some(witness.pasts.testimony(NodeId(1))), NewDisks::default()).is_err()
+    };
     until("n2 knows the past of n1", is_known).await;
 
     let old = replayed(1, &key);
@@ -23,6 +25,26 @@ async fn a_peer_learns_the_past_of_a_node_from_its_heartbeats_and_stops_an_old_c
     let Err(ReadError::Wrong(reason)) = link(witness, address, SILENCE).connect().await else { panic!("accepted") };
     assert!(reason.contains("n2 knows that n1 has stored its command number 5"), "{reason}");
     assert!(old.pasts.old_copy().is_some());
+}
+
+/// The copy is from before the two nodes have met, so it still says that its disk is new to n1.
+#[tokio::test]
+async fn an_old_copy_of_a_node_that_has_joined_does_not_pass_for_a_lost_disk() {
+    let (key, [first, joined, copy]) = (Key::from_bytes([1; 32]), [(); 3].map(|()| tempfile::tempdir().unwrap()));
+    let start =
+        |node, data, origin| Own { known: KnownNodes::open(data, NodeId(node), origin).ok(), ..replayed(node, &key) };
+    let (witness, node) = (start(1, &first, Origin::Earlier), start(2, &joined, Origin::Lost));
+    std::fs::copy(joined.path().join("known-nodes"), copy.path().join("known-nodes")).unwrap();
+    let (listener, _inbox) = listener(witness.clone(), 1000);
+    let address = Address::from(listen(&listener).await);
+    witness.pasts.heard(NodeId(2), Past::proposed(9)); // about the disk that was lost
+    assert!(link(node, address.clone(), SILENCE).connect().await.is_ok());
+    witness.pasts.heard(NodeId(2), Past::proposed(5));
+    for _ in 0..2 {
+        let old = start(2, &copy, Origin::Earlier);
+        assert!(link(old.clone(), address.clone(), SILENCE).connect().await.is_err());
+        assert!(old.pasts.old_copy().unwrap().to_string().contains("its command number 5"));
+    }
 }
 
 /// An earlier version closes the connection if a heartbeat is not empty.

@@ -3,7 +3,7 @@
 use paxos_codec::decode;
 
 use super::*;
-use crate::{Roster, link::Admission};
+use crate::{KnownNodes, Origin, Roster, link::Admission};
 
 const REMOVED: &str = "n2 was removed from the cluster";
 const OLDER: &str = "it speaks version 8 of the protocol, this node speaks 7";
@@ -63,6 +63,20 @@ async fn a_removed_node_learns_it_with_and_without_a_key() {
         let first = changing(1, key.as_ref());
         first.roster.as_ref().unwrap().change([], NodeSet::only(NodeId(2)));
         assert!(believes(key.as_ref(), listen(&listener(first, 1000).0).await).await);
+    }
+}
+
+/// Another cluster has the address of the dead n1, and has once removed a node n2.
+#[tokio::test]
+async fn a_node_that_joins_first_calls_the_members_that_are_alive() {
+    let (data, (address, hellos)) = (tempfile::tempdir().unwrap(), refusing(REMOVED).await);
+    let (known, own) = (KnownNodes::open(&data, NodeId(2), Origin::Lost).unwrap(), changing(2, None));
+    own.roster.as_ref().unwrap().call_first(NodeSet::only(NodeId(3)));
+    let link = link(Own { known: Some(known.clone()), ..own }, address.into(), PATIENCE);
+    for is_patient in [true, false] {
+        known.set_patient(is_patient);
+        assert!(link.connect().await.is_err());
+        assert_eq!(hellos.lock().unwrap().is_empty(), is_patient);
     }
 }
 

@@ -33,6 +33,13 @@ pub(crate) struct Contact {
     pub(crate) can_be_called: bool,
 }
 
+/// Which nodes of a handshake have started without data, and have a disk that the other one has not met yet.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct NewDisks {
+    pub(crate) own: bool,
+    pub(crate) of_peer: bool,
+}
+
 /// Why a handshake fails.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Unmet {
@@ -60,13 +67,34 @@ impl KnownNodes {
         self.cluster().id.clone()
     }
 
+    /// Call this before [`meet`](Self::meet) stores the ID of the peer. The word of a node is not enough, because an old
+    /// copy of its data does not know which peers have met it since.
+    pub(crate) fn new_disks(&self, peer: NodeId, introduction: Option<&Introduction>) -> NewDisks {
+        let known = self.known();
+        let stored = known.peers.get(&peer).and_then(|peer| peer.data);
+        NewDisks {
+            own: known.is_changed_for(peer) && introduction.is_none_or(|it| it.receiver != Knowledge::Known(known.own)),
+            of_peer: introduction.is_some_and(|it| it.lost && stored != Some(it.own)),
+        }
+    }
+
+    /// Whether this node has just started without a cluster ID, so that its next call would decide its cluster.
+    pub(crate) fn seeks_cluster(&self) -> bool {
+        let cluster = self.cluster();
+        cluster.id.nodes().is_empty() && Instant::now() < cluster.patient_until
+    }
+
     /// Checks the cluster ID and the data IDs that a peer has sent, and stores what is new.
     pub(crate) fn meet(&self, contact: &Contact) -> Result<(), Unmet> {
         let (node, peer, introduction) = (self.0.node, contact.peer, contact.introduction.as_ref());
         let mut cluster = self.cluster();
         if cluster.is_too_early(node, &self.known(), contact) {
             if cluster.waiting.insert(peer) {
-                info!(target: "paxos::link", %node, from = %peer, "a caller waits until this new node has reached a peer");
+                info!(
+                    target: "paxos::link", %node, from = %peer,
+                    "a caller waits until this new node has reached a peer. If all its peers were replaced, name a current \
+                     member in --peers, and start it with an empty directory and --join"
+                );
             }
             return Err(Unmet::TooEarly);
         }

@@ -60,6 +60,11 @@ impl Node {
 }
 
 impl KnownNodes {
+    /// Lets the patience of a new node last for the whole test, or ends it.
+    pub(crate) fn set_patient(&self, is_patient: bool) {
+        self.cluster().patient_until = Instant::now() + u32::from(is_patient) * 1_000 * PATIENCE;
+    }
+
     pub(crate) fn with_longest_cluster_id(directory: &Path) -> Self {
         let known = Self::open(directory, NodeId(1), Origin::NewCluster).unwrap();
         (0..NodeId::LIMIT).for_each(|node| known.cluster().id.add(NodeId(node), [node; 16]));
@@ -152,9 +157,9 @@ fn a_node_that_has_lost_its_disk_and_reaches_no_peer_accepts_a_later_member() {
     for origin in [Origin::NewCluster, Origin::Lost] {
         let again = Node::new(1, origin);
         let hello = |can_be_called| Contact { can_be_called, ..n4.contact(&again, false) };
-        again.known.cluster().patient_until = Instant::now() + 1_000 * PATIENCE;
+        again.known.set_patient(true);
         assert_eq!(again.meet(&hello(false)), Err(Unmet::TooEarly));
-        again.known.cluster().patient_until = Instant::now();
+        again.known.set_patient(false);
         assert_eq!(again.meet(&hello(true)), Err(Unmet::TooEarly));
         assert_eq!(again.meet(&hello(false)).is_ok(), origin == Origin::Lost);
     }
