@@ -44,6 +44,18 @@ fn a_seed_selects_the_features_that_are_not_set() {
     nothing_is_left(place.path());
 }
 
+/// A slow machine can keep the cluster from being calm, so the test tries several seeds.
+#[test]
+fn a_leader_with_an_old_copy_stops() {
+    let place = tempfile::tempdir().unwrap();
+    assert!((1..=10).any(|seed| {
+        let command = format!("--nodes 3 --seconds 3 --seed {seed} --json --faults copy --snapshots=false");
+        let verdict = json_of(&mut torture(place.path(), &command));
+        assert_eq!(verdict["verdict"], "held");
+        verdict["counts"]["old copy"].is_u64() && verdict.to_string().contains("direct read")
+    }));
+}
+
 #[test]
 fn recorded_runs_of_killed_nodes_are_complete() {
     follow("torture_recorded");

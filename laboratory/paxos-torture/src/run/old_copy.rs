@@ -9,22 +9,33 @@ use super::Run;
 use crate::copy::OldCopy;
 
 impl Run {
-    /// Returns early if the cluster is not calm enough. Then no node gets the copy.
+    /// If the cluster is not calm enough, no node gets the copy, and the verdict counts this.
     pub(super) fn start_old_copy(&mut self, load: &Load) -> anyhow::Result<()> {
+        if let Err(why) = self.try_old_copy(load)? {
+            self.say("no old copy", &why);
+            *self.nemesis.record.counts.entry("old copy left out").or_default() += 1;
+        }
+        Ok(())
+    }
+
+    fn try_old_copy(&mut self, load: &Load) -> anyhow::Result<Result<(), String>> {
         self.nemesis.heal(false)?;
         let victim = |run: &Self| {
             let is_calm = run.nemesis.is_whole() && run.nemesis.goal.is_none();
             is_calm.then(|| OldCopy::victim(&run.nemesis.supervisor.cluster)).flatten()
         };
         let calm = self.wait_for(CALM, "a calm cluster", |run| victim(run).is_some())?;
-        let Some(node) = calm.and_then(|()| victim(self)) else { return Ok(()) };
-        let Ok(copy) = OldCopy::of(&self.nemesis.supervisor, node) else { return Ok(()) };
+        let Some(node) = calm.and_then(|()| victim(self)) else { return Ok(Err("the cluster is not calm".into())) };
+        let copy = match OldCopy::of(&self.nemesis.supervisor, node) {
+            Ok(copy) => copy,
+            Err(error) => return Ok(Err(format!("cannot copy the data of {node}: {error}"))),
+        };
         // The second round makes sure that the peers have had time for a write that began after the copy.
         for _ in 0..2 {
             let old = load.now() + OldCopy::AGE.as_nanos() as u64;
             let has_written = self.wait_for(CALM, "more writes", |_| old < load.acknowledged())?.is_some();
             if !has_written || victim(self) != Some(node) {
-                return Ok(());
+                return Ok(Err(format!("{node} has not gone on writing as the leader")));
             }
         }
         self.say("old copy", &format!("{node} (leader)"));
@@ -37,7 +48,7 @@ impl Run {
         }
         self.nemesis.hold(node);
         copy.swap().with_context(|| format!("cannot give {node} its real data"))?;
-        self.nemesis.start(node, None)
+        self.nemesis.start(node, None).map(Ok)
     }
 }
 
