@@ -234,7 +234,9 @@ impl<P: Observed> Named<P> {
     fn concerns(&self, id: NodeId) -> bool {
         let choice = match &self.step {
             Step::Choose(choice) => choice,
-            Step::Hold(node, _) | Step::Copy(node) | Step::Restore(node) => return *node == id,
+            Step::Hold(node, _) | Step::Copy(node) | Step::Restore(node) | Step::Checkpoint(node) => {
+                return *node == id;
+            }
         };
         match choice {
             Choice::Deliver(_) | Choice::Duplicate(_) | Choice::Drop(_) => {

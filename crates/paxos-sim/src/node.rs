@@ -32,9 +32,11 @@ pub(crate) struct Node<P: Observed> {
     pub(crate) requests: Vec<P::Request>,
     /// The last copy of `disk`.
     pub(crate) copy: Option<Arc<P>>,
+    /// The process without any record.
+    pub(crate) blank: Arc<P>,
     /// How far the log was delivered to the application.
     pub(crate) delivered: Delivered,
-    /// The fingerprint of all fields above except `delivered`.
+    /// The fingerprint of all fields above except `blank` and `delivered`.
     pub(crate) fingerprint: CachedFingerprint,
 }
 
@@ -62,11 +64,25 @@ impl<P: Observed + Hash> Hash for Node<P> {
 
 impl<P: Observed + Clone> Node<P> {
     pub(crate) fn new(id: NodeId, process: P) -> Self {
-        let disk = process.clone();
+        let (disk, blank) = (process.clone(), Arc::new(process.clone()));
         let (unsynced, held, timers) = (Vec::new(), Vec::new(), Vec::new());
         let (delivered, fingerprint) = (Delivered::NOTHING, CachedFingerprint::default());
         let (cut_from, requests, copy) = (NodeSet::EMPTY, Vec::new(), None);
-        Self { id, up: true, cut_from, process, disk, unsynced, held, timers, requests, copy, delivered, fingerprint }
+        Self {
+            id,
+            up: true,
+            cut_from,
+            process,
+            disk,
+            unsynced,
+            held,
+            timers,
+            requests,
+            copy,
+            blank,
+            delivered,
+            fingerprint,
+        }
     }
 
     /// Syncs the disk. Returns the messages that may leave now.

@@ -43,6 +43,7 @@
 //! - `restart n1`
 //! - `lose n1`: n1 loses its disk while it is down
 //! - `copy n1`, and later `restore n1` while n1 is down: n1 gets an old copy of its disk, and does not notice this
+//! - `checkpoint n1`: n1 replaces its log on disk by a checkpoint
 //! - `cut n1 n2` for the link from n1 to n2 in this direction, or `cut n1` for all its links in both directions
 //! - `heal` with the same nodes as `cut`, or `heal` alone for all links
 //! - `stabilize`: sync and deliver until nothing more happens
@@ -98,6 +99,7 @@ pub(crate) enum Order {
     Hold(NodeId, String),
     Copy(NodeId),
     Restore(NodeId),
+    Checkpoint(NodeId),
 }
 
 /// One command of a script. Its text is not yet converted to the types of a protocol.

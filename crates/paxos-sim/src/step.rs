@@ -21,6 +21,9 @@ pub enum Step<T, Q> {
     /// An operator replaces the disk of a crashed node by its last copy. No protocol survives this, so a real node refuses to
     /// run when a peer shows that its past is missing.
     Restore(NodeId),
+    /// A node without unsynced records replaces its log by a checkpoint of its running process, as a real node does. This
+    /// also stores what has no record of its own, such as a snapshot of the application.
+    Checkpoint(NodeId),
 }
 
 impl<T, Q> Step<T, Q> {
@@ -30,7 +33,7 @@ impl<T, Q> Step<T, Q> {
         match self {
             Self::Choose(choice) => Some(choice),
             Self::Hold(id, request) => Some(Choice::Request(id, request)),
-            Self::Copy(_) | Self::Restore(_) => None,
+            Self::Copy(_) | Self::Restore(_) | Self::Checkpoint(_) => None,
         }
     }
 }

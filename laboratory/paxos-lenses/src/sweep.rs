@@ -8,6 +8,7 @@ pub(crate) mod report;
 pub(crate) mod total;
 
 use std::{
+    collections::BTreeSet,
     process::ExitCode,
     sync::{
         atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
@@ -18,7 +19,7 @@ use std::{
 };
 
 use paxos_quick::{flags::sweep::Sweep, output::invalid, progress};
-use paxos_sweep::{Faults, Plan, Wanted};
+use paxos_sweep::{Combination, Faults, Plan, Wanted};
 
 use self::{
     found::save,
@@ -50,15 +51,18 @@ pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
         None => None,
     };
     let first_run = plan.draw(flags.seeds.0).run(Wanted { fingerprint: true, ..Wanted::default() });
+    // These seeds draw every size that the flags allow, and they are the same for all parts of a sweep.
+    let sizes = |size: fn(Combination) -> u8| (0..200).map(|seed| size(plan.draw(seed))).collect::<BTreeSet<_>>();
+    let (nodes, spare) = (sizes(|run| run.nodes), sizes(|run| run.spare));
     let report = Report {
         protocol: plan.protocol.unwrap_or_else(|| "all".to_owned()),
-        nodes: flags.nodes.unwrap_or(3),
-        drawn: [("nodes", flags.nodes), ("spare", flags.spare)]
+        nodes: *nodes.first().expect("a size"),
+        drawn: [("nodes", &nodes), ("spare", &spare)]
             .iter()
-            .filter(|(_, given)| given.is_none())
+            .filter(|(_, sizes)| 1 < sizes.len())
             .map(|(flag, _)| (*flag).to_owned())
             .collect(),
-        spare: flags.spare.unwrap_or(0),
+        spare: *spare.first().expect("a size"),
         mutant: plan.mutant,
         features: flags.with.clone().map(|with| with.0.join(",")),
         faults: plan.faults.as_ref().map(ToString::to_string),

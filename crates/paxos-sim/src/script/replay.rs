@@ -127,6 +127,7 @@ fn carry_out<P: Scriptable>(
     let step = match order {
         Order::Command(command) => return choose(command, world, watch, after),
         Order::Hold(id, words) => Step::Hold(*id, words.parse().map_err(|error| format!("{error}"))?),
+        Order::Checkpoint(id) => Step::Checkpoint(*id),
         Order::Copy(id) => Step::Copy(*id),
         Order::Restore(id) => Step::Restore(*id),
     };

@@ -57,6 +57,7 @@ pub fn write_steps<P: Scriptable>(header: &Header, about: &str, mut world: World
         let line = match step {
             Step::Choose(choice) => chosen(choice),
             Step::Hold(id, request) => format!("hold {id} {request}"),
+            Step::Checkpoint(id) => format!("checkpoint {id}"),
             Step::Copy(id) => format!("copy {id}"),
             Step::Restore(id) => format!("restore {id}"),
         };

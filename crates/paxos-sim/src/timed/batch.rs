@@ -251,12 +251,13 @@ impl<S: System> Engine<'_, S> {
             }
         }
         self.apply_if_possible(Choice::Sync(id));
-        if let Some(store) = &mut self.nodes[position].store
-            && store.is_long()
-            && !self.world.has_unsynced(id)
-        {
+        if self.nodes[position].store.as_ref().is_some_and(|store| store.is_long()) && !self.world.has_unsynced(id) {
+            // A run without aimed faults must be a list of choices, and this step is none.
+            if !self.system.aims().is_empty() && self.world.is_up(id) {
+                self.take_step(Step::Checkpoint(id));
+            }
             let records: Vec<Vec<u8>> = self.world.disk(id).checkpoint().iter().map(encoded).collect();
-            store.replace(&records);
+            self.nodes[position].store.iter_mut().for_each(|store| store.replace(&records));
             self.counts.add(Kind::Checkpoint);
         }
     }

@@ -189,7 +189,7 @@ impl<'a, S: System> Engine<'a, S> {
         self.counts.choices = self.path.len() as u64;
         let Self { path, world, load, counts, violation, now, mended, .. } = self;
         let before = &path[..mended.map_or(path.len(), |(_, steps)| steps)];
-        let broken = before.iter().filter(|step| !matches!(step, Step::Copy(_) | Step::Restore(_))).count();
+        let broken = before.iter().filter(|step| matches!(step, Step::Choose(_) | Step::Hold(..))).count();
         (
             Run { path: Vec::new(), broken, world, load, counts, violation, time: Duration::from_nanos(now), healing },
             path,

@@ -19,6 +19,9 @@ impl<P: Observed + Clone + Hash> World<P> {
             Step::Restore(id) => self.obstacle(&Choice::Restart(*id)).or_else(|| {
                 self.nodes[self.known(*id)].copy.is_none().then(|| format!("there is no copy of {id}: `copy {id}`"))
             }),
+            Step::Checkpoint(id) => self.obstacle(&Choice::Crash(*id)).or_else(|| {
+                self.has_unsynced(*id).then(|| format!("{id} has records that are not synced: `sync {id}`"))
+            }),
         }
     }
 
@@ -41,6 +44,11 @@ impl<P: Observed + Clone + Hash> World<P> {
             Step::Restore(id) => {
                 let copy = self.copy(*id).expect("there is a copy").clone();
                 self.replace_disk(self.known(*id), copy);
+            }
+            Step::Checkpoint(id) => {
+                let node = self.node(self.known(*id));
+                node.disk = P::clone(&node.blank);
+                node.process.checkpoint().into_iter().for_each(|record| node.disk.replay(record));
             }
         }
     }

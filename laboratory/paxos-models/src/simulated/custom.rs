@@ -49,7 +49,7 @@ pub trait Example: StateMachine {
     /// A command for this random number. Equal numbers give equal commands.
     fn example(number: u64) -> Self::Command;
 
-    /// A query for this random number. The answer is not checked.
+    /// A query for this random number. Unless the read may be stale, its node must answer it from a state that is new enough.
     fn query(_number: u64) -> Option<Self::Query> {
         None
     }
@@ -106,9 +106,14 @@ pub struct CustomLoad<M> {
     commands: u64,
     /// The hash of the first state that was seen before each slot.
     states: BTreeMap<Slot, u64>,
+    /// The first slot that each node has not applied, and the first one that no node has ever applied.
+    applied: BTreeMap<NodeId, Slot>,
+    newest: Slot,
+    /// For the token of each read that must not be stale: `newest` when the read began.
+    reads: BTreeMap<u64, Slot>,
     /// All nodes must reach this slot after the faults.
     goal: Option<Slot>,
-    /// The first node with a wrong state.
+    /// The first node with a wrong state or a stale read.
     wrong: Option<String>,
     operator: Operator,
     makes_snapshots: bool,
@@ -126,6 +131,9 @@ impl<M: Example> CustomLoad<M> {
             session,
             commands: 0,
             states,
+            applied: BTreeMap::new(),
+            newest: Slot(0),
+            reads: BTreeMap::new(),
             goal,
             wrong,
             operator,
@@ -187,8 +195,9 @@ impl<M: Example, P: NodePart<M>> Load<Node<M, P>> for CustomLoad<M> {
         if let Some(query) = M::query(self.rng.random()) {
             let query = Custom::<M>::query(&query).expect("a short query");
             let ask = if self.rng.random() { Ask::Read(query) } else { Ask::ReadStale(query) };
-            requests
-                .push((random_node(self.members, &mut self.rng), Request::client(self.rng.random::<u64>() / 2, ask)));
+            let (node, token) = (random_node(self.members, &mut self.rng), self.rng.random::<u64>() / 2);
+            self.reads.extend(matches!(ask, Ask::Read(_)).then_some((token, self.newest)));
+            requests.push((node, Request::client(token, ask)));
         }
         if self.goal.is_none() {
             if let Some(next) = self.operator.next(self.members, &mut self.rng) {
@@ -213,6 +222,19 @@ impl<M: Example, P: NodePart<M>> Load<Node<M, P>> for CustomLoad<M> {
             }
             Happening::Told(_, Output::Answer { reply: Reply::Done(Outcome::Opened(session)), .. }) => {
                 self.session.get_or_insert(*session);
+            }
+            Happening::Told(id, Output::Applied { slot, .. }) => {
+                self.applied.insert(*id, slot.next());
+                self.newest = self.newest.max(slot.next());
+            }
+            Happening::Told(id, Output::Restored { upto }) => _ = self.applied.insert(*id, *upto),
+            Happening::Told(id, Output::Answer { token, reply: Reply::Found(_) }) => {
+                let applied = self.applied.get(id).copied().unwrap_or(Slot(0));
+                if self.reads.remove(token).is_some_and(|needed| applied < needed) {
+                    self.wrong.get_or_insert_with(|| {
+                        format!("{id} has answered a read without {applied}, which was applied")
+                    });
+                }
             }
             _ => {}
         }

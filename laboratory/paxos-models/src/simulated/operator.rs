@@ -33,12 +33,14 @@ struct Habits {
     grows: bool,
     /// It changes the members only during a fault, so that a voter can miss the change.
     waits: bool,
+    /// It also selects weights, and quorums with which few outdated voters can elect a leader.
+    has_all_rules: bool,
 }
 
 impl Operator {
     /// Draws the habits of this operator, for a run with aimed faults.
     pub(super) fn aim(&mut self, rng: &mut ChaCha8Rng) {
-        self.habits = Habits { grows: rng.random_bool(0.6), waits: rng.random_bool(0.7) };
+        self.habits = Habits { grows: rng.random_bool(0.6), waits: rng.random_bool(0.7), has_all_rules: true };
     }
 
     /// Applies the changes that any node has learned since the last call.
@@ -63,7 +65,7 @@ impl Operator {
 
     /// Sometimes returns the next change. `all` are the members and the spare nodes.
     pub(super) fn next(&mut self, all: NodeSet, rng: &mut ChaCha8Rng) -> Option<Members> {
-        let Habits { grows, waits } = self.habits;
+        let Habits { grows, waits, has_all_rules } = self.habits;
         let now = self.now.as_ref().filter(|_| rng.random_bool(0.5) && (!waits || self.misses_voter))?;
         let (voters, unused) = (now.members.voters(), all.difference(now.removed));
         let next = if rng.random_bool(0.2) && !grows {
@@ -80,7 +82,9 @@ impl Operator {
         } else {
             let joins = Some(random_node(unused, rng)).filter(|node| !voters.contains(*node));
             let leaves = Some(random_node(voters, rng)).filter(|_| rng.random_bool(0.6));
-            let (joins, rule) = (joins.map(|node| (node, node.to_string())), RULES[rng.random_range(0..RULES.len())]);
+            let rules = if has_all_rules { &RULES[..] } else { &RULES[..USUAL_RULES] };
+            let rule = rules[rng.random_range(0..rules.len())].parse().expect("a rule");
+            let joins = joins.map(|node| (node, node.to_string()));
             self.goal = Goal { joins, only_learns: false, leaves, rule: Some(rule) };
             self.goal.next(now).ok()??
         };
@@ -101,5 +105,16 @@ impl Operator {
 }
 
 /// The rules for the quorums of new voters. If a rule does not fit their number, the operator selects another goal.
-const RULES: [Rule; 6] =
-    [Rule::Majority, Rule::Majority, Rule::Majority, Rule::Flexible(3, 2), Rule::Flexible(4, 2), Rule::Grid(2)];
+const RULES: [&str; 9] = [
+    "majority",
+    "majority",
+    "majority",
+    "flexible 3 2",
+    "flexible 4 2",
+    "grid 2",
+    "flexible 2 3",
+    "flexible 2 4",
+    "weighted 3 3:2,1,1,1",
+];
+/// Every operator selects among this many of the first rules.
+const USUAL_RULES: usize = 6;
