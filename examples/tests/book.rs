@@ -1,6 +1,6 @@
 //! The parts of runs that the book shows must agree with the real output.
 //!
-//! The book includes code and whole scripts directly from their files, so these are always up to date. But some
+//! `cargo xtask tidy` compares the excerpts of the book, such as whole scripts, with their files. But some
 //! chapters contain only a part of a run, which was copied by hand, because the whole run would be too long. This test
 //! checks these parts. If a block contains a line such as `    output   n1 s0 is red`, then all its lines must be in
 //! the output of an example or in a script, in the same order. A line `…` stands for any number of lines. At the end of
@@ -59,9 +59,13 @@ fn a_missing_line_must_be_marked() {
     assert!(!contains(run, "    output   c\n"), "a part of a line");
 }
 
-/// The text blocks of a chapter, without their fences.
+/// The text blocks of a chapter, without their fences. Excerpts are left out.
 fn blocks(chapter: &str) -> impl Iterator<Item = &str> {
-    chapter.split("```text\n").skip(1).filter_map(|rest| rest.split_once("```")).map(|(block, _)| block)
+    let written = chapter.split("<!-- end of excerpt -->").filter_map(|part| part.split("<!-- excerpt: ").next());
+    written
+        .flat_map(|part| part.split("```text\n").skip(1))
+        .filter_map(|rest| rest.split_once("```"))
+        .map(|(block, _)| block)
 }
 
 fn is_of_a_run(block: &str) -> bool {

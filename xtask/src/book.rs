@@ -4,31 +4,57 @@
 //! `target/tools` and then on the `PATH`. If it is in neither place, the command installs it into `target/tools`.
 //! With `micromamba`, it takes the build of conda-forge, and otherwise it compiles mdbook.
 
+use std::collections::BTreeSet;
 use std::env::consts::EXE_SUFFIX;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, Result};
 
-use crate::{execute, page};
+use crate::{execute, files, markdown, page};
 
 pub(crate) fn run(root: &Path) -> Result<()> {
     let mdbook = find(root).map_or_else(|| install(root), Ok)?;
     execute(Command::new(mdbook).args(["build", "docs"]).current_dir(root))
         .context("the book does not build: mdbook says why, above")?;
+    add_sources(root)?;
     add_page(root)?;
     println!("The book is in docs/book/index.html.");
     Ok(())
+}
+
+/// Copies the files outside `docs/src` to which pages link into the book, and points the links to these copies. So the
+/// links also work when the book is published without the workspace.
+fn add_sources(root: &Path) -> Result<()> {
+    let (files, book) = (files::read(root)?, root.join("docs/book"));
+    let links = files.iter().filter(|file| file.is_page()).flat_map(|page| markdown::links(&page.text));
+    let targets: BTreeSet<&str> = links.map(|(target, _)| target).filter(|target| target.starts_with("../")).collect();
+    let mut pages = files::read(&book)?;
+    pages.retain(|page| page.path.ends_with(".html"));
+    for target in targets {
+        let path = markdown::resolve("docs/src/", target);
+        let file = files::find(&files, &path).with_context(|| format!("the book links to {path}, which is missing"))?;
+        let text = file.text.replace('&', "&amp;").replace('<', "&lt;");
+        let copy = format!("source-{}.html", path.replace('/', "-"));
+        fs::write(book.join(&copy), format!("{SOURCE_HEAD}<title>{path}</title><pre>{text}</pre>"))?;
+        // mdbook has changed the ending of each link to a Markdown file.
+        let built = target.strip_suffix(".md").map_or(target.to_owned(), |stem| format!("{stem}.html"));
+        for page in &mut pages {
+            page.text = page.text.replace(&format!("href=\"{built}"), &format!("href=\"{copy}"));
+        }
+    }
+    Ok(pages.iter().try_for_each(|page| fs::write(book.join(&page.path), &page.text))?)
 }
 
 /// Puts the page of `paxos play` into the book as one file.
 fn add_page(root: &Path) -> Result<()> {
     let target = root.join("docs/book/play.html");
     if let Some(file) = page::build(root)? {
-        std::fs::copy(file, target)?;
+        fs::copy(file, target)?;
     } else {
         println!("{}", page::NO_TARGET);
-        std::fs::write(target, format!("<!doctype html><p>{} Run <code>cargo paxos play</code>.", page::NO_TARGET))?;
+        fs::write(target, format!("<!doctype html><p>{} Run <code>cargo paxos play</code>.", page::NO_TARGET))?;
     }
     Ok(())
 }
@@ -71,6 +97,31 @@ fn install(root: &Path) -> Result<PathBuf> {
     find(root).with_context(|| format!("the program in {TOOLS} is not mdbook {VERSION}"))
 }
 
+const SOURCE_HEAD: &str = r#"<!doctype html><meta charset="utf-8"><meta name="color-scheme" content="light dark">"#;
 const VERSION: &str = "0.5.2";
 const TOOLS: &str = "target/tools";
 const CONDA: &str = "target/tools/conda";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_built_book_contains_the_files_to_which_it_links() {
+        let root = tempfile::tempdir().unwrap();
+        let path = |path| root.path().join(path);
+        for (file, text) in [
+            ("src/a.rs", "&Vec<V>"),
+            ("README.md", ""),
+            ("docs/src/page.md", "[a](../../src/a.rs) [b](../../README.md)"),
+            ("docs/book/page.html", r#"href="../../src/a.rs" href="../../README.html""#),
+        ] {
+            fs::create_dir_all(path(file).parent().unwrap()).unwrap();
+            fs::write(path(file), text).unwrap();
+        }
+        add_sources(root.path()).unwrap();
+        let read = |file| fs::read_to_string(path(file)).unwrap();
+        assert_eq!(read("docs/book/page.html"), r#"href="source-src-a.rs.html" href="source-README.md.html""#);
+        assert!(read("docs/book/source-src-a.rs.html").ends_with("<pre>&amp;Vec&lt;V></pre>"));
+    }
+}

@@ -2,8 +2,9 @@
 //! platform on which the project builds.
 //!
 //! - `tidy` checks the rules of `ARCHITECTURE.md` that no compiler checks. They are about the dependencies between
-//!   crates and between modules, the content of the pure crates, the length of files, and the code that the book
-//!   includes.
+//!   crates and between modules, the content of the pure crates, the length of files, and the excerpts and links
+//!   of the book.
+//! - `excerpts` copies code, scripts and output from their files into the pages of the book.
 //! - `book` builds the book in `docs/`, and installs mdbook, the one tool that it needs.
 //! - `page` checks the page of `paxos play`: its types, its style, and its behaviour in a browser.
 //! - `released` checks that programs which use the last release of the libraries still compile.
@@ -13,6 +14,9 @@ mod tidy;
 
 mod book;
 mod ci;
+mod excerpts;
+mod files;
+mod markdown;
 mod one_file;
 mod page;
 mod released;
@@ -28,6 +32,7 @@ fn main() -> ExitCode {
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let outcome = match arguments.as_slice() {
         ["tidy"] => tidy::run(root()),
+        ["excerpts"] => excerpts::run(root()),
         ["book"] => book::run(root()),
         ["page"] => page::run(root()),
         ["ci"] => ci::run(root()),

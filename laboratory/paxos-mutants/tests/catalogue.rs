@@ -73,9 +73,13 @@ const RUN: &str = "
 <details><summary>The run, drawn without the rule and with it</summary>
 <div class=\"side-by-side\"><div>
 
+**Without the rule:**
+
 ![Without the rule](figures/runs/NAME.svg)
 
 </div><div>
+
+**The same choices with the rule:**
 
 ![With the rule](figures/runs/NAME-correct.svg)
 

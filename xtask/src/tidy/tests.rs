@@ -22,24 +22,48 @@ fn a_crate_that_is_missing_in_architecture_md_fails() {
 fn a_missing_chapter_and_a_long_path_fail() {
     let summary = "# Summary\n\n# Path\n\n- [Long](a/long.md)\n- [Later]()\n\n# Manual\n\n- [Other](./other.md)\n";
     let book = |words| {
-        let text = "a ".repeat(words);
+        let text = format!("  ```text\nb\n  ```\n{}{}", excerpt("a.rs", "c"), "a ".repeat(words));
         [file("docs/src/SUMMARY.md", summary), file("docs/src/a/long.md", &text), file("docs/src/other.md", &text)]
     };
-    expect(book_links::chapters(&book(1)[..2]), &["links to ./other.md"]);
-    expect(book_links::chapters(&[]), &["has no summary"]);
+    expect(book_links::links(&book(1)[..2]), &["links to ./other.md"]);
+    expect(book_links::path(&[]), &["has no summary"]);
     expect(book_links::path(&book(25_000)), &[]);
     expect(book_links::path(&book(25_001)), &["has 25001 words"]);
 }
 
 #[test]
-fn a_passage_that_is_not_there_fails() {
-    let code = "// ANCHOR: vote\nfn vote() {}\n// ANCHOR_END: vote\n// ANCHOR: open\n";
-    let check = |chapter| book_links::includes(&[file("docs/src/all.md", chapter), file("crates/a.rs", code)]);
-    expect(check("{{#include ../../crates/a.rs}} {{#include ../../crates/a.rs:vote}}"), &[]);
-    expect(check("{{#rustdoc_include ../../crates/a.rs:1:3}} \\{{#include anything.rs}} {{#title Roles}}"), &[]);
-    expect(check("{{#include ../../crates/gone.rs}}"), &["there is no crates/gone.rs"]);
-    expect(check("{{#include ../../crates/a.rs:open}}"), &["ANCHOR_END: open"]);
-    expect(check("{{#include ../../crates/a.rs:vot}}"), &["ANCHOR: vot`", "ANCHOR_END: vot`"]);
+fn a_link_to_a_missing_file_or_heading_fails() {
+    let other = || file("docs/src/b.md", "## The `mark`: no-ops\n```sh\n# comment\n```\n");
+    let check = |path, text| book_links::links(&[file(path, text), other()]);
+    expect(check("docs/src/a.md", "# A\n[](#a) [](b.md#the-mark-no-ops) [](https://a.b)\n```\na[0](b)\n```"), &[]);
+    expect(check("docs/src/a.md", "[](play.html) [](b.md#comment) [](../src)"), &["play.html", "#comment", "../src"]);
+    expect(check("README.md", "[](docs/src) [](docs/book)"), &["docs/book"]);
+}
+
+fn excerpt(source: &str, text: &str) -> String {
+    format!("<!-- excerpt: {source} -->\n\n{text}\n\n<!-- end of excerpt -->\n")
+}
+
+#[test]
+fn an_excerpt_fails_if_it_is_outdated_or_cannot_be_refreshed() {
+    let code = "a\n// ANCHOR: vote\nb\n// ANCHOR: open\nc\n// ANCHOR_END: vote\nd\n";
+    let check = |page: &str| book_links::excerpts(&[file("docs/src/all.md", page), file("a.rs", code)]);
+    let shown = |code| format!("```rust,ignore\n{code}\n```\n\n<sub>From [a.rs](../../a.rs)</sub>");
+    let page =
+        ["Before\n", &excerpt("a.rs:vote", &shown("b\nc")), &excerpt("a.rs", &shown("a\nb\nc\nd")), "After"].concat();
+    expect(check(&page), &[]);
+    for (right, wrong, failure) in [
+        ("b\nc", "b", "run `cargo xtask excerpts`"),
+        ("a.rs", "gone.rs", "there is no gone.rs"),
+        (":vote", ":open", "`ANCHOR_END: open`"),
+        (":vote", ":vot", "`ANCHOR: vot`"),
+        ("excerpt:", "except:", "does not begin"),
+        (" -->", "", "must end with"),
+        ("end of", "", "after the excerpt of a.rs:vote"),
+        ("After", "{{#include ../../a.rs}}", "a git host does not show"),
+    ] {
+        expect(check(&page.replacen(right, wrong, 1)), &[failure]);
+    }
 }
 
 #[test]

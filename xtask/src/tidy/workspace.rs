@@ -1,13 +1,14 @@
 //! The input of the checks: the crates as cargo reports them, and the text of every file.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io::ErrorKind;
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+
+use crate::files::{self, relative};
+pub(crate) use crate::files::{TextFile, find};
 
 #[derive(Debug)]
 pub(crate) struct Workspace {
@@ -34,18 +35,9 @@ pub(crate) struct Dependency {
     pub(crate) for_tests: bool,
 }
 
-#[derive(Debug)]
-pub(crate) struct TextFile {
-    /// The path from the root of the workspace, with `/` on every platform.
-    pub(crate) path: String,
-    pub(crate) text: String,
-}
-
 impl Workspace {
     pub(crate) fn read(root: &Path) -> Result<Self> {
-        let mut files = Vec::new();
-        read_folder(root, root, &mut files)?;
-        Ok(Self { crates: read_crates(root)?, files })
+        Ok(Self { crates: read_crates(root)?, files: files::read(root)? })
     }
 }
 
@@ -53,25 +45,6 @@ impl Crate {
     pub(crate) fn manifest(&self) -> String {
         format!("{}/Cargo.toml", self.folder)
     }
-}
-
-impl TextFile {
-    pub(crate) fn is_rust(&self) -> bool {
-        self.path.ends_with(".rs")
-    }
-
-    pub(crate) fn name(&self) -> &str {
-        self.path.rsplit('/').next().unwrap_or_default()
-    }
-
-    /// Whether the file contains only tests: it is below a `tests/` folder, or it is the `tests.rs` beside a module.
-    pub(crate) fn is_test(&self) -> bool {
-        self.name() == "tests.rs" || self.path.split('/').any(|folder| folder == "tests")
-    }
-}
-
-pub(crate) fn find<'a>(files: &'a [TextFile], path: &str) -> Option<&'a TextFile> {
-    files.iter().find(|file| file.path == path)
 }
 
 fn read_crates(root: &Path) -> Result<Vec<Crate>> {
@@ -111,39 +84,6 @@ fn list(value: &Value) -> &[Value] {
 
 fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
-}
-
-/// Reads the text files in `folder` and below. It skips hidden folders and generated files: the book, and every folder
-/// that cargo marks with `CACHEDIR.TAG`.
-fn read_folder(root: &Path, folder: &Path, files: &mut Vec<TextFile>) -> Result<()> {
-    let cannot_read = || format!("{} cannot be read", folder.display());
-    let mut entries = fs::read_dir(folder).with_context(cannot_read)?.collect::<Result<Vec<_>, _>>()?;
-    entries.sort_by_key(fs::DirEntry::file_name);
-    for entry in entries {
-        let path = entry.path();
-        let name = entry.file_name();
-        if entry.file_type()?.is_dir() {
-            let hidden = name.to_string_lossy().starts_with('.');
-            let built = name == "target" || path.join("CACHEDIR.TAG").exists() || relative(root, &path) == "docs/book";
-            if !hidden && !built {
-                read_folder(root, &path, files)?;
-            }
-            continue;
-        }
-        match fs::read_to_string(&path) {
-            Ok(text) => files.push(TextFile { path: relative(root, &path), text }),
-            // Pictures are skipped, because they are not text. The lock file of an editor is skipped too: it can
-            // disappear, or it can be a link to a file that does not exist.
-            Err(error) if matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::NotFound) => {}
-            Err(error) => return Err(error).with_context(|| format!("{} cannot be read", path.display())),
-        }
-    }
-    Ok(())
-}
-
-fn relative(root: &Path, path: &Path) -> String {
-    let path = path.strip_prefix(root).unwrap_or(path);
-    path.components().map(|part| part.as_os_str().to_string_lossy()).collect::<Vec<_>>().join("/")
 }
 
 /// Made-up workspaces for the tests of the checks.

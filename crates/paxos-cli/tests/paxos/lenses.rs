@@ -97,8 +97,9 @@ fn the_runs_of_the_book_are_drawn() {
     for page in pages.filter(|path| path.extension().is_some_and(|it| it == "md")) {
         let text = fs::read_to_string(&page).expect("a page");
         let between = |from, to| text.split(from).skip(1).filter_map(move |rest| Some(rest.split_once(to)?.0));
-        let included =
-            between("{{#include ", "}}").filter(|path| path.ends_with(".script")).map(|path| book.join(path));
+        let included = between("<!-- excerpt: ", " -->")
+            .filter(|path| path.ends_with(".script"))
+            .map(|path| book.join("../..").join(path));
         let mutants = between("(figures/runs/", ".svg)").map(|name| mutants.join(name).with_extension("script"));
         for script in included.chain(mutants.filter(|script| script.exists())) {
             // A store on one disk sends no messages, so there is nothing to draw.
