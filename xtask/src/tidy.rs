@@ -57,6 +57,7 @@ fn check(Workspace { crates, files }: &Workspace) -> Vec<Failure> {
         purity::built_without_std(files),
         purity::lints(crates, files),
         architecture::check(crates, files),
+        architecture::readme(crates, files),
         assertions::check(crates, files),
         book_links::excerpts(files),
         book_links::links(files),

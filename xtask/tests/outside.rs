@@ -87,7 +87,7 @@ impl Outside<'_> {
 
         // One role.
         let role = read("examples/import_one_role/src/main.rs");
-        self.create("role", block(&readme, "paxos-acceptor ="), &[("src/main.rs", &role)]);
+        self.create("role", block(&read("crates/README.md"), "paxos-acceptor ="), &[("src/main.rs", &role)]);
 
         // A state machine on whole nodes, with the test that runs a cluster.
         let (dependencies, _) = block(&page, "paxos-server =").split_once("[dev-dependencies]").unwrap();

@@ -5,7 +5,8 @@
 
 pub use paxos_protocols::*;
 
-/// Compiles and runs the Rust examples in the README.
+/// Compiles and runs the Rust examples in the two READMEs.
 #[cfg(doctest)]
 #[doc = include_str!("../../../README.md")]
+#[doc = include_str!("../../README.md")]
 struct Readme;

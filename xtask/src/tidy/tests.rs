@@ -19,6 +19,14 @@ fn a_crate_that_is_missing_in_architecture_md_fails() {
 }
 
 #[test]
+fn the_map_of_the_crates_has_a_row_for_each_of_them() {
+    let crates = [a_crate("kv", &[]), Crate { folder: "laboratory/labs".into(), ..a_crate("labs", &[]) }];
+    let check = |text| architecture::readme(&crates, &[file("crates/README.md", text)]);
+    expect(check("| crate | what it is |\n| `kv` | a store |"), &[]);
+    expect(check("| `gone` | uses `kv` |"), &["add a row for kv", "there is no crates/gone"]);
+}
+
+#[test]
 fn a_missing_chapter_and_a_long_path_fail() {
     let summary = "# Summary\n\n# Path\n\n- [Long](a/long.md)\n- [Later]()\n\n# Manual\n\n- [Other](./other.md)\n";
     let book = |words| {
