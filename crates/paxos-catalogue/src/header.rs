@@ -17,7 +17,7 @@ impl Options {
     pub fn of<I>(header: &Header<I>) -> Result<Self, String> {
         let known = match find(&header.protocol) {
             Some((entry, true)) if entry.is_log() => [LOG, STORE, entry.options].concat(),
-            Some((entry, false)) if entry.is_log() => [LOG, entry.options].concat(),
+            Some((entry, false)) if entry.has_limits() => [LOG, entry.options].concat(),
             Some((entry, is_store)) if !is_store || entry.purpose == Purpose::Graph => entry.options.to_vec(),
             _ => Vec::new(),
         };

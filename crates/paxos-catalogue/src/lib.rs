@@ -46,7 +46,7 @@ use paxos::{
     instances::{OfBasic, OfFast},
     multi,
     quorums::Rule,
-    raft,
+    raft, small,
 };
 use paxos_kv::{Batch, Service, State, Store};
 use paxos_registers::{Egalitarian, Registers};
@@ -66,7 +66,7 @@ pub struct Entry {
     pub purpose: Purpose,
     /// The type of its replicas, as Rust programs import it.
     pub replica: &'static str,
-    /// The names of the options that this protocol has in scripts. All logs also have `window` and `retain`.
+    /// The names of the options that this protocol has in scripts. See also [`has_limits`](Self::has_limits).
     pub options: &'static [&'static str],
 }
 
@@ -89,6 +89,12 @@ impl Entry {
     #[must_use]
     pub const fn is_log(&self) -> bool {
         matches!(self.purpose, Purpose::Log | Purpose::LogWithoutLeader)
+    }
+
+    /// Whether the protocol is a log with the options `window` and `retain`.
+    #[must_use]
+    pub fn has_limits(&self) -> bool {
+        self.is_log() && self.name != "small"
     }
 }
 
@@ -139,6 +145,7 @@ pub const ENTRIES: &[Entry] = {
         ),
         entry_of("log-basic", "Basic Paxos for each slot of a log", LogWithoutLeader, OF_BASIC, &[]),
         entry_of("log-fast", "Fast Paxos for each slot of a log", LogWithoutLeader, OF_FAST, &[]),
+        entry_of("small", "Multi-Paxos in one file: the log of the book", Log, "paxos_small::{Reads, Replica}", &[]),
     ]
 };
 
@@ -282,6 +289,7 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
         "multi" => {
             visitor.log(move |id, quorums| multi::Replica::<V>::new(id, quorums, log).thrifty(thrifty).leased(leases))
         }
+        "small" => visitor.log(|id, quorums| small::Reads::new(small::Replica::<V>::new(id, quorums))),
         "raft" => visitor.log(move |id, quorums| raft::Replica::<V>::new(id, quorums, log).leased(leases)),
         "cas" => visitor.registers(cas::Replica::<char, cas::Edit, Vec<cas::Edit>>::new),
         "epaxos" => visitor.graph(move |id, quorums| epaxos::Replica::new(id, quorums).retaining(log.retain)),

@@ -10,7 +10,7 @@ use paxos::{
         Ballot, Slot,
         multi::{Message, Record, SnapshotPart},
     },
-    multi, raft,
+    multi, raft, small,
 };
 use paxos_kv::{Batch, Service, State};
 use paxos_registers::{Egalitarian, Registers};
@@ -44,6 +44,13 @@ impl<V: Word> Subject for raft::Replica<V> {
     }
 }
 impl<V: Word> Log<V> for raft::Replica<V> {}
+
+impl<V: Word> Subject for small::Reads<small::Replica<V>> {
+    fn leads(&self) -> Option<Ballot> {
+        self.log().leads()
+    }
+}
+impl<V: Word> Log<V> for small::Reads<small::Replica<V>> {}
 
 impl<V: Word> Subject for OfBasic<V> {}
 impl<V: Word> Log<V> for OfBasic<V> {}

@@ -14,7 +14,7 @@
 //! 9. [`instances`]: a log of such decisions, without a leader.
 //! 10. [`leader`]: failure detection and reads, for every log with a leader.
 //! 11. [`members`]: the commands that change the members of such a log.
-//! 12. [`multi`]: Multi-Paxos, a log with a leader, built from the same roles.
+//! 12. [`multi`]: Multi-Paxos, a log with a leader, built from the same roles. [`small`] has its rules in one file.
 //! 13. [`raft`]: Raft, for comparison.
 //! 14. [`cas`]: CASPaxos, registers without a log.
 //! 15. [`epaxos`]: Egalitarian Paxos. It has no leader, and orders only commands that conflict.
@@ -83,3 +83,4 @@ pub use paxos_process as process;
 pub use paxos_proposer as proposer;
 pub use paxos_quorums as quorums;
 pub use paxos_raft as raft;
+pub use paxos_small as small;

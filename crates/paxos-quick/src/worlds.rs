@@ -116,7 +116,10 @@ fn replica(entry: &Entry, options: &Options, acceptors: &str) -> String {
     if !entry.is_log() {
         return format!("Replica::new(id, {acceptors})");
     }
-    // All logs have the same options, and each crate exports them.
+    if entry.name == "small" {
+        return format!("Reads::new(Replica::new(id, {acceptors}))");
+    }
+    // The other logs have the same options, and each crate exports them.
     let (home, _) = entry.replica.split_once("::").expect("a path begins with its crate");
     let paxos_multi::Options { window, retain } = options.log;
     let thrifty = if options.thrifty { ".thrifty(true)" } else { "" };
@@ -129,6 +132,7 @@ fn of_replica(entry: &Entry, replica: String) -> Kind {
     let process = match entry.purpose {
         Purpose::Registers => "Replica<char, Edit, Vec<Edit>>",
         Purpose::Graph => "Replica<Note>",
+        Purpose::Log if entry.name == "small" => "Reads<Replica<String>>",
         Purpose::Decision | Purpose::Log | Purpose::LogWithoutLeader => "Replica<String>",
     };
     Kind::new(vec![entry.replica], process, replica)

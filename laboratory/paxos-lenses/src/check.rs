@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use paxos_catalogue::{Options, Protocol};
+use paxos_catalogue::Options;
 use paxos_messages::multi;
 use paxos_models::claims::rivals;
 use paxos_process::NodeId;
@@ -28,8 +28,9 @@ pub(crate) fn run(check: &Check) -> anyhow::Result<ExitCode> {
     match &check.what {
         What::Basic(basic) => decision(basic, "basic"),
         What::Fast(fast) => decision(fast, "fast"),
-        What::Multi(flags) => log(flags, Protocol::Multi),
-        What::Raft(flags) => log(flags, Protocol::Raft),
+        What::Multi(flags) => log(flags, "multi"),
+        What::Small(flags) => log(flags, "small"),
+        What::Raft(flags) => log(flags, "raft"),
         What::Epaxos(flags) => epaxos::run(flags),
         What::Lamport(flags) => Ok(lamport(flags)),
         What::Members(flags) => Ok(members(flags)),
@@ -48,8 +49,8 @@ fn decision(flags: &Basic, name: &'static str) -> anyhow::Result<ExitCode> {
     visit(name, mutant, &Options::default(), Searching { search, name, mutant, about, setting, bounds, from: None })
 }
 
-fn log(flags: &Multi, log: Protocol) -> anyhow::Result<ExitCode> {
-    let setting = flags.setting(log).map_err(anyhow::Error::msg)?;
+fn log(flags: &Multi, name: &'static str) -> anyhow::Result<ExitCode> {
+    let setting = flags.setting(name).map_err(anyhow::Error::msg)?;
     let asked = |id: u8| {
         let command = move |number| (NodeId(id), multi::Request::Propose(format!("{id}.{number}")));
         [(NodeId(id), multi::Request::Campaign)].into_iter().chain((1..=flags.commands).map(command))
@@ -60,6 +61,6 @@ fn log(flags: &Multi, log: Protocol) -> anyhow::Result<ExitCode> {
         "nodes": flags.nodes, "leaders": flags.leaders, "commands": flags.commands, "timeouts": flags.timeouts,
         "losses": flags.losses, "mutant": flags.mutant.map(names::Mutant::name),
     });
-    let (search, mutant, name) = (&flags.search, mutant(flags.mutant), log.name());
+    let (search, mutant) = (&flags.search, mutant(flags.mutant));
     visit(name, mutant, &Options::default(), Searching { search, name, mutant, about, setting, bounds, from: None })
 }

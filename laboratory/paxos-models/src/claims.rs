@@ -18,7 +18,7 @@ use paxos_sim::{Bounds, Disk, Loopback, Setting, World};
 #[cfg(feature = "coordination")]
 pub use coordination::{Holder, coordination, late_expiry};
 pub use epaxos::epaxos;
-pub use log::{instances, multi, raft};
+pub use log::{instances, multi, raft, small};
 pub use members::{Unanswered, changeable, members};
 
 use crate::changed::{Change, Changed};
@@ -39,6 +39,8 @@ pub enum Protocol {
     Thrifty(Bounds<multi::Request<char>>),
     /// Multi-Paxos whose members change. The log begins with this many of the nodes: see [`changeable`].
     Changing(u8, Bounds<multi::Request<char>>),
+    /// Multi-Paxos in one file, with its layer for reads.
+    Small(Bounds<multi::Request<char>>),
     /// A log without a leader, in which Basic Paxos decides each slot.
     OfBasic(Bounds<multi::Request<char>>),
     /// A log without a leader, in which Fast Paxos decides each slot.
@@ -122,7 +124,7 @@ impl Claim {
         limits: &Limits,
         tell: &mut dyn FnMut(&Progress),
     ) -> io::Result<Report<()>> {
-        use paxos::{instances, multi, raft};
+        use paxos::{instances, multi, raft, small};
         let limits = Limits { depth: self.depth.unwrap_or(usize::MAX), ..limits.clone() };
         let (search, options) = (Search { setting: self.setting, limits, file, tell }, multi::Options::default());
         let log = |id, quorums| multi::Replica::new(id, quorums, options);
@@ -136,6 +138,9 @@ impl Claim {
             Protocol::Thrifty(bounds) => search
                 .run("multi, quiet, thrifty", bounds, |id, quorums| Changed(log(id, quorums).thrifty(true), Quiet)),
             Protocol::Changing(first, bounds) => search.run("multi, changing", bounds, |id, _| changeable(id, *first)),
+            Protocol::Small(bounds) => {
+                search.run("small", bounds, |id, quorums| small::Reads::new(small::Replica::new(id, quorums)))
+            }
             Protocol::OfBasic(bounds) => {
                 search.run("log of basic", bounds, |id, quorums| instances::OfBasic::new(id, quorums, options))
             }
@@ -244,7 +249,7 @@ pub fn rivals(proposers: u8) -> Bounds<Request<char>> {
 /// Egalitarian Paxos and the coordination service.
 #[must_use]
 pub fn all() -> Vec<Claim> {
-    let all = [basic(), fast(), multi(), members(), instances(), raft(), cas(), epaxos()].concat();
+    let all = [basic(), fast(), small(), multi(), members(), instances(), raft(), cas(), epaxos()].concat();
     #[cfg(feature = "coordination")]
     let all = [all, coordination()].concat();
     all

@@ -370,7 +370,7 @@ fn a_run_becomes_a_test() {
 /// Random commands that the board offers have the same effects as in a world of its own, and every position has a view.
 #[test]
 fn random_boards_do_what_a_world_does() {
-    let protocols = ["basic", "fast", "multi", "raft", "cas", "epaxos", "log-basic", "log-fast", "kv"];
+    let protocols = ["basic", "fast", "multi", "small", "raft", "cas", "epaxos", "log-basic", "log-fast", "kv"];
     for (protocol, seed) in protocols.into_iter().flat_map(|it| (0..20).map(move |seed| (it, seed))) {
         let quorums = if protocol.ends_with("fast") { "quorums fast\n" } else { "" };
         let head = format!("protocol {protocol}\nnodes 3\n{quorums}");

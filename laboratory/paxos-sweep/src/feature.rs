@@ -60,6 +60,7 @@ impl Feature {
             "raft" | "kv-raft" => &[Leases, Members, Quorums, Joined, Snapshots, Uneven],
             "kv-basic" => &[Quorums, Joined, Snapshots, Uneven],
             "kv-fast" => &[Joined, Snapshots, Uneven],
+            "small" => &[Members, Quorums, Uneven],
             "epaxos" => &[Uneven],
             "basic" | "cas" | "kv-cas" => &[Quorums],
             _ => &[],
@@ -82,7 +83,7 @@ impl FromStr for Feature {
 }
 
 /// The protocols and services, each with its share of the seeds. Those with more features need more seeds.
-pub const SERVICES: [(&str, u32); 13] = [
+pub const SERVICES: [(&str, u32); 14] = [
     ("multi", 5),
     ("raft", 3),
     ("kv", 4),
@@ -96,4 +97,5 @@ pub const SERVICES: [(&str, u32); 13] = [
     ("cas", 1),
     ("basic", 1),
     ("fast", 1),
+    ("small", 1),
 ];

@@ -42,6 +42,9 @@ impl Plan {
         if let Some(aim) = self.faults.iter().flat_map(|faults| &faults.aims).find(|_| self.is_plain()) {
             return Err(format!("cannot use --faults {}: this mutant runs only with random faults", aim.word()));
         }
+        if self.protocol.as_deref() == Some("small") && self.faults.iter().any(|it| it.aims.contains(&Aim::OldCopy)) {
+            return Err("cannot use --faults old-copy: the small log has no rule that detects an old copy".to_owned());
+        }
         for feature in self.features.iter().flatten() {
             let problem = match (feature, self.protocol.as_deref(), self.nodes) {
                 (Feature::Members, ..) if self.spare.is_some_and(|spare| 0 < spare) => continue,
@@ -91,7 +94,8 @@ impl Plan {
         let least = if features.contains(&Feature::Quorums) { 4 } else { 3 };
         let nodes = self.nodes.unwrap_or(if is_free && spare == 0 { size.max(least) } else { least });
         features.retain(|feature| *feature != Feature::Quorums || !rules(nodes).is_empty());
-        let (mutant, faults, failing) = (self.mutant.clone(), self.draw_faults(seed, focus), self.failing);
+        let (mutant, mut faults, failing) = (self.mutant.clone(), self.draw_faults(seed, focus), self.failing);
+        faults.aims.retain(|aim| (protocol.as_str(), *aim) != ("small", Aim::OldCopy));
         Combination { seed, protocol, mutant, nodes, spare, features, faults, failing }
     }
 

@@ -106,7 +106,7 @@ impl Combination {
         let Options { log, thrifty, leases, store, .. } = options(self);
         let mut all = BTreeMap::new();
         if self.mutant.is_none() {
-            let (has_window, retains) = (entry.is_log(), entry.is_log() || entry.options.contains(&"retain"));
+            let (has_window, retains) = (entry.has_limits(), entry.has_limits() || entry.options.contains(&"retain"));
             let rare = [
                 ("window", log.window, has_window),
                 ("retain", log.retain, retains),

@@ -14,6 +14,7 @@ use paxos_mutants::{Mutant, Subject as _, WrongService, visit};
 use paxos_process::{NodeId, Value};
 use paxos_quorums::Quorums;
 use paxos_registers::Egalitarian;
+use paxos_small::{Changing, Commands, Reads};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -82,6 +83,13 @@ impl Creating<'_> {
                     Service::<_, Custom<Digits>>::of(replica, options.store).changeable()
                 };
                 (self.task)(&unscripted(mixed(self.combination, simulated::custom_of(nodes, make))));
+            }
+            ("small", ..) if self.combination.has(Feature::Members) => {
+                let make = |id, quorums, _| {
+                    let log = paxos_small::Replica::<String>::new(id, quorums);
+                    Reads::new(Changing::new(log, options.log.window, Commands::text()))
+                };
+                (self.task)(&unscripted(mixed(self.combination, simulated::multi(nodes, make))));
             }
             // A script cannot express the requests to these mutants.
             ("kv", _, Some(_)) => {

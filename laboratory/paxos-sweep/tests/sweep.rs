@@ -85,7 +85,7 @@ fn a_node_that_runs_without_its_past_is_found() {
 }
 
 /// Each feature and each aimed fault of a service meets each other one within a thousand seeds. Only with members are the first
-/// quorums always majorities, because the operator changes them.
+/// quorums always majorities, because the operator changes them. The small log does not detect old copies.
 #[test]
 fn all_pairs_meet() {
     for (protocol, _) in SERVICES {
@@ -103,7 +103,7 @@ fn all_pairs_meet() {
         let all = Feature::of(protocol)
             .iter()
             .map(|it| it.word())
-            .chain(Aim::ALL.iter().map(|it| it.word()))
+            .chain(Aim::ALL.iter().map(|it| it.word()).filter(|aim| (protocol, *aim) != ("small", "old-copy")))
             .chain(["replaced"]);
         for pair in all.clone().flat_map(|one| all.clone().map(move |other| [one, other])) {
             let meets = runs.iter().any(|run| pair.iter().all(|word| run.contains(word)));

@@ -24,6 +24,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Pure, "paxos-basic", "process quorums messages acceptor proposer learner"),
     (Pure, "paxos-fast", "process quorums messages acceptor learner"),
     (Pure, "paxos-multi", "process quorums messages acceptor proposer learner leader members"),
+    (Pure, "paxos-small", "process quorums messages members"),
     (Pure, "paxos-raft", "process quorums messages leader members"),
     (Pure, "paxos-cas", "process quorums messages acceptor"),
     (Pure, "paxos-epaxos", "process quorums messages acceptor"),
@@ -94,7 +95,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (
         Both,
         "paxos-sweep",
-        "process messages quorums catalogue multi kv registers coordination judge sim models mutants",
+        "process messages quorums catalogue small multi kv registers coordination judge sim models mutants",
     ),
     (Both, "paxos-lenses", ANYTHING),
     // paxos-course is built before the first lab, so it needs hardly more crates than paxos-quick.
@@ -113,8 +114,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
 const ANYTHING: &str = "*";
 
 /// The pure crates that `paxos-protocols` exports: all others.
-pub(crate) const ALL_PURE: &str =
-    "process quorums messages acceptor proposer learner leader members basic fast multi raft cas epaxos instances";
+pub(crate) const ALL_PURE: &str = "process quorums messages acceptor proposer learner leader members basic fast small multi raft cas epaxos instances";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Layer {

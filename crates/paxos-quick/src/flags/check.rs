@@ -7,7 +7,6 @@ use std::{num::NonZero, path::PathBuf, thread};
 use clap::{Args, Subcommand, ValueEnum};
 use paxos_process::NodeSet;
 use paxos_quorums::Rule;
-use paxos_server::Protocol;
 use paxos_sim::{Disk, Invariant, Loopback, Setting};
 
 pub use self::epaxos::Epaxos;
@@ -29,6 +28,8 @@ pub enum What {
     #[command(after_help = format!("{FAST_EXAMPLES}{EXIT_CODES}"))]
     Fast(Basic),
     Multi(Multi),
+    #[command(about = "Search all runs of Multi-Paxos in one file", after_help = format!("{SMALL_EXAMPLES}{LIMITS}{EXIT_CODES}"))]
+    Small(Multi),
     #[command(about = "Search all runs of a replicated log with Raft", after_help = format!("{RAFT_EXAMPLES}{LIMITS}{EXIT_CODES}"))]
     Raft(Multi),
     Epaxos(Epaxos),
@@ -77,6 +78,12 @@ Examples:
   cargo paxos check multi --leaders 2 --mutant L4 --own at-once
                                                     the shortest run that shows this mistake";
 
+const SMALL_EXAMPLES: &str = "\
+Examples:
+  cargo paxos check small --commands 2              one node leads, two commands: every run
+  cargo paxos check small --leaders 2 --crashes 1 --own at-once
+                                                    two leaders and a crash: every run";
+
 const RAFT_EXAMPLES: &str = "\
 Examples:
   cargo paxos check raft --commands 0               one node leads: every run
@@ -103,8 +110,9 @@ impl Check {
         match &self.what {
             What::Basic(flags) => flags.setting("basic").map(drop),
             What::Fast(flags) => flags.setting("fast").map(drop),
-            What::Multi(flags) => flags.setting(Protocol::Multi).map(drop),
-            What::Raft(flags) => flags.setting(Protocol::Raft).map(drop),
+            What::Multi(flags) => flags.setting("multi").map(drop),
+            What::Small(flags) => flags.setting("small").map(drop),
+            What::Raft(flags) => flags.setting("raft").map(drop),
             What::Epaxos(flags) => flags.setting().map(drop),
             What::Claims(flags) if flags.state_file.is_some() && flags.names.len() != 1 => {
                 Err("--state-file works with one search only: name one claim".to_owned())
@@ -185,11 +193,12 @@ impl Multi {
     /// # Errors
     ///
     /// Returns a message for the user if the flags cannot be combined.
-    pub fn setting(&self, protocol: Protocol) -> Result<Setting, String> {
+    pub fn setting(&self, protocol: &str) -> Result<Setting, String> {
         let setting = self.search.setting(self.nodes, Rule::Majority)?;
-        names::check_protocol(self.mutant, protocol.name())?;
-        if 0 < self.losses && !protocol.recalls() {
-            return Err("Raft has no recovery rule for a lost disk: leave out --losses".to_owned());
+        names::check_protocol(self.mutant, protocol)?;
+        if 0 < self.losses && protocol != "multi" {
+            let title = if protocol == "raft" { "Raft" } else { "the small log" };
+            return Err(format!("{title} has no recovery rule for a lost disk: leave out --losses"));
         }
         if self.leaders > self.nodes {
             return Err("--leaders must not be larger than --nodes: each leader is one of the nodes".to_owned());

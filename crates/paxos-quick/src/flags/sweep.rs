@@ -115,9 +115,9 @@ impl Sweep {
         if self.history.is_some() && !(protocol.starts_with("kv") || ["cas", "epaxos"].contains(&protocol)) {
             return Err("--history needs clients: use it with --protocol kv, cas or epaxos".to_owned());
         }
-        if has_spare && !["", "multi", "raft", "kv", "kv-raft", "etcd", "own"].contains(&protocol) {
+        if has_spare && !["", "multi", "small", "raft", "kv", "kv-raft", "etcd", "own"].contains(&protocol) {
             return Err(
-                "only the members of a log with a leader can change: use --protocol multi, raft, kv, kv-raft, etcd or own".to_owned()
+                "only the members of a log with a leader can change: use --protocol multi, small, raft, kv, kv-raft, etcd or own".to_owned()
             );
         }
         if has_spare && protocol == "kv" && self.mutant.is_some() {

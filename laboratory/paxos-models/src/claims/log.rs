@@ -7,9 +7,26 @@ use paxos_sim::Bounds;
 
 use super::{
     Claim,
-    Protocol::{Joint, Multi, OfBasic, OfFast, Quiet, Raft, Thrifty},
+    Protocol::{Joint, Multi, OfBasic, OfFast, Quiet, Raft, Small, Thrifty},
     asks, full, majority, one_crash, short, short_crash,
 };
+
+/// The claims of Multi-Paxos in one file. It sends heartbeats only when a timer fires.
+#[must_use]
+pub fn small() -> Vec<Claim> {
+    let (three, crash) = (short(majority(3)), short_crash(majority(3)));
+    let rivals = asks(&[(1, Campaign), (1, Propose('a')), (2, Campaign), (2, Propose('b'))]);
+    let hole = asks(&[(1, Campaign), (1, Propose('a')), (1, Propose('b')), (2, Campaign)]);
+    let read = asks(&[(1, Campaign), (2, Campaign), (2, Propose('a')), (1, Read(1))]);
+    let claim = |name, setting, bounds, states| Claim::new(name, setting, Small(bounds), states);
+    vec![
+        claim("small-read-short", three, read, 1).about("small log: 2 leaders, 1 command, 1 read *"),
+        claim("small-hole-short", three, Bounds { ahead: 1, ..hole }, 2)
+            .about("small log: 2 commands, then another leader *"),
+        claim("small-rivals-crash-short", crash, one_crash(3, rivals), 3)
+            .about("small log: 2 leaders, 1 command each, 1 crash *"),
+    ]
+}
 
 /// The claims of Multi-Paxos, roughly in order of size. Each claim has at most two commands, and at most two nodes that
 /// campaign.

@@ -19,6 +19,7 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
+use paxos::small::{Changing, Commands, Reads};
 use paxos_kv::{Log, Service};
 use paxos_messages::{multi::Request, single::Record};
 use paxos_models::{
@@ -52,6 +53,8 @@ conformance!(fast, simulated::fast(3, paxos_fast::Replica::<String>::new), 0..pa
 conformance!(fast_of_five, simulated::fast(5, paxos_fast::Replica::<String>::new), 0..few());
 conformance!(multi, simulated::multi(3, paxos_multi::Replica::<String>::new), 0..few());
 conformance!(multi_of_five, simulated::multi(5, paxos_multi::Replica::<String>::new), 0..few());
+conformance!(small, simulated::multi(3, small_log), 0..few());
+conformance!(small_with_layers, simulated::multi(3, small_log_with_layers).spare(2), 0..few());
 conformance!(thrifty, simulated::multi(3, thrifty_replica), 0..few());
 conformance!(joined_multi, joined(paxos_multi::Replica::<String>::new), 0..few());
 conformance!(joined_raft, joined(paxos_raft::Replica::<String>::new), 0..few());
@@ -69,6 +72,14 @@ conformance!(kv, store(paxos_multi::Replica::new), 0..few());
 conformance!(kv_on_raft, store(paxos_raft::Replica::new), 0..few());
 conformance!(kv_on_basic, store(paxos_instances::OfBasic::new), 0..few());
 conformance!(kv_on_fast, store(paxos_instances::OfFast::new).with(fast_quorums()), 0..few());
+
+fn small_log(id: NodeId, quorums: Quorums, _: Options) -> paxos::small::Replica<String> {
+    paxos::small::Replica::new(id, quorums)
+}
+
+fn small_log_with_layers(id: NodeId, quorums: Quorums, options: Options) -> Reads<Changing<String>> {
+    Reads::new(Changing::new(small_log(id, quorums, options), 2, Commands::text()))
+}
 
 /// A cluster that keeps a store on this log.
 fn store<L: Log>(log: fn(NodeId, Quorums, Options) -> L) -> Kv<impl Fn(NodeId, Quorums) -> Service<L>> {

@@ -21,7 +21,8 @@ use paxos_sim::{
 };
 
 use crate::{
-    Epaxos, Fault, Registers, Replica, fast_quorums, few, store, store_on_epaxos_retaining, store_on_registers, wrong,
+    Epaxos, Fault, Registers, Replica, fast_quorums, few, small_log, small_log_with_layers, store,
+    store_on_epaxos_retaining, store_on_registers, wrong,
 };
 
 const ME: NodeId = NodeId(1);
@@ -64,6 +65,12 @@ fn replicas_of_multi_paxos() {
     for system in [simulated::multi(3, replica), simulated::multi(3, replica).spare(2)] {
         a_checkpoint_answers_like_the_log(&system, 0..few(), has_gap);
     }
+}
+
+#[test]
+fn replicas_of_the_small_log() {
+    restarts(&simulated::multi(3, small_log));
+    restarts(&simulated::multi(3, small_log_with_layers).spare(2));
 }
 
 #[test]

@@ -1,0 +1,48 @@
+//! What a layer needs from the log below it.
+
+use paxos_messages::{
+    Slot,
+    multi::{Entry, Output, Refusal, Request, Timer},
+};
+use paxos_process::{Process, Value};
+
+use crate::{Effects, Message, Record, Replica};
+
+/// A small log, with fixed or with [changing](crate::Changing) members.
+pub trait Log:
+    Process<
+        Message = Message<Self::Command>,
+        Record = Record<Self::Command>,
+        Timer = Timer,
+        Request = Request<Self::Command>,
+        Output = Output<Self::Command>,
+    >
+{
+    /// The commands of the application.
+    type Command: Value;
+
+    /// The node below all layers.
+    fn replica(&self) -> &Replica<Self::Command>;
+
+    /// Proposes `value` in the next free slot, and returns this slot.
+    ///
+    /// # Errors
+    ///
+    /// If this node may not propose now.
+    fn append(&mut self, value: Entry<Self::Command>, out: &mut Effects<Self::Command>) -> Result<Slot, Refusal>;
+}
+
+impl<V: Value> Log for Replica<V> {
+    type Command = V;
+
+    fn replica(&self) -> &Self {
+        self
+    }
+
+    fn append(&mut self, value: Entry<V>, out: &mut Effects<V>) -> Result<Slot, Refusal> {
+        let lead = self.lead.as_mut().filter(|lead| lead.is_elected).ok_or(Refusal::NotLeader(None))?;
+        let slot = lead.next;
+        Self::propose(lead, self.nodes, value, out);
+        Ok(slot)
+    }
+}

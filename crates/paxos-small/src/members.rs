@@ -1,0 +1,166 @@
+//! A layer for members that change. A change that is chosen in slot i names the voters from slot i + α on (*Paxos Made
+//! Simple*, §3).
+//!
+//! Each slot now has its own quorums. So the leader takes over one slot at a time, and goes on collecting promises after
+//! its election. The commands are those of `paxos-members`: a change ends with `Settle`, after which the old voters may
+//! stop.
+
+use alloc::vec::Vec;
+
+use paxos_members::{Change, Commands, Configuration, Membership};
+use paxos_messages::{
+    Ballot, Slot,
+    multi::{Entry, Output, Refusal, Request, Timer},
+};
+use paxos_process::{Event, EventOf, NodeId, Process, Value};
+use paxos_quorums::Quorums;
+
+use crate::{Effects, Log, Message, Record, Replica, Votes};
+
+/// A small log whose commands can change its members.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Changing<V> {
+    log: Replica<V>,
+    /// The results of the changes in the delivered slots.
+    pub(crate) members: Membership<V>,
+}
+
+impl<V: Value> Changing<V> {
+    /// Lets the members of a new node change. All nodes need the same first members, `alpha` and `commands`.
+    ///
+    /// # Panics
+    ///
+    /// If `alpha` is 0.
+    #[must_use]
+    pub fn new(log: Replica<V>, alpha: u64, commands: Commands<V>) -> Self {
+        assert!(0 < alpha, "a change cannot name the voters of its own slot: alpha must be at least 1");
+        Self { members: Membership::new(Configuration::first(log.quorums, alpha), commands), log }
+    }
+
+    /// The voters of `slot`. They are unknown while a slot that could still change them is not delivered.
+    fn voters(&self, slot: Slot) -> Option<Quorums> {
+        let alpha = self.members.first().members.window;
+        (slot.0 < self.log.delivered.0.saturating_add(alpha)).then(|| self.members.at(slot).voters(slot))
+    }
+
+    /// The next slot needs promises from its own voters. Earlier voters know nothing about the votes there.
+    fn may_propose(&self) -> bool {
+        let Some(lead) = &self.log.lead else { return false };
+        self.voters(lead.next).is_some_and(|voters| voters.is_phase1(lead.promises.keys().copied().collect()))
+    }
+
+    /// A node votes that the old voters may stop only if it has the values of their slots.
+    fn may_vote_for(&self, value: &Entry<V>) -> bool {
+        !matches!(self.members.change(value), Some(Change::Settle(first)) if self.log.delivered < first)
+    }
+
+    fn on_promise(&mut self, from: NodeId, ballot: Ballot, votes: Votes<V>) {
+        if let Some(lead) = self.log.lead.as_mut().filter(|lead| lead.ballot == ballot) {
+            lead.promises.insert(from, votes);
+        }
+    }
+
+    fn on_command(&mut self, command: V, out: &mut Effects<V>) {
+        let is_valid = self.members.recognise(&command).is_none_or(|change| self.members.newest().may_propose(&change));
+        let result = if is_valid { self.append(Entry::Command(command.clone()), out) } else { Err(Refusal::Busy) };
+        if let Err(why) = result {
+            out.emit(Output::Refused { value: command, why });
+        }
+    }
+
+    /// New members have not received the first `Prepare`.
+    fn ask_for_promises(&self, out: &mut Effects<V>) {
+        if let Some(lead) = &self.log.lead {
+            let silent = self.log.nodes.difference(lead.promises.keys().copied().collect());
+            out.send(silent, Message::Prepare { ballot: lead.ballot, first: lead.next });
+        }
+    }
+
+    /// A change counts only when it is delivered. Until then, another value can replace it.
+    fn apply_changes(&mut self, first: Slot) {
+        for (slot, value) in self.log.chosen.range(first..self.log.delivered) {
+            if let Some(change) = self.members.change(value) {
+                self.members.apply(*slot, &change);
+            }
+        }
+        self.log.nodes = self.members.newest().nodes();
+    }
+
+    /// Takes over as many slots as possible. Then it completes a change, with no-ops up to the first slot of the new
+    /// voters.
+    fn propose_what_is_due(&mut self, out: &mut Effects<V>) {
+        while let (true, Some(lead)) = (self.may_propose(), &mut self.log.lead) {
+            if !lead.is_elected {
+                Replica::begin_to_lead(lead, out);
+            }
+            let value = match (Replica::take_over(lead.next, &lead.promises), self.members.newest().switch()) {
+                (Some(value), _) => value,
+                (None, Some(first)) if lead.next < first => Entry::Noop,
+                (None, Some(first)) => {
+                    let settle = Entry::Command(self.members.command(&Change::Settle(first)));
+                    if lead.open.values().any(|(value, _)| *value == settle) {
+                        return;
+                    }
+                    settle
+                }
+                (None, None) => return,
+            };
+            Replica::propose(lead, self.log.nodes, value, out);
+        }
+    }
+}
+
+impl<V: Value> Process for Changing<V> {
+    type Message = Message<V>;
+    type Record = Record<V>;
+    type Timer = Timer;
+    type Request = Request<V>;
+    type Output = Output<V>;
+
+    fn step(&mut self, event: EventOf<Self>, out: &mut Effects<V>) {
+        let before = self.log.delivered;
+        match event {
+            Event::Request(Request::Propose(command)) => self.on_command(command, out),
+            Event::Receive { from, message: Message::Promise { ballot, votes } } => {
+                self.on_promise(from, ballot, votes)
+            }
+            Event::Receive { message: Message::Accept { ref value, .. }, .. } if !self.may_vote_for(value) => {}
+            Event::Receive { message: Message::Accepted { slot, .. }, .. } => {
+                let Some(voters) = self.voters(slot) else { return };
+                self.log.quorums = voters;
+                self.log.step(event, out);
+            }
+            // A leader that is behind may need voters that have stopped, so it makes way for a node that knows more.
+            Event::Receive { message: Message::Alive { missing }, .. } if before < missing => self.log.step_down(out),
+            // A node that is no member gets no heartbeats, and its ballots would replace one leader after the other.
+            Event::Timeout(Timer::Election) if !self.log.nodes.contains(self.log.id) => out.set_timer(Timer::Election),
+            Event::Timeout(Timer::Heartbeat) => {
+                self.ask_for_promises(out);
+                self.log.step(event, out);
+            }
+            event => self.log.step(event, out),
+        }
+        self.apply_changes(before);
+        self.propose_what_is_due(out);
+    }
+
+    fn replay(&mut self, record: Record<V>) {
+        self.log.replay(record);
+    }
+
+    fn checkpoint(&self) -> Vec<Record<V>> {
+        self.log.checkpoint()
+    }
+}
+
+impl<V: Value> Log for Changing<V> {
+    type Command = V;
+
+    fn replica(&self) -> &Replica<V> {
+        &self.log
+    }
+
+    fn append(&mut self, value: Entry<V>, out: &mut Effects<V>) -> Result<Slot, Refusal> {
+        if self.log.leads().is_some() && !self.may_propose() { Err(Refusal::Busy) } else { self.log.append(value, out) }
+    }
+}

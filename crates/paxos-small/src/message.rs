@@ -1,0 +1,82 @@
+//! The messages and records of the small log, and their text in scripts. They contain no rule.
+
+use alloc::collections::BTreeMap;
+use core::fmt;
+
+use paxos_messages::{
+    Ballot, Slot, Vote,
+    multi::{Entry, Output, Timer},
+};
+
+/// A message between the nodes of the small log.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "the sentence of each message explains its fields")]
+// ANCHOR: message
+pub enum Message<V> {
+    /// "Promise me this ballot in all slots, and report your votes from slot `first` on."
+    Prepare { ballot: Ballot, first: Slot },
+    /// "I will not vote in a lower ballot. This is my last vote in each of these slots."
+    Promise { ballot: Ballot, votes: Votes<V> },
+    /// "Vote for this value in this slot."
+    Accept { ballot: Ballot, slot: Slot, value: Entry<V> },
+    /// "I have voted for your value in this slot."
+    Accepted { ballot: Ballot, slot: Slot },
+    /// "No, I have promised this higher ballot."
+    Refused { promised: Ballot },
+    /// "I lead in this ballot, and all slots below this one are chosen."
+    Heartbeat { ballot: Ballot, chosen_below: Slot },
+    /// The answer to a heartbeat: "This is the first slot whose value I do not know."
+    Alive { missing: Slot },
+    /// "This value is chosen in this slot."
+    Learn { slot: Slot, value: Entry<V> },
+}
+// ANCHOR_END: message
+
+/// What a node of the small log writes to its disk.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Record<V> {
+    /// The node has promised this ballot, in all slots.
+    Promised(Ballot),
+    /// The node has voted in this slot.
+    Accepted(Slot, Vote<Entry<V>>),
+    /// The node knows that this value is chosen in this slot.
+    Learned(Slot, Entry<V>),
+}
+
+/// The last vote of an acceptor in each slot.
+pub type Votes<V> = BTreeMap<Slot, Vote<Entry<V>>>;
+
+/// The effects of a node of the small log.
+pub type Effects<V> = paxos_process::Effects<Message<V>, Record<V>, Timer, Output<V>>;
+
+impl<V: fmt::Display> fmt::Display for Message<V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Prepare { ballot, first } => write!(f, "Prepare {ballot} from {first}"),
+            Self::Promise { ballot, votes } => {
+                write!(f, "Promise {ballot}")?;
+                votes.iter().try_for_each(|(slot, Vote { ballot, value })| write!(f, " ({slot} {value} in {ballot})"))
+            }
+            Self::Accept { ballot, slot, value } => write!(f, "Accept {ballot} {slot} {value}"),
+            Self::Accepted { ballot, slot } => write!(f, "Accepted {ballot} {slot}"),
+            Self::Refused { promised } => write!(f, "Refused for {promised}"),
+            Self::Heartbeat { ballot, chosen_below } => write!(f, "Heartbeat {ballot} chosen below {chosen_below}"),
+            Self::Alive { missing } => write!(f, "Alive learned below {missing}"),
+            Self::Learn { slot, value } => write!(f, "Learn {slot} {value}"),
+        }
+    }
+}
+
+impl<V: fmt::Display> fmt::Display for Record<V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Promised(ballot) => write!(f, "Promised {ballot}"),
+            Self::Accepted(slot, Vote { ballot, value }) => write!(f, "Accepted {ballot} {slot} {value}"),
+            Self::Learned(slot, value) => write!(f, "Learned {slot} {value}"),
+        }
+    }
+}

@@ -1,0 +1,263 @@
+//! Multi-Paxos in one file. The sections (§) are those of Lamport's *Paxos Made Simple*.
+
+use alloc::{collections::BTreeMap, vec::Vec};
+
+use paxos_messages::multi::{Entry, Output, Refusal, Request, Timer};
+use paxos_messages::{Ballot, Slot, Vote};
+use paxos_process::{Event, EventOf, NodeId, NodeSet, Process, Value};
+use paxos_quorums::Quorums;
+
+use crate::message::{Effects, Message, Record, Votes};
+
+/// A node with all three roles. What it sends to all `nodes`, it also sends to itself.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Replica<V> {
+    pub(crate) id: NodeId,
+    pub(crate) nodes: NodeSet,
+    pub(crate) quorums: Quorums,
+    // The acceptor: one promise for all slots, and the last vote in each slot.
+    pub(crate) promised: Option<Ballot>,
+    pub(crate) votes: Votes<V>,
+    // The proposer, while this node is a candidate or the leader.
+    pub(crate) lead: Option<Lead<V>>,
+    // The learner: the values that it knows to be chosen, and the first slot that it has not delivered.
+    pub(crate) chosen: BTreeMap<Slot, Entry<V>>,
+    pub(crate) delivered: Slot,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Lead<V> {
+    pub(crate) ballot: Ballot,
+    pub(crate) promises: BTreeMap<NodeId, Votes<V>>,
+    pub(crate) is_elected: bool,
+    // The slot for the next proposal, and the proposals that are not chosen yet, with their voters.
+    pub(crate) next: Slot,
+    pub(crate) open: BTreeMap<Slot, (Entry<V>, NodeSet)>,
+}
+
+impl<V: Value> Process for Replica<V> {
+    type Message = Message<V>;
+    type Record = Record<V>;
+    type Timer = Timer;
+    type Request = Request<V>;
+    type Output = Output<V>;
+
+    fn step(&mut self, event: EventOf<Self>, out: &mut Effects<V>) {
+        match event {
+            Event::Start => out.set_timer(Timer::Election),
+            Event::Timeout(Timer::Election) | Event::Request(Request::Campaign) => self.campaign(out),
+            Event::Timeout(Timer::Heartbeat) => self.send_heartbeat(out),
+            Event::Request(Request::Propose(command)) => self.on_command(command, out),
+            Event::Timeout(_) | Event::Request(_) => {} // these belong to extensions
+            Event::Receive { from, message } => match message {
+                Message::Prepare { ballot, first } => self.on_prepare(from, ballot, first, out),
+                Message::Promise { ballot, votes } => self.on_promise(from, ballot, votes, out),
+                Message::Accept { ballot, slot, value } => self.on_accept(from, slot, Vote { ballot, value }, out),
+                Message::Accepted { ballot, slot } => self.on_accepted(from, ballot, slot, out),
+                Message::Refused { promised } => self.promise(promised, out),
+                Message::Heartbeat { ballot, chosen_below } => self.on_heartbeat(from, ballot, chosen_below, out),
+                Message::Alive { missing } => self.on_alive(from, missing, out),
+                Message::Learn { slot, value } => self.on_learn(slot, value, out),
+            },
+        }
+        self.deliver(out);
+    }
+
+    fn replay(&mut self, record: Record<V>) {
+        match record {
+            Record::Promised(ballot) => self.promised = Some(ballot),
+            Record::Accepted(slot, vote) => _ = self.votes.insert(slot, vote),
+            Record::Learned(slot, value) => _ = self.chosen.insert(slot, value),
+        }
+    }
+
+    fn checkpoint(&self) -> Vec<Record<V>> {
+        let votes = self.votes.iter().map(|(slot, vote)| Record::Accepted(*slot, vote.clone()));
+        let chosen = self.chosen.iter().map(|(slot, value)| Record::Learned(*slot, value.clone()));
+        self.promised.map(Record::Promised).into_iter().chain(votes).chain(chosen).collect()
+    }
+}
+
+impl<V: Value> Replica<V> {
+    /// Creates a node. After a restart, replay its records before you use it.
+    #[must_use]
+    pub fn new(id: NodeId, quorums: Quorums) -> Self {
+        let (nodes, votes, chosen) = (quorums.members(), BTreeMap::new(), BTreeMap::new());
+        Self { id, nodes, quorums, promised: None, votes, lead: None, chosen, delivered: Slot(0) }
+    }
+
+    /// The ballot in which this node believes that it is the leader.
+    #[must_use]
+    pub fn leads(&self) -> Option<Ballot> {
+        self.lead.as_ref().filter(|lead| lead.is_elected).map(|lead| lead.ballot)
+    }
+
+    // ---- Elect: phase 1, once for all slots ----
+
+    /// `Prepare` carries no value, so one is enough for all slots, also for those that have no command yet (§3).
+    fn campaign(&mut self, out: &mut Effects<V>) {
+        let Some(ballot) = Ballot::above(self.promised, self.id) else { return };
+        self.promise(ballot, out); // on disk before the `Prepare` leaves, so a restart never uses the ballot again
+        let next = self.delivered;
+        self.lead = Some(Lead { ballot, promises: BTreeMap::new(), is_elected: false, next, open: BTreeMap::new() });
+        out.send_after_sync(self.nodes, Message::Prepare { ballot, first: next });
+        out.set_timer(Timer::Election);
+    }
+
+    fn on_prepare(&mut self, from: NodeId, ballot: Ballot, first: Slot, out: &mut Effects<V>) {
+        if self.promise_or_refuse(from, ballot, out) {
+            let votes = self.votes.range(first..).map(|(slot, vote)| (*slot, vote.clone())).collect();
+            out.send_after_sync(NodeSet::only(from), Message::Promise { ballot, votes });
+        }
+    }
+
+    /// An acceptor takes part in a ballot unless it has promised a higher one (§2.2, P1a).
+    fn promise_or_refuse(&mut self, from: NodeId, ballot: Ballot, out: &mut Effects<V>) -> bool {
+        match self.promised {
+            Some(promised) if ballot < promised => out.send(NodeSet::only(from), Message::Refused { promised }),
+            _ => self.promise(ballot, out),
+        }
+        self.promised == Some(ballot)
+    }
+
+    /// A promise only grows. The proposer on this node then has a lower ballot, so it gives up.
+    fn promise(&mut self, ballot: Ballot, out: &mut Effects<V>) {
+        if self.promised < Some(ballot) {
+            self.promised = Some(ballot);
+            out.persist(Record::Promised(ballot));
+            self.step_down(out);
+        }
+    }
+
+    pub(crate) fn step_down(&mut self, out: &mut Effects<V>) {
+        if self.lead.take().is_some_and(|lead| lead.is_elected) {
+            out.emit(Output::Follows { leader: None });
+            out.cancel_timer(Timer::Heartbeat);
+            out.set_timer(Timer::Election);
+        }
+    }
+
+    fn on_promise(&mut self, from: NodeId, ballot: Ballot, votes: Votes<V>, out: &mut Effects<V>) {
+        let Some(lead) = self.lead.as_mut().filter(|lead| lead.ballot == ballot && !lead.is_elected) else { return };
+        lead.promises.insert(from, votes);
+        if self.quorums.is_phase1(lead.promises.keys().copied().collect()) {
+            Self::begin_to_lead(lead, out);
+            while let Some(value) = Self::take_over(lead.next, &lead.promises) {
+                Self::propose(lead, self.nodes, value, out);
+            }
+        }
+    }
+
+    pub(crate) fn begin_to_lead(lead: &mut Lead<V>, out: &mut Effects<V>) {
+        lead.is_elected = true;
+        out.emit(Output::Leads { ballot: lead.ballot });
+        out.cancel_timer(Timer::Election);
+        out.set_timer(Timer::Heartbeat);
+    }
+
+    // ---- Propose: phase 2a, for each slot ----
+
+    /// What a new leader must propose in `slot`, or `None` if this slot and all later ones are free for commands.
+    pub(crate) fn take_over(slot: Slot, promises: &BTreeMap<NodeId, Votes<V>>) -> Option<Entry<V>> {
+        let highest = promises.values().filter_map(|votes| votes.get(&slot)).max_by_key(|vote| vote.ballot);
+        let has_later_vote = promises.values().any(|votes| votes.range(slot..).next().is_some());
+        match highest {
+            Some(vote) => Some(vote.value.clone()), // this value may already be chosen (§2.2, P2c)
+            None if has_later_vote => Some(Entry::Noop), // an empty slot would hold up the later ones (§3)
+            None => None,
+        }
+    }
+
+    fn on_command(&mut self, command: V, out: &mut Effects<V>) {
+        match &mut self.lead {
+            Some(lead) if lead.is_elected => Self::propose(lead, self.nodes, Entry::Command(command), out),
+            _ => out.emit(Output::Refused { value: command, why: Refusal::NotLeader(None) }),
+        }
+    }
+
+    /// Each proposal takes a new slot, so a ballot never has two values in one slot.
+    pub(crate) fn propose(lead: &mut Lead<V>, to: NodeSet, value: Entry<V>, out: &mut Effects<V>) {
+        out.send(to, Message::Accept { ballot: lead.ballot, slot: lead.next, value: value.clone() });
+        lead.open.insert(lead.next, (value, NodeSet::EMPTY));
+        lead.next = lead.next.next();
+    }
+
+    // ---- Decide: phase 2b ----
+
+    /// The vote leaves only when it is on disk, because later leaders rely on it (§2.5).
+    fn on_accept(&mut self, from: NodeId, slot: Slot, vote: Vote<Entry<V>>, out: &mut Effects<V>) {
+        if self.promise_or_refuse(from, vote.ballot, out) {
+            out.persist(Record::Accepted(slot, vote.clone()));
+            out.send_after_sync(NodeSet::only(from), Message::Accepted { ballot: vote.ballot, slot });
+            self.votes.insert(slot, vote);
+        }
+    }
+
+    /// A value is chosen when a quorum has voted for it in the same ballot (§2.2).
+    fn on_accepted(&mut self, from: NodeId, ballot: Ballot, slot: Slot, out: &mut Effects<V>) {
+        let Some(lead) = self.lead.as_mut().filter(|lead| lead.ballot == ballot) else { return };
+        let Some((value, voters)) = lead.open.remove(&slot) else { return };
+        if self.quorums.is_phase2(voters.with(from)) {
+            self.learn(slot, value, out);
+        } else {
+            lead.open.insert(slot, (value, voters.with(from)));
+        }
+    }
+
+    // ---- Learn: the leader informs the other nodes (§2.3) ----
+
+    /// The leader also repeats its open proposals, because messages can be lost.
+    fn send_heartbeat(&self, out: &mut Effects<V>) {
+        let Some(Lead { ballot, ref open, .. }) = self.lead else { return };
+        out.send(self.nodes.without(self.id), Message::Heartbeat { ballot, chosen_below: self.delivered });
+        for (&slot, (value, voters)) in open {
+            out.send(self.nodes.difference(*voters), Message::Accept { ballot, slot, value: value.clone() });
+        }
+        out.set_timer(Timer::Heartbeat);
+    }
+
+    fn on_heartbeat(&mut self, from: NodeId, ballot: Ballot, chosen_below: Slot, out: &mut Effects<V>) {
+        if self.promise_or_refuse(from, ballot, out) {
+            self.learn_own_votes(ballot, chosen_below, out);
+            self.deliver(out);
+            out.send(NodeSet::only(from), Message::Alive { missing: self.delivered });
+            out.set_timer(Timer::Election); // the leader runs, so this node waits again before it campaigns
+        }
+    }
+
+    /// A vote in the leader's ballot has the leader's value. A vote in an earlier ballot may have lost.
+    fn learn_own_votes(&mut self, ballot: Ballot, chosen_below: Slot, out: &mut Effects<V>) {
+        for slot in (self.delivered.0..chosen_below.0).map(Slot) {
+            let Some(vote) = self.votes.get(&slot).filter(|vote| vote.ballot == ballot) else { return };
+            self.learn(slot, vote.value.clone(), out);
+        }
+    }
+
+    fn on_alive(&self, from: NodeId, missing: Slot, out: &mut Effects<V>) {
+        for (&slot, value) in self.chosen.range(missing..) {
+            out.send(NodeSet::only(from), Message::Learn { slot, value: value.clone() });
+        }
+    }
+
+    /// A proposer ignores `Learn`. A higher ballot may have chosen another value than this proposer's, and its next
+    /// heartbeat would then make followers learn their votes for the wrong one.
+    fn on_learn(&mut self, slot: Slot, value: Entry<V>, out: &mut Effects<V>) {
+        if self.lead.is_none() {
+            self.learn(slot, value, out);
+        }
+    }
+
+    fn learn(&mut self, slot: Slot, value: Entry<V>, out: &mut Effects<V>) {
+        if self.chosen.insert(slot, value.clone()).is_none() {
+            out.persist(Record::Learned(slot, value));
+        }
+    }
+
+    /// Slots are chosen in any order, but the application gets them in slot order, up to the first hole (§3).
+    fn deliver(&mut self, out: &mut Effects<V>) {
+        while let Some(value) = self.chosen.get(&self.delivered) {
+            out.emit(Output::Chosen { slot: self.delivered, value: value.clone() });
+            self.delivered = self.delivered.next();
+        }
+    }
+}
