@@ -110,7 +110,7 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         let missed = self.learned() < self.known.min(upto);
         self.known = self.known.max(upto);
         self.free = self.free.max(upto);
-        self.learner.note_commit_index(self.known);
+        self.learner.note_chosen_below(self.known);
         if missed && (self.source == Some(from) || !self.learner.is_fetching() || SILENT <= self.silent) {
             self.source = Some(from);
             self.learn(out, |learner, out| learner.fetch_again(NodeSet::only(from), out));

@@ -80,7 +80,7 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
     /// their slots, it would get every value again from every node. But all nodes that have learned them may have stopped.
     /// So the node helps again after some time without progress.
     pub(crate) fn undecided(&mut self) -> Slot {
-        let (learned, progress) = (self.learned(), self.learner.came());
+        let (learned, progress) = (self.learned(), self.learner.progress());
         let is_silent = core::mem::replace(&mut self.progress, progress) == progress;
         self.silent = if is_silent && learned < self.known { self.silent.saturating_add(1) } else { 0 };
         if self.silent < PATIENCE { learned.max(self.known) } else { learned }

@@ -185,7 +185,7 @@ impl Detector {
 
     /// Another node receives no messages from a leader either, and would answer an election. Returns true if there are
     /// now enough such nodes: a quorum for the election, and one for the votes after it.
-    pub fn on_pre_vote(&mut self, from: NodeId, round: u64) -> bool {
+    pub fn on_willing(&mut self, from: NodeId, round: u64) -> bool {
         let current = round == self.round && self.leader.is_none() && !self.willing.is_empty();
         if current && self.willing.insert(from) && self.is_enough(self.willing) {
             self.willing = NodeSet::EMPTY; // one election for each `Probe` or `PreVote`

@@ -34,7 +34,7 @@
 //! let quorums = Quorums::majority(NodeSet::first(3))?;
 //! let (mut detector, mut out) = (Detector::new(NodeId(1), quorums), Effects::<u64>::new());
 //! assert!(!detector.on_election_timeout(&mut out), "one node of three is not enough, so it must ask the others");
-//! assert!(detector.on_pre_vote(NodeId(2), detector.round()), "two nodes are enough");
+//! assert!(detector.on_willing(NodeId(2), detector.round()), "two nodes are enough");
 //! # Ok::<(), paxos_leader::quorums::QuorumError>(())
 //! ```
 #![no_std]

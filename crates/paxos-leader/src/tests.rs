@@ -22,18 +22,18 @@ fn majority(n: u8) -> Quorums {
 #[test]
 fn a_quorum_of_willing_nodes_starts_one_election() {
     let (mut detector, mut out) = (Detector::new(ME, majority(5)), Effects::new());
-    assert!(!detector.on_pre_vote(OTHER, 0), "this node has asked no question");
+    assert!(!detector.on_willing(OTHER, 0), "this node has asked no question");
     assert!(!detector.on_election_timeout(&mut out));
     assert_eq!(detector.round(), 1, "the other nodes must be asked");
     assert_eq!(out.timers, [TimerOp::Set(Timer::Election), TimerOp::Cancel(Timer::Suspicion)]);
-    assert!(!detector.on_pre_vote(OTHER, 0), "an answer to an earlier question does not count");
-    assert!(!detector.on_pre_vote(OTHER, 1) && !detector.on_pre_vote(OTHER, 1), "each node counts once");
-    assert!(detector.on_pre_vote(THIRD, 1));
-    assert!(!detector.on_pre_vote(NodeId(4), 1), "one election for each question");
+    assert!(!detector.on_willing(OTHER, 0), "an answer to an earlier question does not count");
+    assert!(!detector.on_willing(OTHER, 1) && !detector.on_willing(OTHER, 1), "each node counts once");
+    assert!(detector.on_willing(THIRD, 1));
+    assert!(!detector.on_willing(NodeId(4), 1), "one election for each question");
     detector.on_election_timeout(&mut out);
-    assert!(!detector.on_pre_vote(OTHER, 1) && !detector.on_pre_vote(OTHER, 2));
+    assert!(!detector.on_willing(OTHER, 1) && !detector.on_willing(OTHER, 2));
     detector.heard(THIRD, &mut out);
-    assert!(!detector.on_pre_vote(THIRD, 2), "the node has a leader again");
+    assert!(!detector.on_willing(THIRD, 2), "the node has a leader again");
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn a_follower_that_suspects_its_leader_helps_to_replace_it() {
     let (mut detector, mut out) = (Detector::new(ME, majority(3)), Effects::new());
     assert!(detector.is_willing(), "a new node has no leader");
     detector.suspect();
-    assert!(!detector.on_pre_vote(OTHER, 0), "this node has asked no question");
+    assert!(!detector.on_willing(OTHER, 0), "this node has asked no question");
     for _ in 0..2 {
         detector.heard(THIRD, &mut out);
         assert!(out.timers.contains(&TimerOp::Set(Timer::Suspicion)) && !detector.is_willing());
@@ -75,7 +75,7 @@ fn a_follower_that_suspects_its_leader_helps_to_replace_it() {
         detector.election_goes_on(&mut out);
         assert!(detector.is_willing(), "the first candidate may fail too");
     }
-    assert!(!detector.on_pre_vote(OTHER, 0), "this node has asked no question");
+    assert!(!detector.on_willing(OTHER, 0), "this node has asked no question");
     detector.elected(&mut out);
     assert_eq!(out.timers[out.timers.len() - 2..], [TimerOp::Cancel(Timer::Suspicion), TimerOp::Set(Timer::Heartbeat)]);
     detector.suspect();

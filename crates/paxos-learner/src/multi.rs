@@ -96,7 +96,7 @@ impl<V: Value> Learner<V> {
     }
 
     /// Records that another node reports all slots below `goal` as chosen.
-    pub fn note_commit_index(&mut self, goal: Slot) {
+    pub fn note_chosen_below(&mut self, goal: Slot) {
         self.goal = self.goal.max(goal);
     }
 
@@ -124,16 +124,16 @@ impl<V: Value> Learner<V> {
         match message {
             Message::Accept { ballot, slot, value, chosen } => {
                 self.proposal(slot, ballot, value, false);
-                self.commit_up_to(ballot, chosen, out);
+                self.mark_chosen_below(ballot, chosen, out);
             }
             Message::AcceptAll { proposals, chosen } => {
                 self.proposals(&proposals, false);
-                self.commit_up_to(proposals.ballot(), chosen, out);
+                self.mark_chosen_below(proposals.ballot(), chosen, out);
             }
             Message::Accepted { ballot, slot } => self.vote(from, slot, ballot, out),
             Message::AcceptedAll { ballot, from: first, until } => self.votes(from, first..until, ballot, out),
             Message::Heartbeat { ballot, chosen, everywhere, .. } => {
-                self.commit_up_to(ballot, chosen, out);
+                self.mark_chosen_below(ballot, chosen, out);
                 self.learned_by_all(everywhere);
             }
             Message::Learn { slot, value } => {
@@ -219,7 +219,7 @@ impl<V: Value> Process for Learner<V> {
         match record {
             Record::Accepted(slot, Vote { ballot, value }) => self.proposal(slot, ballot, value, true),
             Record::AcceptedAll(proposals) => self.proposals(&proposals, true),
-            Record::Chosen(ballot, upto) => self.commit_up_to(ballot, upto, out),
+            Record::Chosen(ballot, upto) => self.mark_chosen_below(ballot, upto, out),
             Record::Learned(slot, value) => self.learn_chosen(slot, value, out),
             Record::Snapshot(part) | Record::SnapshotAndMembers(part, _) => self.snapshot(part, out),
             // A mark confirms the votes of one ballot. This record confirms the last vote in each slot.

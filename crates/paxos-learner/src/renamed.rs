@@ -9,27 +9,45 @@ use paxos_process::Value;
 use crate::multi::Learner;
 
 impl<V: Value> Learner<V> {
-    /// The earlier name of [`note_commit_index`](Self::note_commit_index).
-    #[deprecated(note = "renamed to `note_commit_index`")]
+    /// An earlier name of [`note_chosen_below`](Self::note_chosen_below).
+    #[deprecated(note = "renamed to `note_chosen_below`")]
     pub fn strive(&mut self, goal: Slot) {
-        self.note_commit_index(goal);
+        self.note_chosen_below(goal);
     }
 
-    /// The earlier name of [`learn_chosen`](Self::learn_chosen).
+    /// An earlier name of [`learn_chosen`](Self::learn_chosen).
     #[deprecated(note = "renamed to `learn_chosen`")]
     pub fn told(&mut self, slot: Slot, value: Entry<V>, out: &mut Effects<V>) {
         self.learn_chosen(slot, value, out);
     }
 
-    /// The earlier name of [`learned_by_all`](Self::learned_by_all).
+    /// An earlier name of [`learned_by_all`](Self::learned_by_all).
     #[deprecated(note = "renamed to `learned_by_all`")]
     pub fn everywhere(&mut self, slot: Slot) {
         self.learned_by_all(slot);
     }
 
-    /// The earlier name of [`commit_up_to`](Self::commit_up_to).
-    #[deprecated(note = "renamed to `commit_up_to`")]
+    /// An earlier name of [`mark_chosen_below`](Self::mark_chosen_below).
+    #[deprecated(note = "renamed to `mark_chosen_below`")]
     pub fn mark(&mut self, ballot: Ballot, upto: Slot, out: &mut Effects<V>) {
-        self.commit_up_to(ballot, upto, out);
+        self.mark_chosen_below(ballot, upto, out);
+    }
+
+    /// An earlier name of [`mark_chosen_below`](Self::mark_chosen_below).
+    #[deprecated(note = "renamed to `mark_chosen_below`")]
+    pub fn commit_up_to(&mut self, ballot: Ballot, upto: Slot, out: &mut Effects<V>) {
+        self.mark_chosen_below(ballot, upto, out);
+    }
+
+    /// An earlier name of [`note_chosen_below`](Self::note_chosen_below).
+    #[deprecated(note = "renamed to `note_chosen_below`")]
+    pub fn note_commit_index(&mut self, goal: Slot) {
+        self.note_chosen_below(goal);
+    }
+
+    /// An earlier name of [`progress`](Self::progress).
+    #[deprecated(note = "renamed to `progress`")]
+    pub fn came(&self) -> (Slot, u64) {
+        self.progress()
     }
 }

@@ -28,7 +28,7 @@ impl<V: Value> Learner<V> {
     pub fn fetch(&mut self, whom: NodeSet, out: &mut Effects<V>) {
         let patience = self.fetching.take().map_or_else(Patience::default, |page| page.patience);
         if self.is_behind() && !whom.is_empty() {
-            let (until, progress) = (self.learned(), self.came());
+            let (until, progress) = (self.learned(), self.progress());
             self.fetching = Some(Fetching { until, bytes: progress.1, progress, patience });
             self.next_page(whom, out);
         }
@@ -54,7 +54,7 @@ impl<V: Value> Learner<V> {
     /// Asks the nodes in `whom` for missing values, unless the rest of an answer may still arrive. Call this at regular
     /// intervals: see [`Patience`].
     pub fn fetch_again(&mut self, whom: NodeSet, out: &mut Effects<V>) {
-        let progress = self.came();
+        let progress = self.progress();
         let is_lost = self.fetching.as_mut().is_none_or(|page| {
             let before = core::mem::replace(&mut page.progress, progress);
             page.patience.is_over(before != progress)
@@ -69,7 +69,7 @@ impl<V: Value> Learner<V> {
     /// are missing any more, ends the transfer.
     pub fn turn_page(&mut self, from: NodeId, out: &mut Effects<V>) {
         let Some(page) = self.fetching else { return };
-        let ((learned, bytes), whom) = (self.came(), NodeSet::only(from));
+        let ((learned, bytes), whom) = (self.progress(), NodeSet::only(from));
         if !self.is_behind() || page.until <= learned || page.bytes <= bytes {
             return self.fetch(whom, out);
         }
@@ -106,7 +106,7 @@ impl<V: Value> Learner<V> {
     }
 
     /// The progress of this learner: the number of learned slots, and the received bytes of a new snapshot.
-    pub fn came(&self) -> (Slot, u64) {
+    pub fn progress(&self) -> (Slot, u64) {
         (self.learned(), self.log.partial().map_or(0, |(_, bytes)| bytes))
     }
 }

@@ -202,7 +202,7 @@ fn a_restarted_learner_knows_all_values_after_the_next_mark() {
                     // A replica does the same when its acceptor votes.
                     records.push(Record::Accepted(slot, Vote { ballot: BALLOTS[0], value: value.clone() }));
                     original.proposal(slot, BALLOTS[0], value, true);
-                    original.commit_up_to(BALLOTS[0], chosen, &mut out);
+                    original.mark_chosen_below(BALLOTS[0], chosen, &mut out);
                 }
                 2 => original.vote(NodeId(rng.random_range(1..=3)), slot, BALLOTS[0], &mut out),
                 3 => out = receive(&mut original, LEADER, Message::Learn { slot, value }),
@@ -224,7 +224,7 @@ fn a_restarted_learner_knows_all_values_after_the_next_mark() {
             }
             let mut again = restored(records.iter().cloned());
             assert!(again.learned() <= original.learned(), "{seed} {turn}: the restarted learner knows more");
-            again.commit_up_to(BALLOTS[0], original.learned(), &mut Effects::new());
+            again.mark_chosen_below(BALLOTS[0], original.learned(), &mut Effects::new());
             assert_eq!(again.learned(), original.learned(), "{seed} {turn}: {records:?}");
             for slot in (0..8).map(Slot) {
                 let both = again.chosen(slot).zip(original.chosen(slot));

@@ -54,7 +54,7 @@ impl<V: Value> Learner<V> {
     }
 
     /// The leader of `ballot` reports that all slots below `upto` are chosen.
-    pub fn commit_up_to(&mut self, ballot: Ballot, upto: Slot, out: &mut Effects<V>) {
+    pub fn mark_chosen_below(&mut self, ballot: Ballot, upto: Slot, out: &mut Effects<V>) {
         self.goal = self.goal.max(upto);
         self.open.mark(ballot, upto);
         self.advance(out);

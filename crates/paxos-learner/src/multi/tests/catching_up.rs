@@ -8,7 +8,7 @@ use super::*;
 /// the number of answers.
 fn exchange(behind: &mut Learner<u64>, ahead: &mut Learner<u64>, mut lose: impl FnMut(usize) -> bool) -> usize {
     let mut out = Effects::new();
-    behind.note_commit_index(ahead.learned());
+    behind.note_chosen_below(ahead.learned());
     behind.fetch(NodeSet::only(LEADER), &mut out);
     let (mut sent, mut to_ahead) = (0, VecDeque::from(out.sends));
     while let Some(Outgoing { message, .. }) = to_ahead.pop_front() {
@@ -128,7 +128,7 @@ fn a_learner_accepts_only_the_next_part_of_a_snapshot() {
 #[test]
 fn a_learner_repeats_a_request_without_an_answer() {
     let mut behind = learner();
-    behind.note_commit_index(Slot(2));
+    behind.note_chosen_below(Slot(2));
     let asks = |behind: &mut Learner<u64>| {
         let mut out = Effects::new();
         behind.fetch_again(NodeSet::only(LEADER), &mut out);
@@ -181,7 +181,7 @@ fn a_learner_refuses_snapshots_above_one_gibibyte() {
     for (total, received) in [(1 << 30, 3), ((1 << 30) + 1, 0)] {
         let mut learner = learner();
         receive(&mut learner, LEADER, Message::Snapshot(part(Slot(9), total, 0, b"abc")));
-        assert_eq!(learner.came(), (Slot(0), received), "of {total} bytes");
+        assert_eq!(learner.progress(), (Slot(0), received), "of {total} bytes");
     }
 }
 
