@@ -146,15 +146,6 @@ pub trait Process {
     /// Handles one event, and appends the effects to `out`. `out` may still contain effects of earlier steps.
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>);
 
-    /// Handles several events, like [`step`](Self::step) for each of them. But a process can join the messages and records
-    /// of successive events: see [`parts`](Self::parts).
-    fn step_all(&mut self, events: impl IntoIterator<Item = EventOf<Self>>, out: &mut EffectsOf<Self>)
-    where
-        Self: Sized,
-    {
-        events.into_iter().for_each(|event| self.step(event, out));
-    }
-
     /// Restores the state after a restart. Call it once for each record, in log order, before [`Event::Start`].
     ///
     /// # Panics
@@ -171,6 +162,18 @@ pub trait Process {
     /// `step`. They may leave out only data that the process can fetch again, or that it keeps only for slow nodes.
     /// `a_checkpoint_answers_like` in `paxos_sim::conformance` tests this.
     fn checkpoint(&self) -> Vec<Self::Record>;
+
+    // All other methods have defaults, so a process needs only the three above.
+    // ANCHOR_END: process
+
+    /// Handles several events, like [`step`](Self::step) for each of them. But a process can join the messages and records
+    /// of successive events: see [`parts`](Self::parts).
+    fn step_all(&mut self, events: impl IntoIterator<Item = EventOf<Self>>, out: &mut EffectsOf<Self>)
+    where
+        Self: Sized,
+    {
+        events.into_iter().for_each(|event| self.step(event, out));
+    }
 
     /// If `message` joins several others, returns these. A driver sends them instead if the joined message is too long, or
     /// if the receiver has an earlier version, which cannot read it. So the nodes must tell each other their version when
@@ -241,7 +244,6 @@ pub trait Process {
         None
     }
 }
-// ANCHOR_END: process
 
 /// The time for which an idle driver may keep records unsynced that no vote waits for. If a crash destroys them, this
 /// breaks no promise to another node, because no message depended on them.
