@@ -7,6 +7,7 @@
 mod open_slots;
 
 mod catch_up;
+mod held;
 mod log;
 mod votes;
 

@@ -145,8 +145,10 @@ pub enum Message<V> {
     Fetch {
         /// The first slot that the sender has not learned.
         from: Slot,
-        /// The snapshot that the sender has already received in part: its slot, and the number of bytes. The transfer
-        /// continues there. With 0 bytes, it is instead the first slot whose value the sender already has.
+        /// What the sender already has, so that the answer can leave it out:
+        ///
+        /// - `(slot, 0)`: the chosen value of this later slot. The answer ends before it.
+        /// - `(upto, bytes)`: the first bytes of the snapshot up to this slot. The answer continues after them.
         partial: Option<(Slot, u64)>,
     },
     /// "This value is chosen in this slot."

@@ -6,7 +6,7 @@ use paxos_messages::{
 };
 use paxos_process::{NodeId, NodeSet, Value};
 
-use super::{Learner, PAGE};
+use super::{Learner, PAGE, held::Held};
 
 /// The values that this node has requested: all slots below `until`, or the first `bytes` bytes of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -37,12 +37,14 @@ impl<V: Value> Learner<V> {
     /// Asks for the page after the values that this node has already requested.
     fn next_page(&mut self, whom: NodeSet, out: &mut Effects<V>) {
         let Some(page) = &mut self.fetching else { return };
-        let (from, known) = (page.until, self.open.first_chosen().filter(|known| page.until < *known));
-        let partial = self.log.partial().map(|(upto, _)| (upto, page.bytes));
-        page.until = Slot(from.0.saturating_add(PAGE)).min(known.unwrap_or(Slot::END));
+        let known = self.open.first_chosen().filter(|known| page.until < *known);
+        let (from, held) = match self.log.partial() {
+            Some((upto, _)) => (self.log.end, Held::Snapshot { upto, bytes: page.bytes }),
+            None => (page.until, known.map_or(Held::Nothing, Held::Value)),
+        };
+        page.until = Slot(page.until.0.saturating_add(PAGE)).min(known.unwrap_or(Slot::END));
         page.bytes += PAGE_BYTES;
-        let from = if partial.is_some() { self.log.end } else { from };
-        out.send(whom, Message::Fetch { from, partial: partial.or(known.map(|known| (known, 0))) });
+        out.send(whom, Message::Fetch { from, partial: held.to_field() });
     }
 
     /// Whether an answer to [`fetch`](Self::fetch) is still incomplete.

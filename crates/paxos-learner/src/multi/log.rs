@@ -13,6 +13,8 @@ use paxos_messages::{
 };
 use paxos_process::{NodeSet, Value};
 
+use super::held::Held;
+
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(super) struct Log<V> {
@@ -126,8 +128,7 @@ impl<V: Value> Log<V> {
 
     // ANCHOR: page
     /// Answers a `Fetch` with values, or with parts of a snapshot if the log starts later. The size of an answer is
-    /// limited, so the other node must ask again for the rest. If it has received no bytes of a snapshot, the slot in
-    /// `partial` is the first one whose value it already has.
+    /// limited, so the other node must ask again for the rest.
     pub(super) fn page(&mut self, to: NodeSet, from: Slot, partial: Option<(Slot, u64)>, out: &mut Effects<V>) {
         if from < self.first
             && let Some((upto, state, offset)) = self.snapshots.select(partial)
@@ -136,7 +137,10 @@ impl<V: Value> Log<V> {
             return self.snapshots.read(upto);
         }
         self.snapshots.read_log(from);
-        let end = partial.filter(|(_, bytes)| *bytes == 0).map_or(Slot::END, |(end, _)| end);
+        let end = match Held::from_field(partial) {
+            Held::Value(slot) => slot,
+            Held::Nothing | Held::Snapshot { .. } => Slot::END,
+        };
         let until = self.end.min(end).0.min(from.0.saturating_add(PAGE));
         for slot in (from.0..until).map(Slot) {
             if let Some(value) = self.value(slot) {

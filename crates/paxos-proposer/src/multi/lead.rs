@@ -42,6 +42,15 @@ pub(super) struct Terms {
     pub(super) to: NodeSet,
 }
 
+/// Which of its proposals in progress a leader repeats at a heartbeat.
+#[derive(Clone, Copy)]
+enum Repeat {
+    /// The first [`AGAIN`] proposals whose votes are overdue.
+    Overdue,
+    /// All proposals, because the acceptors that were left out have not received them.
+    All,
+}
+
 impl<V: Value> Lead<V> {
     /// Creates a leader without proposals. All slots below `chosen` are chosen, and `recovered` contains no slots below
     /// it. If the voters change at `switch`, the leader fills all slots before it, so that the old voters can stop soon.
@@ -137,31 +146,31 @@ impl<V: Value> Lead<V> {
     /// A leader can leave out some acceptors. If a proposal has waited for votes since before the last heartbeat, one
     /// of the selected acceptors does not answer. Then the leader sends its proposals to all acceptors again, also the
     /// proposals in progress.
-    ///
-    /// Returns the maximum number of proposals to repeat now. There is no limit when the leader changes back to all
-    /// acceptors, because those that were left out have not received the proposals.
-    pub(super) fn ask_all_in_silence(&mut self) -> usize {
+    fn ask_all_in_silence(&mut self) -> Repeat {
         let silence = self.proposed.first().is_some_and(|slot| slot < self.stale);
         if silence && !self.spared.is_empty() {
             (self.spared, self.stale) = (NodeSet::EMPTY, self.next);
-            return usize::MAX;
+            return Repeat::All;
         }
-        AGAIN
+        Repeat::Overdue
     }
     // ANCHOR_END: silence
 
     // ANCHOR: again
     /// Repeats the proposals that have waited for votes since before the last heartbeat, unless the votes may still
     /// arrive: see [`Patience`]. Each goes only to the acceptors that have not voted for it.
-    pub(super) fn again(&mut self, most: usize, voted: impl Fn(Slot) -> NodeSet, terms: &Terms, out: &mut Effects<V>) {
+    fn again(&mut self, repeat: Repeat, voted: impl Fn(Slot) -> NodeSet, terms: &Terms, out: &mut Effects<V>) {
         let Terms { ballot, chosen, to, .. } = *terms;
         let has_progressed = core::mem::replace(&mut self.progress, chosen) != chosen;
         let waits = self.proposed.first().is_some_and(|slot| slot < self.stale);
         if !waits {
             self.patience = Patience::default();
         }
-        let is_lost = most == usize::MAX || waits && self.patience.is_over(has_progressed);
-        let most = if is_lost { most } else { 0 };
+        let most = match repeat {
+            Repeat::All => self.proposed.iter().count(),
+            Repeat::Overdue if waits && self.patience.is_over(has_progressed) => AGAIN,
+            Repeat::Overdue => 0,
+        };
         for (slot, Vote { value, .. }) in self.proposed.iter().take_while(|(slot, _)| *slot < self.stale).take(most) {
             let missing = to.difference(voted(slot));
             if !missing.is_empty() {
@@ -229,8 +238,8 @@ impl<V: Value> Proposer<V> {
     /// `voted` returns the acceptors that are known to have voted in a slot. They do not receive the proposal again.
     pub fn again(&mut self, voted: impl Fn(Slot) -> NodeSet, out: &mut Effects<V>) {
         if let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage) {
-            let most = lead.ask_all_in_silence();
-            lead.again(most, voted, &terms, out);
+            let repeat = lead.ask_all_in_silence();
+            lead.again(repeat, voted, &terms, out);
         }
     }
 
