@@ -4,6 +4,8 @@
 //! leader's *mark* in `Accept` and `Heartbeat`: "all slots below this one are chosen". A mark confirms only values that
 //! were proposed in its own ballot, because other ballots may have had other values. A node fetches all other values.
 
+mod tally;
+
 mod open_slots;
 
 mod catch_up;

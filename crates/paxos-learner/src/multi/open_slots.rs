@@ -1,4 +1,7 @@
 //! The slots that are not learned yet: their votes, and the leader's report of how far the log is chosen.
+//!
+//! `tally.rs` has the rule for counting votes. Neighbouring slots share a tally while their messages travel together, and
+//! this file divides the tally when a message concerns only some of them.
 
 use core::ops::Range;
 
@@ -6,40 +9,14 @@ use paxos_messages::{Ballot, Slot, Slots};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 
+use super::tally::Tally;
+
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(super) struct OpenSlots {
     tallies: Slots<Tally>,
     /// The mark of the highest ballot. Its leader has reported that all slots below this slot are chosen.
     mark: Option<(Ballot, Slot)>,
-}
-
-/// What this node knows about one slot, or about neighbouring slots whose proposals and votes travel together.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize))]
-struct Tally {
-    /// The slot after the last one.
-    end: Slot,
-    /// The highest ballot with a proposal or a vote.
-    ballot: Ballot,
-    /// Whether this node knows the values that were proposed in this ballot, or that another node has reported as chosen.
-    known: bool,
-    /// The acceptors that have voted in this ballot.
-    voters: NodeSet,
-    /// Whether the values are chosen.
-    chosen: bool,
-    /// Whether this node has records with the values, such as the votes of its acceptor.
-    recorded: bool,
-}
-
-impl Tally {
-    const fn of(ballot: Ballot, end: Slot) -> Self {
-        Self { end, ballot, known: false, voters: NodeSet::EMPTY, chosen: false, recorded: false }
-    }
-
-    fn count(&mut self, quorums: &Quorums) {
-        self.chosen |= self.known && !self.voters.is_empty() && quorums.is_phase2(self.voters);
-    }
 }
 
 impl OpenSlots {
@@ -95,9 +72,7 @@ impl OpenSlots {
         mut add: impl FnMut(Range<Slot>),
     ) {
         self.change(slots, ballot, |first, tally| {
-            if !tally.chosen && tally.ballot == ballot {
-                (tally.known, tally.recorded) = (true, voted);
-                tally.count(quorums);
+            if tally.on_accept(ballot, voted, quorums) {
                 add(first..tally.end);
             }
         });
@@ -118,10 +93,7 @@ impl OpenSlots {
             if !tally.known {
                 forget(first..tally.end);
             }
-            if tally.ballot == ballot {
-                tally.voters.insert(from);
-                tally.count(quorums);
-            }
+            tally.on_accepted(from, ballot, quorums);
         });
     }
     // ANCHOR_END: vote
@@ -136,11 +108,7 @@ impl OpenSlots {
     /// Another node has learned a value in this slot. Returns whether this node needs it.
     pub(super) fn learned(&mut self, slot: Slot) -> bool {
         let mut is_needed = false;
-        self.change(slot..slot.next(), NO_BALLOT, |_, tally| {
-            if !tally.chosen {
-                (tally.known, tally.chosen, tally.recorded, is_needed) = (true, true, false, true);
-            }
-        });
+        self.change(slot..slot.next(), NO_BALLOT, |_, tally| is_needed |= tally.on_learn());
         is_needed
     }
 
@@ -165,9 +133,7 @@ impl OpenSlots {
         let mark = self.mark;
         for (first, tally) in self.tallies.range_mut(slots) {
             tally.chosen |= first < Self::marked(mark, tally);
-            if tally.ballot < ballot && !tally.chosen {
-                *tally = Tally::of(ballot, tally.end);
-            }
+            tally.raise_to(ballot);
             change(first, tally);
         }
     }
