@@ -12,7 +12,6 @@ mod joined;
 mod memory;
 mod pages;
 mod past;
-mod records;
 
 use alloc::vec::Vec;
 
@@ -153,6 +152,12 @@ impl<V: Value> Acceptor<V> {
     }
     // ANCHOR_END: accept
 
+    /// A record shows a vote in this ballot.
+    fn has_voted(&mut self, ballot: Ballot) {
+        assert!(self.promised <= Some(ballot), "PromisesOnlyGrow: voted in {ballot} after {:?}", self.promised);
+        (self.promised, self.voted) = (Some(ballot), Some(ballot));
+    }
+
     /// Every function that changes the state ends with this check, because a replica also calls these functions
     /// directly.
     fn check_invariants(&self) {
@@ -205,13 +210,49 @@ impl<V: Value> Process for Acceptor<V> {
     /// If a promise or a vote has a lower ballot than the one before, or if a ballot is promised twice. Such a log is
     /// damaged or belongs to another acceptor. An acceptor that continued with it could break its promises.
     fn replay(&mut self, record: Record<V>) {
-        self.restore(record);
+        match record {
+            Record::Promised(ballot) => {
+                assert!(self.promised < Some(ballot), "PromisesOnlyGrow: promised {ballot} after {:?}", self.promised);
+                self.promised = Some(ballot);
+            }
+            Record::Accepted(slot, vote) => {
+                self.has_voted(vote.ballot);
+                self.votes.insert(slot, vote);
+            }
+            Record::AcceptedAll(proposals) => {
+                self.has_voted(proposals.ballot());
+                self.votes.insert_all(proposals.slots().start, proposals.votes());
+            }
+            Record::Forgotten(_) => *self = Self { from: self.from, ..Self::without_memory() },
+            Record::Recalled(promised, from) => {
+                if !self.mute {
+                    self.voted = promised.max(self.voted); // this record belongs to a checkpoint
+                }
+                self.promised = promised.max(self.promised);
+                self.forget_below(from);
+                self.mute = false;
+            }
+            _ => {} // records of other roles
+        }
+        self.votes.forget_below(self.from);
+        self.check_invariants();
     }
 
-    /// Besides the promise and the votes, the records say which votes are removed (`Recalled`), and whether the acceptor is
-    /// recovering (`Forgotten(0)`). A node that numbers its starts writes its own `Forgotten` instead.
+    /// The records of a checkpoint are, in this order:
+    ///
+    /// 1. The votes, in the order of their ballots.
+    /// 2. `Recalled`, in place of the removed votes. It has the ballot of the highest vote, and the first slot that is not
+    ///    known to be chosen. Without it, the acceptor would report a chosen slot as empty.
+    /// 3. The promise, if it is higher than all votes.
+    /// 4. `Forgotten(0)`, if the acceptor is recovering. A node that numbers its starts writes its own `Forgotten`
+    ///    instead.
     fn checkpoint(&self) -> Vec<Record<V>> {
-        self.records()
+        let mut votes: Vec<_> = self.votes.iter().collect();
+        votes.sort_by_key(|(slot, vote)| (vote.ballot, *slot));
+        let votes = votes.into_iter().map(|(slot, vote)| Record::Accepted(slot, vote.clone()));
+        let removed = (Slot(0) < self.from).then_some(Record::Recalled(self.voted, self.from));
+        let promise = self.promised.filter(|_| self.voted < self.promised).map(Record::Promised);
+        votes.chain(removed).chain(promise).chain(self.mute.then_some(Record::Forgotten(0))).collect()
     }
 }
 

@@ -80,6 +80,13 @@ impl<V: Value> Learner<V> {
         self.log.value(slot)
     }
 
+    /// The ballot of the proposal from which this learner has the value of `slot`. `None` if another node has reported the
+    /// value, or if it is not stored.
+    #[must_use]
+    pub fn learned_in(&self, slot: Slot) -> Option<Ballot> {
+        self.log.values.get(slot).map(|vote| vote.ballot).filter(|ballot| *ballot != NO_BALLOT)
+    }
+
     /// Whether this learner knows from votes or marks of this ballot that the values from `slot` on are chosen.
     #[must_use]
     pub fn is_chosen_in(&self, ballot: Ballot, slot: Slot) -> bool {
@@ -90,17 +97,6 @@ impl<V: Value> Learner<V> {
     /// After a restart, delivers the stored snapshot and all values after it to the application again.
     pub fn tell(&self, out: &mut Effects<V>) {
         self.log.tell(out);
-    }
-
-    /// Whether another node has reported slots as chosen that this node has not learned.
-    #[must_use]
-    pub fn is_behind(&self) -> bool {
-        self.learned() < self.goal
-    }
-
-    /// Records that another node reports all slots below `goal` as chosen.
-    pub fn note_chosen_below(&mut self, goal: Slot) {
-        self.goal = self.goal.max(goal);
     }
 
     /// Another node reports that `value` is chosen in `slot`.
@@ -150,18 +146,6 @@ impl<V: Value> Learner<V> {
             Message::Fetch { from: slot, partial } => self.log.page(NodeSet::only(from), slot, partial, out),
             _ => {} // messages for other roles
         }
-    }
-
-    /// From now on, votes are counted with these quorums. Pass only votes for slots that have these voters.
-    pub const fn set_voters(&mut self, quorums: Quorums) {
-        self.quorums = quorums;
-    }
-
-    /// The ballot of the proposal from which this learner has the value of `slot`. `None` if another node has reported the
-    /// value, or if it is not stored.
-    #[must_use]
-    pub fn learned_in(&self, slot: Slot) -> Option<Ballot> {
-        self.log.values.get(slot).map(|vote| vote.ballot).filter(|ballot| *ballot != NO_BALLOT)
     }
 
     /// Whether `slot` can still be learned.

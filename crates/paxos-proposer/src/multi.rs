@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 
 use paxos_messages::{
     Ballot, Slot,
-    multi::{Effects, Entry, Event, Message, Output, Record, Request, Timer},
+    multi::{Effects, Event, Message, Output, Record, Request, Timer},
 };
 use paxos_process::{NodeId, NodeSet, Process, Value};
 use paxos_quorums::Quorums;
@@ -95,11 +95,15 @@ impl<V: Value> Proposer<V> {
         matches!(self.stage, Stage::Electing(_))
     }
 
-    /// The first slot for new commands. All values that may have been chosen in lower ballots are in slots below it.
-    /// The leader accepts commands when it knows that all these slots are chosen.
+    /// The acceptors that have promised the current ballot. After the election, these are the acceptors that elected
+    /// this proposer.
     #[must_use]
-    pub const fn serves_from(&self) -> Option<Slot> {
-        if let Stage::Leading(lead) = &self.stage { Some(lead.serves_from) } else { None }
+    pub fn promised_by(&self) -> NodeSet {
+        match &self.stage {
+            Stage::Idle => NodeSet::EMPTY,
+            Stage::Electing(election) => election.complete(),
+            Stage::Leading(lead) => lead.elected_by,
+        }
     }
 
     /// All slots below this one are chosen. A leader also knows this from the acceptors that elected it, so it may not
@@ -107,12 +111,6 @@ impl<V: Value> Proposer<V> {
     #[must_use]
     pub const fn known_chosen(&self) -> Slot {
         if let Stage::Leading(lead) = &self.stage { lead.chosen } else { self.chosen }
-    }
-
-    /// The value that this proposer has proposed in `slot`, if the slot is not known to be chosen yet.
-    #[must_use]
-    pub fn proposed(&self, slot: Slot) -> Option<&Entry<V>> {
-        if let Stage::Leading(lead) = &self.stage { lead.proposed.get(slot).map(|vote| &vote.value) } else { None }
     }
 
     // ANCHOR: open
@@ -144,19 +142,6 @@ impl<V: Value> Proposer<V> {
     /// Call this when a node has promised or opened `ballot`. The next ballot of this proposer will be higher.
     pub fn heard_of(&mut self, ballot: Option<Ballot>) {
         self.outbid = self.outbid.max(ballot);
-    }
-
-    /// The same as [`learned`](Self::learned), if all slots in which this leader has proposed values were chosen in its
-    /// ballot. Then there is nothing to compare, because a ballot has only one value in each slot.
-    #[inline(always)]
-    pub fn learned_own(&mut self, slot: Slot, out: &mut Effects<V>) {
-        self.chosen = slot;
-        let Stage::Leading(lead) = &mut self.stage else { return };
-        if lead.learned(slot)
-            && let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage)
-        {
-            lead.recover(&terms, out);
-        }
     }
 
     /// Stops using the current ballot. Values that were proposed in it can still be chosen.

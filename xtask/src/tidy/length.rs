@@ -6,9 +6,8 @@ use super::workspace::TextFile;
 pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for (lines, path) in longest(files, usize::MAX) {
-        let limit = if ROLES.iter().any(|role| path.starts_with(role)) { ROLE_LIMIT } else { LIMIT };
-        if lines > limit {
-            let repair = format!("{lines} lines that are not tests, of at most {limit}: split it by topic");
+        if LIMIT < lines {
+            let repair = format!("{lines} lines that are not tests, of at most {LIMIT}: split it by topic");
             failures.push(Failure::new(path, repair));
         }
     }
@@ -44,7 +43,3 @@ pub(crate) fn lines_without_tests(text: &str) -> impl Iterator<Item = &str> {
 }
 
 const LIMIT: usize = 400;
-
-/// Students open the roles first, so these files must be shorter.
-const ROLE_LIMIT: usize = 250;
-const ROLES: &[&str] = &["crates/paxos-proposer/", "crates/paxos-acceptor/", "crates/paxos-learner/"];

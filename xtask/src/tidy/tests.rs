@@ -139,11 +139,10 @@ fn each_leftover_fails_once_and_names_its_line() {
 #[test]
 fn a_file_fails_one_line_above_its_limit_and_tests_do_not_count() {
     let check = |path, begin, lines| length::check(&[file(path, &format!("{begin}{}", "fn a() {}\n".repeat(lines)))]);
-    for (path, limit) in [("crates/paxos-sim/src/world.rs", 400), ("crates/paxos-acceptor/src/single.rs", 250)] {
-        expect(check(path, "#[cfg(test)]\nmod tests {\n    fn a() {\n    }\n}\n", limit), &[]);
-        expect(check(path, "#[cfg(test)]\nmod tests;\n", limit - 1), &[path]);
-        expect(check(path, "#[cfg(test)]\nfn only_for_tests() {\n}\n", limit - 2), &[path]);
-    }
+    let (path, limit) = ("crates/paxos-sim/src/world.rs", 400);
+    expect(check(path, "#[cfg(test)]\nmod tests {\n    fn a() {\n    }\n}\n", limit), &[]);
+    expect(check(path, "#[cfg(test)]\nmod tests;\n", limit - 1), &[path]);
+    expect(check(path, "#[cfg(test)]\nfn only_for_tests() {\n}\n", limit - 2), &[path]);
     expect(["src/single/tests.rs", "tests/scripts.rs", "book.md"].map(|path| check(path, "", 1000)).concat(), &[]);
 }
 

@@ -20,6 +20,17 @@ pub(super) struct Fetching {
 }
 
 impl<V: Value> Learner<V> {
+    /// Whether another node has reported slots as chosen that this node has not learned.
+    #[must_use]
+    pub fn is_behind(&self) -> bool {
+        self.learned() < self.goal
+    }
+
+    /// Records that another node reports all slots below `goal` as chosen.
+    pub fn note_chosen_below(&mut self, goal: Slot) {
+        self.goal = self.goal.max(goal);
+    }
+
     // ANCHOR: fetch
     /// If this node is behind, asks the nodes in `whom` for the next missing values.
     ///

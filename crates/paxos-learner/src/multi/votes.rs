@@ -7,6 +7,7 @@ use paxos_messages::{
     multi::{Effects, Entry, Proposals, Record},
 };
 use paxos_process::{NodeId, NodeSet, Value};
+use paxos_quorums::Quorums;
 
 use super::Learner;
 
@@ -45,6 +46,11 @@ impl<V: Value> Learner<V> {
         let (slots, values) = (self.still_open(slots), &mut self.proposed);
         self.open.votes(from, slots, ballot, &self.quorums, |slots| values.forget(slots));
         self.advance(out);
+    }
+
+    /// From now on, votes are counted with these quorums. Pass only votes for slots that have these voters.
+    pub const fn set_voters(&mut self, quorums: Quorums) {
+        self.quorums = quorums;
     }
 
     /// The acceptors that are known to have voted in this slot and ballot.

@@ -17,11 +17,11 @@ pub(super) struct Lead<V> {
     /// Values that may have been chosen in lower ballots, and that this leader has not proposed again yet.
     recovered: Slots<Entry<V>>,
     /// The first slot after the recovered values.
-    pub(super) serves_from: Slot,
+    serves_from: Slot,
     /// The slot for the next proposal.
     next: Slot,
     /// Values that this leader has proposed, and that it does not know to be chosen.
-    pub(super) proposed: SharedSlots<Vote<Entry<V>>>,
+    proposed: SharedSlots<Vote<Entry<V>>>,
     /// Proposals in slots below this one were already in progress at the last heartbeat.
     stale: Slot,
     /// The first slot that was not known to be chosen at the last heartbeat.
@@ -83,7 +83,7 @@ impl<V: Value> Lead<V> {
     // ANCHOR_END: overtaken
 
     /// All slots below `slot` are chosen, with the values that this leader has proposed there. Returns whether it still recovers.
-    pub(super) fn learned(&mut self, slot: Slot) -> bool {
+    fn learned(&mut self, slot: Slot) -> bool {
         self.recovered.forget_below(slot);
         self.next = self.next.max(slot);
         self.proposed.forget_below(slot);
@@ -94,7 +94,7 @@ impl<V: Value> Lead<V> {
     // ANCHOR: recovered
     /// Proposes again the values that may already be chosen, as far as the window allows. In a slot without a reported
     /// vote it proposes a no-op (*Paxos Made Simple*, §3). Otherwise the values after this slot could not be delivered.
-    pub(super) fn recover(&mut self, terms: &Terms, out: &mut Effects<V>) {
+    fn recover(&mut self, terms: &Terms, out: &mut Effects<V>) {
         while self.next < self.serves_from && 0 < self.room(terms) {
             let reported = self.recovered.first().is_some_and(|(slot, _)| slot == self.next);
             // A reported value may already be chosen, so the leader must propose it: see `Election::outcome`.
@@ -110,13 +110,13 @@ impl<V: Value> Lead<V> {
     }
 
     /// Whether a command can be proposed in the next slot: all recovered values are chosen, and the window has room.
-    pub(super) fn serves(&self, terms: &Terms) -> bool {
+    fn serves(&self, terms: &Terms) -> bool {
         self.serves_from <= terms.chosen && 0 < self.room(terms)
     }
 
     // ANCHOR: propose
     /// Phase 2a, in the next slot.
-    pub(super) fn propose(&mut self, value: Entry<V>, terms: &Terms, out: &mut Effects<V>) {
+    fn propose(&mut self, value: Entry<V>, terms: &Terms, out: &mut Effects<V>) {
         let (slot, Terms { ballot, chosen, to, .. }) = (self.next, *terms);
         self.next = slot.next();
         self.proposed.insert(slot, Vote { ballot, value: value.clone() });
@@ -203,6 +203,32 @@ impl<V: Value> Proposer<V> {
         self.learned_own(slot, out);
     }
     // ANCHOR_END: learned
+
+    /// The same as [`learned`](Self::learned), if all slots in which this leader has proposed values were chosen in its
+    /// ballot. Then there is nothing to compare, because a ballot has only one value in each slot.
+    #[inline(always)]
+    pub fn learned_own(&mut self, slot: Slot, out: &mut Effects<V>) {
+        self.chosen = slot;
+        let Stage::Leading(lead) = &mut self.stage else { return };
+        if lead.learned(slot)
+            && let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage)
+        {
+            lead.recover(&terms, out);
+        }
+    }
+
+    /// The value that this proposer has proposed in `slot`, if the slot is not known to be chosen yet.
+    #[must_use]
+    pub fn proposed(&self, slot: Slot) -> Option<&Entry<V>> {
+        if let Stage::Leading(lead) = &self.stage { lead.proposed.get(slot).map(|vote| &vote.value) } else { None }
+    }
+
+    /// The first slot for new commands. All values that may have been chosen in lower ballots are in slots below it.
+    /// The leader accepts commands when it knows that all these slots are chosen.
+    #[must_use]
+    pub const fn serves_from(&self) -> Option<Slot> {
+        if let Stage::Leading(lead) = &self.stage { Some(lead.serves_from) } else { None }
+    }
 
     /// Whether this proposer would propose a command now.
     #[must_use]

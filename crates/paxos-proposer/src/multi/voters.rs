@@ -26,17 +26,6 @@ impl Voters {
 }
 
 impl<V: Value> Proposer<V> {
-    /// The acceptors that have promised the current ballot. After the election, these are the acceptors that elected
-    /// this proposer.
-    #[must_use]
-    pub fn promised_by(&self) -> NodeSet {
-        match &self.stage {
-            Stage::Idle => NodeSet::EMPTY,
-            Stage::Electing(election) => election.complete(),
-            Stage::Leading(lead) => lead.elected_by,
-        }
-    }
-
     /// Call this when the members change. `quorums` are the voters of the first slot that is not known to be chosen, and
     /// `next` those from a later slot on. `nodes` get the proposals.
     ///
