@@ -18,12 +18,13 @@ use paxos_quorums::Quorums;
 
 pub use crate::serving::{Running, Start};
 use crate::{
-    Protocol, args,
+    Protocol,
+    answering::Answering,
+    args,
     cluster::DESCRIPTION,
     ending,
     lines::Log,
     settings::{Flags, Settings, file},
-    words::Answering,
 };
 
 /// The commands of the program `paxos-etcd`.
@@ -169,7 +170,7 @@ impl Settings {
         handle: &Handle<R, Answering>,
     ) -> anyhow::Result<Option<Box<dyn Any>>> {
         let Some((start, listen, advertised)) = self.serve.clone() else { return Ok(None) };
-        let mut nodes = self.roll.as_ref().map(|roll| roll.peers.clone()).unwrap_or_default();
+        let mut nodes = self.members_file.as_ref().map(|file| file.peers.clone()).unwrap_or_default();
         nodes.extend(self.peers.clone().into_iter().chain([(self.id, self.own.clone())]));
         let client =
             Client::at(nodes, Config { key: self.key.clone(), ..Config::new([].into(), self.cluster.clone()) });

@@ -17,7 +17,7 @@ use crate::{
     LogFormat,
     identity::words_with,
     lines::on_stdout,
-    roll::{MEMBERS, update_members},
+    members_file::{MEMBERS, update_members},
     settings::Settings,
 };
 
@@ -45,7 +45,7 @@ impl Following {
         let (node, log_format, file) = (settings.id, settings.log_format, settings.data.join(MEMBERS));
         let roster =
             Roster::new(node, settings.peers.clone().into_iter().chain([(node, settings.own.clone())]).collect());
-        settings.roll.iter().for_each(|roll| roster.change(roll.peers.clone(), roll.removed));
+        settings.members_file.iter().for_each(|file| roster.change(file.peers.clone(), file.removed));
         roster.call_first(settings.alive);
         let (protocol, used) = (words_with(settings.protocol, settings.machine.as_deref()), version(first));
         Self { roster, node, first: first.members.clone(), protocol, file, log_format, used, chosen: used }

@@ -16,9 +16,9 @@ use tokio::{
 use tracing::info;
 
 use crate::{
+    answering::Answering,
     ending::Haste,
     metrics::{answer, status},
-    words::Answering,
 };
 
 /// Stops `node`. If it may take its time, it first [hands over](hand_over) its leadership. It never waits longer than
@@ -83,7 +83,7 @@ mod tests {
     use paxos_quorums::Quorums;
 
     use super::*;
-    use crate::{Protocol, words::tests::config};
+    use crate::{Protocol, answering::tests::config};
 
     /// Only n1 starts an election by itself. So after it has stopped, another node leads only if n1 has handed over.
     struct HandOver(Protocol);

@@ -21,7 +21,7 @@ use crate::{
     ending::Stopping,
     identity::words_with,
     logging::say_removed,
-    roll::{MEMBERS, Roll, update_members},
+    members_file::{MEMBERS, MembersFile, update_members},
     settings::Settings,
 };
 
@@ -29,7 +29,7 @@ impl Settings {
     /// If this node has no data, and the members may have changed, waits until the leader knows the node. Then stores the
     /// first members and the addresses. Returns whether the node should run: not if it was removed, or stopped meanwhile.
     pub(super) fn join(&mut self, stopping: &Stopping) -> anyhow::Result<bool> {
-        if !(self.flags.join || self.roll.is_some()) || self.data.join("wal").exists() {
+        if !(self.flags.join || self.members_file.is_some()) || self.data.join("wal").exists() {
             return Ok(true);
         }
         if self.expect_data {
@@ -56,13 +56,13 @@ impl Settings {
         ensure!(0 < now.members.number, "{} is one of the first members: start it without --join", self.id);
         create_directory(&self.data).with_context(|| format!("cannot create {}", self.data.display()))?;
         update_members(&self.data.join(MEMBERS), &first, &now)?;
-        (self.quorums, self.roll) = (first, Roll::read(&self.data.join(MEMBERS))?);
+        (self.quorums, self.members_file) = (first, MembersFile::read(&self.data.join(MEMBERS))?);
         Ok(true)
     }
 
     /// Returns the first members, and a report of the leader that names this node.
     fn wait_for_leader(&self, stopping: &Stopping) -> anyhow::Result<Option<(Quorums, Report)>> {
-        let mut nodes = self.roll.as_ref().map(|roll| roll.peers.clone()).unwrap_or_default();
+        let mut nodes = self.members_file.as_ref().map(|file| file.peers.clone()).unwrap_or_default();
         nodes.extend(self.peers.clone());
         nodes.remove(&self.id);
         ensure!(!nodes.is_empty(), "{} has no data, and knows no other node: name a member in --peers", self.id);

@@ -32,10 +32,10 @@
 //! 2. `paxos-catalogue`, a crate of its own, has the protocols of the store.
 //! 3. `host.rs` runs a process as a node, and `listening.rs` decides at which address it listens. `advice.rs` says what to
 //!    do if the node cannot start with its data. `paxos-node` finds out whether the node has lost them.
-//! 4. `words.rs` answers the requests of clients. `following.rs` connects the node to new members, and `roll.rs` stores
-//!    them. `joining.rs` finds out whether a node without data is a new member.
-//! 5. `watch.rs` writes the log, `record.rs` records the run, and `metrics.rs` serves the counters. `handover.rs` makes
-//!    another node the leader before this one stops.
+//! 4. `answering.rs` answers the requests of clients. `following.rs` connects the node to new members, and
+//!    `members_file.rs` stores them. `joining.rs` finds out whether a node without data is a new member.
+//! 5. `event_log.rs` logs what the node does, `record.rs` records the run, and `metrics.rs` serves the counters.
+//!    `handover.rs` makes another node the leader before this one stops.
 //! 6. `basic.rs` is the node of a single decision, and `decree.rs` has the values that it decides. It runs in the same way,
 //!    with the same options.
 //! 7. `args.rs` parses command-line arguments, also for other programs of a cluster.
@@ -60,12 +60,14 @@ use paxos_node::{Beginning, Identity, NodeData, Origin, expect_data};
 use tracing::warn;
 
 mod advice;
+mod answering;
 pub mod args;
 mod basic;
 pub mod cluster;
 mod decree;
 pub mod ending;
 pub mod etcd;
+mod event_log;
 mod following;
 mod handover;
 mod host;
@@ -75,32 +77,30 @@ mod joining;
 pub mod lines;
 mod listening;
 pub mod logging;
+mod members_file;
 mod metrics;
 mod record;
-mod roll;
 mod serving;
 mod settings;
-mod watch;
-mod words;
 
 use advice::{advised, forgotten, if_old_copy, remembered, without_data};
+use answering::Answering;
 pub use decree::Decree;
 use ending::Stopping;
+use event_log::{EventLog, Recovery};
 use following::Following;
 use host::Hosted;
 pub use identity::identity;
 use identity::words_with;
 use logging::LogFormat;
+pub use members_file::update_members;
 /// The earlier names of the requests and answers.
 #[doc(hidden)]
 pub use paxos_kv::{Ask as Asked, Reply as Replied};
 pub use paxos_kv::{Inspection, PeerConnection as Connection};
 pub use paxos_node::found;
 use record::Recording;
-pub use roll::update_members;
 use settings::{Flags, Settings};
-use watch::{Recovery, Watch};
-use words::Answering;
 
 /// Whether the code of the nodes was compiled with optimisation: for size, or with at least level 2. If not,
 /// measurements come with a warning.
@@ -302,15 +302,15 @@ impl Settings {
             let wait = shortest.wait(); // a follower can have a shorter election timeout, or no leases
             timer.length(&Timeouts { election: wait..=wait, ..timeouts.clone() })
         });
-        let watch = Watch::new(self.id, recovery.clone(), members);
+        let event_log = EventLog::new(self.id, recovery.clone(), members);
         let observer = match &self.flags.common.record {
             Some(file) => {
                 let options = [("thrifty", self.flags.thrifty), ("leases", self.flags.leases)];
                 let options = options.into_iter().filter(|(_, set)| *set).map(|(name, _)| (name.to_owned(), 1));
                 let header = (self.protocol.world(), self.quorums, options.collect());
-                Recording::to(file, header, self.id, records.len(), watch)?
+                Recording::to(file, header, self.id, records.len(), event_log)?
             }
-            None => Recording::off(self.id, watch),
+            None => Recording::off(self.id, event_log),
         };
         let (answering, mut served) = (answers.clone(), None);
         let hosted = Hosted { identity, process, records, store, known, leases, roster, durations, answers, observer };
@@ -342,7 +342,7 @@ impl Settings {
         if self.expect_data {
             expect_data(&self.data, self.id).map_err(anyhow::Error::msg)?;
         }
-        let may_be_new = if self.roll.is_some() { self.is_new_learner } else { self.flags.new_cluster };
+        let may_be_new = if self.members_file.is_some() { self.is_new_learner } else { self.flags.new_cluster };
         let beginning = match (is_lost, may_be_new) {
             (true, _) => Beginning::Lost,
             (false, true) => Beginning::NewCluster,

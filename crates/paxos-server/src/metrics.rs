@@ -22,7 +22,7 @@ use paxos_process::NodeSet;
 use paxos_quorums::Quorums;
 use tokio::{runtime::Builder, time::timeout};
 
-use super::{settings::Settings, watch::Recovery, words::Answering};
+use super::{answering::Answering, event_log::Recovery, settings::Settings};
 
 /// Serves the metrics of a node with these `settings` at `address`, until the returned server is dropped.
 pub(super) fn serve_at<R: StoreNode>(
@@ -166,7 +166,7 @@ mod tests {
     use paxos_quorums::Quorums;
 
     use super::*;
-    use crate::{Protocol, words::tests::config};
+    use crate::{Protocol, answering::tests::config};
 
     /// Far longer than any test here needs.
     const PATIENCE: Duration = Duration::from_secs(20);

@@ -24,7 +24,7 @@ use crate::{
     args::{self, Member},
     ending, lines, logging,
     logging::say_removed,
-    roll::{MEMBERS, Roll},
+    members_file::{MEMBERS, MembersFile},
     serving::Serve,
 };
 
@@ -154,7 +154,7 @@ pub(super) struct Settings {
     /// The first members. A node that joins gets them from the leader, in [`join`](Self::join).
     pub(super) quorums: Quorums,
     /// The later members, if they have changed.
-    pub(super) roll: Option<Roll>,
+    pub(super) members_file: Option<MembersFile>,
     /// Whether the node has no data, and the leader has confirmed that it is a learner.
     pub(super) is_new_learner: bool,
     /// If the node has no data: the members that answer the leader.
@@ -217,14 +217,14 @@ impl Flags {
         let protocol = self.protocol.or(written.protocol).unwrap_or_default();
         let default_data = self.config.is_some().then(|| PathBuf::from(id.to_string()));
         let data = common.data.clone().or_else(|| written.data.or(default_data).map(|data| beside.join(data)));
-        let roll = self.roll(data.as_deref())?;
-        if roll.as_ref().is_some_and(|roll| roll.removed.contains(id)) {
+        let members_file = self.members_file(data.as_deref())?;
+        if members_file.as_ref().is_some_and(|file| file.removed.contains(id)) {
             say_removed(id, log_format);
             return Ok(None);
         }
         let rule = rule.filter(|_| !self.join).unwrap_or(protocol.quorums());
         protocol.entry().allows(rule)?;
-        let quorums = roll.as_ref().map_or_else(|| rule.of(members), |roll| Ok(roll.first));
+        let quorums = members_file.as_ref().map_or_else(|| rule.of(members), |file| Ok(file.first));
         let quorums = quorums.map_err(|error| error.to_string())?;
         let own = peers.remove(&id).ok_or_else(|| format!("--peers must name this node too: {}=HOST:PORT", id.0))?;
         let data = data.ok_or("no data directory given: use --data, PAXOS_DATA, or `data` in the --config file")?;
@@ -255,7 +255,7 @@ impl Flags {
             listen: or_written(common.listen, "listen", written.listen.as_deref(), args::address)?,
             peers,
             quorums,
-            roll,
+            members_file,
             is_new_learner: false,
             alive: NodeSet::EMPTY,
             data,
@@ -294,12 +294,12 @@ impl Flags {
 
     /// What the data directory and the file say about changed members. A node that was down during the first change finds
     /// them only in the file.
-    fn roll(&self, data: Option<&Path>) -> Result<Option<Roll>, String> {
+    fn members_file(&self, data: Option<&Path>) -> Result<Option<MembersFile>, String> {
         let read = |file: Option<PathBuf>| {
-            file.map_or(Ok(None), |file| Roll::read(&file)).map_err(|error| format!("{error:#}"))
+            file.map_or(Ok(None), |file| MembersFile::read(&file)).map_err(|error| format!("{error:#}"))
         };
         Ok(match (read(data.map(|data| data.join(MEMBERS)))?, read(self.config.clone())?) {
-            (Some(stored), Some(given)) => Some(Roll { removed: stored.removed.union(given.removed), ..stored }),
+            (Some(stored), Some(given)) => Some(MembersFile { removed: stored.removed.union(given.removed), ..stored }),
             (stored, given) => stored.or(given),
         })
     }

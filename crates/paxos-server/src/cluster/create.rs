@@ -92,7 +92,8 @@ impl LocalCluster {
         let name = format!("local-{}", &Key::generate()?.to_hex()[..8]);
         let (directory, options, record) = (directory.to_owned(), Vec::new(), None);
         let machine = machine.map(str::to_owned);
-        let cluster = Self { directory, name, protocol, machine, rule, key, members, roll: None, options, record };
+        let cluster =
+            Self { directory, name, protocol, machine, rule, key, members, members_file: None, options, record };
         for &id in cluster.members.keys() {
             cluster.create_node(id)?;
         }
@@ -128,7 +129,7 @@ impl LocalCluster {
     ///
     /// If no port is free, if `cluster.toml` cannot be written, or if the members have changed.
     pub fn move_to_free_ports(&mut self) -> anyhow::Result<()> {
-        anyhow::ensure!(self.roll.is_none(), "the members have changed: write the new ports into cluster.toml");
+        anyhow::ensure!(self.members_file.is_none(), "the members have changed: write the new ports into cluster.toml");
         let nodes = u8::try_from(self.members.len()).expect("a cluster has few members");
         self.members = addresses(nodes, None)?;
         self.describe()

@@ -33,7 +33,7 @@ use super::Nodes;
 use crate::{
     Protocol,
     args::{self, called},
-    roll::{Roll, update_members},
+    members_file::{MembersFile, update_members},
 };
 
 /// A cluster on this machine, and its directory.
@@ -53,7 +53,7 @@ pub struct LocalCluster {
     /// The nodes and their addresses. Nodes that have joined from other machines are left out.
     pub members: BTreeMap<NodeId, SocketAddr>,
     /// `None` if the members have never changed.
-    pub(super) roll: Option<Roll>,
+    pub(super) members_file: Option<MembersFile>,
     /// Additional options of `paxos node`, for every node. [`store_options`](Self::store_options) stores them.
     pub options: Vec<String>,
     /// The directory in which the nodes record their runs, if they do. This path is not stored in the directory of the
@@ -86,9 +86,10 @@ impl LocalCluster {
     /// If there is no cluster, or its files cannot be read or are invalid.
     pub fn open(directory: &Path) -> anyhow::Result<Self> {
         let (file, Description { cluster: name, protocol, machine, quorums, key, peers }) = read(directory)?;
-        let roll = Roll::read(&file)?;
-        let has_joined =
-            |id: &str| roll.iter().any(|roll| args::node_id(id).is_ok_and(|id| !roll.first.members().contains(id)));
+        let members_file = MembersFile::read(&file)?;
+        let has_joined = |id: &str| {
+            members_file.iter().any(|file| args::node_id(id).is_ok_and(|id| !file.first.members().contains(id)))
+        };
         let is_here = |address: &str| args::address(address).is_ok_and(|at| UdpSocket::bind((at.ip(), 0)).is_ok());
         let peers = peers.iter().filter(|(id, address)| !has_joined(id) || is_here(address));
         let peers = peers.map(|(id, address)| format!("{id}={address}").parse::<args::Peer>());
@@ -99,21 +100,21 @@ impl LocalCluster {
         let rule = quorums.map(|rule| rule.parse()).transpose();
         let rule = rule.with_context(|| format!("{}: invalid quorums", file.display()))?.unwrap_or(protocol.quorums());
         let (directory, options, record) = (directory.to_owned(), Vec::new(), None);
-        Ok(Self { directory, name, protocol, machine, rule, key, members, roll, options, record })
+        Ok(Self { directory, name, protocol, machine, rule, key, members, members_file, options, record })
     }
 
     /// A node has reported these members. Writes them to `cluster.toml`, and returns the new nodes on this machine.
     pub(super) fn follow(&mut self, now: &Configuration) -> anyhow::Result<Vec<NodeId>> {
         update_members(&self.description(), &self.quorums()?, now)?;
-        let Self { members, roll, .. } = Self::open(&self.directory)?;
+        let Self { members, members_file, .. } = Self::open(&self.directory)?;
         let new = members.keys().copied().filter(|node| !self.members.contains_key(node)).collect();
-        (self.members, self.roll) = (members, roll);
+        (self.members, self.members_file) = (members, members_file);
         Ok(new)
     }
 
     /// The nodes that were removed from the cluster.
     pub fn removed(&self) -> NodeSet {
-        self.roll.as_ref().map_or(NodeSet::EMPTY, |roll| roll.removed)
+        self.members_file.as_ref().map_or(NodeSet::EMPTY, |file| file.removed)
     }
 
     /// Returns what a client needs to connect to the cluster in `directory`: a configuration with all nodes that have
@@ -213,7 +214,7 @@ impl LocalCluster {
     ///
     /// If the rule does not fit the members.
     pub fn quorums(&self) -> anyhow::Result<Quorums> {
-        let first = self.roll.as_ref().map(|roll| roll.first.members());
+        let first = self.members_file.as_ref().map(|file| file.first.members());
         Ok(self.rule.of(first.unwrap_or_else(|| self.members.keys().copied().collect()))?)
     }
 

@@ -44,7 +44,7 @@ pub(crate) struct Written {
     pub(super) advertise: Option<String>,
     #[serde(default)]
     pub(crate) keep_history: bool,
-    /// `roll.rs` reads this option and the next one.
+    /// `members_file.rs` reads this option and the next one.
     #[serde(rename = "first-members")]
     _first_members: Option<IgnoredAny>,
     #[serde(rename = "removed")]

@@ -64,14 +64,14 @@ impl Recovery {
 }
 
 /// Logs the events of one node.
-pub(super) struct Watch {
+pub(super) struct EventLog {
     node: NodeId,
     recovery: Recovery,
     /// `None` if the members cannot change.
     members: Option<Following>,
 }
 
-impl Watch {
+impl EventLog {
     pub(super) const fn new(node: NodeId, recovery: Recovery, members: Option<Following>) -> Self {
         Self { node, recovery, members }
     }
@@ -84,7 +84,7 @@ impl Watch {
     }
 }
 
-impl<R: StoreNode> Observer<R> for Watch {
+impl<R: StoreNode> Observer<R> for EventLog {
     fn stepping(&mut self, event: &Event<R::Message, R::Timer, Request>) {
         match event {
             Event::Receive { from, message } if enabled!(target: "paxos::received", Level::DEBUG) => {

@@ -24,7 +24,7 @@ use crate::args::{Member, node_id};
 
 /// What a file says about a cluster whose members have changed.
 #[derive(Clone)]
-pub(crate) struct Roll {
+pub(crate) struct MembersFile {
     pub(crate) first: Quorums,
     pub(crate) removed: NodeSet,
     pub(crate) peers: BTreeMap<NodeId, Address>,
@@ -41,7 +41,7 @@ struct Written {
     peers: BTreeMap<String, String>,
 }
 
-impl Roll {
+impl MembersFile {
     /// Returns `None` if there is no such file, or if it does not say that the members have changed.
     pub(crate) fn read(file: &Path) -> anyhow::Result<Option<Self>> {
         let read = || {
@@ -85,6 +85,9 @@ pub fn update_members(file: &Path, first: &Quorums, now: &Configuration) -> anyh
 }
 
 /// The new text of a file, or `None` if it is up to date.
+///
+/// This edits lines, so that the comments of the user stay. `toml_edit` could do that too, but would add five packages to
+/// the first build of `cargo paxos`. The result is parsed again, so a layout that this function cannot edit is an error.
 fn updated(text: &str, first: &Quorums, now: &Configuration) -> anyhow::Result<Option<String>> {
     let old: Written = toml::from_str(text)?;
     let removed = now.may_stop().union(old.removed.iter().copied().collect());

@@ -9,7 +9,7 @@ use paxos_kv::{Ask, Inspection, Output, PeerConnection, Reply, Request, Status, 
 use paxos_node::{Answers, Counts, Stats};
 use paxos_process::Process;
 
-use crate::{Protocol, following::Following, watch::Recovery};
+use crate::{Protocol, event_log::Recovery, following::Following};
 
 /// Translates client requests into requests of the service, and outputs of the service into answers.
 #[derive(Clone, Default)]
