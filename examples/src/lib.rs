@@ -1,5 +1,5 @@
 //! Short programs that run the protocols step by step. Each example is a file in this package, beside `Cargo.toml`. Run
-//! one with `cargo run -p examples --example NAME`.
+//! one with `cargo run -p examples --example NAME`. `README.md` lists them in the order of reading.
 //!
 //! The examples of logs and registers use [`Cluster`], a simulated cluster that prints what happens in it.
 

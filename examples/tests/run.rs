@@ -26,6 +26,18 @@ fn every_example_prints_its_results() {
     });
 }
 
+#[test]
+fn the_readme_lists_every_example() {
+    for entry in fs::read_dir(".").expect("the folder of the examples") {
+        let path = entry.expect("an entry").path();
+        let name = path.file_name().expect("a name").to_string_lossy();
+        let is_folder = path.is_dir() && !name.starts_with('.') && !["src", "tests", "target"].contains(&&*name);
+        if is_folder || name.ends_with(".rs") {
+            assert!(include_str!("../README.md").contains(&format!("]({name})")), "README.md has no link to {name}");
+        }
+    }
+}
+
 /// A program that imports one role must depend only on this role, its messages and the trait between a role and its
 /// driver.
 #[test]

@@ -32,6 +32,31 @@
 //! | `Accepted` | received | An acceptor has voted for this value in this ballot. |
 //! | `Learn` | sent and received | This value is chosen. |
 //!
+//! **The learner ignores all messages from nodes that are not acceptors**, which are the members of its quorums. So if
+//! the proposer has a machine of its own, the `Learn` of this machine informs no other learner. Let the acceptors send
+//! each `Accepted` to all learners instead:
+//!
+//! ```
+//! # use paxos_learner::{
+//! #     messages::{Ballot, single::{Effects, Event, Message}},
+//! #     process::{NodeId, NodeSet, Process},
+//! #     quorums::Quorums,
+//! #     single::Learner,
+//! # };
+//! let (acceptors, proposer) = (Quorums::majority(NodeSet::first(3))?, NodeId(4));
+//! let (mut learner, mut out) = (Learner::new(NodeId(1), acceptors), Effects::new());
+//!
+//! learner.step(Event::Receive { from: proposer, message: Message::Learn { value: "blue" } }, &mut out);
+//! assert_eq!(learner.learned(), None, "n4 is not an acceptor");
+//!
+//! for from in [NodeId(2), NodeId(3)] {
+//!     let message = Message::Accepted { ballot: Ballot { round: 1, node: proposer }, value: "blue" };
+//!     learner.step(Event::Receive { from, message }, &mut out);
+//! }
+//! assert_eq!(learner.learned(), Some(&"blue"));
+//! # Ok::<(), paxos_learner::quorums::QuorumError>(())
+//! ```
+//!
 //! # Messages for a log
 //!
 //! The learner needs three messages to follow the log:
@@ -56,6 +81,37 @@
 //! [`is_behind`](multi::Learner::is_behind) returns true. The learner then asks for one page after the other until it
 //! has all values. Messages can be lost, so also call [`fetch_again`](multi::Learner::fetch_again) at regular
 //! intervals.
+//!
+//! # Heartbeats
+//!
+//! A follower receives no votes, so it learns that a value is chosen only from the next `Accept` or `Heartbeat`. No role
+//! sends `Heartbeat`: **the leader's node must send it** at regular intervals. Its field `chosen` is
+//! [`learned`](multi::Learner::learned) of the leader's learner. `examples/multi_from_roles.rs` shows a whole node.
+//!
+//! ```
+//! # use paxos_learner::{
+//! #     messages::{Ballot, Slot, multi::{Effects, Entry, Message}},
+//! #     multi::Learner,
+//! #     process::{NodeId, NodeSet},
+//! #     quorums::Quorums,
+//! # };
+//! # let (quorums, out) = (Quorums::majority(NodeSet::first(3))?, &mut Effects::new());
+//! let (mut leader, mut follower) = (Learner::new(quorums, 0), Learner::new(quorums, 0));
+//! let (ballot, slot) = (Ballot { round: 1, node: NodeId(1) }, Slot(0));
+//!
+//! let accept = Message::Accept { ballot, slot, value: Entry::Command("blue"), chosen: leader.learned() };
+//! leader.receive(NodeId(1), accept.clone(), out);
+//! follower.receive(NodeId(1), accept, out);
+//! leader.receive(NodeId(1), Message::Accepted { ballot, slot }, out);
+//! leader.receive(NodeId(2), Message::Accepted { ballot, slot }, out);
+//! assert_eq!(follower.chosen(slot), None, "only the leader has counted the votes");
+//!
+//! // `round` is for reads, and `everywhere` lets nodes delete old slots earlier. Both can stay 0.
+//! let heartbeat = Message::Heartbeat { ballot, chosen: leader.learned(), round: 0, everywhere: Slot(0) };
+//! follower.receive(NodeId(1), heartbeat, out);
+//! assert_eq!(follower.chosen(slot), Some(&Entry::Command("blue")));
+//! # Ok::<(), paxos_learner::quorums::QuorumError>(())
+//! ```
 //!
 //! # The rules, and where they come from
 //!

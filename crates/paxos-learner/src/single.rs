@@ -22,7 +22,7 @@ pub struct Learner<V> {
 
 impl<V: Value> Learner<V> {
     /// Creates the learner of node `id`. When it has counted enough votes for a value, it sends this value to the other
-    /// members of `quorums`.
+    /// members of `quorums`. It [ignores all messages](crate#messages-for-one-decision) from nodes that are not members.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums) -> Self {
         Self { id, quorums, voters: BTreeMap::new(), learned: None }

@@ -20,8 +20,19 @@
 //! page of a long answer.
 //!
 //! For one decision, also set and cancel the `timers`. When `Retry` fires, pass it to `step`: the proposer then opens a
-//! higher ballot. For a log, pass `Heartbeat` to `step` at regular intervals: the leader then repeats proposals that
-//! have too few votes.
+//! higher ballot. For a log, pass the timer `Heartbeat` to `step` at regular intervals: the leader then repeats
+//! proposals that have too few votes.
+//!
+//! # Heartbeats
+//!
+//! No role sends the *message* `Heartbeat`. **Your node must send it** at regular intervals while its proposer
+//! [`leads`](multi::Proposer::leads). Otherwise the followers learn a chosen value only with the next command, which may
+//! never come.
+//!
+//! Take the field `chosen` from `Learner::learned`, after you have passed this slot to
+//! [`learned`](multi::Proposer::learned), which stops a leader that was replaced. Do not take
+//! [`known_chosen`](multi::Proposer::known_chosen), because it does not advance while the proposer leads.
+//! `examples/multi_from_roles.rs` shows a whole node.
 //!
 //! # After a restart
 //!
@@ -38,6 +49,9 @@
 //! | `Accept` | sent | The proposer asks all acceptors to vote for one value. |
 //! | `Refused` | received | An acceptor has promised a higher ballot. The proposer's next ballot will be above it. |
 //! | `Learn` | received | A value is chosen, so the proposer stops. |
+//!
+//! The proposer ignores all messages from nodes that are not acceptors. When the learner on its node has counted enough
+//! votes, pass it a `Learn` from the acceptor of the last vote, as `examples/basic_from_roles.rs` does.
 //!
 //! # Messages for a log
 //!

@@ -106,8 +106,11 @@ impl<V: Value> Proposer<V> {
         }
     }
 
-    /// All slots below this one are chosen. A leader also knows this from the acceptors that elected it, so it may not
-    /// have all these values yet.
+    /// All slots below this one are chosen. For a leader, this is the state at its election, including the reports of the
+    /// acceptors. So a new leader must fetch the values below this slot that it does not have.
+    ///
+    /// The slot **does not advance** while this proposer leads. For the field `chosen` of a `Heartbeat`, use
+    /// `Learner::learned` instead: see [Heartbeats](crate#heartbeats).
     #[must_use]
     pub const fn known_chosen(&self) -> Slot {
         if let Stage::Leading(lead) = &self.stage { lead.chosen } else { self.chosen }

@@ -5,7 +5,7 @@ use alloc::{vec, vec::Vec};
 
 use paxos_messages::{
     Phase, Vote,
-    multi::{Refusal, Until},
+    multi::{Entry, Refusal, Until},
 };
 use paxos_process::Outgoing;
 
@@ -406,4 +406,18 @@ fn a_proposer_counts_the_higher_of_two_votes_in_a_slot() {
         receive(&mut proposer, 1, page(Slot(5), Until::End, None));
         assert_eq!(proposals(receive_all(&mut proposer, 3, answer(&[], 0))), [(0, command('n'))], "{pages:?}");
     }
+}
+
+/// The documentation warns against `known_chosen` in a heartbeat, and says that the node must send this message.
+#[test]
+fn a_leader_sends_no_heartbeat_and_known_chosen_stays_as_at_its_election() {
+    let (mut proposer, mut out) = (Proposer::new(ME, Quorums::majority(NodeSet::only(ME)).unwrap(), 1), Effects::new());
+    proposer.open(NodeSet::EMPTY, &mut out);
+    let ballot = proposer.opened().unwrap();
+    let message = Message::Promise { ballot, from: Slot(0), until: Until::End, chosen: Slot(0), accepted: None };
+    proposer.step(Event::Receive { from: ME, message }, &mut out);
+    proposer.step(Event::Request(Request::Propose('a')), &mut out);
+    proposer.learned(Slot(1), |_| Some(&Entry::Command('a')), &mut out);
+    assert_eq!((proposer.leads(), proposer.known_chosen()), (Some(ballot), Slot(0)));
+    assert!(step(&mut proposer, Event::Timeout(Timer::Heartbeat)).is_empty());
 }

@@ -1,0 +1,110 @@
+//! Composes Basic Paxos from a proposer, an acceptor and a learner.
+//!
+//! ```text
+//! cargo run -p examples --example basic_from_roles
+//! ```
+//!
+//! The roles contain all rules of Paxos. A node only passes each event to the right role, and `run` carries out the
+//! effects. This program has no clock. A real driver also runs the proposer's timer, so that a failed ballot is retried.
+//!
+//! To see why an acceptor needs a disk, remove its `replay` in `Node::start`. Then n1 learns blue, and n3 learns green.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use paxos::{
+    acceptor::single::Acceptor,
+    learner::single::Learner,
+    messages::single::{Effects, Event, Message, Record, Request},
+    process::{NodeId, NodeSet, Outgoing, Process},
+    proposer::single::Proposer,
+    quorums::Quorums,
+};
+
+type Colour = &'static str;
+
+fn main() {
+    let [n1, n2, n3] = [1, 2, 3].map(NodeId);
+    let mut nodes = BTreeMap::from([n1, n2, n3].map(|id| (id, Node::start(id, &[]))));
+
+    println!("n1 wants blue. It reaches only n2, but two of three nodes are a quorum.");
+    run(&mut nodes, n1, Event::Request(Request::Propose("blue")), &[n1, n2]);
+    assert_eq!(nodes[&n1].learner.learned(), Some(&"blue"));
+
+    println!("n2 restarts. Its learner has lost the value, but the vote of its acceptor is on disk.");
+    nodes.insert(n2, Node::start(n2, &nodes[&n2].disk));
+    assert_eq!(nodes[&n2].learner.learned(), None);
+
+    println!("n3 wants green, and reaches only n2. The promise of n2 reports its vote, so n3 must propose blue.");
+    run(&mut nodes, n3, Event::Request(Request::Propose("green")), &[n2, n3]);
+
+    assert!(nodes.values().all(|node| node.learner.learned() == Some(&"blue")));
+    println!("All three nodes have learned blue.");
+}
+
+// ANCHOR: node
+/// The three roles, and the disk that they share.
+struct Node {
+    proposer: Proposer<Colour>,
+    acceptor: Acceptor<Colour>,
+    learner: Learner<Colour>,
+    disk: Vec<Record<Colour>>,
+}
+
+impl Node {
+    /// Starts one of three nodes. Each role replays its own records, and skips the others. The learner has no records.
+    fn start(id: NodeId, disk: &[Record<Colour>]) -> Self {
+        let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
+        let (mut proposer, mut acceptor) = (Proposer::new(id, quorums), Acceptor::new());
+        for record in disk {
+            proposer.replay(record.clone());
+            acceptor.replay(record.clone());
+        }
+        Self { proposer, acceptor, learner: Learner::new(id, quorums), disk: disk.to_vec() }
+    }
+
+    fn step(&mut self, event: Event<Colour>, out: &mut Effects<Colour>) {
+        match event {
+            Event::Receive { from, message } => self.receive(from, message, out),
+            Event::Request(_) if self.learner.learned().is_some() => self.learner.step(event, out),
+            Event::Start | Event::Request(_) | Event::Timeout(_) => self.proposer.step(event, out),
+        }
+    }
+
+    fn receive(&mut self, from: NodeId, message: Message<Colour>, out: &mut Effects<Colour>) {
+        let event = Event::Receive { from, message: message.clone() };
+        match message {
+            Message::Prepare { .. } | Message::Accept { .. } => self.acceptor.step(event, out),
+            Message::Promise { .. } | Message::Refused { .. } => self.proposer.step(event, out),
+            Message::Accepted { .. } | Message::Learn { .. } => self.learner.step(event, out),
+        }
+        // The proposer counts no votes. It would open new ballots until it receives the result from the learner.
+        if let Some(&value) = self.learner.learned() {
+            self.proposer.step(Event::Receive { from, message: Message::Learn { value } }, out);
+        }
+    }
+}
+// ANCHOR_END: node
+
+/// The driver: passes an event to node `at`, and delivers all messages that follow. Messages to nodes that are not
+/// `reachable` are lost.
+fn run(nodes: &mut BTreeMap<NodeId, Node>, at: NodeId, event: Event<Colour>, reachable: &[NodeId]) {
+    let mut events = VecDeque::from([(at, event)]);
+    while let Some((id, event)) = events.pop_front() {
+        if let Event::Receive { from, message } = &event {
+            println!("    {:<8} {from} → {id}  {message}", message.phase().name());
+        }
+        let (node, mut out) = (nodes.get_mut(&id).expect("a node"), Effects::new());
+        node.step(event, &mut out);
+
+        // The records come first: a promise or a vote may leave only when it is on disk.
+        node.disk.extend(out.records);
+        for Outgoing { to, message } in out.sends.into_iter().chain(out.sends_after_sync) {
+            for receiver in to.iter().filter(|receiver| reachable.contains(receiver)) {
+                events.push_back((receiver, Event::Receive { from: id, message: message.clone() }));
+            }
+        }
+        for output in out.outputs {
+            println!("    output   {id} {output}");
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! Composes Multi-Paxos from the proposer, the acceptor and the learner of a log, and replaces a leader.
+//!
+//! ```text
+//! cargo run -p examples --example multi_from_roles
+//! ```
+//!
+//! Read `basic_from_roles.rs` first. The node of a log has two more duties: it sends heartbeats while it leads, and it
+//! fetches the values that it has missed. Here `main` starts the elections. A real node has a failure detector for this.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use paxos::{
+    acceptor::multi::Acceptor,
+    learner::multi::Learner,
+    messages::Slot,
+    messages::multi::{Effects, Entry, Event, Message, Request, Timer},
+    process::{NodeId, NodeSet, Outgoing, Process},
+    proposer::multi::Proposer,
+    quorums::Quorums,
+};
+
+type Colour = &'static str;
+
+fn main() {
+    let all @ [n1, n2, n3] = [1, 2, 3].map(NodeId);
+    let mut nodes = BTreeMap::from(all.map(|id| (id, Node::new(id))));
+    let propose = |colour| Event::Request(Request::Propose(colour));
+
+    println!("n1 is elected once for all slots, and red is chosen in s0. n3 misses all this.");
+    run(&mut nodes, n1, Event::Request(Request::Campaign), &[n1, n2]);
+    run(&mut nodes, n1, propose("red"), &[n1, n2]);
+
+    println!("Only n1 has counted the votes. After its heartbeat, n2 delivers red, and n3 fetches it.");
+    run(&mut nodes, n1, Event::Timeout(Timer::Heartbeat), &all);
+    assert!(nodes.values().all(|node| node.learner.learned() == Slot(1)));
+
+    println!("Green gets only one vote in s1. Blue is chosen in s2, but cannot be delivered before s1.");
+    run(&mut nodes, n1, propose("green"), &[n1]);
+    run(&mut nodes, n1, propose("blue"), &[n1, n2]);
+    assert_eq!(nodes[&n1].learner.learned(), Slot(1));
+
+    println!("n1 crashes, and n3 takes over. It recovers blue from a promise, and fills the hole in s1 with a no-op.");
+    nodes.remove(&n1);
+    run(&mut nodes, n3, Event::Request(Request::Campaign), &[n2, n3]);
+
+    println!("Green was never chosen, so its client sends it again. The new leader needs no further Prepare.");
+    run(&mut nodes, n3, propose("green"), &[n2, n3]);
+    run(&mut nodes, n3, Event::Timeout(Timer::Heartbeat), &[n2, n3]);
+
+    for node in nodes.values() {
+        let log: Vec<_> = (0..).map_while(|slot| node.learner.chosen(Slot(slot)).cloned()).collect();
+        assert_eq!(log, [Entry::Command("red"), Entry::Noop, Entry::Command("blue"), Entry::Command("green")]);
+    }
+    println!("n2 and n3 have the same log: red, no-op, blue, green.");
+}
+
+// ANCHOR: node
+/// The three roles of a log.
+struct Node {
+    proposer: Proposer<Colour>,
+    acceptor: Acceptor<Colour>,
+    learner: Learner<Colour>,
+}
+
+impl Node {
+    fn new(id: NodeId) -> Self {
+        let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
+        let (window, retain) = (8, 0); // the slots in progress at a time, and those that are kept after a snapshot
+        let proposer = Proposer::new(id, quorums, window);
+        Self { proposer, acceptor: Acceptor::new(), learner: Learner::new(quorums, retain) }
+    }
+
+    fn step(&mut self, event: Event<Colour>, out: &mut Effects<Colour>) {
+        // Each role ignores the events that are not meant for it.
+        self.proposer.step(event.clone(), out); // requests, the timer, Promise, Refused
+        self.acceptor.step(event.clone(), out); // Prepare, Accept
+        self.learner.step(event.clone(), out); // Accept, Accepted, Heartbeat, Fetch, Learn
+
+        // The proposer counts no votes. This call makes room in its window, or stops it if another value was chosen.
+        self.proposer.learned(self.learner.learned(), |slot| self.learner.chosen(slot), out);
+
+        if event == Event::Timeout(Timer::Heartbeat) {
+            self.send_heartbeat(out);
+        } else if let Event::Receive { from, message: Message::Heartbeat { .. } } = event {
+            self.learner.fetch_again(NodeSet::only(from), out); // does nothing unless values are missing
+        }
+    }
+
+    /// No role sends this message. Without it, the followers would never learn the last command.
+    fn send_heartbeat(&self, out: &mut Effects<Colour>) {
+        if let Some(ballot) = self.proposer.leads() {
+            let (followers, chosen) = (self.proposer.nodes().without(ballot.node), self.learner.learned());
+            out.send(followers, Message::Heartbeat { ballot, chosen, round: 0, everywhere: Slot(0) });
+        }
+    }
+}
+// ANCHOR_END: node
+
+/// The driver: passes an event to node `at`, and delivers all messages that follow. Messages to nodes that are not
+/// `reachable` are lost.
+fn run(nodes: &mut BTreeMap<NodeId, Node>, at: NodeId, event: Event<Colour>, reachable: &[NodeId]) {
+    let mut events = VecDeque::from([(at, event)]);
+    while let Some((id, event)) = events.pop_front() {
+        if let Event::Receive { from, message } = &event {
+            println!("    {:<8} {from} → {id}  {message}", message.phase().name());
+        }
+        let (node, mut out) = (nodes.get_mut(&id).expect("a node"), Effects::new());
+        node.step(event, &mut out);
+
+        // No node restarts in this run. A real driver must sync `out.records` before `out.sends_after_sync` leave.
+        for Outgoing { to, message } in out.sends.into_iter().chain(out.sends_after_sync) {
+            for receiver in to.iter().filter(|receiver| reachable.contains(receiver)) {
+                events.push_back((receiver, Event::Receive { from: id, message: message.clone() }));
+            }
+        }
+        for output in out.outputs {
+            println!("    output   {id} {output}");
+        }
+    }
+}
