@@ -11,6 +11,7 @@ mod open_slots;
 mod catch_up;
 mod held;
 mod log;
+mod members;
 mod votes;
 
 use alloc::vec::Vec;
@@ -140,10 +141,12 @@ impl<V: Value> Learner<V> {
                 self.turn_page(from, out);
             }
             Message::Snapshot(part) | Message::SnapshotAndMembers(part, _) => {
-                self.snapshot(part, out);
+                self.snapshot(part, Record::Snapshot, out);
                 self.turn_page(from, out);
             }
-            Message::Fetch { from: slot, partial } => self.log.page(NodeSet::only(from), slot, partial, out),
+            Message::Fetch { from: slot, partial } => {
+                self.log.page(NodeSet::only(from), slot, partial, Message::Snapshot, out);
+            }
             _ => {} // messages for other roles
         }
     }
@@ -208,7 +211,7 @@ impl<V: Value> Process for Learner<V> {
             Record::AcceptedAll(proposals) => self.proposals(&proposals, true),
             Record::Chosen(ballot, upto) => self.mark_chosen_below(ballot, upto, out),
             Record::Learned(slot, value) => self.learn_chosen(slot, value, out),
-            Record::Snapshot(part) | Record::SnapshotAndMembers(part, _) => self.snapshot(part, out),
+            Record::Snapshot(part) | Record::SnapshotAndMembers(part, _) => self.snapshot(part, Record::Snapshot, out),
             // A mark confirms the votes of one ballot. This record confirms the last vote in each slot.
             Record::Settled(upto) => {
                 while let Some(vote) = self.proposed.get(self.learned()).filter(|_| self.learned() < upto) {

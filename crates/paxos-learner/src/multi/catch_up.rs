@@ -97,11 +97,17 @@ impl<V: Value> Learner<V> {
         }
     }
 
-    /// Adds a part of a snapshot. After the last part, the snapshot replaces all slots below its `upto`.
-    pub(super) fn snapshot(&mut self, part: SnapshotPart, out: &mut Effects<V>) {
+    /// Adds a part of a snapshot. After the last part, the snapshot replaces all slots below its `upto`. `record` wraps
+    /// the part for the disk.
+    pub(super) fn snapshot(
+        &mut self,
+        part: SnapshotPart,
+        record: impl FnOnce(SnapshotPart) -> Record<V>,
+        out: &mut Effects<V>,
+    ) {
         self.goal = self.goal.max(part.upto);
         if self.log.take(&part) {
-            out.persist(Record::Snapshot(part));
+            out.persist(record(part));
             if self.log.install() {
                 self.page_ends();
                 self.open.forget_below(self.learned());

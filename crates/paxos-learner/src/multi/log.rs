@@ -128,12 +128,19 @@ impl<V: Value> Log<V> {
 
     // ANCHOR: page
     /// Answers a `Fetch` with values, or with parts of a snapshot if the log starts later. The size of an answer is
-    /// limited, so the other node must ask again for the rest.
-    pub(super) fn page(&mut self, to: NodeSet, from: Slot, partial: Option<(Slot, u64)>, out: &mut Effects<V>) {
+    /// limited, so the other node must ask again for the rest. `message` wraps a part of a snapshot.
+    pub(super) fn page(
+        &mut self,
+        to: NodeSet,
+        from: Slot,
+        partial: Option<(Slot, u64)>,
+        message: impl Fn(SnapshotPart) -> Message<V>,
+        out: &mut Effects<V>,
+    ) {
         if from < self.first
             && let Some((upto, state, offset)) = self.snapshots.select(partial)
         {
-            next_parts(upto, state, offset).for_each(|part| out.send(to, Message::Snapshot(part)));
+            next_parts(upto, state, offset).for_each(|part| out.send(to, message(part)));
             return self.snapshots.read(upto);
         }
         self.snapshots.read_log(from);

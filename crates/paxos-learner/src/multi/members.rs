@@ -1,0 +1,52 @@
+//! Snapshots of a log whose members change. Their parts carry the members, as bytes that the learner does not read.
+
+use paxos_messages::{
+    Bytes, Slot,
+    multi::{Effects, Message, Record, SnapshotPart},
+};
+use paxos_process::{NodeId, NodeSet, Value};
+
+use super::Learner;
+
+impl<V: Value> Learner<V> {
+    /// Answers the [`Message::Fetch`] of node `to`, which has the fields `from` and `partial`. `members` returns the members
+    /// for a snapshot that ends at a slot. If there are any, the parts are sent as [`Message::SnapshotAndMembers`].
+    pub fn answer_fetch(
+        &mut self,
+        to: NodeId,
+        from: Slot,
+        partial: Option<(Slot, u64)>,
+        members: impl Fn(Slot) -> Option<Bytes>,
+        out: &mut Effects<V>,
+    ) {
+        let message = |part: SnapshotPart| match members(part.upto) {
+            Some(members) => Message::SnapshotAndMembers(part, members),
+            None => Message::Snapshot(part),
+        };
+        self.log.page(NodeSet::only(to), from, partial, message, out);
+    }
+
+    /// Handles a [`Message::SnapshotAndMembers`] like [`receive`](Self::receive), but the record keeps the members.
+    pub fn receive_snapshot(&mut self, from: NodeId, part: SnapshotPart, members: Bytes, out: &mut Effects<V>) {
+        self.snapshot(part, |part| Record::SnapshotAndMembers(part, members), out);
+        self.turn_page(from, out);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use paxos_quorums::Quorums;
+
+    use super::*;
+
+    #[test]
+    fn records_and_answers_carry_the_members() {
+        let mut learner = Learner::<u8>::new(Quorums::majority(NodeSet::first(3)).unwrap(), 0);
+        let (members, mut out) = (Bytes::from(&b"members"[..]), Effects::new());
+        let part = SnapshotPart::cut(Slot(5), &Bytes::from(&b"state"[..]), 0, 8).next().unwrap();
+        learner.receive_snapshot(NodeId(1), part.clone(), members.clone(), &mut out);
+        assert_eq!(out.records, [Record::SnapshotAndMembers(part.clone(), members.clone())]);
+        learner.answer_fetch(NodeId(2), Slot(0), None, |upto| (upto == Slot(5)).then(|| members.clone()), &mut out);
+        assert_eq!(out.sends[0].message, Message::SnapshotAndMembers(part, members));
+    }
+}
