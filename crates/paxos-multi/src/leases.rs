@@ -11,69 +11,84 @@
 //! Neither says anything about a third leader. A heartbeat does not prove that the leases of lower ballots have ended,
 //! because its sender may have missed a change, and outdated voters may have elected it (mutant X1). A node has one timer for
 //! all its leaders. So if it goes from one leader to the next before this timer fires, it waits at the next change.
-//!
-//! A node that has lost its disk needs the promises of *all* other nodes, so it waits for the one with the longest election timeout.
-//! If the others elected a new leader in the meantime, that node would begin to wait again, and the recovery would never end. So the
-//! recovering node keeps its election open while the nodes that have not promised still answer.
 
-use paxos_members::Changeable;
-use paxos_messages::{
-    Ballot, Slot,
-    multi::{Effects, Message, Timer},
-};
-use paxos_process::{NodeId, NodeSet, Value};
+use paxos_messages::{Ballot, Slot, multi::Effects};
+use paxos_process::{NodeId, Value};
 
 use crate::Replica;
 
+/// With leases and members that can change: the highest ballot whose heartbeat this node has answered.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
+pub(crate) struct Followed(Option<Ballot>);
+
+impl Followed {
+    pub(crate) const NONE: Self = Self(None);
+}
+
+/// The `Prepare` with the highest ballot that waits for the end of a lease: its ballot, its sender and its first slot.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
+pub(crate) struct Unanswered(Option<(Ballot, NodeId, Slot)>);
+
+impl Unanswered {
+    pub(crate) const NONE: Self = Self(None);
+}
+
 impl<V: Value> Replica<V> {
+    /// Sets whether this node has leases: as the leader, it can then answer most reads at once, and as a follower, it
+    /// waits with its votes. By default, a leader asks a quorum before it answers a read.
+    ///
+    /// With leases, reads are only correct if the clocks of two nodes never run at very different speeds: the timer
+    /// `Lease` of a leader must fire before the timer `Suspicion` of a follower that was set at the same time. If a
+    /// follower has no leases, the timer `Lease` must fire at once. `Leases` of `paxos-node` takes care of both. The
+    /// followers vote for no other node before this timer fires. So `Request::Transfer` takes as long as an election
+    /// after a crash, and a follower ignores `Request::Campaign` while it receives heartbeats.
+    #[must_use]
+    pub fn leased(mut self, leased: bool) -> Self {
+        self.detector.set_leased(leased);
+        self.reads.set_leased(leased);
+        self
+    }
+
     /// Whether this node may answer the `Prepare` of `candidate` now.
     pub(crate) fn may_promise(&self, candidate: NodeId, ballot: Ballot) -> bool {
         // A late `Prepare` does not end the lease of a later ballot.
-        let has_ended_own = self.followed.is_some_and(|led| led < ballot);
-        self.detector.may_vote_without(if has_ended_own { self.removed().with(candidate) } else { self.removed() })
+        let has_ended_own = self.followed.0.is_some_and(|led| led < ballot);
+        self.detector.may_vote_without(if has_ended_own {
+            self.members.removed().with(candidate)
+        } else {
+            self.members.removed()
+        })
+    }
+
+    /// Keeps a `Prepare` that this node may not answer yet.
+    pub(crate) fn promise_later(&mut self, candidate: NodeId, ballot: Ballot, first: Slot) {
+        self.unanswered.0 = self.unanswered.0.max(Some((ballot, candidate, first)));
+    }
+
+    /// The wait is over: no leader that this node has followed can still have a lease.
+    pub(crate) fn answer_waiting_prepare(&mut self, out: &mut Effects<V>) {
+        if let Some((ballot, candidate, first)) = self.unanswered.0.take() {
+            self.on_prepare(candidate, ballot, first, out);
+        }
     }
 
     /// Whether this node may open a ballot now. If not, it does so when the wait is over.
     pub(crate) fn may_open(&mut self) -> bool {
-        self.detector.may_vote_without(self.removed()) || self.detector.may_campaign()
+        self.detector.may_vote_without(self.members.removed()) || self.detector.may_campaign()
     }
 
-    /// This node answers a heartbeat, and may confirm a lease with it.
-    pub(crate) fn answers_heartbeat(&mut self, ballot: Ballot) {
-        if self.members.is_some() && self.detector.is_leased() {
-            self.followed = self.followed.max(Some(ballot));
+    /// This node answers a heartbeat, and may confirm a lease with it. A leader runs, so a waiting `Prepare` is dropped.
+    pub(crate) fn notify_heartbeat(&mut self, ballot: Ballot) {
+        self.unanswered = Unanswered::NONE;
+        if self.members.can_change() && self.detector.is_leased() {
+            self.followed.0 = self.followed.0.max(Some(ballot));
         }
     }
 
-    /// The election timer of a recovering node has fired. Returns whether its election goes on.
-    pub(crate) fn prolongs_election(&mut self) -> bool {
-        let (missing, may_wait) = (self.missing_promises(), self.detector.is_leased() && self.proposer.is_electing());
-        may_wait && self.recall.as_mut().is_some_and(|recall| recall.waits_longer(missing))
-    }
-
-    /// A recovering node has opened its ballot.
-    pub(crate) fn begin_long_election(&self, out: &mut Effects<V>) {
-        if self.detector.is_leased() {
-            out.set_timer(Timer::Heartbeat);
-        }
-    }
-
-    /// The heartbeat timer of a recovering node has fired. During its election, it repeats its `Prepare`, because this restarts the
-    /// election timers of the nodes that have promised. It also asks the others whether they still run.
-    pub(crate) fn keep_election_open(&self, out: &mut Effects<V>) {
-        if let Some(ballot) = self.proposer.opened().filter(|_| self.proposer.is_electing()) {
-            out.send_after_sync(self.proposer.promised_by(), Message::Prepare { ballot, from: Slot::END });
-            self.proposer.ask_again(out);
-            self.recall.iter().for_each(|recall| recall.ask(self.missing_promises(), out));
-            out.set_timer(Timer::Heartbeat);
-        }
-    }
-
-    fn missing_promises(&self) -> NodeSet {
-        self.proposer.voters().members().without(self.id).difference(self.proposer.promised_by())
-    }
-
-    fn removed(&self) -> NodeSet {
-        self.configuration().map_or(NodeSet::EMPTY, |now| now.removed)
+    /// A lease of this leader has ended.
+    pub(crate) fn on_lease_timeout(&mut self, lease: u64) {
+        self.reads.end_lease(lease);
     }
 }

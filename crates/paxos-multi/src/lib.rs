@@ -24,18 +24,23 @@
 //! A node that has lost its disk must not start as a new node. Use [`Replica::without_memory`], which follows the
 //! recovery rule of [`Recovery`].
 //!
-//! # Parts
+//! # Files
 //!
-//! - `replica.rs` passes each message to the role that needs it, and `timers.rs` handles the timers.
-//! - `leading.rs` starts and ends the leadership of a node.
-//! - The failure detector and the reads that are not in the log come from `paxos-leader`.
-//! - [`Recovery`] is the recovery of a node that has lost its disk.
-//! - `change.rs` changes the members of the log: see [`Replica::changeable`].
-//! - `leases.rs` decides when a node with leases may promise: see [`Replica::leased`].
-//! - [`ProgressTracker`] is what the leader knows about the logs of the other nodes.
-//! - [`Replica::thrifty`] makes the leader send proposals to a quorum instead of all nodes.
-//! - `Replica::step_all` proposes successive commands with one message, and the acceptors write one record.
-//! - With [`Replica::leased`], the leader answers most reads without asking other nodes.
+//! The first two files are enough to follow a command and a change of leader. Read the others when you need their topic.
+//!
+//! | file | content |
+//! |---|---|
+//! | `replica.rs` | the node, and one line for each message |
+//! | `phases.rs` | the paper: elect, propose, decide, learn |
+//! | `leading.rs` | probes, heartbeats, stepping down and handing over, with the failure detector of `paxos-leader` |
+//! | `catch_up.rs`, `progress.rs` | missed values and snapshots, and which node has them: [`ProgressTracker`] |
+//! | `restart.rs` | replay of the records, and checkpoints |
+//! | `extensions.rs` | where the paper meets the extensions below |
+//! | `reads.rs`, `leases.rs` | reads that take no slot, and reads without messages: [`Replica::leased`] |
+//! | `joined.rs` | one message and one record for commands that arrive together |
+//! | `thrifty.rs` | proposals to a quorum instead of all nodes: [`Replica::thrifty`] |
+//! | `change.rs` | changes of members: [`Replica::changeable`] |
+//! | `recovery.rs` | a node that has lost its disk: [`Recovery`] |
 //!
 //! # Example
 //!
@@ -93,16 +98,21 @@ extern crate alloc;
 
 mod replica;
 
+mod phases;
+
+mod catch_up;
 mod leading;
-mod leases;
+mod progress;
+mod restart;
+
+mod extensions;
 
 mod change;
-mod progress;
-mod proposals;
+mod joined;
+mod leases;
+mod reads;
 mod recovery;
-mod snapshots;
 mod thrifty;
-mod timers;
 
 mod observed;
 

@@ -1,10 +1,6 @@
 //! Translates the messages and outputs of a replica into facts for the checkers.
 
-use alloc::{
-    string::{String, ToString},
-    vec,
-    vec::Vec,
-};
+use alloc::{string::String, vec, vec::Vec};
 
 use paxos_messages::{
     Fact, Memory, Observed, Phase, Slot, Vote,
@@ -60,16 +56,17 @@ impl<V: Value> Observed for Replica<V> {
 
     fn without_memory(&self, life: u64) -> Option<Self> {
         let leased = self.detector.is_leased();
-        let new = Self::without_memory(self.id, self.quorums, self.options, life).thrifty(self.thrifty).leased(leased);
-        Some(self.members.iter().fold(new, |new, members| new.changeable(members.commands().clone())))
+        let new = Self::without_memory(self.id, self.quorums, self.options, life).leased(leased);
+        let new = Self { thrifty: self.thrifty.clone(), ..new };
+        Some(self.members.commands().into_iter().fold(new, Self::changeable))
     }
 
     fn first_members(&self) -> Option<String> {
-        Some(self.members.as_ref()?.first().members.to_string())
+        self.members.describe_first()
     }
 
     fn change_of_members(&self, value: &Entry<V>) -> Option<String> {
-        Some(self.members.as_ref()?.change(value)?.to_string())
+        self.members.describe_change(value)
     }
 
     fn is_searched(timer: Timer) -> bool {

@@ -1,52 +1,49 @@
-//! A node with three roles, a failure detector and reads. This file only passes each event to these parts, in the right
-//! order.
+//! A node of Multi-Paxos, and the handler for each of its events. Read `phases.rs` next: it has the handlers of the paper.
 
-use alloc::{sync::Arc, vec::Vec};
+use alloc::vec::Vec;
 
 use paxos_acceptor::multi::Acceptor;
 use paxos_leader::{Detector, Reads, step_together};
 use paxos_learner::multi::Learner;
-use paxos_members::Membership;
 use paxos_messages::{
     Ballot, Slot,
-    multi::{Effects, Event, Message, Output, Record, Refusal, Request, Timer, Until},
+    multi::{Effects, Event, Message, Output, Record, Request, Timer},
 };
-use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Past, Process, Value};
+use paxos_process::{Awaited, BulkId, NodeId, Past, Process, Value};
 use paxos_proposer::multi::Proposer;
 use paxos_quorums::Quorums;
 
-use crate::{Options, progress::ProgressTracker, recovery::Recovery};
+use crate::{Options, ProgressTracker, change, leases, recovery, thrifty};
 
 /// A node of Multi-Paxos: a proposer, an acceptor and a learner that share one log on disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Replica<V> {
+    // A field whose type begins with a module belongs to the extension in that file, and only that file can look inside.
+    // Keep the order of the fields, because saved searches contain hashes of replicas.
     pub(crate) id: NodeId,
-    /// The first members.
+    /// The quorums with which the log begins.
     pub(crate) quorums: Quorums,
-    /// The later ones. `None` if the members cannot change.
-    pub(crate) members: Option<Arc<Membership<V>>>,
-    /// The last ballot in which this node has proposed that the old voters may stop.
-    pub(crate) settles: Option<Ballot>,
-    /// With leases and members that can change: the highest ballot whose heartbeat this node has answered.
-    pub(crate) followed: Option<Ballot>,
+    pub(crate) members: change::Members<V>,
+    pub(crate) settles: change::Settles,
+    pub(crate) followed: leases::Followed,
     pub(crate) options: Options,
-    /// Whether this node, as the leader, asks only as many acceptors for votes as it needs.
-    pub(crate) thrifty: bool,
+    pub(crate) thrifty: thrifty::Thrifty,
+    /// Opens ballots, and selects the value for each slot.
     pub(crate) proposer: Proposer<V>,
+    /// Promises and votes.
     pub(crate) acceptor: Acceptor<V>,
+    /// Counts votes, and delivers the chosen values in slot order.
     pub(crate) learner: Learner<V>,
+    /// Knows which node seems to lead, and sets the timers.
     pub(crate) detector: Detector,
     pub(crate) reads: Reads,
     /// What this node, as the leader, knows about the logs of the other nodes.
     pub(crate) progress: ProgressTracker,
-    /// The progress of the recovery. `None` unless this node has lost its disk and may not vote yet.
-    pub(crate) recall: Option<Recovery>,
+    pub(crate) recall: recovery::Status,
     /// Whether this node leads and has reported this to its application.
     pub(crate) serves: bool,
-    /// The `Prepare` with the highest ballot that this node has not answered: its ballot, its sender and its first
-    /// slot. The answer must wait as long as the leader that this node follows may have a lease.
-    pub(crate) unanswered: Option<(Ballot, NodeId, Slot)>,
+    pub(crate) unanswered: leases::Unanswered,
 }
 
 impl<V: Value> Replica<V> {
@@ -57,45 +54,21 @@ impl<V: Value> Replica<V> {
         Self {
             id,
             quorums,
-            members: None,
-            settles: None,
-            followed: None,
+            members: change::Members::FIXED,
+            settles: change::Settles::NONE,
+            followed: leases::Followed::NONE,
             options,
-            thrifty: false,
+            thrifty: thrifty::Thrifty::OFF,
             proposer: Proposer::new(id, quorums, options.window),
             acceptor: Acceptor::new(),
             learner: Learner::new(quorums, options.retain),
             detector: Detector::new(id, quorums),
             reads: Reads::new(),
             progress: ProgressTracker::new(),
-            recall: None,
+            recall: recovery::Status::NORMAL,
             serves: false,
-            unanswered: None,
+            unanswered: leases::Unanswered::NONE,
         }
-    }
-
-    /// Sets whether this node has leases: as the leader, it can then answer most reads at once, and as a follower, it
-    /// waits with its votes. By default, a leader asks a quorum before it answers a read.
-    ///
-    /// With leases, reads are only correct if the clocks of two nodes never run at very different speeds: the timer
-    /// `Lease` of a leader must fire before the timer `Suspicion` of a follower that was set at the same time. If a
-    /// follower has no leases, the timer `Lease` must fire at once. `Leases` of `paxos-node` takes care of both. The
-    /// followers vote for no other node before this timer fires. So `Request::Transfer` takes as long as an election
-    /// after a crash, and a follower ignores `Request::Campaign` while it receives heartbeats.
-    #[must_use]
-    pub fn leased(mut self, leased: bool) -> Self {
-        self.detector.set_leased(leased);
-        self.reads.set_leased(leased);
-        self
-    }
-
-    /// Creates a node that has lost its disk. It knows that it was a member, but not what it has promised. It does not
-    /// vote until every other member has answered (see [`Recovery`]). `life` is a number that this node has not used
-    /// before, such as a random number. Each restart during the recovery adds one to it.
-    #[must_use]
-    pub fn without_memory(id: NodeId, quorums: Quorums, options: Options, life: u64) -> Self {
-        let recall = Some(Recovery::new(life.wrapping_sub(1))); // `start` adds one
-        Self { acceptor: Acceptor::without_memory(), recall, ..Self::new(id, quorums, options) }
     }
 
     /// The ID of this node.
@@ -142,132 +115,52 @@ impl<V: Value> Replica<V> {
     }
 
     // ANCHOR: routing
-    pub(crate) fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
-        let event = |message| Event::Receive { from, message };
+    /// A node also sends messages to itself, and handles them like those of other nodes.
+    fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         match message {
-            Message::Prepare { ballot, from: slot } if !self.may_promise(from, ballot) => {
-                self.unanswered = self.unanswered.max(Some((ballot, from, slot)));
-            }
-            Message::Prepare { ballot, .. } => {
-                let goes_on = from != self.id && self.acceptor.promised() == Some(ballot);
-                self.acceptor.step(event(message), out);
-                self.yield_to(self.acceptor.promised(), out);
-                if goes_on {
-                    self.detector.election_goes_on(out);
-                }
-            }
-            Message::Promise { ballot, until, chosen, .. } => {
-                self.promised(from, ballot, chosen, event(message), out);
-                // The answer of this acceptor has more pages. A new election now would start the transfer from the
-                // beginning.
-                if matches!(until, Until::Ask(_)) && self.proposer.is_electing() {
-                    out.set_timer(Timer::Election);
-                }
-            }
-            Message::Accept { ref value, .. } if !self.may_vote_for(value, out) => {}
-            Message::Accept { ballot, slot, value, chosen } => {
-                let voted = self.acceptor.accept(from, slot, ballot, &value, out);
-                // If the acceptor refuses a proposal, the learner ignores it too: the leader of the higher ballot will
-                // report the chosen value. While this node recovers from the loss of its disk, its acceptor does not
-                // vote, but its learner must still learn the values.
-                if voted || self.acceptor.is_recovering() {
-                    self.learner.proposal(slot, ballot, value, voted);
-                }
-                self.proposed(from, ballot, voted, chosen, out);
-            }
-            Message::AcceptAll { ref proposals, .. } if !self.may_vote_for_all(proposals, out) => {}
-            Message::AcceptAll { proposals, chosen } => {
-                let voted = self.acceptor.accept_all(from, &proposals, out);
-                if voted || self.acceptor.is_recovering() {
-                    self.learner.proposals(&proposals, voted);
-                }
-                self.proposed(from, proposals.ballot(), voted, chosen, out);
-            }
-            Message::Accepted { slot, .. } if self.counts_below() <= slot => {}
-            Message::Accepted { ballot, slot } => {
-                self.voted(from, ballot, slot);
-                self.learn(out, |learner, out| learner.vote(from, slot, ballot, out));
-            }
-            Message::AcceptedAll { ballot, from: first, until } => {
-                self.voted(from, ballot, first);
-                let slots = first..until.min(self.counts_below());
-                self.learn(out, |learner, out| learner.votes(from, slots, ballot, out));
-            }
-            Message::Learn { .. } | Message::Snapshot(_) => {
-                self.learn(out, |learner, out| learner.receive(from, message, out));
-            }
-            Message::SnapshotAndMembers(part, members) => {
-                let before = self.learner.learned();
-                self.install(Some(from), part, &members, out);
-                if before < self.learner.learned() {
-                    self.learned(before, out);
-                }
-            }
-            Message::Fetch { .. } => self.teach(from, message, out),
-            Message::Refused { .. } => {
-                self.proposer.step(event(message), out);
-                self.follow(out);
-            }
-            Message::Heartbeat { ballot, round, .. } => self.heartbeat(from, ballot, round, message, out),
-            Message::Alive { ballot, round, learned } => self.alive(from, ballot, round, learned, out),
-            Message::Probe { round } => {
-                if self.recall.is_none() && self.detector.is_willing() {
-                    let promised = self.acceptor.promised();
-                    out.send(NodeSet::only(from), Message::Willing { round, promised });
-                }
-            }
-            Message::Willing { round, promised } => {
-                self.proposer.heard_of(promised);
-                if self.detector.on_pre_vote(from, round) {
-                    self.campaign(out);
-                }
-            }
-            // Only the current leader may hand over its role. The message is useless after another node was elected.
-            Message::Campaign if self.detector.leader() == Some(from) => self.campaign(out),
-            Message::Campaign => {}
-            Message::Recall { life } => {
-                if self.recall.is_none() {
-                    let (to, learned) = (NodeSet::only(from), self.learner.learned());
-                    let highest = self.acceptor.promised().max(self.proposer.opened());
-                    // The other node first learns what it has missed, so it must know how much this is.
-                    if let Some(ballot) = highest.filter(|_| Slot(0) < learned) {
-                        out.send(to, Message::Alive { ballot, round: 0, learned });
-                    }
-                    out.send(to, Message::Remind { life, highest });
-                }
-            }
-            Message::Remind { life, highest } => {
-                if let Some(recall) = &mut self.recall {
-                    recall.answer(from, life, highest);
-                    if !self.learner.is_fetching() {
-                        self.learner.fetch(NodeSet::only(from), out);
-                    }
-                    self.recollect(out);
-                }
-            }
+            // The paper: `phases.rs`
+            Message::Prepare { ballot, from: first } => self.on_prepare(from, ballot, first, out),
+            Message::Promise { .. } => self.on_promise(from, message, out),
+            Message::Accept { ballot, slot, value, chosen } => self.on_accept(from, ballot, slot, value, chosen, out),
+            Message::Accepted { ballot, slot } => self.on_accepted(from, ballot, slot, out),
+            Message::Refused { .. } => self.on_refused(from, message, out),
+            // `leading.rs`
+            Message::Probe { round } => self.on_probe(from, round, out),
+            Message::Willing { round, promised } => self.on_willing(from, round, promised, out),
+            Message::Heartbeat { ballot, round, .. } => self.on_heartbeat(from, ballot, round, message, out),
+            Message::Alive { ballot, round, learned } => self.on_alive(from, ballot, round, learned, out),
+            Message::Campaign => self.on_campaign(from, out),
+            // `catch_up.rs`
+            Message::Fetch { from: first, partial } => self.on_fetch(from, first, partial, out),
+            Message::Learn { slot, value } => self.on_learn(from, slot, value, out),
+            Message::Snapshot(part) => self.on_snapshot(from, part, out),
+            Message::SnapshotAndMembers(part, members) => self.on_snapshot_and_members(from, part, members, out),
+            // `joined.rs`
+            Message::AcceptAll { proposals, chosen } => self.on_accept_all(from, &proposals, chosen, out),
+            Message::AcceptedAll { ballot, from: slot, until } => self.on_accepted_all(from, ballot, slot..until, out),
+            // `recovery.rs`
+            Message::Recall { life } => self.on_recall(from, life, out),
+            Message::Remind { life, highest } => self.on_remind(from, life, highest, out),
         }
     }
     // ANCHOR_END: routing
 
-    pub(crate) fn request(&mut self, request: Request<V>, out: &mut Effects<V>) {
+    fn request(&mut self, request: Request<V>, out: &mut Effects<V>) {
         match request {
-            Request::Propose(value) if self.proposer.leads().is_none() => {
-                out.emit(Output::Refused { value, why: Refusal::NotLeader(self.detector.other_leader()) });
-            }
-            Request::Propose(value) if self.is_void(&value) => out.emit(Output::Refused { value, why: Refusal::Busy }),
-            Request::Propose(value) => self.proposer.step(Event::Request(Request::Propose(value)), out),
-            Request::Read(read) if !self.serves => {
-                out.emit(Output::Unreadable { read, why: Refusal::NotLeader(self.detector.other_leader()) });
-            }
-            Request::Read(read) if self.reads.has_lease() => out.emit(Output::Readable(read)),
-            Request::Read(read) => {
-                if self.reads.ask(read) {
-                    self.question(out);
-                }
-            }
-            Request::Compact { .. } => self.learner.step(Event::Request(request), out),
+            Request::Propose(command) => self.on_propose(command, out),
             Request::Campaign => self.campaign(out),
-            Request::Transfer(node) => self.transfer(node, out),
+            Request::Transfer(node) => self.on_transfer(node, out),
+            Request::Read(read) => self.on_read(read, out),
+            Request::Compact { .. } => self.learner.step(Event::Request(request), out),
+        }
+    }
+
+    fn timeout(&mut self, timer: Timer, out: &mut Effects<V>) {
+        match timer {
+            Timer::Election => self.on_election_timeout(out),
+            Timer::Heartbeat => self.on_heartbeat_timeout(out),
+            Timer::Suspicion => self.on_suspicion_timeout(out),
+            Timer::Lease(number) => self.on_lease_timeout(number),
         }
     }
 
@@ -277,7 +170,7 @@ impl<V: Value> Replica<V> {
         let last = self.learner.learned().0.checked_sub(1).map(Slot);
         let is_removed = |last| self.acceptor.accepted(last).is_none();
         debug_assert!(last.is_none_or(is_removed), "{last:?} is learned, but its vote is still stored");
-        debug_assert_eq!(self.recall.is_some(), self.acceptor.is_recovering(), "only a recovering node does not vote");
+        debug_assert_eq!(self.abstains(), self.acceptor.is_recovering(), "a node and its acceptor abstain together");
     }
 }
 
@@ -291,11 +184,9 @@ impl<V: Value> Process for Replica<V> {
     #[inline(always)]
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
-            Event::Start => self.start(out),
-            Event::Receive { from, message } if self.members.is_some() || self.quorums.members().contains(from) => {
-                self.receive(from, message, out);
-            }
-            Event::Receive { .. } => {} // the sender is not a member
+            Event::Start => self.on_start(out),
+            Event::Receive { from, message } if self.listens_to(from) => self.receive(from, message, out),
+            Event::Receive { .. } => {}
             Event::Timeout(timer) => self.timeout(timer, out),
             Event::Request(request) => self.request(request, out),
         }
@@ -308,46 +199,12 @@ impl<V: Value> Process for Replica<V> {
     }
 
     fn replay(&mut self, record: Record<V>) {
-        let before = self.learner.learned();
-        match record {
-            Record::Round(_) => self.proposer.replay(record),
-            Record::Promised(_) => self.acceptor.replay(record),
-            Record::Accepted(..) | Record::AcceptedAll(..) => {
-                self.acceptor.replay(record.clone());
-                self.learner.replay(record);
-            }
-            Record::Chosen(..) | Record::Learned(..) | Record::Snapshot(_) | Record::Settled(_) => {
-                self.learner.replay(record);
-            }
-            Record::SnapshotAndMembers(part, members) => self.install(None, part, &members, &mut Effects::new()),
-            Record::Forgotten(life) => {
-                self.acceptor.replay(record);
-                self.recall = Some(Recovery::new(life));
-            }
-            Record::Recalled(_, from) => {
-                assert!(from <= self.learner.learned(), "the chosen values below {from} are not all known");
-                self.acceptor.replay(record.clone());
-                self.proposer.replay(record);
-                self.recall = None;
-            }
-        }
-        self.apply_changes(before);
-        self.acceptor.forget_below(self.learner.learned());
-        let learned = self.learner.learned();
-        self.proposer.learned(learned, |slot| self.learner.chosen(slot), &mut Effects::new());
+        self.restore(record);
         self.check_invariants();
     }
 
     fn checkpoint(&self) -> Vec<Record<V>> {
-        let mut records: Vec<_> = self.recall.iter().map(|recall| Record::Forgotten(recall.life())).collect();
-        // A recovery ends with a ballot of this node, so `opened` is also above the ballots on a lost disk.
-        records.extend(self.proposer.opened().map(Record::Round));
-        records.extend(self.learner_checkpoint());
-        // A recovering acceptor has no promise and no vote, and its `Forgotten` would not have the number of this start.
-        if self.recall.is_none() {
-            records.extend(self.acceptor.checkpoint());
-        }
-        records
+        self.records()
     }
 
     fn parts(message: &Message<V>) -> Option<impl Iterator<Item = Message<V>>> {

@@ -5,6 +5,15 @@ use paxos_process::{NodeId, Value};
 
 use crate::Replica;
 
+/// Whether a node, as the leader, asks only as many acceptors for votes as it needs.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
+pub(crate) struct Thrifty(bool);
+
+impl Thrifty {
+    pub(crate) const OFF: Self = Self(false);
+}
+
 impl<V: Value> Replica<V> {
     /// Sets whether this node, when it is the leader, asks only as many acceptors for votes as it needs. By default it
     /// asks all.
@@ -24,7 +33,7 @@ impl<V: Value> Replica<V> {
     /// to learn before they can lead.
     #[must_use]
     pub const fn thrifty(mut self, thrifty: bool) -> Self {
-        self.thrifty = thrifty;
+        self.thrifty = Thrifty(thrifty);
         self
     }
 
@@ -32,7 +41,7 @@ impl<V: Value> Replica<V> {
     /// `from` has voted in `slot`. If this leader and the acceptors that have voted there are a quorum, the leader
     /// sends no more proposals to the other acceptors. Votes in slots that are already learned do not matter.
     pub(crate) fn spare(&mut self, from: NodeId, slot: Slot, ballot: Ballot) {
-        if self.thrifty && self.proposer.leads() == Some(ballot) && self.learner.learned() <= slot {
+        if self.thrifty.0 && self.proposer.leads() == Some(ballot) && self.learner.learned() <= slot {
             let quorums = self.proposer.voters().first;
             let voters = self.learner.voters(slot, Some(ballot)).with(from);
             if quorums.is_phase2(voters.with(self.id)) {

@@ -1,7 +1,6 @@
 //! Tests of single parts: answers to a `Probe`, new leaders, the recovery after the loss of a disk, and
 //! `ProgressTracker`.
 
-use paxos_acceptor::multi::Acceptor;
 use paxos_messages::multi::{Event, Record, Until};
 use paxos_process::Process;
 
@@ -127,7 +126,8 @@ fn a_recovering_acceptor_confirms_no_read() {
         [OTHER, THIRD].into_iter().for_each(|from| _ = receive(&mut node, from, promise(led, Until::End)));
         assert!(node.serves());
         if mute {
-            (node.acceptor, node.recall) = (Acceptor::without_memory(), Some(Recovery::new(7)));
+            let lost = Replica::without_memory(node.id, node.quorums, node.options, 8);
+            (node.acceptor, node.recall) = (lost.acceptor, lost.recall);
         }
         step(&mut node, Event::Request(Request::Read(1)));
         let round = node.reads.round();

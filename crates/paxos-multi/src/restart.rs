@@ -1,0 +1,72 @@
+//! How a node gets its state back after a crash. The three roles share one log on disk, and each replays its own records.
+
+use alloc::vec::Vec;
+
+use paxos_messages::multi::{Effects, Record};
+use paxos_process::{Process, Value};
+
+use crate::Replica;
+
+impl<V: Value> Replica<V> {
+    /// Starts the node, also after a restart. The application gets the stored snapshot and all chosen values after it.
+    pub(crate) fn on_start(&mut self, out: &mut Effects<V>) {
+        self.learner.tell(out);
+        self.detector.start(out);
+        self.start_recovery(out);
+    }
+
+    /// Passes a record from the disk to the roles that need it.
+    pub(crate) fn restore(&mut self, record: Record<V>) {
+        let before = self.learner.learned();
+        match record {
+            Record::Round(_) => self.proposer.replay(record),
+            Record::Promised(_) => self.acceptor.replay(record),
+            Record::Accepted(..) | Record::AcceptedAll(..) => {
+                self.acceptor.replay(record.clone());
+                self.learner.replay(record);
+            }
+            Record::Chosen(..) | Record::Learned(..) | Record::Snapshot(_) | Record::Settled(_) => {
+                self.learner.replay(record);
+            }
+            Record::SnapshotAndMembers(part, members) => {
+                let Some(configuration) = self.members.of_snapshot(&members) else {
+                    panic!("the members of this log have changed, but this replica cannot read them")
+                };
+                let upto = part.upto;
+                self.learner.replay(Record::Snapshot(part));
+                self.install_members(before, upto, configuration);
+            }
+            Record::Forgotten(life) => self.replay_forgotten(life),
+            Record::Recalled(promised, from) => self.replay_recalled(promised, from),
+        }
+        self.apply_changes(before);
+        self.acceptor.forget_below(self.learner.learned());
+        let learned = self.learner.learned();
+        self.proposer.learned(learned, |slot| self.learner.chosen(slot), &mut Effects::new());
+    }
+
+    /// The records from which `restore` builds the durable state of this node.
+    pub(crate) fn records(&self) -> Vec<Record<V>> {
+        let mut records = Vec::from_iter(self.recovery_record());
+        // A recovery ends with a ballot of this node, so `opened` is also above the ballots on a lost disk.
+        records.extend(self.proposer.opened().map(Record::Round));
+        records.extend(self.learner_checkpoint());
+        // A recovering acceptor has no promise and no vote, and its `Forgotten` would not have the number of this start.
+        if !self.abstains() {
+            records.extend(self.acceptor.checkpoint());
+        }
+        records
+    }
+
+    /// The records of the learner for a checkpoint.
+    fn learner_checkpoint(&self) -> impl Iterator<Item = Record<V>> {
+        self.learner.checkpoint().into_iter().map(|record| match record {
+            Record::Snapshot(part) if part.upto <= self.learner.learned() => match self.members.for_snapshot(part.upto)
+            {
+                Some(members) => Record::SnapshotAndMembers(part, members),
+                None => Record::Snapshot(part),
+            },
+            other => other, // only the last part of a snapshot needs the members
+        })
+    }
+}
