@@ -20,16 +20,16 @@
 //!
 //! Some articles show Raft as a small program with these operations, and leave out most of the rules:
 //!
-//! - **Append entries** (`following.rs`): refuse an entry if the entry before it is missing or different. If an entry
+//! - **Append entries** (`on_append_entries`): refuse an entry if the entry before it is missing or different. If an entry
 //!   differs from that of the leader, delete it and all entries after it, but no others. Answer only when the new entry
 //!   is on disk.
-//! - **Request votes** (`voting.rs`): report the last entry of the candidate's log. Use a term that is higher than all
+//! - **Request votes** (`campaign`): report the last entry of the candidate's log. Use a term that is higher than all
 //!   terms that this node has ever seen, also before a restart.
-//! - **Vote** (`voting.rs`): vote for only one candidate in a term, and only if its log is at least as up-to-date as
+//! - **Vote** (`on_request_vote`): vote for only one candidate in a term, and only if its log is at least as up-to-date as
 //!   the log of this node. Write the vote to disk before sending it.
-//! - **Commit** (`leading.rs`): commit entries when a quorum has stored them and the last of them is from the current
+//! - **Commit** (`count`): commit entries when a quorum has stored them and the last of them is from the current
 //!   term.
-//! - **Start an election** (`voting.rs`): start when no heartbeats arrive. Ask the other nodes first whether they
+//! - **Start an election** (`on_election_timeout`): start when no heartbeats arrive. Ask the other nodes first whether they
 //!   receive heartbeats, so that the election does not replace a leader that works.
 //!
 //! # How to use it
@@ -39,12 +39,22 @@
 //!
 //! # Files
 //!
-//! - `replica.rs` passes each message to the part that needs it.
-//! - `voting.rs` has the elections.
-//! - `leading.rs` is the leader, and `following.rs` is a follower.
-//! - `log.rs` is the log, and `snapshots.rs` sends and installs its snapshots.
-//! - `change.rs` changes the members of the log: see [`Replica::changeable`].
-//! - `past.rs` has the numbers by which nodes notice an old copy of their data.
+//! The first two files are enough to follow a command and a change of leader. A file with the same name in `paxos-multi`
+//! has the same topic.
+//!
+//! | file | content |
+//! |---|---|
+//! | `replica.rs` | the node, and one line for each message |
+//! | `phases.rs` | the paper: elect, propose, decide, learn, with all operations above |
+//! | `log.rs` | the entries and the snapshot of one node |
+//! | `leading.rs` | pre-votes, heartbeats and stepping down |
+//! | `progress.rs`, `catch_up.rs` | what the leader sends next to each follower, and snapshots |
+//! | `restart.rs`, `past.rs` | replay and checkpoints, and the numbers by which nodes notice an old copy of their data |
+//! | `extensions.rs` | where the paper meets the extensions below |
+//! | `reads.rs`, `leases.rs` | reads that add no entry, and reads without messages: [`Replica::leased`] |
+//! | `joined.rs` | one message and one record for commands that arrive together |
+//! | `transfer.rs` | handing over to another leader |
+//! | `change.rs` | changes of members: [`Replica::changeable`] |
 //!
 //! The failure detector and the reads come from `paxos-leader`, and the transfer of snapshots from `paxos-messages`, as
 //! in `paxos-multi`.
@@ -105,14 +115,22 @@ mod message;
 
 mod replica;
 
-mod change;
-mod following;
-mod leading;
-mod past;
-mod snapshots;
-mod voting;
+mod phases;
 
+mod catch_up;
+mod leading;
 mod log;
+mod past;
+mod progress;
+mod restart;
+
+mod extensions;
+
+mod change;
+mod joined;
+mod leases;
+mod reads;
+mod transfer;
 
 mod observed;
 
@@ -125,7 +143,7 @@ pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 pub use replica::Replica;
 
-use leading::Leading;
+use progress::Leading;
 
 #[cfg(test)]
 mod tests;

@@ -175,11 +175,22 @@ impl<V: Value> Log<V> {
         partial: Option<(Slot, u64)>,
         out: &mut Effects<V>,
     ) -> Option<(Slot, u64)> {
+        self.send_parts_as(to, partial, |last, part| Message::InstallSnapshot { term, last, part }, out)
+    }
+
+    /// The same, with the messages that `message` makes from the last term of the snapshot and a part.
+    pub(crate) fn send_parts_as(
+        &self,
+        to: NodeSet,
+        partial: Option<(Slot, u64)>,
+        message: impl Fn(Term, SnapshotPart) -> Message<V>,
+        out: &mut Effects<V>,
+    ) -> Option<(Slot, u64)> {
         let (Position { term: last, end }, state, offset) = self.snapshots.select(partial)?;
         if 0 < offset && state.len() as u64 <= offset {
             return None; // all parts are on their way
         }
-        next_parts(end, state, offset).for_each(|part| out.send(to, Message::InstallSnapshot { term, last, part }));
+        next_parts(end, state, offset).for_each(|part| out.send(to, message(last, part)));
         Some((end, offset))
     }
 

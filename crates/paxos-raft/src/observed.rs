@@ -16,11 +16,7 @@
 //! everything that was chosen in those terms. And because of the votes that elected it, nothing else can be chosen in
 //! them.
 
-use alloc::{
-    string::{String, ToString},
-    vec,
-    vec::Vec,
-};
+use alloc::{string::String, vec, vec::Vec};
 
 use paxos_messages::{
     Ballot, Fact, Memory, Observed, Phase, Slot, Vote,
@@ -86,11 +82,11 @@ impl<V: Value> Observed for Replica<V> {
     }
 
     fn first_members(&self) -> Option<String> {
-        Some(self.members.as_ref()?.first().members.to_string())
+        self.members.describe_first()
     }
 
     fn change_of_members(&self, value: &Entry<V>) -> Option<String> {
-        Some(self.members.as_ref()?.change(value)?.to_string())
+        self.members.describe_change(value)
     }
 
     fn is_searched(timer: Timer) -> bool {

@@ -2,13 +2,21 @@
 
 use paxos_process::{NodeId, NodeSet, Value};
 
-use super::{Leading, ProgressState};
 use crate::{Effects, Message, Replica, replica::Role};
+
+/// The node that is to become the leader, as soon as it has the whole log.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
+pub(crate) struct Transfer(Option<Transferee>);
+
+impl Transfer {
+    pub(crate) const NONE: Self = Self(None);
+}
 
 /// The target of a leadership transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
-pub(super) struct Transferee {
+struct Transferee {
     node: NodeId,
     /// Whether the target has been asked to start an election.
     asked: bool,
@@ -17,35 +25,31 @@ pub(super) struct Transferee {
     late: bool,
 }
 
-impl Leading {
-    pub(crate) const fn transfers(&self) -> bool {
-        self.transferee.is_some()
-    }
-}
-
 impl<V: Value> Replica<V> {
     // ANCHOR: transfer
     /// Makes `node` the leader when it has the whole log (dissertation, §3.10). During the transfer, this leader
     /// refuses commands. So it does not start a transfer to a node that does not answer, that is no voter, or
     /// that needs a snapshot first.
-    pub(crate) fn transfer(&mut self, node: NodeId, out: &mut Effects<V>) {
+    pub(crate) fn on_transfer(&mut self, node: NodeId, out: &mut Effects<V>) {
         let (alive, first) = (self.detector.is_alive(node) && self.is_voter(node), self.log.first());
         let Some(leading) = self.leading().filter(|_| alive) else { return };
-        let Some(it) = leading.followers.get_mut(&node).filter(|it| first <= it.matched) else { return };
-        leading.transferee = Some(Transferee { node, asked: false, late: false });
+        if leading.matched_by(node).is_none_or(|matched| matched < first) {
+            return;
+        }
+        leading.transferee.0 = Some(Transferee { node, asked: false, late: false });
         // Send the missing entries again now, because messages may have been lost.
-        (it.state, it.next) = (ProgressState::Probe, it.matched);
+        leading.rewind(node);
         self.supply(node, out);
         self.ask_transferee(out);
     }
 
     /// Asks the transfer target to start an election, as soon as it has the whole log.
-    pub(super) fn ask_transferee(&mut self, out: &mut Effects<V>) {
+    pub(crate) fn ask_transferee(&mut self, out: &mut Effects<V>) {
         let (term, end) = (self.term, self.log.end());
         let Some(leading) = self.leading() else { return };
-        let Some(transferee) = leading.transferee.as_mut().filter(|transferee| !transferee.asked) else { return };
-        if leading.followers.get(&transferee.node).is_some_and(|it| it.matched == end) {
-            transferee.asked = true;
+        let Some(transferee) = leading.transferee.0.filter(|transferee| !transferee.asked) else { return };
+        if leading.matched_by(transferee.node) == Some(end) {
+            leading.transferee.0 = Some(Transferee { asked: true, ..transferee });
             out.send(NodeSet::only(transferee.node), Message::TimeoutNow { term });
             if self.detector.is_leased() {
                 self.step_down(out); // a follower that still receives heartbeats does not vote for the target
@@ -57,11 +61,26 @@ impl<V: Value> Replica<V> {
     /// the leader in time. Then this node gives up the transfer and accepts commands again.
     pub(crate) const fn give_up_transfer(&mut self) {
         if let Role::Leader(leading) = &mut self.role {
-            leading.transferee = match leading.transferee {
+            leading.transferee.0 = match leading.transferee.0 {
                 Some(transferee) if !transferee.late => Some(Transferee { late: true, ..transferee }),
                 Some(_) | None => None,
             };
         }
     }
     // ANCHOR_END: transfer
+
+    /// The leader hands over to this node.
+    pub(crate) fn on_timeout_now(&mut self, out: &mut Effects<V>) {
+        // The leader has no lease any more, or never had one. So this node need not wait. It must not, because
+        // a leader without leases continues to send heartbeats until there is a higher term.
+        if self.detector.is_leased() {
+            self.detector.suspect();
+        }
+        self.campaign(out);
+    }
+
+    /// Whether this node leads, and is handing over.
+    pub(crate) const fn transfers(&self) -> bool {
+        matches!(&self.role, Role::Leader(leading) if leading.transferee.0.is_some())
+    }
 }

@@ -1,15 +1,21 @@
-//! Snapshots (§7). A snapshot replaces the changes of members in its slots, so its parts carry their result. Without it,
+//! A follower gets a snapshot if it needs entries that the leader no longer stores (§7).
+//!
+//! A snapshot replaces the changes of members in its slots, so its parts carry their result. Without it,
 //! a node that installs the snapshot would count the votes of the first members.
 
-use alloc::sync::Arc;
-
-use paxos_members::Membership;
 use paxos_messages::{Bytes, Slot, multi::SnapshotPart};
 use paxos_process::{NodeId, NodeSet, Value};
 
 use crate::{Effects, Message, Position, Record, Replica, Term};
 
 impl<V: Value> Replica<V> {
+    /// The application has made a snapshot of all slots below `upto`.
+    pub(crate) fn on_compact(&mut self, upto: Slot, state: Bytes) {
+        if upto <= self.chosen {
+            self.log.compact(upto, state);
+        }
+    }
+
     /// Sends the next parts of a snapshot: see [`Log::send_parts`](crate::Log::send_parts).
     pub(crate) fn send_parts(
         &self,
@@ -17,36 +23,30 @@ impl<V: Value> Replica<V> {
         partial: Option<(Slot, u64)>,
         out: &mut Effects<V>,
     ) -> Option<(Slot, u64)> {
-        let earlier = out.sends.len();
-        let (upto, from) = self.log.send_parts(to, self.term, partial, out)?;
-        let members = self.members_below(upto);
-        for sent in &mut out.sends[earlier..] {
-            if let (Message::InstallSnapshot { term, last, part }, Some(members)) = (&sent.message, members.clone()) {
-                let (term, last, part) = (*term, *last, part.clone());
-                sent.message = Message::InstallSnapshotAndMembers { term, last, part, members };
-            }
-        }
-        Some((upto, from))
+        let (term, members) = (self.term, &self.members);
+        let message = |last, part: SnapshotPart| match members.for_snapshot(part.upto) {
+            Some(members) => Message::InstallSnapshotAndMembers { term, last, part, members },
+            None => Message::InstallSnapshot { term, last, part },
+        };
+        self.log.send_parts_as(to, partial, message, out)
     }
 
     /// The records of the log for a checkpoint. A snapshot that is still arriving gets its members with its last part.
     pub(crate) fn log_checkpoint(&self) -> impl Iterator<Item = Record<V>> {
-        let (covered, members) = (self.log.covered(), self.members_below(self.log.covered()));
+        let (covered, members) = (self.log.covered(), self.members.for_snapshot(self.log.covered()));
         self.log.checkpoint().into_iter().map(move |record| match record {
             Record::Snapshot(last, part) if part.upto == covered => record_of(last, part, members.clone()),
             other => other,
         })
     }
 
-    fn members_below(&self, upto: Slot) -> Option<Bytes> {
-        self.members.as_ref()?.for_snapshot(upto)
-    }
-
     /// Handles a part of the leader's snapshot.
-    pub(crate) fn install(
+    pub(crate) fn on_install_snapshot(
         &mut self,
         from: NodeId,
-        (last, part, members): (Term, SnapshotPart, Option<Bytes>),
+        last: Term,
+        part: SnapshotPart,
+        members: Option<Bytes>,
         out: &mut Effects<V>,
     ) {
         self.follow(from, out);
@@ -65,6 +65,20 @@ impl<V: Value> Replica<V> {
         out.send_after_sync(to, Message::Received { term, upto, bytes });
     }
 
+    /// The same, for a part that carries members.
+    pub(crate) fn on_install_snapshot_and_members(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
+        let Message::InstallSnapshotAndMembers { last, part, members, .. } = message else { return };
+        self.on_install_snapshot(from, last, part, Some(members), out);
+    }
+
+    /// A follower has received this many bytes of a snapshot.
+    pub(crate) fn on_received(&mut self, from: NodeId, upto: Slot, bytes: u64, out: &mut Effects<V>) {
+        self.log.read_snapshot(upto);
+        if self.leading().is_some_and(|leading| leading.advance_snapshot(from, upto, bytes)) {
+            self.supply(from, out);
+        }
+    }
+
     /// Handles a part of a snapshot on the disk.
     pub(crate) fn replay_part(&mut self, last: Term, part: &SnapshotPart, members: Option<&Bytes>) {
         assert!(self.can_read(members), "the members of this log have changed, but this replica cannot read them");
@@ -72,7 +86,7 @@ impl<V: Value> Replica<V> {
     }
 
     fn can_read(&self, members: Option<&Bytes>) -> bool {
-        members.is_none_or(|text| self.members.is_some() && Membership::<V>::of_snapshot(text).is_some())
+        members.is_none_or(|text| self.members.of_snapshot(text).is_some())
     }
 
     /// Adds a part, and installs the snapshot if it is the last one. Returns whether the part continues those before it.
@@ -81,10 +95,8 @@ impl<V: Value> Replica<V> {
         let is_next = self.log.take(part);
         if is_next && let Some(upto) = self.log.install(last) {
             self.chosen = upto;
-            if !keeps_entries && let Some(members) = self.members.as_mut().map(Arc::make_mut) {
-                members.forget_from(Slot(0));
-                text.and_then(Membership::<V>::of_snapshot).into_iter().for_each(|it| members.install(upto, it));
-                self.detector.set_voters(self.voters());
+            if !keeps_entries {
+                self.install_members(upto, text);
             }
         }
         is_next

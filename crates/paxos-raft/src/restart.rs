@@ -1,0 +1,50 @@
+//! How a node gets its term, its vote and its log back after a crash (Figure 2, *persistent state*).
+
+use alloc::vec::Vec;
+
+use paxos_process::Value;
+
+use crate::{Effects, Record, Replica, Term};
+
+impl<V: Value> Replica<V> {
+    /// Starts the node, also after a restart. The application gets the stored snapshot.
+    pub(crate) fn on_start(&mut self, out: &mut Effects<V>) {
+        self.log.tell(out);
+        self.detector.start(out);
+    }
+
+    /// Applies a record from the disk.
+    pub(crate) fn restore(&mut self, record: Record<V>) {
+        match record {
+            Record::Term(term) => {
+                assert!(self.term < term, "{term} is recorded after {}", self.term);
+                (self.term, self.voted) = (term, None);
+            }
+            Record::Voted(term, node) => {
+                let first = self.term < term || self.term == term && self.voted.is_none_or(|voted| voted == node);
+                assert!(first, "a vote in {term} for {node} is recorded after one in {}", self.term);
+                (self.term, self.voted) = (term, Some(node));
+            }
+            Record::Appended(slot, term, entry) => {
+                assert!(self.chosen <= slot && term <= self.term, "{slot} of {term} is recorded in {}", self.term);
+                self.log.write(slot, term, entry);
+                self.notify_written(slot);
+            }
+            Record::AppendedAll(slot, entries) => {
+                let records = slot.and_later().zip(entries.iter().cloned());
+                records.for_each(|(slot, (term, entry))| self.restore(Record::Appended(slot, term, entry)));
+            }
+            Record::Snapshot(last, part) => self.replay_part(last, &part, None),
+            Record::SnapshotAndMembers(last, part, members) => self.replay_part(last, &part, Some(&members)),
+        }
+    }
+
+    /// The records from which `restore` builds the durable state of this node.
+    pub(crate) fn records(&self) -> Vec<Record<V>> {
+        let term = match self.voted {
+            Some(node) => Some(Record::Voted(self.term, node)),
+            None => (Term(0) < self.term).then_some(Record::Term(self.term)),
+        };
+        term.into_iter().chain(self.log_checkpoint()).collect()
+    }
+}
