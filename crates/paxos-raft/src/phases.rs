@@ -9,7 +9,7 @@
 //! learn     learn          ── `chosen` in next AppendEntries ─▶ learn
 //! ```
 //!
-//! A few calls go to extensions, and you need not follow them. In the protocol of Figure 2, the answer to each `may_…` is
+//! A few calls go to extensions, and you need not follow them. Without extensions, the answer to each `may_…` is
 //! yes, each `notify_…` does nothing, and the `voters` are all nodes.
 
 use paxos_messages::{
