@@ -2,12 +2,13 @@
 
 use std::{env, fs, path::Path};
 
-use crate::{Header, Script, Scriptable, World};
+use crate::{Header, Script, Scriptable, World, script::short_spelling};
 
 /// Replays every script in a folder, and returns their number. `fresh` creates the world for the header of each script.
 /// A script must give the same lines as when it was written, and must violate no invariant except the one that it
 /// expects. Use this in the tests of a protocol. If `UPDATE_GOLDEN` is set in the environment, the scripts are written
-/// again instead: then check the difference.
+/// again instead: then check the difference. A script that has `chosen s3` for `chosen below s3` in all its messages also
+/// passes.
 ///
 /// # Panics
 ///
@@ -25,7 +26,7 @@ pub fn golden<P: Scriptable>(folder: impl AsRef<Path>, fresh: impl Fn(&Header) -
         assert_eq!(violated, Vec::from_iter(script.header.expect), "{name}");
         if env::var_os("UPDATE_GOLDEN").is_some() {
             fs::write(path, told.text).expect("a script can be written");
-        } else {
+        } else if told.text.split_inclusive('\n').map(short_spelling).collect::<String>() != text {
             assert_eq!(told.text, text, "{name}: to update the script, set UPDATE_GOLDEN=1");
         }
     }

@@ -47,6 +47,9 @@
 //! - `cut n1 n2` for the link from n1 to n2 in this direction, or `cut n1` for all its links in both directions
 //! - `heal` with the same nodes as `cut`, or `heal` alone for all links
 //! - `stabilize`: sync and deliver until nothing more happens
+//!
+//! In a message of a log, `chosen below s3` means that s0, s1 and s2 are chosen. The short spelling `chosen s3` selects the
+//! same message.
 
 mod parse;
 mod replay;
@@ -169,6 +172,13 @@ impl Links {
             Self::One(one, other) => (one, other) == (from, to),
         }
     }
+}
+
+/// A line with the short spelling of its message: `chosen s3` for `chosen below s3`. Scripts that users have saved contain it.
+/// This field follows the value, which can contain the same words.
+pub(crate) fn short_spelling(line: &str) -> String {
+    line.rsplit_once(", chosen below s")
+        .map_or_else(|| line.to_owned(), |(start, end)| format!("{start}, chosen s{end}"))
 }
 
 /// Why a script cannot be read or replayed. The line is 0 if the error concerns the whole script.

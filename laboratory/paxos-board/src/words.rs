@@ -21,15 +21,10 @@ pub fn until_synced(disk: &[Record]) -> &'static str {
     if is_unsynced { ", not on the disk yet" } else { "" }
 }
 
-/// A message of a log as the page shows it. In the text of a message, `chosen s5` means that all slots below s5 are chosen.
-/// So `chosen s0` means that no slot is known to be chosen, and the page leaves it out.
+/// A message of a log as the page shows it. No slot is below s0, so the page leaves out the fields with this limit.
 pub(crate) fn shown(text: &str) -> String {
-    let parts = text.split(", ").filter(|part| !["chosen s0", "everywhere s0"].contains(part));
-    let parts = parts.map(|part| {
-        let known = ["chosen s", "everywhere s"].into_iter().find(|start| part.starts_with(start));
-        known.map_or_else(|| part.to_owned(), |start| part.replacen(start, &start.replace(" s", " below s"), 1))
-    });
-    parts.collect::<Vec<_>>().join(", ")
+    let parts = text.split(", ").filter(|part| !["chosen below s0", "everywhere s0"].contains(part));
+    parts.collect::<Vec<_>>().join(", ").replace(", everywhere s", ", everywhere below s")
 }
 
 /// What a message with this text does, without its sender. The first word with a capital letter is the kind of the

@@ -175,7 +175,7 @@ fn only_the_voters_of_a_slot_choose_its_value() {
     assert!(view.drawing.contains("s1: a is chosen"));
 }
 
-/// In the text of a message, `chosen s0` means that no slot is known to be chosen. A student would read the opposite.
+/// `chosen below s0` means that no slot is known to be chosen, so a card leaves it out.
 #[test]
 fn a_card_does_not_say_that_an_empty_slot_is_chosen() {
     let script = "protocol multi\nnodes 3\ndisk at-once\nloopback at-once\nrequest n1 campaign\nstabilize\nrequest n1 propose a\n";

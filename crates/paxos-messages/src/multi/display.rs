@@ -18,7 +18,8 @@ impl<V: fmt::Display> fmt::Display for Entry<V> {
     }
 }
 
-/// Shown as `Prepare b1.1 from s0`, `Promise b1.2 s0..s1 voted a in b1.1, chosen s0`, `Accept b1.1 s0 a, chosen s0`.
+/// Shown as `Prepare b1.1 from s0`, `Promise b1.2 s0..s1 voted a in b1.1, chosen below s0`,
+/// `Accept b1.1 s0 a, chosen below s0`.
 impl<V: fmt::Display> fmt::Display for Message<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -31,15 +32,15 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
                 if let Some(Vote { ballot, value }) = accepted {
                     write!(f, " voted {value} in {ballot}")?;
                 }
-                write!(f, ", chosen {chosen}")
+                write!(f, ", chosen below {chosen}")
             }
             Self::Accept { ballot, slot, value, chosen } => {
-                write!(f, "Accept {ballot} {slot} {value}, chosen {chosen}")
+                write!(f, "Accept {ballot} {slot} {value}, chosen below {chosen}")
             }
             Self::Accepted { ballot, slot } => write!(f, "Accepted {ballot} {slot}"),
             Self::Refused { ballot, promised, .. } => write!(f, "Refused {ballot} for {promised}"),
             Self::Heartbeat { ballot, round, chosen, everywhere } => {
-                write!(f, "Heartbeat {ballot} round {round}, chosen {chosen}, everywhere {everywhere}")
+                write!(f, "Heartbeat {ballot} round {round}, chosen below {chosen}, everywhere {everywhere}")
             }
             Self::Alive { ballot, round, learned } => write!(f, "Alive {ballot} round {round}, learned {learned}"),
             Self::Fetch { from, partial: None } => write!(f, "Fetch from {from}"),
@@ -51,7 +52,7 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
             Self::Recall { .. } => f.write_str("Recall"),
             Self::Remind { highest: Some(ballot), .. } => write!(f, "Remind {ballot}"),
             Self::Remind { highest: None, .. } => f.write_str("Remind no ballot"),
-            Self::AcceptAll { proposals, chosen } => write!(f, "Accept {proposals}, chosen {chosen}"),
+            Self::AcceptAll { proposals, chosen } => write!(f, "Accept {proposals}, chosen below {chosen}"),
             Self::AcceptedAll { ballot, from, until } => write!(f, "Accepted {ballot} {from}..{until}"),
             Self::SnapshotAndMembers(part, members) => write!(f, "Snapshot {part}, {}", text(members)),
         }

@@ -16,7 +16,7 @@ impl fmt::Display for Position {
     }
 }
 
-/// Shown as `RequestVote t2, log t1 s3`, `AppendEntries t2 behind t1 s3: a of t2, chosen s3`.
+/// Shown as `RequestVote t2, log t1 s3`, `AppendEntries t2 behind t1 s3: a of t2, chosen below s3`.
 impl<V: fmt::Display> fmt::Display for Message<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -26,18 +26,18 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
             Self::Vote { term } => write!(f, "Vote {term}"),
             Self::Refused { term, .. } => write!(f, "Refused for {term}"),
             Self::AppendEntries { term, before, entry: Some((of, entry)), chosen, .. } => {
-                write!(f, "AppendEntries {term} behind {before}: {entry} of {of}, chosen {chosen}")
+                write!(f, "AppendEntries {term} behind {before}: {entry} of {of}, chosen below {chosen}")
             }
             Self::AppendEntries { term, before, entry: None, chosen, everywhere, round } => {
                 write!(
                     f,
-                    "AppendEntries {term} behind {before}: nothing, chosen {chosen}, everywhere {everywhere}, round {round}"
+                    "AppendEntries {term} behind {before}: nothing, chosen below {chosen}, everywhere {everywhere}, round {round}"
                 )
             }
             Self::AppendAll { term, before, entries, chosen, .. } => {
                 write!(f, "AppendEntries {term} behind {before}:")?;
                 entries.iter().try_for_each(|(of, entry)| write!(f, " {entry} of {of},"))?;
-                write!(f, " chosen {chosen}")
+                write!(f, " chosen below {chosen}")
             }
             Self::Appended { term, matched, round } => write!(f, "Appended {term} to {matched}, round {round}"),
             Self::Behind { term, refused, hint, .. } => write!(f, "Behind {term} at {refused}, perhaps {hint}"),

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use paxos_process::NodeId;
 
-use super::{Command, Header, Line, Links, Order, Script, ScriptError, Which};
+use super::{Command, Header, Line, Links, Order, Script, ScriptError, Which, short_spelling};
 use crate::{Choice, ChoiceOf, Happening, Invariant, Scriptable, Step, Watch, World};
 
 /// The result of replaying a script.
@@ -210,18 +210,16 @@ fn apply_to_links<P: Scriptable>(
     Ok(())
 }
 
-/// The position of the message that `which` refers to. A message with exactly this text is preferred to one that only
-/// begins with it.
+/// The position of the message that `which` refers to.
 pub(super) fn find<P: Scriptable>(which: &Which, world: &World<P>) -> Result<usize, String> {
     match which {
         Which::All => Err("this command needs one message".to_owned()),
         Which::Number(index) => Ok(*index),
         Which::Like { from, to, text } => {
-            let between = || world.network().iter().enumerate().filter(|(_, p)| p.from == *from && p.to == *to);
-            let exact = between().find(|(_, packet)| packet.message.to_string() == *text);
-            let found = exact.or_else(|| between().find(|(_, packet)| packet.message.to_string().starts_with(text)));
-            found.map(|(index, _)| index).ok_or_else(|| {
-                let flying: Vec<String> = between().map(|(_, packet)| packet.message.to_string()).collect();
+            let between = world.network().iter().enumerate().filter(|(_, p)| p.from == *from && p.to == *to);
+            let (indices, flying): (Vec<usize>, Vec<String>) =
+                between.map(|(index, packet)| (index, packet.message.to_string())).unzip();
+            select(text, &flying).map(|position| indices[position]).ok_or_else(|| {
                 let there =
                     if flying.is_empty() { "the link is empty".to_owned() } else { format!("there are {flying:?}") };
                 let waits = if world.is_up(*from) && world.has_unsynced(*from) {
@@ -233,6 +231,15 @@ pub(super) fn find<P: Scriptable>(which: &Which, world: &World<P>) -> Result<usi
             })
         }
     }
+}
+
+/// The position of the message with this text, in either spelling. A message with exactly this text is preferred to one that
+/// only begins with it.
+pub(super) fn select(text: &str, messages: &[String]) -> Option<usize> {
+    let first = |fits: &dyn Fn(&str) -> bool| {
+        messages.iter().position(|message| fits(message) || fits(&short_spelling(message)))
+    };
+    first(&|message| message == text).or_else(|| first(&|message| message.starts_with(text)))
 }
 
 /// Collects the lines below a command.

@@ -89,3 +89,19 @@ fn values_may_hold_spaces() {
     let which = Which::Like { from: NodeId(1), to: NodeId(1), text: "Accept b1.1 two  spaces".to_owned() };
     assert_eq!(commands("drop n1 n1 Accept b1.1 two  spaces\n"), [Command::Drop(which)]);
 }
+
+#[test]
+fn both_spellings_select_the_same_message() {
+    let messages =
+        ["a, chosen below s10", "a, chosen below s1", "b, chosen below s7, chosen below s2"].map(str::to_owned);
+    for (text, expected) in [
+        ("a, chosen below s1", Some(1)),
+        ("a, chosen s1", Some(1)),
+        ("a, chosen s", Some(0)),
+        ("a, chosen s2", None),
+        ("b, chosen below s7, chosen s2", Some(2)),
+        ("b, chosen s7", None),
+    ] {
+        assert_eq!(replay::select(text, &messages), expected, "{text}");
+    }
+}

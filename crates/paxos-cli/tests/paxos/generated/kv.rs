@@ -18,10 +18,10 @@ request n1 campaign
     disk     n1 writes Round b1.1
     elect    n1 → n1  Prepare b1.1 from s0
     disk     n1 writes Promised b1.1
-    elect    n1 → n1  Promise b1.1 s0.., chosen s0
+    elect    n1 → n1  Promise b1.1 s0.., chosen below s0
     output   n1 leads in b1.1
 request n1 7 open 1
-    propose  n1 → n1  Accept b1.1 s0 open 1, chosen s0
+    propose  n1 → n1  Accept b1.1 s0 open 1, chosen below s0
     disk     n1 writes Accepted b1.1 s0 open 1
     decide   n1 → n1  Accepted b1.1 s0
     output   n1 7: Done(Opened(SessionId(1)))
