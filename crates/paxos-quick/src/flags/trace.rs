@@ -71,7 +71,7 @@ pub enum Form {
     Test,
     /// A sequence diagram for Mermaid, which draws at most 50,000 characters
     Mermaid,
-    /// A space-time diagram as a picture
+    /// A space-time diagram as a picture, without routine heartbeats
     Svg,
     /// A trace (paxos-trace/1) for `cargo paxos judge` and for tools that check Lamport's specification
     Tla,

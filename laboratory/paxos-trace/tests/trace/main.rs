@@ -1,6 +1,7 @@
 //! A run that was written to a file and replayed is still the same run.
 
 mod forms;
+mod logs;
 mod nodes;
 mod worlds;
 
