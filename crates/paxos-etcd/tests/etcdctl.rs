@@ -110,6 +110,7 @@ fn here(path: &str) -> std::path::PathBuf {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn the_calls_and_the_examples_print_what_they_print_with_etcd() {
     let Some(cluster) = Cluster::new() else { return };
     cluster.check_script(2, &here("tests/scripts/keys.sh"));
@@ -120,6 +121,7 @@ fn the_calls_and_the_examples_print_what_they_print_with_etcd() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_member_replaces_a_dead_one() {
     let Some(mut cluster) = Cluster::new() else { return };
     assert_eq!(cluster.etcdctl(1, "put colour blue"), "OK\n");
@@ -150,6 +152,7 @@ fn a_member_replaces_a_dead_one() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_backup_is_restored_into_a_new_cluster() {
     let Some((old, new)) = Cluster::new().zip(Cluster::new()) else { return };
     let lease = old.etcdctl(1, "lease grant 3600").split(' ').nth(1).unwrap().to_owned();

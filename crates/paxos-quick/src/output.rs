@@ -28,7 +28,13 @@ pub const FAILED: u8 = 4;
 pub fn quoted(word: &str) -> String {
     let others = if cfg!(windows) { "/._-\\:" } else { "/._-" };
     let is_plain = word.chars().all(|character| character.is_ascii_alphanumeric() || others.contains(character));
-    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+    if is_plain {
+        word.to_owned()
+    } else if cfg!(windows) {
+        format!("\"{word}\"") // cmd.exe does not know single quotes
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
 }
 
 /// Prints a line. If the reader has closed the pipe, as `| head` does, the line is lost, and the exit code is still the

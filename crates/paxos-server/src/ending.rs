@@ -5,7 +5,6 @@ use std::{
     io, panic, process,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     thread,
-    time::Duration,
 };
 
 use anyhow::Context;
@@ -162,18 +161,13 @@ fn collect_children() -> ! {
 
 /// How long to wait before the next look for orphans if there are none.
 #[cfg(unix)]
-const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+const BETWEEN_LOOKS: std::time::Duration = std::time::Duration::from_secs(1);
 /// The exit code of a node that has failed.
 const FAILED: i32 = 4;
 
 #[cfg(test)]
 mod tests {
-    use std::{
-        env,
-        io::Read as _,
-        process::{Command, Stdio},
-        time::Instant,
-    };
+    use std::{env, process::Command};
 
     use super::*;
     use crate::lines;
@@ -229,6 +223,12 @@ mod tests {
     #[cfg(target_os = "linux")]
     #[test]
     fn orphans_are_collected() {
+        use std::{
+            io::Read as _,
+            process::Stdio,
+            time::{Duration, Instant},
+        };
+
         use nix::{sys::signal::kill, unistd::Pid};
         if env::var_os(INNER).is_some() {
             nix::sys::prctl::set_child_subreaper(true).unwrap();
@@ -258,6 +258,7 @@ mod tests {
     #[cfg(unix)]
     #[test]
     fn an_ignored_hangup_signal_is_detected_without_proc() {
+        use std::process::Stdio;
         if env::var_os(INNER).is_some() {
             process::exit(i32::from(child_ignores_hangup()));
         }

@@ -90,6 +90,7 @@ pub fn sync_directory(_path: &Path) -> io::Result<()> {
     Ok(())
 }
 
+// These tests need the file modes and links of Unix.
 #[cfg(all(test, unix))]
 mod tests {
     use std::os::unix::fs::{PermissionsExt, symlink};
@@ -134,8 +135,8 @@ mod tests {
     }
 
     /// No directory of `/proc` can be synced, as in a shared folder of VirtualBox.
-    #[cfg(target_os = "linux")]
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
     fn a_file_system_that_cannot_sync_directories_is_no_error() {
         assert_eq!(File::open("/proc").unwrap().sync_all().unwrap_err().kind(), io::ErrorKind::InvalidInput);
         sync_directory(Path::new("/proc")).unwrap();

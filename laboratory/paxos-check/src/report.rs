@@ -117,7 +117,7 @@ pub(crate) fn resident() -> Option<usize> {
 #[cfg(test)]
 mod tests {
     #[test]
-    #[cfg(target_os = "linux")]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
     fn used_memory_is_resident() {
         let used = vec![1u8; 64 << 20];
         assert!(super::resident() > Some(used.len()));

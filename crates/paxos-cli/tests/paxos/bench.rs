@@ -45,8 +45,8 @@ fn the_work_of_processes_is_counted() {
     }
 }
 
-#[cfg(unix)]
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn a_killed_leader_loses_no_write() {
     let place = Processes::in_memory().unwrap_or_else(std::env::temp_dir);
     let place = tempfile::tempdir_in(place).expect("a directory");

@@ -18,6 +18,7 @@ use crate::{
 };
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_student_passes_a_lab_and_a_teacher_grades_it() {
     let place = tempfile::tempdir().expect("a folder");
     let follow = |name| follow_in(place.path(), name, &[("CARGO", env!("CARGO"))]);
@@ -64,6 +65,7 @@ fn the_page_shows_the_own_rule(here: &Path) {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn answers_stay_outside_cargo_workspaces() {
     follow("lab_folders");
 }

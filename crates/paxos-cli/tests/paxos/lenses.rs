@@ -19,11 +19,13 @@ fn json(code: i32, arguments: &str) -> Json {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn searches_report_their_verdicts() {
     follow("check");
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn scripts_and_mutants_are_shown() {
     follow("scripts");
     let units = json(0, "mutants --layer unit --json");
@@ -133,11 +135,13 @@ fn the_runs_of_the_book_are_drawn() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn fuzzing_holds_and_its_failures_can_be_repeated() {
     follow("fuzz");
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_recorded_run_can_be_replayed_and_converted() {
     for sim in ["basic --seed 7", "multi --seed 3"] {
         follow_in(tempfile::tempdir().unwrap().path(), "conversions", &[("SIM", sim)]);
@@ -145,26 +149,31 @@ fn a_recorded_run_can_be_replayed_and_converted() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn invalid_files_are_usage_errors_that_name_the_line() {
     follow("invalid_files");
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn simulations_report_their_verdicts_and_are_judged() {
     follow("sim");
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn the_parts_of_a_sweep_can_be_merged() {
     follow("sweep");
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn the_result_of_a_sweep_does_not_depend_on_the_threads() {
     follow("threads");
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_report_can_be_drawn_again_from_its_data() {
     follow("report");
 }

@@ -93,14 +93,15 @@ fn the_driver_detects_a_broken_rule() {
 
 /// Ctrl-C in a terminal reaches the whole process group. The driver must then end its nodes, and check the history that
 /// it has recorded so far.
-#[cfg(unix)]
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn an_interrupted_driver_ends_its_nodes_and_checks_its_history() {
-    use std::os::unix::process::CommandExt as _;
     let place = tempfile::tempdir().unwrap();
     let places = || fs::read_dir(place.path()).unwrap().map(|entry| entry.unwrap().path()).collect::<Vec<_>>();
     let mut command = paxos("maelstrom --drive --seconds 600");
-    command.env("TMPDIR", place.path()).process_group(0);
+    command.env("TMPDIR", place.path());
+    #[cfg(unix)]
+    std::os::unix::process::CommandExt::process_group(&mut command, 0);
     let driver = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the binary runs");
     let has_started = |place: &PathBuf| place.join("n2.log").exists() && place.join("n2").exists();
     eventually("all nodes have started, and one has a data directory", || places().iter().any(has_started));

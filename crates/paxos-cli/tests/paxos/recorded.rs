@@ -10,6 +10,7 @@ use crate::{
 /// The run of three processes, all of which were killed, must also be a run of the simulated cluster. Lamport's
 /// specification must allow it, but only for Multi-Paxos: it does not allow all correct runs of the other protocols.
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell and signals")]
 fn recorded_runs_can_be_replayed_and_judged() {
     for (protocol, world, word) in [
         ("multi", "kv", "Accept b"),

@@ -97,6 +97,7 @@ fn a_file_gives_the_same_result_however_it_is_saved() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_drawing_that_is_too_long_for_mermaid_has_a_warning() {
     follow("mermaid");
 }

@@ -35,6 +35,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_stored_cluster_has_all_its_keys() {
     assert_eq!(fs::read_dir(STORED).unwrap().count(), VERSIONS.len(), "each folder is tested");
     for (version, protocols) in VERSIONS {
@@ -49,6 +50,7 @@ fn a_stored_cluster_has_all_its_keys() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn stored_runs_traces_and_histories_can_be_read() {
     follow_in(tempfile::tempdir().unwrap().path(), "stored", &[("STORED", &format!("{STORED}/v1"))]);
 }

@@ -8,11 +8,12 @@ use crate::support::{Guard, json_of, nothing_is_left, paxos, succeeds};
 /// A `paxos torture` command that creates its temporary directories in `place`.
 fn torture(place: &Path, arguments: &str) -> Command {
     let mut command = paxos(&format!("torture {arguments}"));
-    command.env("TMPDIR", place);
+    command.env("TMPDIR", place).env("TMP", place);
     command
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn a_store_under_all_faults_loses_nothing() {
     let place = tempfile::tempdir().unwrap();
     let faults = "delay,drop,cut,oneway,kill,pause,disk,members";
@@ -32,6 +33,7 @@ fn a_store_under_all_faults_loses_nothing() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn a_seed_selects_the_features_that_are_not_set() {
     let place = tempfile::tempdir().unwrap();
     let command = "--nodes 3 --seconds 4 --seed 2 --json --faults stall,wipe,copy --leases --snapshots=false";
@@ -57,22 +59,25 @@ fn a_leader_with_an_old_copy_stops() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn recorded_runs_of_killed_nodes_are_complete() {
     follow("torture_recorded");
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn no_log_is_damaged_on_raft() {
     follow("torture_raft");
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn missing_syncs_are_detected() {
     follow("torture_lie");
 }
 
-#[cfg(unix)]
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn an_interrupted_run_is_still_checked() {
     let place = tempfile::tempdir().unwrap();
     let arguments = "--nodes 3 --seconds 600 --seed 1 --verbose --faults pause";

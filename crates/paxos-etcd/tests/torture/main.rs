@@ -10,7 +10,6 @@
 //!
 //! This runs the seeds 10 to 14, each with at least a minute of faults. The seed also selects the order of the faults, but
 //! the processes run on a real clock. A run that fails keeps its directory, with the logs of the nodes.
-#![cfg(unix)]
 
 mod clients;
 mod faults;
@@ -41,6 +40,7 @@ use crate::{
 };
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn faults_break_no_guarantee() {
     let number = |name, default| env::var(name).map_or(default, |text| text.parse().expect(name));
     let (first, time) = (number("TORTURE_FIRST", USUAL), Duration::from_secs(number("TORTURE_SECONDS", 0)));

@@ -46,21 +46,25 @@ fn a_store_loses_nothing_when_all_its_nodes_are_killed(protocol: &str) {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn a_store_on_multi_paxos_loses_nothing() {
     a_store_loses_nothing_when_all_its_nodes_are_killed("multi");
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn a_store_on_raft_loses_nothing() {
     a_store_loses_nothing_when_all_its_nodes_are_killed("raft");
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn a_store_on_decisions_of_basic_paxos_loses_nothing() {
     a_store_loses_nothing_when_all_its_nodes_are_killed("basic");
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn a_store_on_decisions_of_fast_paxos_loses_nothing() {
     a_store_loses_nothing_when_all_its_nodes_are_killed("fast");
 }

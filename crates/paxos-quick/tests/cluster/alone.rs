@@ -16,7 +16,6 @@ fn alone(wrap: impl FnOnce(Command) -> Command) -> Cluster {
 }
 
 /// Starts the node from a shell, after the shell command `before`.
-#[cfg(unix)]
 fn alone_after(before: &str) -> Cluster {
     alone(|node| crate::support::after(before, &with("--checkpoint-past 1")(node)))
 }
@@ -37,8 +36,8 @@ fn status(alone: &Cluster) -> Value {
     node
 }
 
-#[cfg(unix)]
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_node_can_open_its_log_when_too_many_clients_connect() {
     let mut alone = alone_after("ulimit -n 64");
     // Clients that the node does not accept try again until their deadline.
@@ -52,8 +51,8 @@ fn a_node_can_open_its_log_when_too_many_clients_connect() {
     ok(&alone, "put colour blue");
 }
 
-#[cfg(unix)]
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell and signals")]
 fn nohup_keeps_a_node_running_when_its_terminal_is_closed() {
     let mut stays = alone_after("trap '' HUP");
     stays.node(1).signal("HUP");
@@ -96,12 +95,14 @@ fn options_can_have_spaces_and_variables_can_be_empty() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_value_comes_back_byte_for_byte() {
     let alone = alone(|command| command);
     follow_in(tempfile::tempdir().unwrap().path(), "bytes", &[("TO", &alone.addresses[0])]);
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a command line of 100 kB")]
 fn the_size_of_the_log_is_known_right_after_a_restart() {
     let mut alone = alone(|command| command);
     ok(&alone, &format!("put key {}", "x".repeat(100_000)));

@@ -10,6 +10,7 @@ use crate::{
 };
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn a_silent_address_is_named_and_delays_no_other_node() {
     let mut local = Local::start();
     let kv = |command: &str, target: &str| paxos(&format!("kv {command} {target}"));
@@ -38,6 +39,7 @@ fn a_silent_address_is_named_and_delays_no_other_node() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn leadership_is_not_handed_over_to_a_node_that_does_not_answer() {
     let mut local = Local::start();
     let leader = local.leader();
@@ -57,6 +59,7 @@ fn leadership_is_not_handed_over_to_a_node_that_does_not_answer() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn the_command_line_overrides_the_environment() {
     let mut local = Local::start();
     assert_eq!(local.ok("put colour blue"), "done");
@@ -75,11 +78,13 @@ fn the_command_line_overrides_the_environment() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_client_without_nodes_says_why() {
     follow("without_nodes");
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn wrong_options_of_etcd_are_refused_before_its_build() {
     follow("etcd");
 }

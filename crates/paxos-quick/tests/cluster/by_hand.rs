@@ -85,8 +85,8 @@ fn a_node_that_has_lost_its_data_does_not_start_without_a_recovery_rule() {
     assert_eq!(kv(&cluster, "get colour"), "blue");
 }
 
-#[cfg(unix)]
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn a_new_node_that_is_stopped_while_it_starts_can_start_again() {
     let mut cluster = Cluster::store("raft");
     cluster.spawn(1, founding);

@@ -9,10 +9,10 @@ use std::{
 use crate::local::transcript::follow;
 use crate::support::{Guard, eventually, nothing_is_left, paxos, processes_of};
 
-/// A demonstration whose temporary directories are in `place`.
+/// A demonstration whose temporary directories are in `place`. Unix reads `TMPDIR`, and Windows reads `TMP`.
 fn demo(place: &Path, arguments: &str) -> Command {
     let mut command = paxos(&format!("demo {arguments}"));
-    command.env("TMPDIR", place).env_remove("NO_COLOR");
+    command.env("TMPDIR", place).env("TMP", place).env_remove("NO_COLOR");
     command
 }
 
@@ -24,11 +24,13 @@ fn until(place: &Path, arguments: &str, words: &str) -> Guard {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn each_demonstration_shows_its_steps_and_passes_its_checks() {
     follow("demo");
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn values_and_commands_come_from_files_and_stdin() {
     follow("demo_input");
 }
@@ -61,13 +63,13 @@ fn a_killed_leader_waits_until_its_port_is_free() {
     eventually("the nodes end", || processes_of(place.path()).is_empty());
 }
 
-#[cfg(unix)]
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn an_interrupted_demonstration_leaves_nothing() {
     for (arguments, words) in [("--kills 20", "is dead"), (SLOW, "Prepare")] {
         let place = tempfile::tempdir().unwrap();
         let mut demo = until(place.path(), arguments, words);
-        assert!(!processes_of(place.path()).is_empty());
+        assert!(!cfg!(target_os = "linux") || !processes_of(place.path()).is_empty());
         demo.signal("INT");
         assert_eq!(demo.exit_code(), Some(130));
         nothing_is_left(place.path());
@@ -82,7 +84,6 @@ fn an_interrupted_demonstration_leaves_nothing() {
     }
 }
 
-#[cfg(unix)]
 #[test]
 fn a_demonstration_without_a_reader_leaves_nothing() {
     let place = tempfile::tempdir().unwrap();
@@ -93,8 +94,8 @@ fn a_demonstration_without_a_reader_leaves_nothing() {
     nothing_is_left(place.path());
 }
 
-#[cfg(target_os = "linux")]
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
 fn a_killed_demonstration_leaves_no_process() {
     let place = tempfile::tempdir().unwrap();
     drop(until(place.path(), SLOW, "Prepare")); // SIGKILL: it cannot end its nodes, but their stdin is closed
@@ -104,8 +105,8 @@ fn a_killed_demonstration_leaves_no_process() {
 /// A long message delay, so that the test can end the program in the middle of the run.
 const SLOW: &str = "basic --delay 1s";
 
-#[cfg(target_os = "linux")]
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: `script` of util-linux")]
 fn a_dumb_terminal_gets_no_colours() {
     follow("colours");
 }

@@ -16,6 +16,7 @@ fn log_until(words: &str, place: &Path, options: &str) -> String {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_node_ends_when_its_disk_fails_and_can_start_again() {
     let place = tempfile::tempdir().unwrap();
     follow_in(place.path(), "failing_disk", &[]);
@@ -24,6 +25,7 @@ fn a_node_ends_when_its_disk_fails_and_can_start_again() {
 
 /// For a service whose disk may not be mounted.
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_node_that_expects_data_ends_without_it_and_writes_nothing() {
     let place = tempfile::tempdir().unwrap();
     follow_in(place.path(), "expected_data", &[]);
@@ -32,16 +34,18 @@ fn a_node_that_expects_data_ends_without_it_and_writes_nothing() {
 }
 
 /// Other users of the machine must not read the values, also after a checkpoint has replaced the log.
-#[cfg(unix)]
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: file modes")]
 fn only_the_owner_can_read_the_files_of_a_node() {
-    use std::os::unix::fs::PermissionsExt;
+    #[cfg(unix)]
+    let open = |path: &Path| std::os::unix::fs::MetadataExt::mode(&fs::metadata(path).unwrap()) & 0o077 != 0;
+    #[cfg(not(unix))]
+    let open = |_: &Path| true;
 
     let place = tempfile::tempdir().unwrap();
     let record = place.path().join("n1/run");
     for _ in 0..2 {
         log_until("leads", place.path(), &format!("{FOUNDER} --record {}", record.display()));
-        let open = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o077 != 0;
         assert!(!open(&place.path().join("n1")));
         let files: Vec<_> = fs::read_dir(place.path().join("n1")).unwrap().map(|file| file.unwrap().path()).collect();
         assert!(4 < files.len() && !files.iter().any(|file| open(file)), "{files:?}");

@@ -8,12 +8,10 @@ mod demo;
 mod disk;
 mod leases;
 mod local;
-#[cfg(unix)]
 mod members;
 mod old_copies;
 mod place;
 mod registers;
-#[cfg(unix)]
 mod slurm;
 mod store;
 mod support;
@@ -57,6 +55,7 @@ fn without_a_majority_the_outcome_is_unknown() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn three_nodes_decide_only_once_and_keep_their_members_and_quorums() {
     let mut cluster = Cluster::start_all();
     assert_eq!(cluster.learn(2)["chosen"], json!(null), "no value was proposed");
@@ -123,6 +122,9 @@ fn invalid_arguments_have_exit_code_2_and_a_reason() {
         check(&mut paxos(arguments), why);
     }
     check(paxos("propose --to 127.0.0.1:1").arg(""), "at least one byte");
-    check(paxos("propose --to 127.0.0.1:1").arg("x".repeat(70_000)), "at most 65536 bytes");
+    // A command line of Windows cannot be this long.
+    if cfg!(unix) {
+        check(paxos("propose --to 127.0.0.1:1").arg("x".repeat(70_000)), "at most 65536 bytes");
+    }
     check(paxos(node).env("RUST_LOG", "paxos=loud"), "RUST_LOG");
 }

@@ -33,6 +33,7 @@ impl Drop for Stop<'_> {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn three_become_five_and_all_first_nodes_leave_while_a_client_writes() {
     for options in ["--protocol multi --leases", "--protocol raft"] {
         let mut cluster = Local::start_with(options);
@@ -89,7 +90,7 @@ impl Joiner {
         let address = Cluster::new().addresses.into_iter().find(|free| !cluster.addresses.contains(free)).unwrap();
         let to = &cluster.addresses[0];
         let mut members = Guard::spawn(&mut paxos(&format!("members {arguments}={address} --deadline 20s --to {to}")));
-        let printed = |line: String| Some(line.split_once("paxos node")?.1.replace('\'', ""));
+        let printed = |line: String| Some(line.split_once("paxos node")?.1.replace(['\'', '"'], ""));
         let command = std::iter::from_fn(|| members.line()).find_map(printed).unwrap();
         let mut joiner = Self { address, command, place: tempfile::tempdir().unwrap(), running: None };
         joiner.start();

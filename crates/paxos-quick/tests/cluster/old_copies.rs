@@ -102,8 +102,8 @@ fn a_node_of_a_single_decision_stops_too() {
     stops(&mut cluster, 3, &["its vote in ballot", "must stay down permanently"]);
 }
 
-#[cfg(unix)]
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn the_supervisor_leaves_it_down_and_it_recovers_with_an_empty_directory() {
     let mut local = Local::start();
     local.ok("put colour blue");

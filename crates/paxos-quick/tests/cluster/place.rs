@@ -8,6 +8,7 @@ use crate::{
 };
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_refused_command_leaves_nothing_behind() {
     let place = tempfile::tempdir().unwrap();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -16,13 +17,16 @@ fn a_refused_command_leaves_nothing_behind() {
 
 /// A new volume (ext4) contains the directory `lost+found`, and users start a cluster in its mount point. Names on
 /// Linux can have any bytes.
-#[cfg(target_os = "linux")]
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: names that are not UTF-8")]
 fn a_cluster_starts_on_a_new_volume_with_any_name() {
-    use std::os::unix::ffi::OsStrExt as _;
+    #[cfg(unix)]
+    let name: &std::ffi::OsStr = std::os::unix::ffi::OsStrExt::from_bytes(b"my caf\xe9");
+    #[cfg(not(unix))]
+    let name = "my café";
 
     let place = tempfile::tempdir().unwrap();
-    let volume = place.path().join(std::ffi::OsStr::from_bytes(b"my caf\xe9"));
+    let volume = place.path().join(name);
     fs::create_dir_all(volume.join("lost+found")).unwrap();
     let cluster = Guard::spawn(paxos("cluster --json --data").arg(&volume));
     let line: serde_json::Value = serde_json::from_str(&cluster.line().expect("it starts")).unwrap();
@@ -47,6 +51,7 @@ fn a_cluster_can_stop_with_its_stdin() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn a_node_whose_port_is_taken_reports_this_and_starts_when_the_port_is_free() {
     let mut local = Local::start();
     let directory = local.directory();

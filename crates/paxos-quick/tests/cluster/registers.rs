@@ -8,6 +8,7 @@ use crate::{
 };
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn a_store_in_registers_works_while_one_node_is_down() {
     let mut local = Local::start_with("--protocol cas");
     assert_eq!(local.ok("put colour blue --deadline 20s"), "done");

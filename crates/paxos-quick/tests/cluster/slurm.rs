@@ -3,6 +3,7 @@
 use crate::local::transcript::follow;
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_repeated_part_has_the_same_seeds() {
     follow("slurm");
 }

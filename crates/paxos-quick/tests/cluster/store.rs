@@ -11,6 +11,7 @@ use crate::{
 };
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell and signals")]
 fn every_operation_reports_its_outcome() {
     let mut local = Local::start();
     local.follow("operations", &[]);
@@ -76,19 +77,21 @@ fn the_spans_of_the_log_describe_each_step() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_node_reports_invalid_options() {
     follow("node_options");
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell and signals")]
 fn the_history_of_a_load_is_complete_without_earlier_loads() {
     let mut local = Local::start();
     local.follow("history", &[]);
     local.stop();
 }
 
-#[cfg(unix)]
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn an_interrupted_load_does_not_wait_for_answers_that_do_not_come() {
     let mut local = Local::start();
     let history = local.path().join("history.ndjson");

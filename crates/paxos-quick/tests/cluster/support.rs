@@ -80,7 +80,6 @@ pub(crate) fn ends_with(command: &mut Command, expected: i32, words: &[&str]) ->
 }
 
 /// The same command, started by a shell after the command `before`.
-#[cfg(unix)]
 pub(crate) fn after(before: &str, command: &Command) -> Command {
     let mut shell = Command::new("sh");
     shell.args(["-c", &format!("{before}; exec \"$0\" \"$@\"")]).arg(command.get_program()).args(command.get_args());
@@ -127,7 +126,6 @@ impl Guard {
     }
 
     /// Sends a signal, such as `TERM`.
-    #[cfg(unix)]
     pub(crate) fn signal(&self, name: &str) {
         let sent = Command::new("kill").args([&format!("-{name}"), &self.child.id().to_string()]).status().unwrap();
         assert!(sent.success());

@@ -106,8 +106,8 @@ fn sequence_numbers_are_never_used_again() {
 }
 
 /// A replaced log is shortened step by step, unless it has another name.
-#[cfg(target_os = "linux")]
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
 fn a_hard_link_to_a_replaced_log_keeps_its_records() {
     let dir = tempfile::tempdir().unwrap();
     let (mut wal, _) = paxos_wal::Wal::open(dir.path().join("log")).unwrap();

@@ -63,7 +63,7 @@ impl Disk {
     /// Replaces the log by another state of it. The note in `lock` does not belong to this state, so it is removed.
     fn set_log(&self, bytes: &[u8]) {
         fs::write(self.path("wal"), bytes).unwrap();
-        let lock = File::options().append(true).create(true).open(self.path("lock"));
+        let lock = File::options().write(true).create(true).truncate(false).open(self.path("lock"));
         lock.unwrap().set_len(USED).unwrap();
     }
 
