@@ -64,6 +64,7 @@ fn check(Workspace { crates, files }: &Workspace) -> Vec<Failure> {
         book_links::path(files),
         byte_format::check(files),
         leftovers::check(files),
+        leftovers::short_spelling(files),
         length::check(files),
     ]
     .concat()

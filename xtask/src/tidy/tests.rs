@@ -127,6 +127,12 @@ fn the_ground_floor_is_built_by_default_and_without_the_laboratory() {
 }
 
 #[test]
+fn a_script_with_the_short_spelling_fails() {
+    let files = [file("short.script", "a, chosen s0"), file("long.script", "a, chosen below s0")];
+    expect(leftovers::short_spelling(&files), &["short.script"]);
+}
+
+#[test]
 fn each_leftover_fails_once_and_names_its_line() {
     let check = |path, line| leftovers::check(&[file(path, &format!("fn a() {{\n{line}\n}}\n"))]);
     for line in ["todo!()", "let a = dbg!(b);", "/// unimplemented!(\"b\")", "a(); // TODO: b", "/* XXX // a */"] {
