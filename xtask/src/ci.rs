@@ -101,6 +101,7 @@ const BESIDE: &[Step] = &[
     (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --no-run"),
     (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --test=*"),
     (None, "test --workspace --features paxos-check/stateright --test second_opinion"),
+    (None, "xtask systems"),
 ];
 
 /// The steps that use what [`BESIDE`] has built.

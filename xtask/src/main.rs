@@ -8,6 +8,7 @@
 //! - `book` builds the book in `docs/`, and installs mdbook, the one tool that it needs.
 //! - `page` checks the page of `paxos play`: its types, its style, and its behaviour in a browser.
 //! - `released` checks that programs which use the last release of the libraries still compile.
+//! - `systems` checks that the workspace compiles for Windows and macOS.
 //! - `ci` runs everything that must pass before a change is merged, in the order that finds mistakes soonest.
 
 mod tidy;
@@ -20,6 +21,7 @@ mod markdown;
 mod one_file;
 mod page;
 mod released;
+mod systems;
 mod wasm;
 
 use std::path::Path;
@@ -35,6 +37,7 @@ fn main() -> ExitCode {
         ["excerpts"] => excerpts::run(root()),
         ["book"] => book::run(root()),
         ["page"] => page::run(root()),
+        ["systems"] => systems::run(root()),
         ["ci"] => ci::run(root()),
         ["released"] => released::run(root(), released::RELEASE),
         ["released", "--against", revision] => released::run(root(), revision),

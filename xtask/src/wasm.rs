@@ -7,12 +7,13 @@ use std::{
 
 use anyhow::{Context as _, Result};
 
-use crate::{ci::cargo, execute};
+use crate::{ci::cargo, execute, systems::has_target};
 
 /// Compiles the crate `paxos-page`. Returns the path of the WebAssembly. Returns `None` if there is no standard library
 /// for WebAssembly, neither from rustup nor from Debian.
 pub(crate) fn build(root: &Path) -> Result<Option<PathBuf>> {
-    let has_target = has_target() || execute(Command::new("rustup").args(["target", "add", TARGET])).is_ok();
+    let has_target = has_target(Path::new("rustc"), TARGET)
+        || execute(Command::new("rustup").args(["target", "add", TARGET])).is_ok();
     let mut build = if has_target {
         Command::new(cargo())
     } else if let Some(system) = debian(&root.join("target/tools/rust-web"))?
@@ -30,11 +31,6 @@ pub(crate) fn build(root: &Path) -> Result<Option<PathBuf>> {
     let failed = "the engine of the page does not compile to WebAssembly: see the messages above";
     execute(build.current_dir(root)).context(failed)?;
     Ok(Some(root.join("target/wasm").join(TARGET).join("page/paxos_page.wasm")))
-}
-
-fn has_target() -> bool {
-    let answer = Command::new("rustc").args(["--print", "target-libdir", "--target", TARGET]).output();
-    answer.is_ok_and(|answer| Path::new(String::from_utf8_lossy(&answer.stdout).trim()).exists())
 }
 
 /// Unpacks Debian's Rust compiler into `folder`, with the sources of the standard library. Nothing is installed. Returns
