@@ -6,14 +6,13 @@
 use std::collections::BTreeMap;
 
 use paxos_messages::Phase;
-use paxos_process::{NodeId, NodeSet};
+use paxos_process::NodeId;
 
 /// The part of a run's past that decides whether an event is routine.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Heartbeats {
     /// For each link and ballot, the highest round of a heartbeat or of an answer.
     rounds: BTreeMap<(NodeId, NodeId, String), u64>,
-    leaders: NodeSet,
     /// Whether the current step handles a heartbeat.
     pub(super) is_answering: bool,
 }
@@ -35,17 +34,11 @@ impl Heartbeats {
         *highest = round.max(*highest);
         is_routine
     }
+}
 
-    /// Notes an output, and returns whether it is routine. It is not routine that a leader becomes a follower.
-    pub(super) fn note_output(&mut self, node: NodeId, text: &str) -> bool {
-        let (has_led, follows) = (self.leaders.contains(node), text.starts_with("follows "));
-        if text.starts_with("leads ") {
-            self.leaders.insert(node);
-        } else if follows {
-            self.leaders = self.leaders.without(node);
-        }
-        follows && !has_led
-    }
+/// Each follower reports the new leader at its first heartbeat.
+pub(super) fn is_routine_output(text: &str) -> bool {
+    text.starts_with("follows ")
 }
 
 /// A heartbeat of Raft is an `AppendEntries` without an entry. With an entry, this message has another phase.

@@ -10,7 +10,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_sim::SlotVoters;
 
 use super::{
-    heartbeats::{Heartbeats, is_heartbeat},
+    heartbeats::{Heartbeats, is_heartbeat, is_routine_output},
     label,
 };
 
@@ -182,7 +182,7 @@ impl Sheet {
     }
 
     pub(super) fn output(&mut self, node: NodeId, text: &str) {
-        if !self.heartbeats.note_output(node, text) {
+        if !is_routine_output(text) {
             self.keep_step();
         }
         self.mark(node, "★", "learn strong", text);
