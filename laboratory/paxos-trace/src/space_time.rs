@@ -125,7 +125,7 @@ where
                 self.sheet.dropped((*from, *to), departure, P::phase(message), &message.to_string());
             }
             Happening::Asked(node, request) => {
-                self.sheet.begin_step(node, "●", "strong", &format!("client: {request}"))
+                self.sheet.begin_step(node, "●", "strong", &format!("client: {request}"));
             }
             Happening::Fired(node, timer) => self.sheet.begin_step(node, "◷", "", &format!("timer: {timer}")),
             Happening::Synced(node) => self.sheet.begin_step(node, "▣", "note", "disk synced"),
