@@ -184,6 +184,11 @@ impl<S: Hosted> Member<S> {
     fn drive(&mut self, event: EventOf<Service<Replica<Batch>, S>>, out: &mut EffectsOf<Self>) {
         let mut inner = Effects::new();
         self.service.step(event, &mut inner);
+        self.pass_on(inner, out);
+    }
+
+    /// Turns the effects of the service into those of this node.
+    fn pass_on(&mut self, mut inner: EffectsOf<Service<Replica<Batch>, S>>, out: &mut EffectsOf<Self>) {
         for Outgoing { to, message } in &inner.sends {
             if let multi::Message::Accept { chosen, .. } | multi::Message::Heartbeat { chosen, .. } = message {
                 self.told.extend(to.iter().map(|node| (node, *chosen)));
@@ -303,11 +308,9 @@ impl<S: Hosted> Process for Member<S> {
             // A node that catches up counts heartbeats to decide when it asks again. Early ones would make it impatient.
             Event::Receive { message: Message::News(_), .. } if self.service.replica().learner().is_fetching() => {}
             Event::Receive { from, message: Message::News(message) } => {
-                let earlier = out.sends.len();
-                self.drive(Event::Receive { from, message }, out);
-                let is_alive =
-                    |sent: &mut Outgoing<_>| matches!(sent.message, Message::Log(multi::Message::Alive { .. }));
-                out.sends.extract_if(earlier.., is_alive).for_each(drop);
+                let mut inner = Effects::new();
+                self.service.receive_with(Replica::on_early_heartbeat, from, message, &mut inner);
+                self.pass_on(inner, out);
             }
             Event::Receive { from, message: Message::Ask(id, ask) } => self.serve(from, id, ask, out),
             Event::Receive { message: Message::Reply(id, reply, slot), .. } => self.answered(id, &reply, slot, out),

@@ -14,6 +14,7 @@
 
 mod members;
 mod node_part;
+mod receive;
 mod snapshots;
 mod status;
 mod together;

@@ -91,7 +91,7 @@ impl<V: Value> Replica<V> {
     }
 
     // ANCHOR: heartbeat
-    /// Handles a heartbeat. This node follows the sender, unless it has promised a higher ballot or leads in one.
+    /// A follower answers each regular heartbeat of its leader.
     pub(crate) fn on_heartbeat(
         &mut self,
         from: NodeId,
@@ -100,9 +100,22 @@ impl<V: Value> Replica<V> {
         message: Message<V>,
         out: &mut Effects<V>,
     ) {
+        if !self.follow_heartbeat(from, ballot, message, out) {
+            return;
+        }
+        if !self.abstains() {
+            let learned = self.learner.learned();
+            out.send(NodeSet::only(from), Message::Alive { ballot, round, learned });
+        }
+        self.repeat_recovery_requests(out);
+    }
+
+    /// This node follows the sender, unless it has promised a higher ballot or leads in one. Returns whether it follows.
+    fn follow_heartbeat(&mut self, from: NodeId, ballot: Ballot, message: Message<V>, out: &mut Effects<V>) -> bool {
         let highest = self.acceptor.promised().max(self.proposer.leads());
         if let Some(promised) = highest.filter(|promised| ballot < *promised) {
-            return out.send(NodeSet::only(from), Message::Refused { ballot, promised, phase: Phase::Learn });
+            out.send(NodeSet::only(from), Message::Refused { ballot, promised, phase: Phase::Learn });
+            return false;
         }
         self.notify_heartbeat(ballot);
         self.proposer.heard_of(Some(ballot));
@@ -119,13 +132,19 @@ impl<V: Value> Replica<V> {
         } else {
             self.learner.fetch_again(NodeSet::only(from), out);
         }
-        if !self.abstains() {
-            let learned = self.learner.learned();
-            out.send(NodeSet::only(from), Message::Alive { ballot, round, learned });
-        }
-        self.repeat_recovery_requests(out);
+        true
     }
     // ANCHOR_END: heartbeat
+
+    /// Handles an [`early_heartbeat`](Self::early_heartbeat) like `step`, but sends no `Alive`, because the leader waits
+    /// for none. Ignores all other messages.
+    pub fn on_early_heartbeat(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
+        let Message::Heartbeat { ballot, .. } = message else { return };
+        if self.listens_to(from) && self.follow_heartbeat(from, ballot, message, out) {
+            self.repeat_recovery_requests(out);
+        }
+        self.check_invariants();
+    }
 
     /// Another node has answered a heartbeat of this leader, or tells this recovering node how much it has missed.
     pub(crate) fn on_alive(&mut self, from: NodeId, ballot: Ballot, round: u64, learned: Slot, out: &mut Effects<V>) {

@@ -164,8 +164,8 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// `step` and `replay` are the only functions that change a replica, and both end with this check. It covers what
-    /// the parts of a node must agree on. Each part checks its own state.
+    /// Every public function that handles an event or a record ends with this check. It covers what the parts of a node
+    /// must agree on. Each part checks its own state.
     pub(crate) fn check_invariants(&self) {
         let last = self.learner.learned().0.checked_sub(1).map(Slot);
         let is_removed = |last| self.acceptor.accepted(last).is_none();
