@@ -11,7 +11,7 @@
 //! - **Raft:** n2 does not answer, because its log contains more than that of n3. So n2 itself must become the leader.
 //!
 //! Neither protocol loses b. To see how b can be lost, let n3 win the election in Raft: remove `&& self.log.last() <=
-//! last` from the function `asked` in `crates/paxos-raft/src/voting.rs`, and run this example again.
+//! last` from the function `on_request_vote` in `crates/paxos-raft/src/phases.rs`, and run this example again.
 
 use examples::Cluster;
 use paxos::{
