@@ -12,7 +12,7 @@ use paxos_messages::{
     Ballot, Slot,
     multi::{Entry, Output, Refusal, Request, Timer},
 };
-use paxos_process::{Event, EventOf, NodeId, Process, Value};
+use paxos_process::{Event, EventOf, NodeId, NodeSet, Process, Value};
 use paxos_quorums::Quorums;
 
 use crate::{Effects, Log, Message, Record, Replica, Votes};
@@ -54,6 +54,17 @@ impl<V: Value> Changing<V> {
         !matches!(self.members.change(value), Some(Change::Settle(first)) if self.log.delivered < first)
     }
 
+    /// A node that has missed a change asks voters that may have stopped. It cannot win, but its ballots can keep all
+    /// others from winning. So the node that is behind, the candidate or this one, gets the missing values.
+    fn on_prepare(&mut self, from: NodeId, ballot: Ballot, first: Slot, out: &mut Effects<V>) {
+        if self.log.delivered < first {
+            out.send(NodeSet::only(from), Message::Alive { missing: self.log.delivered });
+        }
+        let is_outdated = self.members.at(first) != self.members.newest();
+        let message = if is_outdated { Message::Alive { missing: first } } else { Message::Prepare { ballot, first } };
+        self.log.step(Event::Receive { from, message }, out);
+    }
+
     fn on_promise(&mut self, from: NodeId, ballot: Ballot, votes: Votes<V>) {
         if let Some(lead) = self.log.lead.as_mut().filter(|lead| lead.ballot == ballot) {
             lead.promises.insert(from, votes);
@@ -83,7 +94,23 @@ impl<V: Value> Changing<V> {
                 self.members.apply(*slot, &change);
             }
         }
-        self.log.nodes = self.members.newest().nodes();
+        // A leader leaves out the slots that it has delivered, because their voters may have stopped.
+        if let Some(lead) = &mut self.log.lead {
+            lead.next = lead.next.max(self.log.delivered);
+            lead.open = lead.open.split_off(&self.log.delivered);
+        }
+    }
+
+    /// Removed nodes get a last heartbeat, from which they learn of their removal. A removed leader then steps down.
+    fn follow_members(&mut self, out: &mut Effects<V>) {
+        let nodes = self.members.newest().nodes();
+        if self.log.leads().is_some() && !self.log.nodes.is_subset(nodes) {
+            self.log.step(Event::Timeout(Timer::Heartbeat), out);
+        }
+        if !nodes.contains(self.log.id) {
+            self.log.step_down(out);
+        }
+        self.log.nodes = nodes;
     }
 
     /// Takes over as many slots as possible. Then it completes a change, with no-ops up to the first slot of the new
@@ -122,7 +149,7 @@ impl<V: Value> Process for Changing<V> {
         match event {
             Event::Request(Request::Propose(command)) => self.on_command(command, out),
             Event::Receive { from, message: Message::Promise { ballot, votes } } => {
-                self.on_promise(from, ballot, votes)
+                self.on_promise(from, ballot, votes);
             }
             Event::Receive { message: Message::Accept { ref value, .. }, .. } if !self.may_vote_for(value) => {}
             Event::Receive { message: Message::Accepted { slot, .. }, .. } => {
@@ -130,7 +157,14 @@ impl<V: Value> Process for Changing<V> {
                 self.log.quorums = voters;
                 self.log.step(event, out);
             }
-            // A leader that is behind may need voters that have stopped, so it makes way for a node that knows more.
+            Event::Receive { from, message: Message::Prepare { ballot, first } } => {
+                self.on_prepare(from, ballot, first, out)
+            }
+            // A proposer that is behind may need voters that have stopped, so it makes way for a node that knows more.
+            Event::Receive { message: Message::Learn { slot, .. }, .. } if before <= slot => {
+                self.log.step_down(out);
+                self.log.step(event, out);
+            }
             Event::Receive { message: Message::Alive { missing }, .. } if before < missing => self.log.step_down(out),
             // A node that is no member gets no heartbeats, and its ballots would replace one leader after the other.
             Event::Timeout(Timer::Election) if !self.log.nodes.contains(self.log.id) => out.set_timer(Timer::Election),
@@ -141,6 +175,7 @@ impl<V: Value> Process for Changing<V> {
             event => self.log.step(event, out),
         }
         self.apply_changes(before);
+        self.follow_members(out);
         self.propose_what_is_due(out);
     }
 

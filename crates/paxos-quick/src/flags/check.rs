@@ -81,8 +81,8 @@ Examples:
 const SMALL_EXAMPLES: &str = "\
 Examples:
   cargo paxos check small --commands 2              one node leads, two commands: every run
-  cargo paxos check small --leaders 2 --crashes 1 --own at-once
-                                                    two leaders and a crash: every run";
+  cargo paxos check small --leaders 2 --crashes 1 --own at-once --depth 18
+                                                    two leaders and a crash, up to 18 choices";
 
 const RAFT_EXAMPLES: &str = "\
 Examples:

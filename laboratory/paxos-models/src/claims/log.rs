@@ -16,15 +16,23 @@ use super::{
 pub fn small() -> Vec<Claim> {
     let (three, crash) = (short(majority(3)), short_crash(majority(3)));
     let rivals = asks(&[(1, Campaign), (1, Propose('a')), (2, Campaign), (2, Propose('b'))]);
-    let hole = asks(&[(1, Campaign), (1, Propose('a')), (1, Propose('b')), (2, Campaign)]);
-    let read = asks(&[(1, Campaign), (2, Campaign), (2, Propose('a')), (1, Read(1))]);
+    let in_order = |requests| Bounds { ahead: 1, ..asks(requests) };
+    let read = in_order(&[(1, Campaign), (2, Campaign), (2, Propose('a')), (1, Read(1))]);
+    let hole = in_order(&[(1, Campaign), (1, Propose('a')), (1, Propose('b')), (2, Campaign)]);
+    let takeover = in_order(&[(1, Campaign), (1, Propose('a')), (2, Campaign)]);
+    let timer = Bounds { ahead: 1, fires: 1, may_fire: NodeSet::only(NodeId(2)), ..rivals.clone() };
     let claim = |name, setting, bounds, states| Claim::new(name, setting, Small(bounds), states);
     vec![
-        claim("small-read-short", three, read, 1).about("small log: 2 leaders, 1 command, 1 read *"),
-        claim("small-hole-short", three, Bounds { ahead: 1, ..hole }, 2)
-            .about("small log: 2 commands, then another leader *"),
-        claim("small-rivals-crash-short", crash, one_crash(3, rivals), 3)
-            .about("small log: 2 leaders, 1 command each, 1 crash *"),
+        claim("small-read-short", three, read, 12_660).about("small log: 2 leaders, 1 command, 1 read *"),
+        claim("small-hole-short", three, hole, 143_880).about("small log: 2 commands, then another leader *").up_to(14),
+        claim("small-timer-short", three, timer, 198_550)
+            .about("small log: 2 leaders, 1 command each, 1 timeout *")
+            .up_to(13),
+        claim("small-crash-short", crash, one_crash(3, takeover), 531_063)
+            .about("small log: 2 leaders, 1 command, 1 crash *"),
+        claim("small-rivals-crash-short", crash, one_crash(3, rivals), 815_372)
+            .about("small log: 2 leaders, 1 command each, 1 crash *")
+            .up_to(18),
     ]
 }
 
