@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use paxos_catalogue::StoreNode;
 use paxos_check::{Limits, Progress, Report, Verdict, check};
 use paxos_sim::{Invariant, write_path};
 
@@ -89,6 +90,11 @@ struct Searching<'a>(Search, &'a mut dyn FnMut(&Progress));
 
 impl Visitor<char> for Searching<'_> {
     type Output = Found;
+
+    /// Without this method, the checker would be compiled for six stores, also into the page of the book.
+    fn store<P: StoreNode>(self, _: impl Make<P>) -> Found {
+        panic!("a scenario names a protocol, and not a store")
+    }
 
     fn any<P: Subject>(self, make: impl Make<P>) -> Found {
         let Self(Search { scenario, mutant, limits }, tell) = self;

@@ -99,8 +99,8 @@ pub fn search(
 /// A small cluster with this protocol, or with the protocol of this store: the cluster of its first mutant.
 fn small(protocol: &str) -> Option<Scenario> {
     let (entry, _) = find(protocol)?;
-    // A log without a leader has no mutants. But the protocol that decides its slots has some.
-    let known = entry.name.trim_start_matches("log-");
+    // The small log and the logs without a leader have no mutants, so they take the cluster of a related protocol.
+    let known = if entry.name == "small" { "multi" } else { entry.name.trim_start_matches("log-") };
     let scenario = Mutant::all().find_map(|mutant| match mutant.home() {
         Home::World(scenario, _) if scenario.protocol == known => Some(scenario),
         _ => None,
