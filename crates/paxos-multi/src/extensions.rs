@@ -2,16 +2,16 @@
 //!
 //! | call | answered in |
 //! |---|---|
-//! | `may_promise`, `promise_later` | `leases.rs` |
-//! | `listens_to`, `may_propose`, `may_vote_for`, `may_count`, `notify_learned` | `change.rs` |
-//! | `abstains`, `retry_rejoining`, `notify_elected` | `recovery.rs` |
+//! | `may_promise`, `promise_later` | `replica/leases.rs` |
+//! | `listens_to`, `may_propose`, `may_vote_for`, `may_count`, `notify_learned` | `replica/change.rs` |
+//! | `abstains`, `retry_rejoining`, `notify_elected` | `replica/recovery.rs` |
 //!
 //! The calls in this file concern several extensions, and fix their order.
 
 use paxos_messages::{Ballot, Slot, multi::Effects};
 use paxos_process::{NodeId, Value};
 
-use crate::{Replica, change::Transition};
+use crate::{Replica, replica::change::Transition};
 
 impl<V: Value> Replica<V> {
     /// Whether this node may open a ballot now. `may_open` comes last, because it schedules a later election if it says no.

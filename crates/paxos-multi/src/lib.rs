@@ -36,11 +36,11 @@
 //! | `catch_up.rs`, `progress.rs` | missed values and snapshots, and which node has them: [`ProgressTracker`] |
 //! | `restart.rs` | replay of the records, and checkpoints |
 //! | `extensions.rs` | where the paper meets the extensions below |
-//! | `reads.rs`, `leases.rs` | reads that take no slot, and reads without messages: [`Replica::leased`] |
+//! | `reads.rs`, `replica/leases.rs` | reads that take no slot, and reads without messages: [`Replica::leased`] |
 //! | `joined.rs` | one message and one record for commands that arrive together |
-//! | `thrifty.rs` | proposals to a quorum instead of all nodes: [`Replica::thrifty`] |
-//! | `change.rs` | changes of members: [`Replica::changeable`] |
-//! | `recovery.rs` | a node that has lost its disk: [`Recovery`] |
+//! | `replica/thrifty.rs` | proposals to a quorum instead of all nodes: [`Replica::thrifty`] |
+//! | `replica/change.rs` | changes of members: [`Replica::changeable`] |
+//! | `replica/recovery.rs` | a node that has lost its disk: [`Recovery`] |
 //!
 //! # Example
 //!
@@ -107,12 +107,8 @@ mod restart;
 
 mod extensions;
 
-mod change;
 mod joined;
-mod leases;
 mod reads;
-mod recovery;
-mod thrifty;
 
 mod observed;
 
@@ -124,10 +120,10 @@ pub use paxos_quorums as quorums;
 pub use progress::ProgressTracker;
 #[allow(deprecated)]
 pub use progress::Standing;
-#[allow(deprecated)]
-pub use recovery::Recall;
-pub use recovery::Recovery;
 pub use replica::Replica;
+#[allow(deprecated)]
+pub use replica::recovery::Recall;
+pub use replica::recovery::Recovery;
 
 #[cfg(test)]
 mod tests;

@@ -1,5 +1,11 @@
 //! A node of Multi-Paxos, and the handler for each of its events. Read `phases.rs` next: it has the handlers of the paper.
 
+// The extensions that have fields in a node.
+pub(crate) mod change;
+pub(crate) mod leases;
+pub(crate) mod recovery;
+pub(crate) mod thrifty;
+
 use alloc::vec::Vec;
 
 use paxos_acceptor::multi::Acceptor;
@@ -13,7 +19,7 @@ use paxos_process::{Awaited, BulkId, NodeId, Past, Process, Value};
 use paxos_proposer::multi::Proposer;
 use paxos_quorums::Quorums;
 
-use crate::{Options, ProgressTracker, change, leases, recovery, thrifty};
+use crate::{Options, ProgressTracker};
 
 /// A node of Multi-Paxos: a proposer, an acceptor and a learner that share one log on disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -138,7 +144,7 @@ impl<V: Value> Replica<V> {
             // `joined.rs`
             Message::AcceptAll { proposals, chosen } => self.on_accept_all(from, &proposals, chosen, out),
             Message::AcceptedAll { ballot, from: slot, until } => self.on_accepted_all(from, ballot, slot..until, out),
-            // `recovery.rs`
+            // `replica/recovery.rs`
             Message::Recall { life } => self.on_recall(from, life, out),
             Message::Remind { life, highest } => self.on_remind(from, life, highest, out),
         }

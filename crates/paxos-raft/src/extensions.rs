@@ -2,8 +2,8 @@
 //!
 //! | call | answered in |
 //! |---|---|
-//! | `may_vote`, `vote_later`, `may_refuse_before_sync`, `notify_heartbeat` | `leases.rs` |
-//! | `listens_to`, `voters`, `others`, `may_propose`, `notify_proposed`, `notify_written` | `change.rs` |
+//! | `may_vote`, `vote_later`, `may_refuse_before_sync`, `notify_heartbeat` | `replica/leases.rs` |
+//! | `listens_to`, `voters`, `others`, `may_propose`, `notify_proposed`, `notify_written` | `replica/change.rs` |
 //!
 //! The calls in this file concern several extensions, and fix their order.
 

@@ -51,10 +51,10 @@
 //! | `progress.rs`, `catch_up.rs` | what the leader sends next to each follower, and snapshots |
 //! | `restart.rs`, `past.rs` | replay and checkpoints, and the numbers by which nodes notice an old copy of their data |
 //! | `extensions.rs` | where the paper meets the extensions below |
-//! | `reads.rs`, `leases.rs` | reads that add no entry, and reads without messages: [`Replica::leased`] |
+//! | `reads.rs`, `replica/leases.rs` | reads that add no entry, and reads without messages: [`Replica::leased`] |
 //! | `joined.rs` | one message and one record for commands that arrive together |
 //! | `transfer.rs` | handing over to another leader |
-//! | `change.rs` | changes of members: [`Replica::changeable`] |
+//! | `replica/change.rs` | changes of members: [`Replica::changeable`] |
 //!
 //! The failure detector and the reads come from `paxos-leader`, and the transfer of snapshots from `paxos-messages`, as
 //! in `paxos-multi`.
@@ -126,9 +126,7 @@ mod restart;
 
 mod extensions;
 
-mod change;
 mod joined;
-mod leases;
 mod reads;
 mod transfer;
 

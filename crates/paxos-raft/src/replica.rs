@@ -1,5 +1,9 @@
 //! A node of Raft, and the handler for each of its events. Read `phases.rs` next: it has the handlers of the paper.
 
+// The extensions that have fields in a node.
+pub(crate) mod change;
+pub(crate) mod leases;
+
 use alloc::vec::Vec;
 
 use paxos_leader::{Detector, Reads, step_together};
@@ -10,7 +14,7 @@ use paxos_messages::{
 use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Past, Process, Value};
 use paxos_quorums::Quorums;
 
-use crate::{Effects, Event, Leading, Log, Message, Options, Record, Term, change, leases};
+use crate::{Effects, Event, Leading, Log, Message, Options, Record, Term};
 
 /// A node of Raft. It is a follower, a candidate or the leader.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
