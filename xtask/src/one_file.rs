@@ -4,6 +4,7 @@
 //! text. Each module becomes a function that returns what the module exports.
 
 use std::fs;
+use std::iter::successors;
 use std::num::NonZeroU64;
 use std::path::Path;
 
@@ -16,7 +17,8 @@ pub(crate) fn join(page: &Path, wasm: &Path) -> Result<String> {
     let mut modules = Vec::new();
     visit("main.js", &read, &mut modules)?;
     let scripts: Vec<String> = modules.iter().map(|(name, text)| as_function(name, text)).collect();
-    let engine = as_text(&packed(&fs::read(wasm).with_context(|| format!("cannot read {}", wasm.display()))?)?);
+    let engine = fs::read(wasm).with_context(|| format!("cannot read {}", wasm.display()))?;
+    let engine = as_text(&packed(&sorted(&engine).with_context(|| format!("{} has no code", wasm.display()))?)?);
     // The text of a script must not contain the end of its element.
     let scripts = scripts.concat().replace("</", "<\\/");
     let head = format!(
@@ -30,6 +32,28 @@ pub(crate) fn join(page: &Path, wasm: &Path) -> Result<String> {
     let page = read("index.html")?;
     let page = page.replace("<link rel=\"stylesheet\" href=\"style.css\">", &head);
     Ok(page.replace("<script type=\"module\" src=\"main.js\"></script>\n", "").replace("</body>", &body))
+}
+
+/// Cuts the WebAssembly between its functions, and sorts the pieces. Each generic function has a similar copy for each
+/// protocol, but gzip finds only copies within 32 kB. So this saves a third of the file.
+///
+/// Each piece follows its position and its length, as two `u32` in little-endian order. `program.js` puts it back.
+fn sorted(wasm: &[u8]) -> Option<Vec<u8>> {
+    // Sections and functions begin with their length, in LEB128. This returns the number, and the position after it.
+    let number = |at: usize| {
+        let digits = wasm.get(at..)?.split_inclusive(|byte| *byte < 128).next()?;
+        Some((digits.iter().rfold(0, |number, byte| number << 7 | usize::from(byte & 127)), at + digits.len()))
+    };
+    let skip = |at| number(at).map(|(length, start)| start + length);
+    let code = successors(Some(WASM_HEADER), |at| skip(at + 1)).find(|at| wasm.get(*at) == Some(&CODE_SECTION))?;
+    let (functions, first) = number(number(code + 1)?.1)?;
+    let between = successors(Some(first), |at| skip(*at)).take(functions + 1);
+    let cuts: Vec<usize> = [0].into_iter().chain(between).chain([wasm.len()]).collect();
+    let mut pieces =
+        cuts.windows(2).map(|cut| Some((cut[0], wasm.get(cut[0]..cut[1])?))).collect::<Option<Vec<_>>>()?;
+    pieces.sort_by_key(|(_, piece)| piece.get(2..)); // similar functions differ in their length
+    let bytes = |number: usize| (number as u32).to_le_bytes();
+    Some(pieces.into_iter().flat_map(|(at, piece)| [&bytes(at), &bytes(piece.len()), piece].concat()).collect())
 }
 
 fn packed(bytes: &[u8]) -> Result<Vec<u8>> {
@@ -81,6 +105,10 @@ fn as_function(name: &str, text: &str) -> String {
     let body: String = lines.collect();
     format!("modules[\"{name}\"] = await (async () => {{\n{body}return {{ {} }};\n}})();\n", exported.join(", "))
 }
+
+/// The length of the header, and the ID of the section with the functions (WebAssembly specification, §5.5).
+const WASM_HEADER: usize = 8;
+const CODE_SECTION: u8 = 10;
 
 /// The file makes no request, not even to its own server.
 const POLICY: &str = "default-src 'none'; script-src 'unsafe-inline' 'wasm-unsafe-eval' blob:; worker-src blob:; \

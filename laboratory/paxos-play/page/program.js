@@ -17,7 +17,17 @@ function work() {
   /** @param {ArrayBuffer} packed */
   const unpack = async (packed) => {
     const stream = new Blob([packed]).stream().pipeThrough(new DecompressionStream("gzip"));
-    const { instance } = await WebAssembly.instantiate(await new Response(stream).arrayBuffer());
+    // `sorted` in `xtask/src/one_file.rs` explains the pieces.
+    const pieces = new DataView(await new Response(stream).arrayBuffer());
+    const wasm = new Uint8Array(pieces.byteLength);
+    let total = 0;
+    for (let at = 0; at < pieces.byteLength; ) {
+      const length = pieces.getUint32(at + 4, true);
+      wasm.set(new Uint8Array(pieces.buffer, at + 8, length), pieces.getUint32(at, true));
+      total += length;
+      at += 8 + length;
+    }
+    const { instance } = await WebAssembly.instantiate(wasm.subarray(0, total));
     return instance.exports;
   };
   self.onmessage = async ({ data }) => {
