@@ -9,7 +9,8 @@
 //! learn     learn          ── `chosen` in next Accept ─▶ learn
 //! ```
 //!
-//! The roles have the rules, and put their messages, records and outputs into `out`. This file connects the roles.
+//! The roles have the rules, and put their messages, records and outputs into `out`. This file connects the roles. The
+//! code of each role begins in `src/multi.rs` of its crate. In a message, `chosen` is a slot: all slots below it are chosen.
 //!
 //! A few calls go to extensions, and you need not follow them. In the protocol of the paper, the answer to each `may_…`
 //! is yes, no node `abstains`, and each `notify_…` does nothing.
@@ -45,7 +46,8 @@ impl<V: Value> Replica<V> {
     }
 
     /// Phase 1a (§2.2). The proposer records a new ballot that is higher than `above`. It sends one `Prepare` for all
-    /// slots that this node has not learned, and waits for a quorum that contains the nodes in `needed`.
+    /// slots that this node has not learned, and waits for a quorum that contains the nodes in `needed`. In the paper,
+    /// no particular node is needed.
     pub(crate) fn open_ballot(&mut self, above: Option<Ballot>, needed: NodeSet, out: &mut Effects<V>) {
         self.progress = ProgressTracker::new();
         self.proposer.heard_of(above);
@@ -78,7 +80,7 @@ impl<V: Value> Replica<V> {
         let was_leader = self.proposer.leads().is_some();
         self.proposer.step(Event::Receive { from, message }, out);
         if !was_leader && self.proposer.leads().is_some() {
-            self.take_over(ballot, out);
+            self.begin_to_lead(ballot, out);
         }
         // A long promise has several pages. A new election would request all of them again, so this one gets more time.
         if matches!(until, Until::Ask(_)) && self.proposer.is_electing() {
@@ -87,7 +89,7 @@ impl<V: Value> Replica<V> {
     }
 
     /// This node has just been elected. Its first heartbeat makes the other nodes follow it.
-    fn take_over(&mut self, ballot: Ballot, out: &mut Effects<V>) {
+    fn begin_to_lead(&mut self, ballot: Ballot, out: &mut Effects<V>) {
         self.notify_elected(ballot);
         self.detector.elected(out);
         // A promise reports no votes for the slots that its sender has learned, so the leader fetches these values.
@@ -198,14 +200,14 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// The learner has just delivered the slots from `first` on. The acceptor drops its votes in them, and the proposer
-    /// gets room for more commands.
+    /// The learner has just delivered the slots from `first` on. The acceptor drops its votes in them: its promises
+    /// now report these slots as chosen, so no leader proposes there. The proposer gets room for more commands.
     pub(crate) fn close_slots(&mut self, first: Slot, out: &mut Effects<V>) {
         let learned = self.learner.learned();
         let pending = self.notify_learned(first, out);
         self.acceptor.forget_below(learned);
         if self.proposer.leads().is_some_and(|ballot| self.learner.is_chosen_in(ballot, first)) {
-            self.proposer.learned_own(learned, out);
+            self.proposer.learned_own(learned, out); // all these slots have the values of this leader
         } else {
             // If another value was chosen than this node has proposed, there is a newer leader, and the proposer stops.
             self.proposer.learned(learned, |slot| self.learner.chosen(slot), out);

@@ -82,13 +82,13 @@ impl<V: Value> Replica<V> {
         if elects(first) && next.is_none_or(elects) {
             self.role = Role::Leader(Leading::new(votes, self.others(), self.log.end()));
             self.detector.elected(out);
-            self.take_over(out);
+            self.begin_to_lead(out);
         }
     }
     // ANCHOR_END: vote
 
     /// Starts the term with an entry of its own (§8). When this entry is chosen, all entries before it are chosen too.
-    fn take_over(&mut self, out: &mut Effects<V>) {
+    fn begin_to_lead(&mut self, out: &mut Effects<V>) {
         let before = self.log.last();
         self.add(Entry::Noop, out);
         if !self.others().is_empty() {

@@ -33,7 +33,7 @@ pub(super) fn if_old_copy(error: anyhow::Error, otherwise: &str) -> anyhow::Erro
         (_, cause) => cause.and_then(|cause| cause.get_ref()?.downcast_ref()),
     };
     match old_copy {
-        Some(old_copy) => anyhow::anyhow!("{old_copy}. Without a complete directory, {otherwise}"),
+        Some(old_copy) => anyhow::anyhow!("{old_copy}. If you have no complete one, {otherwise}"),
         None => error,
     }
 }

@@ -36,8 +36,8 @@ pub fn has_traces(protocol: &str) -> bool {
 
 /// The error message for a protocol without traces.
 pub const NO_PAXOS: &str = "a trace is checked against the specification of Paxos, which does not allow every run of \
-     Raft, Fast Paxos, CASPaxos, Egalitarian Paxos or a log without a leader. Runs of these protocols are checked by the invariants \
-     only";
+     Raft, Fast Paxos, CASPaxos, Egalitarian Paxos or a log without a leader. Runs of these protocols, and of the small log, are \
+     checked by the invariants only";
 
 /// Replay a recorded run, check it, and write it in another format
 #[derive(Args)]
