@@ -120,9 +120,11 @@ fn execution<P: Like<Epaxos>>(make: &impl Fn(NodeId, Quorums) -> P) -> Vec<Check
     merged.receive(2, commit(2, &[])).receive(3, Message::Gone { id: of(3) });
     let (keys, later, end) = (Vec::new(), Vec::new(), Some((after(&[3]), paxos_epaxos::Numbers::default())));
     merged.receive(3, Message::Page(paxos_epaxos::Page { snapshot: 1, index: 0, keys, later, end }.into()));
+    let second =
+        Message::Commit { id: CommandId { number: 2, ..of(2) }, content: Content::Command(note(2), after(&[2])) };
     let node = || Bench::new(make, 3);
     vec![
-        ("a_snapshot_keeps_what_the_node_has_executed", merged.receive(2, commit(1, &[2])).outputs(gives("21"))),
+        ("a_snapshot_keeps_what_the_node_has_executed", merged.receive(2, second).outputs(gives("22"))),
         (
             "a_cycle_is_executed_by_its_ids",
             node().receive(2, commit(2, &[3])).receive(3, commit(3, &[2])).outputs(gives("23")),
