@@ -162,7 +162,8 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         }
         waiting.append(&mut self.arrived);
         self.arrived = waiting;
-        self.looked = Some(now).filter(|_| !admits_requests);
+        // Inputs also wait if the timer has taken their place in the batch.
+        self.looked = Some(now).filter(|_| !admits_requests || first.is_some() && !self.arrived.is_empty());
         let Self { pending, answers, .. } = self;
         pending.sweep(|token| answers.forget(token));
     }
