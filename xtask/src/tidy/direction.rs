@@ -114,7 +114,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
 const ANYTHING: &str = "*";
 
 /// The pure crates that `paxos-protocols` exports: all others.
-pub(crate) const ALL_PURE: &str = "process quorums messages acceptor proposer learner leader members basic fast small multi raft cas epaxos instances";
+pub(crate) const ALL_PURE: &str = "process quorums messages acceptor proposer learner leader members basic fast multi small raft cas epaxos instances";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Layer {
