@@ -158,7 +158,7 @@ impl<V: Value> Process for Changing<V> {
                 self.log.step(event, out);
             }
             Event::Receive { from, message: Message::Prepare { ballot, first } } => {
-                self.on_prepare(from, ballot, first, out)
+                self.on_prepare(from, ballot, first, out);
             }
             // A proposer that is behind may need voters that have stopped, so it makes way for a node that knows more.
             Event::Receive { message: Message::Learn { slot, .. }, .. } if before <= slot => {
