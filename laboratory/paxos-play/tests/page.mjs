@@ -136,7 +136,7 @@ testPage("the drawing stays whole after a step back from a broken rule", hash(mu
   await page.click("Back");
   await page.until(`document.querySelector(".broken") === null`);
   await page.value(DRAWN);
-  assert.deepEqual(await page.value(`[...document.querySelectorAll("#paper svg text :not(title), #paper svg > g")].map((it) => it.tagName)`), ["g", "g"]);
+  assert.deepEqual(await page.value(`[...document.querySelectorAll("#paper svg text :not(title, tspan), #paper svg > g")].map((it) => it.tagName)`), ["g", "g"]);
 });
 
 for (const [name, rule] of [["D1", "DurableBeforeVote"], ["S1", "Linearizable"]]) {
