@@ -64,6 +64,7 @@ impl Archive {
         }
         for point in &mut results.points {
             point.runs = earlier(point).map(|earlier| earlier.runs.clone()).unwrap_or_default();
+            point.gains = earlier(point).and_then(|earlier| earlier.gains.clone());
         }
     }
 

@@ -305,7 +305,7 @@ impl Clients {
         if !self.has_leader {
             self.clients[client].come_back(self.now);
         }
-        let key = self.keys.draw(self.clients[client].place, &mut self.rng);
+        let key = self.keys.draw(client, self.clients[client].place, &mut self.rng);
         let kind = if self.rng.random_bool(self.setting.workload.reads / 100.0) { Kind::Get } else { Kind::Put };
         let (key, action) = self.generator.next(&key, kind, self.operations.len() as u64);
         self.operate(client, key, &action, intended);

@@ -129,6 +129,11 @@ impl Contender {
         self.cluster == Some(THRIFTY)
     }
 
+    /// Whether only commands on the same key have an order, so that conflicts matter.
+    pub(crate) const fn orders_by_key(&self) -> bool {
+        matches!(self.protocol, Protocol::Cas | Protocol::Epaxos)
+    }
+
     /// The rule for its quorums, for this number of nodes.
     pub(crate) fn rule(&self, nodes: u8) -> Rule {
         self.chosen_by.map_or(self.protocol.quorums(), |few| Rule::Flexible((nodes + 1).saturating_sub(few), few))

@@ -1,6 +1,6 @@
 //! A comparison of consensus protocols. All protocols run with the same key-value store, clients and faults.
 //!
-//! A benchmark of consensus is easy to get wrong, and it is hard to check from outside. So this crate has four rules:
+//! A benchmark of consensus is easy to get wrong, and it is hard to check from outside. So this crate has five rules:
 //!
 //! - Every protocol is a [`Contender`]: the process that users run, unchanged. All of them serve a key-value store to
 //!   the same clients, and all logs have the same limits for their batches.
@@ -9,6 +9,7 @@
 //!   run is void, and its numbers are not used.
 //! - Latency counts from the moment when an operation *should* have begun. If it counted from the sending of the
 //!   request, the time that an operation waits for a busy client would be missing (*coordinated omission*).
+//! - A row says which settings it has ignored, and whether a limit of ours has decided it: see [`Experiment::warnings`].
 //! - `tests/theory.rs` checks that the simulator gives the numbers of messages, delays and syncs that the papers state.
 //!
 //! To read the source, take these parts in this order:
@@ -55,6 +56,7 @@ mod run;
 mod statistics;
 
 mod cell;
+mod ignored;
 
 mod backend;
 mod scenario;
@@ -62,6 +64,9 @@ mod scenario;
 mod question;
 
 mod results;
+
+mod limits;
+mod remarks;
 
 mod place;
 mod report;

@@ -75,6 +75,7 @@ impl Flags {
         let options = format!(" --protocols {}{options}", self.protocols.join(","));
         let mut results = Results::new(cells, Backend::Simulator, self.seeds.unwrap_or(seeds), false, &options);
         results.measure(0..results.seeds, &AtomicBool::new(false), &|| {});
+        results.try_without_limits(&AtomicBool::new(false));
         let mut experiment = Experiment::new(scenario, results);
         for figure in &mut experiment.shown.figures {
             figure.command = format!("{command} {}{options}", scenario.name);

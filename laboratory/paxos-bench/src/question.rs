@@ -120,6 +120,9 @@ impl Question {
         };
         let is_late = |key: &str| key.starts_with("timing") || key.starts_with("slow-");
         let mut changed = apply(usual.clone(), &|key| key == "nodes")?;
+        // A user who chooses the keys must get them, and not a part of them for each client.
+        changed.workload.private &=
+            !["workload.keys", "workload.local", "workload.zipf"].iter().any(|key| self.has(key));
         changed = apply(changed, &|key| key == "network")?;
         changed = apply(changed, &|key| key.starts_with("network."))?;
         changed = apply(changed, &|key| key == "nodes")?;

@@ -26,6 +26,9 @@ pub struct Measured {
     pub missing: Option<Missing>,
     /// The runs, in the order of their seeds. Some are missing if the user stopped the command.
     pub runs: Vec<Run>,
+    /// What the protocol gains without our limits. `None` until [`Results::try_without_limits`] has found out.
+    #[serde(default)]
+    pub(crate) gains: Option<Vec<String>>,
 }
 
 /// The reason why a cell has no numbers, or too few runs.
@@ -116,7 +119,7 @@ impl Results {
             let possible = backend.can(&cell).map_err(Missing::Impossible);
             let cell = Cell { setting: backend.fit(cell.setting), ..cell };
             let missing = possible.and_then(|()| cell.setting.check_window().map_err(Missing::Failed)).err();
-            Measured { cell, missing, runs: Vec::new() }
+            Measured { cell, missing, runs: Vec::new(), gains: None }
         };
         let points = cells.into_iter().map(point).collect();
         Self { program: program(), seeds, whole, options: options.to_owned(), points, backend }

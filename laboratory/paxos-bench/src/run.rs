@@ -1,5 +1,6 @@
 //! The numbers of one run.
 
+mod conflicts;
 mod times;
 
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
@@ -87,6 +88,9 @@ metrics! {
         "The share of slots that were chosen in a fast ballot, or NaN if it is unknown.";
     Gap, "gap", "ms", "gap_ms", "The longest time in which clients waited, and none got an answer.";
     Leaderless, "leaderless", "ms", "leaderless_ms", "The longest time without a leader, or NaN if it is unknown.";
+    Conflicts, "conflicts", "%", "conflicts_percent",
+        "The share of operations that were in progress together with another one on their key, unless both are reads.";
+    MostAsked, "most-asked", "%", "most_asked_percent", "The largest share of one node in the answers to clients.";
 }
 
 impl Run {
@@ -136,8 +140,8 @@ impl Run {
 /// JSON has no NaN, so an unknown number is written as `null`.
 fn read_numbers<'de, D: Deserializer<'de>, const N: usize>(from: D) -> Result<[f64; N], D::Error> {
     let mut numbers = Vec::<Option<f64>>::deserialize(from)?;
-    if numbers.len() == Metric::Leaderless as usize {
-        numbers.push(None); // earlier versions did not measure it
+    if (Metric::Leaderless as usize..N).contains(&numbers.len()) {
+        numbers.resize(N, None); // earlier versions did not measure these
     }
     let numbers: Vec<f64> = numbers.into_iter().map(|number| number.unwrap_or(f64::NAN)).collect();
     numbers.try_into().map_err(|_| D::Error::custom("another version of the program has other numbers"))
@@ -178,6 +182,7 @@ fn numbers(outcome: &Outcome, all: &[&Operation], answers: &[Time]) -> [f64; Met
     let busy: Option<Time> = outcome.did.traffic.iter().map(|node| node.busy).sum();
     let bytes = total(Traffic::bytes);
     let busiest = outcome.did.traffic.iter().map(Traffic::bytes).max().unwrap_or(0) as f64;
+    let most_asked = outcome.did.traffic.iter().map(|node| node.answers).max().unwrap_or(0) as f64;
     Metric::ALL.map(|metric| match metric {
         Metric::Offered => offered as f64 / seconds,
         Metric::Answered => in_time as f64 / seconds,
@@ -192,5 +197,7 @@ fn numbers(outcome: &Outcome, all: &[&Operation], answers: &[Time]) -> [f64; Met
         Metric::Fast => outcome.did.fast.map_or(f64::NAN, |(fast, all)| 100.0 * fast as f64 / all as f64),
         Metric::Gap => gap(outcome) as f64 / MILLISECOND as f64,
         Metric::Leaderless => outcome.did.leaderless.map_or(f64::NAN, |time| time as f64 / MILLISECOND as f64),
+        Metric::Conflicts => 100.0 * conflicts::count(all) as f64 / (all.len() as f64).max(1.0),
+        Metric::MostAsked => 100.0 * most_asked / total(|node| node.answers).max(1.0),
     })
 }

@@ -1,5 +1,7 @@
 //! The results of a scenario as a table for a terminal, with warnings about numbers that can mislead.
 
+use std::collections::BTreeMap;
+
 use crate::{Estimate, Experiment, Fault, Measured, Metric, median, percentile_of, statistic, window::FEW};
 
 impl Measured {
@@ -72,6 +74,7 @@ impl Experiment {
             ("gap-p99", "gap 99 %, ms", any(&|it| 100 <= it.runs.len() && it.cell.setting.last_failure().is_some())),
             ("leaderless", "no leader, ms", any(&|it| it.cell.setting.faults.iter().any(loses_leader))),
             ("mean", "regions, ms", any(&|it| 1 < it.cell.setting.clients.len())),
+            ("conflicts", "conflicts, %", any(&|it| it.cell.contender.orders_by_key())),
         ];
         all.into_iter().filter(|(.., is_shown)| *is_shown).map(|(name, head, _)| (name, head)).collect()
     }
@@ -89,12 +92,9 @@ impl Experiment {
             recovered.is_some_and(|at| it.runs.iter().any(|run| run.is_silent_from(at)))
         };
         let is_overloaded = |it: &Measured| {
-            let waited = percentile_of(90.0, |run| &run.latency)(&it.all_runs());
-            let served = percentile_of(90.0, |run| &run.from_sending)(&it.all_runs());
             let is_late = it.number(&median(Metric::InTime)) < OVERLOADED;
             // If no operation waits for a client, a few are late only because the measurement is short.
-            let has_queue = 1.5 * served < waited;
-            it.cell.setting.is_open() && is_late && has_queue && !stays_down(it)
+            it.cell.setting.is_open() && is_late && it.waits_for_clients() && !stays_down(it)
         };
         let has_few = |it: &Measured| it.runs.iter().map(|run| run.latency.len()).sum::<u64>() < FEW;
         let fails_early = |it: &Measured| it.cell.setting.failures().any(|at| at < it.cell.setting.warm_up);
@@ -110,7 +110,28 @@ impl Experiment {
             let names: Vec<_> = points.map(|measured| self.row_name(measured)).collect();
             (!names.is_empty()).then(|| format!("{text}: {}", names.join("; ")))
         };
-        all.into_iter().filter_map(warning).collect()
+        all.into_iter().filter_map(warning).chain(self.remarks()).collect()
+    }
+
+    /// The warnings about fairness: ignored settings, facts that contradict a name, and limits that have decided a row. If one
+    /// of them concerns a whole curve, it names only the curve.
+    pub fn remarks(&self) -> Vec<String> {
+        let valid = self.results.points.iter().filter(|measured| measured.holds());
+        let all: Vec<_> = valid.map(|measured| (measured, self.results.remarks(measured))).collect();
+        let mut rows = BTreeMap::<&str, Vec<String>>::new();
+        for (measured, remarks) in &all {
+            for remark @ (sentence, numbers) in remarks {
+                let curve = &measured.cell.series;
+                let is_whole = all.iter().all(|(other, its)| other.cell.series != *curve || its.contains(remark));
+                let name = if is_whole { curve.clone() } else { self.row_name(measured) };
+                let name = if numbers.is_empty() { name } else { format!("{name} ({numbers})") };
+                let names = rows.entry(sentence).or_default();
+                if !names.contains(&name) {
+                    names.push(name);
+                }
+            }
+        }
+        rows.into_iter().map(|(sentence, names)| format!("{sentence}: {}", names.join("; "))).collect()
     }
 }
 

@@ -24,6 +24,9 @@
 //! - `busiest` is the share of the busiest node in all bytes between nodes, in percent.
 //! - `leaderless` is the longest time in which no node believed that it led.
 //! - `fast` is the percentage of slots that were chosen in a fast ballot.
+//! - `conflicts` is the percentage of operations that were in progress together with another one on their key. Two reads are no
+//!   conflict.
+//! - `most-asked` is the largest share of one node in the answers to clients, in percent.
 //!
 //! In `points.csv`, `regions_ms` is the mean of the mean latencies of the regions.
 //!
@@ -147,9 +150,9 @@ fn regions(measured: &Measured) -> Vec<String> {
 /// The columns of `points.csv`, and the names of their numbers.
 fn numbers() -> impl Iterator<Item = (String, &'static str)> {
     let latencies = ["p50", "p90", "p99"].into_iter().map(|name| (format!("{name}_ms"), name));
-    latencies
-        .chain(Metric::ALL.into_iter().map(|metric| (metric.column().to_owned(), metric.name())))
-        .chain([("regions_ms".to_owned(), "mean")])
+    let mut others = Vec::from(Metric::ALL.map(|metric| (metric.column().to_owned(), metric.name())));
+    others.insert(Metric::Conflicts as usize, ("regions_ms".to_owned(), "mean")); // it keeps its place
+    latencies.chain(others)
 }
 
 /// One line for each point: the numbers of all its runs together, each with its confidence interval.

@@ -17,6 +17,10 @@ pub struct Workload {
     /// Whether each region has its own keys, which no other region uses. Then `keys` is the number of keys of each
     /// region.
     pub local: bool,
+    /// Whether the keys are divided among the clients, with at least one for each. Then only `conflict` causes conflicts,
+    /// whatever the number of clients is.
+    #[serde(default)]
+    pub private: bool,
     /// The exponent of Zipf's law, which says how unevenly keys are used (Gray and others, 1994). With 0, all keys are
     /// used equally often. With 0.99, a few keys are used very often, like the most common words of a text.
     pub zipf: f64,
@@ -61,6 +65,13 @@ pub enum Reads {
     Stale,
 }
 
+impl Workload {
+    /// The number of keys from which a client draws, without the one that all clients share.
+    pub(crate) const fn keys_of_a_client(&self) -> u64 {
+        if self.private { self.keys.div_ceil(self.clients as u64) } else { self.keys }
+    }
+}
+
 impl Default for Workload {
     /// One client in a closed loop. It writes values of 16 bytes to a thousand keys.
     fn default() -> Self {
@@ -70,6 +81,7 @@ impl Default for Workload {
             ask: None,
             keys: 1_000,
             local: false,
+            private: false,
             zipf: 0.0,
             conflict: 0.0,
             reads: 0.0,

@@ -12,28 +12,31 @@ use crate::Workload;
 #[derive(Clone, Debug)]
 pub(super) struct Keys {
     workload: Workload,
+    /// The number of keys from which a client draws.
+    keys: usize,
     chances: Option<WeightedIndex<f64>>,
 }
 
 impl Keys {
     pub(super) fn new(workload: &Workload) -> Self {
         assert!(0 < workload.keys, "a workload needs at least one key");
-        let weight = |rank: u64| (rank as f64).powf(-workload.zipf);
+        let keys = workload.keys_of_a_client() as usize;
+        let weight = |rank: usize| (rank as f64).powf(-workload.zipf);
         let uneven = 0.0 < workload.zipf;
-        let chances = uneven.then(|| WeightedIndex::new((1..=workload.keys).map(weight)).expect("weights above zero"));
-        Self { workload: workload.clone(), chances }
+        let chances = uneven.then(|| WeightedIndex::new((1..=keys).map(weight)).expect("weights above zero"));
+        Self { workload: workload.clone(), keys, chances }
     }
 
-    /// The key of the next operation in this region. `conflict` percent of the operations use `k0`, which all regions
+    /// The key of the next operation of a client in the region `place`. `conflict` percent of the operations use `k0`, which all regions
     /// share.
-    pub(super) fn draw(&self, place: usize, rng: &mut ChaCha8Rng) -> String {
-        let Workload { conflict, keys, local, .. } = self.workload;
+    pub(super) fn draw(&self, client: usize, place: usize, rng: &mut ChaCha8Rng) -> String {
+        let Workload { conflict, local, private, .. } = self.workload;
         let hot = 0.0 < conflict && rng.random_bool(conflict / 100.0);
-        let before = if local { place * keys as usize } else { 0 };
+        let before = self.keys * if private { client } else { place * usize::from(local) };
         let position = match &self.chances {
             _ if hot => 0,
             Some(chances) => 1 + before + chances.sample(rng),
-            None => 1 + before + rng.random_range(0..keys as usize),
+            None => 1 + before + rng.random_range(0..self.keys),
         };
         format!("k{position}")
     }
@@ -55,7 +58,7 @@ mod tests {
             [(conflict, "k0", 2_300..2_700), (zipf.clone(), "k1", 1_700..2_200), (zipf, "k100", 0..100)]
         {
             let (keys, mut rng) = (Keys::new(&workload), ChaCha8Rng::seed_from_u64(1));
-            let uses = (0..10_000).filter(|_| keys.draw(0, &mut rng) == key).count();
+            let uses = (0..10_000).filter(|_| keys.draw(0, 0, &mut rng) == key).count();
             assert!(expected.contains(&uses), "{key}: {uses}");
         }
     }
@@ -65,7 +68,7 @@ mod tests {
         let workload = Workload { keys: 2, local: true, ..Workload::default() };
         let (keys, mut rng) = (Keys::new(&workload), ChaCha8Rng::seed_from_u64(1));
         for (place, names) in [["k1", "k2"], ["k3", "k4"], ["k5", "k6"]].iter().enumerate() {
-            (0..20).for_each(|_| assert!(names.contains(&keys.draw(place, &mut rng).as_str())));
+            (0..20).for_each(|_| assert!(names.contains(&keys.draw(0, place, &mut rng).as_str())));
         }
     }
 }

@@ -106,6 +106,7 @@ pub(super) fn run(
         archive.resume(scenario, &mut results, &seeds);
     }
     results.measure(seeds, stop, &|| bar.inc(1));
+    results.try_without_limits(stop);
     bar.finish_and_clear();
     results.whole &= !stop.load(Relaxed);
     let experiment = Experiment::new(scenario, results);

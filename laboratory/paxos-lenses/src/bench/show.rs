@@ -23,6 +23,7 @@ pub(super) fn show(experiment: &Experiment) {
     for measured in experiment.results.points.iter().filter(|measured| !measured.holds()) {
         say(format!("  {} at {}: {}", measured.cell.series, measured.cell.x, measured.why_in_short()));
     }
+    experiment.remarks().iter().for_each(|remark| say(format!("  {remark}")));
 }
 
 /// The exit code for the results. The claims in `valid` must hold, or the results do not count.

@@ -1,0 +1,69 @@
+//! The settings that have no effect on a row. `tests/fair` compares this list with runs of each protocol.
+
+use paxos_catalogue::Protocol::{Basic, Cas, Epaxos, Fast};
+
+use crate::{Cell, Costs, Reads, Setting};
+
+impl Cell {
+    /// Whether the setting with this name has no effect.
+    pub(crate) fn ignores(&self, name: &str) -> bool {
+        self.ignored().any(|(names, _)| names.contains(&name))
+    }
+
+    /// A sentence for each ignored setting that a reader would believe to count. `changed` are the keys that the user has set.
+    pub(crate) fn ignoring(&self, changed: &[&str]) -> Vec<String> {
+        let (setting, usual) = (&self.setting, Setting::default());
+        let is_expected = |name: &&str| match *name {
+            _ if changed.iter().any(|key| key == name || name.split('.').next() == Some(key)) => true,
+            // The scenario has changed it for the other protocols.
+            "batch" => setting.batch != usual.batch,
+            "pipeline" => setting.pipeline < usual.pipeline,
+            "leader" => self.series.contains("leader in"),
+            "read" => setting.workload.read != usual.workload.read && 0.0 < setting.workload.reads,
+            _ => false,
+        };
+        let sentence = |(names, why): (&[&str], &str)| {
+            let names: Vec<&str> = names.iter().copied().filter(is_expected).collect();
+            (!names.is_empty()).then(|| format!("Ignores {}, because {why}", names.join(" and ")))
+        };
+        self.ignored().filter_map(sentence).collect()
+    }
+
+    /// The names of the settings without an effect, and the reasons.
+    fn ignored(&self) -> impl Iterator<Item = (&'static [&'static str], &'static str)> {
+        const READ: &[&str] = &["read", "workload.read"];
+        const KEYS: &[&str] =
+            &["workload.conflict", "workload.keys", "workload.zipf", "workload.local", "workload.private"];
+        let (protocol, setting @ Setting { workload, costs, .. }) = (self.contender.protocol, &self.setting);
+        let (has_leader, is_log, read) = (protocol.has_leader(), !self.contender.orders_by_key(), workload.read);
+        let (has_reads, has_no_disk) = (0.0 < workload.reads, costs.sync.1 == 0);
+        let is_idle = Costs { wire: 0, sync: (0, 0), written: 0, ..*costs } == Costs::FREE;
+        let all: [(bool, &[&str], &str); _] = [
+            (protocol == Cas, &["batch", "pipeline"], "each register has its own rounds"),
+            (!has_leader, &["leader"], "there is no leader"),
+            (has_leader && !(has_reads && read == Reads::Stale), &["workload.ask"], "all clients ask the leader"),
+            (is_log, &["timing.retry"], "a log has no such timer"),
+            (protocol == Cas, &["timing.election"], "registers have no such timer"),
+            (matches!(protocol, Basic | Fast | Cas), &["timing.heartbeat"], "the nodes send no heartbeats"),
+            (is_log, KEYS, "a log orders all commands, so keys change only the size of its snapshots"),
+            (!is_log && 100.0 <= workload.conflict, &KEYS[1..], "all operations use the shared key"),
+            (!is_log && workload.keys_of_a_client() == 1, &["workload.zipf"], "a client has only one key"),
+            (!is_log && setting.clients.len() == 1, &["workload.local"], "all clients are in one region"),
+            (!is_log && workload.private, &["workload.local"], "each client has its own keys"),
+            (!(has_reads || has_leader && read == Reads::Leased), READ, "no client reads (use reads=50)"),
+            (has_reads && protocol == Cas, READ, "each read of a register asks a quorum"),
+            (
+                has_reads && protocol == Epaxos && read != Reads::Stale,
+                READ,
+                "each read that must be current is a command",
+            ),
+            (has_reads && is_log && !has_leader && read == Reads::Leased, READ, "only a leader can have a lease"),
+            (100.0 <= workload.reads, &["value", "workload.payload"], "no client writes"),
+            (setting.is_counted(), &["length"], "the run ends after the number of operations in workload.arrivals"),
+            (has_no_disk, &["slow-disk", "costs.written", "costs.flush"], "a sync takes no time (use disk=1ms)"),
+            (is_idle, &["cores"], "no step takes time (use costs.step=2us)"),
+            (is_idle && has_no_disk, &["slow-node"], "no step takes time (use costs.step=2us)"),
+        ];
+        all.into_iter().filter(|(is_so, ..)| *is_so).map(|(_, names, why)| (names, why))
+    }
+}

@@ -1,0 +1,55 @@
+//! What a reader must know to compare a row with the others: what it has ignored, what it really had, and what has decided it.
+
+use crate::{Cell, Fault, Measured, Metric, Results, change::key_of, median};
+
+/// A sentence that can concern several rows, and the numbers of one row. These can be empty.
+pub(crate) type Remark = (String, String);
+
+impl Results {
+    /// The remarks on a valid point.
+    pub(crate) fn remarks(&self, point: &Measured) -> Vec<Remark> {
+        let Cell { contender, setting, .. } = &point.cell;
+        let (workload, has_leader) = (&setting.workload, contender.protocol.has_leader());
+        let changed: Vec<&str> = self.options.split(" --set '").skip(1).map(key_of).collect();
+        let mut all: Vec<Remark> = point.cell.ignoring(&changed).into_iter().map(|it| (it, String::new())).collect();
+        let mut remark =
+            |is_so: bool, sentence: &str, numbers: String| all.extend(is_so.then(|| (sentence.into(), numbers)));
+
+        let (conflicts, wanted) = (point.number(&median(Metric::Conflicts)), workload.conflict);
+        remark(
+            contender.orders_by_key() && workload.zipf == 0.0 && !workload.private && wanted + BY_CHANCE < conflicts,
+            "More conflicts than workload.conflict says, because clients share other keys too (use workload.private=true)",
+            format!("{conflicts:.0} % instead of {wanted}"),
+        );
+        remark(
+            contender.orders_by_key() && conflicts < 0.1 * wanted - 1.0,
+            "Hardly any conflicts, because a write to the shared key seldom meets another operation",
+            format!("{conflicts:.0} % instead of {wanted}"),
+        );
+        remark(
+            !has_leader
+                && 1 < workload.clients.min(setting.nodes.len())
+                && 99.0 < point.number(&median(Metric::MostAsked)),
+            "All clients ask one node, although there is no leader",
+            String::new(),
+        );
+        remark(
+            !has_leader
+                && setting.faults.iter().any(|(_, it)| matches!(it, Fault::CrashLeader | Fault::PowerOffLeader)),
+            "There is no leader, so n1 fails instead",
+            String::new(),
+        );
+        let room = setting.pipeline.saturating_mul(setting.batch);
+        remark(
+            self.backend.is_real() && !point.cell.ignores("pipeline") && (room as f64) < point.in_progress(),
+            "A limit of ours may have decided: more operations were in progress than pipeline and batch allow",
+            format!("{:.0}, with room for {room}", point.in_progress()),
+        );
+        let gains = point.gains.as_deref().unwrap_or_default().join(", ");
+        remark(!gains.is_empty(), "A limit or a choice of ours has decided, and not the protocol", gains);
+        all
+    }
+}
+
+/// So many percent of the operations may meet on a key by chance, without a remark.
+const BY_CHANCE: f64 = 2.0;

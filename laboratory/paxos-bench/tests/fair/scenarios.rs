@@ -1,0 +1,66 @@
+//! No scenario decides the winner by accident: by the nodes that clients ask, by their keys, or by a limit.
+
+use std::sync::atomic::AtomicBool;
+
+use paxos_bench::{Cell, contenders, scenarios};
+
+use crate::{number, points, row};
+
+fn warnings(name: &str, protocol: &str, changes: &str) -> String {
+    let mut row = row(name, protocol, changes);
+    row.results.try_without_limits(&AtomicBool::new(false));
+    row.warnings().join("\n")
+}
+
+/// In `skew`, shared keys are the question. The settings of `custom` are those that `--set` begins with.
+#[test]
+fn in_each_scenario_clients_are_spread_and_have_their_own_keys() {
+    for name in scenarios().iter().map(|scenario| &*scenario.name) {
+        for protocol in contenders().iter().map(|contender| contender.name) {
+            for Cell { setting, .. } in points(name, protocol, "clients=20") {
+                assert_eq!(setting.workload.private, !["skew", "custom"].contains(&name), "{name}");
+                assert!(setting.workload.ask.is_none() || ["basic", "fast"].contains(&protocol), "{name}, {protocol}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_row_has_its_measured_conflicts_and_warns_if_its_label_has_others() {
+    for (changes, expected, warning) in [
+        ("clients=10", 0.0..=0.0, None),
+        ("clients=10 workload.conflict=100", 95.0..=100.0, None),
+        ("clients=10 workload.keys=1", 95.0..=100.0, Some("More conflicts than")),
+        ("clients=1 workload.conflict=100", 0.0..=0.0, Some("Hardly any conflicts")),
+        ("reads=100 workload.conflict=100", 0.0..=0.0, Some("Hardly any conflicts")),
+    ] {
+        let row = row("egalitarian", "epaxos", changes);
+        let table = row.table(false);
+        assert!(expected.contains(&number(&row, "conflicts")) && table.contains("conflicts, %"), "{table}");
+        assert_eq!(["More conflicts than", "Hardly any conflicts"].into_iter().find(|it| table.contains(it)), warning);
+    }
+}
+
+#[test]
+fn a_row_names_the_limit_that_has_decided_it() {
+    for (name, protocol, changes, limit) in [
+        ("rate", "multi", "rate=5000 network=10ms length=500ms", "pipeline=1024"),
+        ("rate", "raft", "rate=5000 network=10ms length=500ms", "pipeline=1024"),
+        (
+            "custom",
+            "multi",
+            "network=10ms value=200000 clients=12 costs.wire=0 workload.keys=3 length=1s",
+            "pipeline=64",
+        ),
+        ("custom", "multi", "network=10ms rate=100 clients=2", "clients=8"),
+        ("custom", "cas", "clients=6 workload.keys=10", "timing.retry=4ms..12ms"),
+        ("custom", "basic", "clients=6", "workload.ask=1"),
+        ("rate", "epaxos", "rate=120000 length=30ms warm_up=20ms workload.ask=1", "workload.ask=null"),
+    ] {
+        let warnings = warnings(name, protocol, changes);
+        assert!(warnings.contains(&format!("with {limit}")), "{protocol}, {changes}: {warnings}");
+    }
+    // Here the pipeline is full too, but the processor of the leader is the limit.
+    let warnings = warnings("custom", "multi", "costs.step=200us batch=1 pipeline=16");
+    assert!(!warnings.contains("has decided"), "{warnings}");
+}
