@@ -235,7 +235,9 @@ impl Settings {
     }
 
     fn options(&self) -> Options {
-        Options { thrifty: self.flags.thrifty, leases: self.flags.leases, ..Options::default() }
+        let mut options = Options { thrifty: self.flags.thrifty, leases: self.flags.leases, ..Options::default() };
+        options.store.pipeline = self.flags.pipeline.map_or(options.store.pipeline, usize::from);
+        options
     }
 
     /// Runs a node with `service`, the initial state of a founding member. If a peer shows that the node has lost its

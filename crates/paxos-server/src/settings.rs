@@ -62,6 +62,9 @@ pub(super) struct Flags {
     /// without it is connected, the leader asks a quorum for each read. Only with Multi-Paxos and Raft
     #[arg(long)]
     pub(super) leases: bool,
+    /// Maximum number of batches in progress. `paxos bench` sets it
+    #[arg(long, hide = true, value_parser = clap::value_parser!(u8).range(1..=64))]
+    pub(super) pipeline: Option<u8>,
     /// File with the cluster key, 64 hexadecimal digits. Nodes and clients without this key are refused
     #[arg(long, env = "PAXOS_KEY", value_name = "FILE")]
     key: Option<PathBuf>,

@@ -131,7 +131,9 @@ impl Contender {
         // All logs have the same limits for their batches.
         let Setting { pipeline, batch, .. } = *setting;
         let store = paxos_kv::Options { pipeline, batch_commands: batch, ..paxos_kv::Options::default() };
-        let options = Options { thrifty: self.is_thrifty(), leases: setting.has_leases(), store, ..Options::default() };
+        let mut options =
+            Options { thrifty: self.is_thrifty(), leases: setting.has_leases(), store, ..Options::default() };
+        options.log.window = options.log.window.max(pipeline as u64);
         match self.kind {
             Kind::Catalogued => {
                 enter(self.protocol.world(), &options, order).expect("the catalogue has a store on each protocol")
