@@ -32,6 +32,7 @@ mod counts;
 mod delay;
 mod engine;
 mod failing;
+mod frames;
 mod links;
 mod machine;
 mod network;
@@ -111,6 +112,13 @@ pub trait System {
 
     /// Whether a node handles the requests of a batch with [`Process::step_all`], so that it can join their messages.
     fn joins(&self) -> bool {
+        false
+    }
+
+    /// Whether the messages of a batch leave together and arrive together, as in the frames of a real node. A batch then has
+    /// all events that have arrived until its node gets a processor. Without this, batches are smaller, and a run has more
+    /// orders of events.
+    fn sends_together(&self) -> bool {
         false
     }
 

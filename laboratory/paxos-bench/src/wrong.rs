@@ -74,6 +74,15 @@ impl Process for Wrong {
         }
     }
 
+    /// Requests share a batch as on a correct node, so that only the mistake differs.
+    fn step_all(&mut self, events: impl IntoIterator<Item = EventOf<Self>>, out: &mut EffectsOf<Self>) {
+        let mut events = events.into_iter().peekable();
+        while events.peek().is_some() {
+            self.node.step_all(std::iter::from_fn(|| events.next_if(|event| matches!(event, Event::Request(_)))), out);
+            events.next().into_iter().for_each(|event| self.step(event, out));
+        }
+    }
+
     fn replay(&mut self, record: Self::Record) {
         if self.mistake != Mistake::Forgets {
             self.node.replay(record);

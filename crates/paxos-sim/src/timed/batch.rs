@@ -55,7 +55,24 @@ impl<S: System> Engine<'_, S> {
 
     pub(super) fn receive(&mut self, position: usize, job: Job<S::Process>) {
         self.nodes[position].inbox.push_back(job);
-        self.go(position);
+        if !self.system.sends_together() {
+            self.go(position);
+        } else if !self.nodes[position].is_busy {
+            self.wake(position);
+        }
+    }
+
+    /// Plans the next batch of a node for the moment at which a processor is free. The rest of a frame arrives before it.
+    fn wake(&mut self, position: usize) {
+        self.nodes[position].is_busy = true;
+        self.agenda.enter(self.cores.begin(self.now), Due::Wake(position, self.nodes[position].life));
+    }
+
+    /// Sends the messages and answers that have waited for the end of the batch.
+    fn release(&mut self) {
+        if std::mem::take(&mut self.new.are_held) {
+            self.send_all();
+        }
     }
 
     pub(super) fn fire(&mut self, position: usize, timer: <S::Process as Process>::Timer, set: u32) {
@@ -80,6 +97,10 @@ impl<S: System> Engine<'_, S> {
         if node.is_busy || node.inbox.is_empty() || self.now < node.paused_until {
             return;
         }
+        if self.system.sends_together() && self.now < self.cores.begin(self.now) {
+            return self.wake(position);
+        }
+        self.new.are_held = self.system.sends_together();
         let batch = self.admit(position);
         let (node, mut events, mut bytes) = (&mut self.nodes[position], 0, 0);
         for job in node.inbox.range(..batch) {
@@ -97,12 +118,13 @@ impl<S: System> Engine<'_, S> {
         self.leaves = begins + node.slowness.0 * steps;
         node.is_busy = true;
         for left in (0..batch).rev() {
-            let Some(job) = self.nodes[position].inbox.pop_front() else { return };
+            let Some(job) = self.nodes[position].inbox.pop_front() else { return self.release() };
             self.process(position, job, 0 < left);
             if self.nodes[position].life != life {
                 return; // it has crashed
             }
         }
+        self.release();
         self.finish_steps(position, begins, false);
     }
 
@@ -168,6 +190,7 @@ impl<S: System> Engine<'_, S> {
         let chance = self.conditions.boundary;
         if 0 < chance && self.mended.is_none() && self.rng.next_u32() % 100_000 < chance {
             self.counts.add(Kind::AtBoundary);
+            self.release();
             self.fail(position);
         }
     }

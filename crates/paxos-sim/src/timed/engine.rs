@@ -250,6 +250,7 @@ impl<'a, S: System> Engine<'a, S> {
         let lives = |position: usize, life| self.nodes[position].life == life;
         match due {
             Due::Processed(position, life)
+            | Due::Wake(position, life)
             | Due::Sent(position, life)
             | Due::Quiet(position, life)
             | Due::Restart(position, life)
@@ -265,7 +266,7 @@ impl<'a, S: System> Engine<'a, S> {
                 self.nodes[position].is_done = true;
             }
             Due::Processed(position, _) => self.end_batch(position),
-            Due::Sent(position, _) => self.rest(position),
+            Due::Wake(position, _) | Due::Sent(position, _) => self.rest(position),
             Due::Resume(position) => self.resume(position),
             Due::Quiet(position, _) => self.sync_if_idle(position),
             Due::Ask => self.ask(),

@@ -34,6 +34,7 @@ struct Link<M> {
     is_connected: bool,
     /// Its speed in bytes per second. `None` if it transfers every message at once.
     rate: Option<u64>,
+    loss: f64,
     /// The time at which it has transferred all messages that it has accepted.
     busy_until: Time,
     /// The last result of [`Links::next_at`].
@@ -50,6 +51,7 @@ impl<M> Links<M> {
             cut_until: 0,
             is_connected: false,
             rate: None,
+            loss: 0.0,
             busy_until: 0,
             planned: 0,
         };
@@ -90,6 +92,11 @@ impl<M> Links<M> {
         for other in 0..count {
             (self.links[node * count + other].rate, self.links[other * count + node].rate) = (rate, rate);
         }
+    }
+
+    /// The probability that a link loses a message.
+    pub(super) fn loss(&mut self, from: usize, to: usize) -> &mut f64 {
+        &mut self.link(from, to).loss
     }
 
     /// Whether the link from one node to another has an outage now.

@@ -27,6 +27,8 @@ pub(super) enum Due<P: Observed> {
     Closed(usize, usize),
     /// A timer fires, unless it was set again or cancelled since then.
     Fire(usize, P::Timer, u32),
+    /// A node begins a batch, if a processor is free.
+    Wake(usize, u32),
     /// A node has processed a batch. If votes wait for its records, these are synced.
     Processed(usize, u32),
     /// A node has sent its votes.
@@ -143,6 +145,17 @@ pub(super) enum Job<P: Observed> {
     Fire(P::Timer, u32),
 }
 
+impl<P: Observed> Job<P> {
+    /// Whether it comes from outside of its node.
+    pub(super) fn is_input(&self) -> bool {
+        match self {
+            Self::Deliver(packet, _) => packet.from != packet.to,
+            Self::Request(..) | Self::Closed(_) => true,
+            Self::Fire(..) => false,
+        }
+    }
+}
+
 /// The work of a node in a measurement.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Work {
@@ -164,6 +177,8 @@ pub(super) fn position<P: Observed>(nodes: &[Machine<P>], id: NodeId) -> usize {
 pub(super) struct NewEvents<P: Observed> {
     pub(super) sent: Vec<Packet<P::Message>>,
     pub(super) answers: Vec<(NodeId, P::Output, usize)>,
+    /// Whether they wait for the end of the batch.
+    pub(super) are_held: bool,
     /// The node that has proposed last. In a log with a leader, it probably leads.
     pub(super) proposer: Option<NodeId>,
     /// A node that has just opened a ballot.
@@ -172,7 +187,7 @@ pub(super) struct NewEvents<P: Observed> {
 
 impl<P: Observed<Record: Serialize>> NewEvents<P> {
     pub(super) const fn new() -> Self {
-        Self { sent: Vec::new(), answers: Vec::new(), proposer: None, opener: None }
+        Self { sent: Vec::new(), answers: Vec::new(), are_held: false, proposer: None, opener: None }
     }
 
     /// Observes a choice while it is made: collects what leaves the node, writes records to the stores, and counts

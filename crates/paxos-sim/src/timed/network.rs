@@ -1,8 +1,8 @@
 //! Messages between nodes: how long they take, and which of them are lost, repeated or delayed.
 
-use std::{mem::take, time::Duration};
+use std::{iter::from_fn, mem::take, time::Duration};
 
-use paxos_process::{Process, Waiting};
+use paxos_process::{NodeId, Process, Waiting};
 use rand::RngExt;
 
 use super::{
@@ -11,6 +11,7 @@ use super::{
     conditions::MILLISECOND,
     delay::{exponential, heavy_tail, per_mille},
     engine::Engine,
+    frames::frames,
     machine::{Due, Job},
 };
 use crate::{Choice, Loopback, Packet};
@@ -20,66 +21,101 @@ type PacketOf<S> = Packet<<<S as System>::Process as Process>::Message>;
 impl<S: System> Engine<'_, S> {
     /// Sends what a step has produced. The node needs time for each message and each answer.
     pub(super) fn send_all(&mut self) {
-        let mut last: Option<(PacketOf<S>, usize)> = None;
-        let mut sent = take(&mut self.new.sent);
+        if self.new.are_held {
+            return;
+        }
+        if self.system.sends_together() {
+            return self.send_frames();
+        }
+        let (mut sent, mut last) = (take(&mut self.new.sent), None);
         for packet in sent.drain(..) {
-            if packet.from != packet.to {
-                let slowness = self.nodes[self.position(packet.from)].slowness.0;
-                // A message to several nodes is encoded only once.
-                let bytes = match &last {
-                    Some((last, bytes)) if last.message == packet.message => *bytes,
-                    _ => {
-                        let bytes = self.system.size(&packet.message);
-                        self.leaves += slowness * bytes as Time * self.hardware.kilobyte / 1_000;
-                        bytes
-                    }
-                };
-                self.leaves += slowness * self.hardware.send;
-                last = Some((packet.clone(), bytes));
-                self.dispatch(packet, bytes);
-            } else {
-                self.dispatch(packet, 0);
+            let bytes = self.encode(&packet, &mut last);
+            if let Some((from, to)) = self.enqueue(packet, bytes) {
+                self.transmit(from, to);
             }
         }
         sent.append(&mut self.new.sent);
         self.new.sent = sent; // the next step reuses its memory
         for (id, output, bytes) in take(&mut self.new.answers) {
-            let position = self.position(id);
-            let steps = self.hardware.send + bytes as Time * self.hardware.kilobyte / 1_000;
-            self.leaves += self.nodes[position].slowness.0 * steps;
-            let left = self.links.leave(position, self.leaves, bytes);
+            self.encode_answer(id, bytes);
+            let left = self.links.leave(self.position(id), self.leaves, bytes);
             self.load.answered(Duration::from_nanos(left), id, output);
         }
     }
 
-    /// Sends a new message with this size, or lets it wait until its receiver is up.
-    pub(super) fn dispatch(&mut self, packet: PacketOf<S>, bytes: usize) {
+    /// Spends the processor time for a message, and returns its size. `last` is the message before it, with its size.
+    pub(super) fn encode(&mut self, packet: &PacketOf<S>, last: &mut Option<(PacketOf<S>, usize)>) -> usize {
+        if packet.from == packet.to {
+            return 0;
+        }
+        let slowness = self.nodes[self.position(packet.from)].slowness.0;
+        self.leaves += slowness * self.hardware.send;
+        match last {
+            // A message to several nodes is encoded only once.
+            Some((last, bytes)) if last.message == packet.message => *bytes,
+            _ => {
+                let bytes = self.system.size(&packet.message);
+                self.leaves += slowness * bytes as Time * self.hardware.kilobyte / 1_000;
+                *last = Some((packet.clone(), bytes));
+                bytes
+            }
+        }
+    }
+
+    /// Spends the processor time for an answer of this size.
+    pub(super) fn encode_answer(&mut self, id: NodeId, bytes: usize) {
+        let steps = self.hardware.send + bytes as Time * self.hardware.kilobyte / 1_000;
+        self.leaves += self.nodes[self.position(id)].slowness.0 * steps;
+    }
+
+    /// Lets a new message with this size wait for its link, and returns the link. A message of a node to itself needs none.
+    pub(super) fn enqueue(&mut self, packet: PacketOf<S>, bytes: usize) -> Option<(usize, usize)> {
         let (from, to) = (self.position(packet.from), self.position(packet.to));
         if from == to {
             // With `Loopback::AtOnce`, the world has already delivered it.
             if self.world.setting().loopback != Loopback::AtOnce {
-                self.nodes[to].inbox.push_back(Job::Deliver(packet, 0));
+                let inbox = &mut self.nodes[to].inbox;
+                // A real node handles its own messages before those from the network.
+                let first = self.system.sends_together().then(|| inbox.iter().position(Job::is_input)).flatten();
+                inbox.insert(first.unwrap_or(inbox.len()), Job::Deliver(packet, 0));
             }
-            return;
+            return None;
         }
         let (since, bulk) = (Duration::from_nanos(self.leaves), S::Process::bulk(&packet.message));
         let lost = self.links.push(from, to, Waiting { since, bytes, bulk, message: packet });
         self.lose_all(lost);
-        self.transmit(from, to);
+        Some((from, to))
     }
 
-    /// Plans the arrival of the messages that wait, until the link has no more room. Some of them are lost.
+    /// Plans the arrival of the messages that wait, until the link has no more room.
     pub(super) fn transmit(&mut self, from: usize, to: usize) {
-        let link = from * self.nodes.len() + to;
-        while let Some((left, bytes, packet)) = self.links.pop(from, to, self.now) {
-            self.load.sent(Duration::from_nanos(self.now), &packet, bytes);
-            let mut arrives = left + self.conditions.latency[from][to] + self.conditions.jitter.draw(&mut self.rng);
-            if self.hardware.in_order {
-                arrives = arrives.max(self.arrivals[link]);
-                self.arrivals[link] = arrives;
+        if self.system.sends_together() {
+            for (left, frame) in frames(from_fn(|| self.links.pop(from, to, self.now))) {
+                self.carry(from, to, left, frame);
             }
+        } else {
+            while let Some((left, bytes, packet)) = self.links.pop(from, to, self.now) {
+                self.carry(from, to, left, [(bytes, packet)]);
+            }
+        }
+        if let Some(at) = self.links.next_at(from, to) {
+            self.agenda.enter(at, Due::Transmit(from, to));
+        }
+    }
+
+    /// Plans the arrival of messages with their sizes, which have left together. Some of them are lost.
+    fn carry(&mut self, from: usize, to: usize, left: Time, frame: impl IntoIterator<Item = (usize, PacketOf<S>)>) {
+        let (link, loss) = (from * self.nodes.len() + to, *self.links.loss(from, to));
+        let mut arrives = left + self.conditions.latency[from][to] + self.conditions.jitter.draw(&mut self.rng);
+        if self.hardware.in_order {
+            arrives = arrives.max(self.arrivals[link]);
+            self.arrivals[link] = arrives;
+        }
+        for (bytes, packet) in frame {
+            self.load.sent(Duration::from_nanos(self.now), &packet, bytes);
+            let mut arrives = arrives;
             if self.mended.is_none() {
-                if per_mille(&mut self.rng, self.conditions.loss) {
+                if per_mille(&mut self.rng, self.conditions.loss) || 0.0 < loss && self.rng.random_bool(loss) {
                     self.lose(&packet);
                     continue;
                 }
@@ -89,9 +125,6 @@ impl<S: System> Engine<'_, S> {
                 }
             }
             self.agenda.enter(arrives, Due::Deliver(packet, bytes));
-        }
-        if let Some(at) = self.links.next_at(from, to) {
-            self.agenda.enter(at, Due::Transmit(from, to));
         }
     }
 
@@ -174,6 +207,21 @@ impl<S: System> Engine<'_, S> {
     pub fn set_rate(&mut self, node: usize, rate: Option<u64>) {
         assert!(rate != Some(0), "a link without any speed must be cut");
         self.links.set_rate(node, rate);
+    }
+
+    /// From now on, a link loses each message in one direction with this probability, besides the loss of the conditions.
+    ///
+    /// # Panics
+    ///
+    /// If the probability is not between 0 and 1.
+    pub fn set_loss(&mut self, from: usize, to: usize, probability: f64) {
+        assert!((0.0..=1.0).contains(&probability), "a probability is between 0 and 1");
+        *self.links.loss(from, to) = probability;
+    }
+
+    /// Sets the minimum delay of a link in one direction, in nanoseconds.
+    pub fn set_latency(&mut self, from: usize, to: usize, latency: Time) {
+        self.conditions.latency[from][to] = latency;
     }
 
     /// Ends all outages.

@@ -62,6 +62,14 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
         true
     }
 
+    fn joins(&self) -> bool {
+        true
+    }
+
+    fn sends_together(&self) -> bool {
+        true
+    }
+
     fn load(&self, _: u64) -> Gauges {
         Gauges::new(self.quorums, P::HAS_OWNERS, self.setting.nodes.len())
     }

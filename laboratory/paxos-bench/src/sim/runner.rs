@@ -34,8 +34,18 @@ pub(crate) fn simulate<P: StoreNode>(
     let (nodes, clients) =
         (NodeSet::first(setting.nodes.len() as u8), Clients::new(setting, contender.protocol.has_leader(), seed));
     let (agenda, changes, silent) = (Agenda::new(), VecDeque::new(), NodeSet::EMPTY);
-    let mut simulation =
-        Simulation { contender, setting, nodes, engine, clients, agenda, changes, silent, client_processor: (0, 0) };
+    let mut simulation = Simulation {
+        contender,
+        setting,
+        nodes,
+        engine,
+        clients,
+        agenda,
+        changes,
+        silent,
+        unread: Vec::new(),
+        client_processor: (0, 0),
+    };
     if let Kind::Own { .. } = contender.kind {
         simulation.crash_all(); // see `Host`
     }
@@ -49,6 +59,8 @@ enum Due {
     Ask(NodeId, u64, Ask),
     /// An answer arrives at the clients.
     Answer(NodeId, u64, Reply),
+    /// The clients begin to process the answers that have arrived.
+    Read,
     /// A client has processed an answer.
     Heard(NodeId, u64, Reply),
     /// The operator takes the next step of a change of members.
@@ -69,6 +81,8 @@ struct Simulation<'a, P: StoreNode, M: Fn(NodeId) -> P> {
     changes: VecDeque<(Option<NodeId>, Option<NodeId>)>,
     /// The nodes whose machines are off.
     silent: NodeSet,
+    /// The answers that wait for the processor of the clients.
+    unread: Vec<(NodeId, u64, Reply)>,
     /// The time at which the processor of the clients becomes free, and the time that it has worked since the
     /// measurement began.
     client_processor: (Time, Time),
@@ -97,11 +111,12 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
                 }
             }
             Due::Answer(node, token, reply) => {
-                let ready = self.now().max(self.client_processor.0);
-                let (begins, ends) = self.engine.compute(ready, self.setting.costs.client);
-                self.client_processor = (ends, self.client_processor.1 + ends - begins);
-                self.agenda.enter(ends, Due::Heard(node, token, reply));
+                if self.unread.is_empty() {
+                    self.agenda.enter(self.now().max(self.client_processor.0), Due::Read);
+                }
+                self.unread.push((node, token, reply));
             }
+            Due::Read => self.read(),
             Due::Heard(node, token, reply) => self.act(|clients| clients.hear(node, token, reply)),
             Due::Operate => self.operate(),
             Due::Planned(Planned::Wake(alarm)) => self.act(|clients| clients.wake(alarm)),
@@ -113,6 +128,15 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
             }
         }
         self.hear();
+    }
+
+    /// The clients share a thread and its connections, so they also work in batches.
+    fn read(&mut self) {
+        let (begins, ends) = self.engine.compute(self.now(), self.unread.len() as Time * self.setting.costs.client);
+        self.client_processor = (ends, self.client_processor.1 + ends - begins);
+        for (node, token, reply) in take(&mut self.unread) {
+            self.agenda.enter(ends, Due::Heard(node, token, reply));
+        }
     }
 
     fn crash(&mut self, node: NodeId) {
