@@ -6,6 +6,7 @@
 //!   never makes the log wrong.
 //! - [`Reads`] handles reads that are not in the log. A leader may answer them after a quorum has confirmed that it
 //!   still leads. With leases, one confirmation is valid for a limited time.
+//! - [`Receipts`] tell a lost message from one that still waits for a full link.
 //! - [`step_together`] finds the commands that a leader can propose with one message.
 //! - [`Options`] contains the settings of a log.
 //!
@@ -44,6 +45,7 @@ extern crate alloc;
 mod detector;
 mod lease;
 mod reads;
+mod receipts;
 mod renamed;
 mod together;
 
@@ -52,6 +54,7 @@ pub use paxos_messages as messages;
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 pub use reads::Reads;
+pub use receipts::Receipts;
 pub use together::step_together;
 
 /// The settings of a log. They may differ between the nodes of one cluster, except `window` if the members can change.

@@ -55,6 +55,12 @@ impl Reads {
         self.round
     }
 
+    /// Gives the next heartbeat a new number, so that its answers can be [`Receipts`](crate::Receipts). Reads and leases
+    /// that wait for an earlier round count these answers too.
+    pub const fn new_round(&mut self) {
+        self.round += 1;
+    }
+
     /// Whether this leader has a lease, so that it may answer reads without asking a quorum.
     #[must_use]
     pub fn has_lease(&self) -> bool {

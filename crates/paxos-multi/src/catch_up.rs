@@ -24,7 +24,9 @@ impl<V: Value> Replica<V> {
 
     /// Sends one page of the values from slot `first` on, or of a snapshot.
     pub(crate) fn on_fetch(&mut self, from: NodeId, first: Slot, partial: Option<(Slot, u64)>, out: &mut Effects<V>) {
-        self.learner.answer_fetch(from, first, partial, |upto| self.members.for_snapshot(upto), out);
+        if self.may_send_page(from, first, partial) {
+            self.learner.answer_fetch(from, first, partial, |upto| self.members.for_snapshot(upto), out);
+        }
     }
 
     /// Another node reports a chosen value, so no votes are needed.

@@ -67,11 +67,10 @@ impl<V: Value> Replica<V> {
 
     /// The leader sends a heartbeat, and repeats the proposals and requests that may have been lost.
     pub(crate) fn on_heartbeat_timeout(&mut self, out: &mut Effects<V>) {
-        let ballot = self.proposer.leads();
-        if self.abstains() && ballot.is_none() {
+        if self.abstains() && self.proposer.leads().is_none() {
             return self.keep_election_open(out);
         }
-        self.proposer.again(|slot| self.learner.voters(slot, ballot), out);
+        self.repeat_lost_proposals(out);
         self.reads.tick(out);
         self.confirm_leadership(out);
         let whom = self.whom_to_ask();
@@ -153,6 +152,7 @@ impl<V: Value> Replica<V> {
         }
         if self.proposer.leads() == Some(ballot) {
             self.detector.alive(from);
+            self.note_receipt(from, round);
             self.progress.learned(from, learned);
             // A node does not vote in slots that it has learned. So a leader that is behind must fetch these values.
             // Otherwise it would wait permanently for votes.

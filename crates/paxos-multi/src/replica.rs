@@ -4,6 +4,7 @@
 pub(crate) mod change;
 pub(crate) mod leases;
 pub(crate) mod recovery;
+pub(crate) mod repeats;
 pub(crate) mod thrifty;
 
 use alloc::vec::Vec;
@@ -50,6 +51,8 @@ pub struct Replica<V> {
     /// Whether this node leads and has reported this to its application.
     pub(crate) serves: bool,
     pub(crate) unanswered: leases::Unanswered,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) in_flight: repeats::InFlight,
 }
 
 impl<V: Value> Replica<V> {
@@ -74,6 +77,7 @@ impl<V: Value> Replica<V> {
             recall: recovery::Status::NORMAL,
             serves: false,
             unanswered: leases::Unanswered::NONE,
+            in_flight: repeats::InFlight::NONE,
         }
     }
 

@@ -2,13 +2,14 @@
 //!
 //! The other files test single parts (`tests/parts.rs`), crashes (`tests/restarts.rs`), leaders that ask only as many
 //! acceptors as they need (`tests/thrifty.rs`), messages for several slots (`tests/joined.rs`), and changes of members
-//! (`tests/change.rs`). The scripts in the
+//! (`tests/change.rs`). `tests/repeats.rs` has messages that are lost or only late. The scripts in the
 //! folder `tests/rare` are runs that random searches do not find. The tests of `paxos-models` measure the cost of a
 //! command.
 
 mod change;
 mod joined;
 mod parts;
+mod repeats;
 mod restarts;
 mod thrifty;
 

@@ -36,6 +36,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn notify_answer(&mut self, from: NodeId, round: u64, out: &mut Effects<V>) {
         if self.leads().is_some() && from != self.id {
             self.detector.alive(from);
+            self.receipts.answer(from, round);
             self.confirm_reads(from, round, out);
         }
     }

@@ -2,6 +2,7 @@
 
 use alloc::collections::BTreeMap;
 
+use paxos_leader::Receipts;
 use paxos_messages::{
     Slot,
     multi::{Output, Timer},
@@ -67,8 +68,7 @@ impl<V: Value> Replica<V> {
     // ANCHOR: tick
     /// The leader sends a heartbeat, and repeats the messages that may have been lost.
     pub(crate) fn on_heartbeat_timeout(&mut self, out: &mut Effects<V>) {
-        let Some(leading) = self.leading() else { return };
-        let overdue = leading.rewind_overdue();
+        let Some(overdue) = self.find_lost_messages() else { return };
         self.reads.tick(out);
         self.confirm_leadership(out);
         overdue.iter().for_each(|node| self.supply(node, out));
@@ -90,6 +90,22 @@ impl<V: Value> Replica<V> {
         }
     }
     // ANCHOR_END: tick
+
+    /// If this node leads, returns the followers that need their messages again. On a full link, messages may still wait
+    /// in a queue. So an interval ends for a follower only with its [receipt](Receipts).
+    fn find_lost_messages(&mut self) -> Option<NodeSet> {
+        let is_busy = Receipts::FEW < self.log.end().0.saturating_sub(self.chosen.0);
+        let (is_numbered, missing) = (self.receipts.are_on() || is_busy, self.receipts.missing());
+        let leading = self.leading()?;
+        let (awaited, overdue) = (leading.awaited(), leading.rewind_overdue(missing));
+        if is_numbered || !overdue.is_empty() {
+            self.receipts.ask(awaited.difference(missing), self.reads.round());
+        }
+        if is_numbered && !awaited.is_empty() {
+            self.reads.new_round();
+        }
+        Some(overdue)
+    }
 }
 
 /// Stepping down.

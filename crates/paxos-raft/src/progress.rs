@@ -157,15 +157,20 @@ impl Leading {
         }
     }
 
+    /// The followers that have not confirmed everything that they were sent.
+    pub(crate) fn awaited(&self) -> NodeSet {
+        let waits = |it: &Follower| it.state != ProgressState::Replicate || it.matched < it.next;
+        self.followers.iter().filter(|(_, it)| waits(it)).map(|(node, _)| *node).collect()
+    }
+
     /// Call this at each heartbeat. Returns the followers that have made no progress for too long (see [`Patience`]), and
-    /// treats their messages as lost.
-    pub(crate) fn rewind_overdue(&mut self) -> NodeSet {
-        let mut overdue = NodeSet::EMPTY;
+    /// treats their messages as lost. No time passes for the followers in `queued`.
+    pub(crate) fn rewind_overdue(&mut self, queued: NodeSet) -> NodeSet {
+        let (awaited, mut overdue) = (self.awaited(), NodeSet::EMPTY);
         for (node, it) in &mut self.followers {
-            let waits = it.state != ProgressState::Replicate || it.matched < it.next;
-            if !waits {
+            if !awaited.contains(*node) {
                 it.patience = Patience::default();
-            } else if it.patience.is_over(core::mem::take(&mut it.progressed)) {
+            } else if !queued.contains(*node) && it.patience.is_over(core::mem::take(&mut it.progressed)) {
                 match &mut it.state {
                     ProgressState::Replicate => (it.state, it.next) = (ProgressState::Probe, it.matched),
                     ProgressState::Snapshot { bytes, sent, .. } => *sent = *bytes,

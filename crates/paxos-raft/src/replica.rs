@@ -6,7 +6,7 @@ pub(crate) mod leases;
 
 use alloc::vec::Vec;
 
-use paxos_leader::{Detector, Reads, step_together};
+use paxos_leader::{Detector, Reads, Receipts, step_together};
 use paxos_messages::{
     Ballot, Slot,
     multi::{Output, Request, Timer},
@@ -41,6 +41,8 @@ pub struct Replica<V> {
     pub(crate) detector: Detector,
     pub(crate) reads: Reads,
     pub(crate) unanswered: leases::Unanswered,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) receipts: Receipts,
 }
 
 /// The role of a node in its term (Figure 4).
@@ -75,6 +77,7 @@ impl<V: Value> Replica<V> {
             detector: Detector::new(id, quorums),
             reads: Reads::new(),
             unanswered: leases::Unanswered::NONE,
+            receipts: Receipts::OFF,
         }
     }
 

@@ -58,6 +58,12 @@ impl<V: Value> Learner<V> {
         out.send(whom, Message::Fetch { from, partial: held.to_field() });
     }
 
+    /// The slot after the values with which this node would answer a `Fetch` with these fields.
+    #[must_use]
+    pub fn page_end(&self, from: Slot, partial: Option<(Slot, u64)>) -> Slot {
+        self.log.page_end(from, partial)
+    }
+
     /// Whether an answer to [`fetch`](Self::fetch) is still incomplete.
     #[must_use]
     pub const fn is_fetching(&self) -> bool {

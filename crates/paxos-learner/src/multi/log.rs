@@ -144,18 +144,22 @@ impl<V: Value> Log<V> {
             return self.snapshots.read(upto);
         }
         self.snapshots.read_log(from);
-        let end = match Held::from_field(partial) {
-            Held::Value(slot) => slot,
-            Held::Nothing | Held::Snapshot { .. } => Slot::END,
-        };
-        let until = self.end.min(end).0.min(from.0.saturating_add(PAGE));
-        for slot in (from.0..until).map(Slot) {
+        for slot in (from.0..self.page_end(from, partial).0).map(Slot) {
             if let Some(value) = self.value(slot) {
                 out.send(to, Message::Learn { slot, value: value.clone() });
             }
         }
     }
     // ANCHOR_END: page
+
+    /// The slot after the page of values that begins at `from`.
+    pub(super) fn page_end(&self, from: Slot, partial: Option<(Slot, u64)>) -> Slot {
+        let end = match Held::from_field(partial) {
+            Held::Value(slot) => slot,
+            Held::Nothing | Held::Snapshot { .. } => Slot::END,
+        };
+        self.end.min(end).min(Slot(from.0.saturating_add(PAGE)))
+    }
 
     /// The slot of the snapshot that is being received, and the number of bytes that have arrived.
     pub(super) fn partial(&self) -> Option<(Slot, u64)> {

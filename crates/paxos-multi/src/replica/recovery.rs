@@ -167,7 +167,8 @@ impl<V: Value> Replica<V> {
     }
 
     /// Step 2, on another node.
-    pub(crate) fn on_recall(&self, from: NodeId, life: u64, out: &mut Effects<V>) {
+    pub(crate) fn on_recall(&mut self, from: NodeId, life: u64, out: &mut Effects<V>) {
+        self.expect_no_receipt(from);
         if self.abstains() {
             return;
         }

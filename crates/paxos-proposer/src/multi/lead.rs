@@ -269,6 +269,13 @@ impl<V: Value> Proposer<V> {
         }
     }
 
+    /// The nodes that still get the proposals, if this leader [spares](Self::spare) the others.
+    #[must_use]
+    pub fn selected(&self) -> Option<NodeSet> {
+        let Stage::Leading(lead) = &self.stage else { return None };
+        (!lead.spared.is_empty()).then(|| self.nodes().difference(lead.spared))
+    }
+
     /// Sends no more proposals to `nodes`. The other acceptors must be a quorum. If one of them does not vote for
     /// longer than a heartbeat interval, the leader sends its proposals to all acceptors again. Until then, further
     /// calls have no effect.
