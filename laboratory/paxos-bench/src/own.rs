@@ -199,6 +199,10 @@ impl Process for Host {
         }
     }
 
+    fn step_all(&mut self, events: impl IntoIterator<Item = EventOf<Self>>, out: &mut EffectsOf<Self>) {
+        self.store.step_all(events, out);
+    }
+
     fn replay(&mut self, record: Encoded) {
         self.store.replay(record);
     }

@@ -110,12 +110,16 @@ fn mean_of_regions(runs: &[&Run], times: fn(&Run) -> &[Times]) -> f64 {
 ///
 /// - a metric such as `answered`: its median over the runs,
 /// - a metric with a percentile, such as `gap-p99`: this percentile over the runs,
+/// - a metric with `-mean`, such as `gap-mean`: its mean over the runs,
 /// - a percentile of the latency such as `p99`,
 /// - `committed`: the mean time of the regions until a command is chosen,
 /// - or `mean`: the mean latency of the regions.
 pub fn statistic(name: &str) -> Number {
     let metric = |name: &str| Metric::ALL.into_iter().find(|metric| metric.name() == name);
     let percent = |name: &str| name.strip_prefix('p')?.parse().ok();
+    if let Some(metric) = name.strip_suffix("-mean").and_then(metric) {
+        return Box::new(move |runs| runs.iter().map(|run| run.number(metric)).sum::<f64>() / runs.len() as f64);
+    }
     let both = name.rsplit_once('-').and_then(|(first, last)| metric(first).zip(percent(last)));
     match (metric(name), both, percent(name)) {
         (Some(metric), ..) => Box::new(median(metric)),

@@ -1,6 +1,6 @@
 //! The forms of the figures.
 
-use paxos_plot::{Axis, Bars, Chart, Curve, Curves, Figure, Line, Mark, Point, Series};
+use paxos_plot::{Axis, Bar, Bars, Chart, Curve, Curves, Figure, Line, Mark, Point, Series};
 use serde::Deserialize;
 
 use super::{Drawing, machine, regions};
@@ -22,7 +22,7 @@ pub(super) enum Form {
     Limited,
     /// The same, with the time until Egalitarian Paxos commits, and the theory of its fast path.
     Paths,
-    /// A bar for each point, with the prediction of the simulator if there is one.
+    /// A bar for each point, with the prediction of the simulator or the number of the paper if there is one.
     Bars,
     /// The predictions, divided by the measured values.
     Ratios,
@@ -47,10 +47,6 @@ pub(super) fn draw(
     let (x, y) = (drawing.x.clone(), drawing.y.clone());
     let of: Statistic<'_> = &*statistic(&drawing.of);
     let paper = if results.changed().is_empty() { &drawing.paper[..] } else { &[] };
-    let in_paper = |cell: &Cell| {
-        let (_, values) = paper.iter().find(|(series, _)| *series == cell.series)?;
-        values.get(cell.x as usize).copied().filter(|value| value.is_finite())
-    };
     let marks = paper.iter().flat_map(|(text, values)| values.iter().map(|x| Mark { x: *x, text: text.clone() }));
     let curves = |curves, marks| Chart::Curves(Curves { x, y: y.clone(), curves, marks });
     let chart = match drawing.chart {
@@ -66,7 +62,7 @@ pub(super) fn draw(
         }
         Form::Timeline => curves(steps(results, |runs| timeline(&runs[0])), faults(results)),
         Form::Bars => {
-            bars(results, y, of, &|cell| in_paper(cell).or_else(|| machine::predicted(predictions, cell, of)))
+            Chart::Bars(beside_paper(bars(results, y, of, &|cell| machine::predicted(predictions, cell, of)), paper))
         }
         Form::Ratios => Chart::Bars(machine::ratios(y, predictions)),
         Form::Regions => Chart::Bars(regions::bars(y, results)),
@@ -120,7 +116,7 @@ fn timeline(run: &Run) -> Vec<Point> {
 
 /// A chart with a group of bars for each `x` value of the cells, and a colour for each series. `theory` returns the
 /// expected value of a bar.
-fn bars(results: &Results, y: Axis, of: Statistic<'_>, theory: &dyn Fn(&Cell) -> Option<f64>) -> Chart {
+fn bars(results: &Results, y: Axis, of: Statistic<'_>, theory: &dyn Fn(&Cell) -> Option<f64>) -> Bars {
     let places = results.places();
     let series = |(name, hue): (String, u8)| {
         let at = |(x, _): &(f64, String)| {
@@ -130,7 +126,17 @@ fn bars(results: &Results, y: Axis, of: Statistic<'_>, theory: &dyn Fn(&Cell) ->
         Series { bars: places.iter().map(at).collect(), name, hue }
     };
     let series = results.series().into_iter().map(series).collect();
-    Chart::Bars(Bars { y, groups: places.iter().map(|(_, label)| label.clone()).collect(), series })
+    Bars { y, groups: places.iter().map(|(_, label)| label.clone()).collect(), series }
+}
+
+/// Adds the numbers of a paper, each as a bar below ours. Its name shows its origin, also in a figure without notes.
+fn beside_paper(mut bars: Bars, paper: &[(String, Vec<f64>)]) -> Bars {
+    for (name, values) in paper {
+        let Some(ours) = bars.series.iter().position(|series| series.name == *name) else { continue };
+        let theirs = values.iter().map(|&value| Some(Bar { value, low: value, high: value, theory: None })).collect();
+        bars.series.insert(ours + 1, Series { name: format!("paper: {name}"), hue: 9, bars: theirs });
+    }
+    bars
 }
 
 /// The most values that the leader can send per second, for large values. A copy leaves it for every other node.
@@ -191,7 +197,7 @@ pub(crate) fn own(name: &str, results: &Results) -> Figure {
         let x = Axis::new(key, numbers[0].1, is_wide);
         Chart::Curves(Curves { x, y, curves: results.curves(of), marks: Vec::new() })
     } else {
-        bars(results, y, of, &|_| None)
+        Chart::Bars(bars(results, y, of, &|_| None))
     };
     Figure::new(name, title, "The points are named by their settings.", chart)
 }
