@@ -97,7 +97,7 @@ pub use paxos_kv as kv;
 pub use paxos_messages as messages;
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;
-pub use place::{Placement, placement_figure, placements};
+pub use place::{Placement, RoundTrips, Selection, placement_figure, placements};
 pub use program::compare_with;
 pub use question::Question;
 pub use real::Processes;

@@ -1,11 +1,18 @@
 //! Where to put the leader: the latency of the clients in each place, for each place of the leader.
 
+mod fields;
 mod read;
+mod select;
+#[cfg(test)]
+mod tests;
 
 use paxos_plot::{Axis, Bar, Bars, Chart, Figure, Series};
 use serde::Serialize;
 
 use crate::{Arrivals, Backend, Cell, Contender, MILLISECOND, Network, Region, SECOND, Setting, Time, Workload};
+
+pub use read::RoundTrips;
+pub use select::Selection;
 
 /// The latencies with the leader in one place, in milliseconds.
 #[derive(Clone, Debug, PartialEq, Serialize)]

@@ -166,7 +166,8 @@ pub struct Place {
     /// Places with a node, separated by commas. Name a place twice for two nodes [default: all]
     #[arg(long, value_delimiter = ',', value_name = "NAMES")]
     pub nodes: Vec<String>,
-    /// Places with clients, separated by commas. Name a place twice to give it twice the weight [default: all]
+    /// Places with clients, separated by commas. Name a place twice to give it twice the weight [default: all that
+    /// have a round trip to each node]
     #[arg(long, value_delimiter = ',', value_name = "NAMES")]
     pub clients: Vec<String>,
     /// Protocol with a leader

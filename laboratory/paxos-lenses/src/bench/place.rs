@@ -3,10 +3,10 @@
 use std::{fs, process::ExitCode};
 
 use anyhow::Context as _;
-use paxos_bench::{Network, Placement, Region, placement_figure, placements};
+use paxos_bench::{Placement, Region, RoundTrips, Selection, placement_figure, placements};
 use paxos_quick::{
     flags::bench::Place,
-    output::{invalid, say},
+    output::{invalid, on_stderr, say},
 };
 use paxos_text::{MAX_TEXT, read_file};
 use serde_json::json;
@@ -16,14 +16,18 @@ use super::KNOWN;
 pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
     let (file, contender) = (flags.file.display(), paxos_bench::contender(&flags.protocol).expect(KNOWN));
     let text = read_file(&flags.file, MAX_TEXT).map_err(|error| invalid(format!("cannot read {file}: {error}")))?;
-    let network = Network::from_round_trips(&text).map_err(|why| invalid(format!("{file}: {why}")))?;
-    let (nodes, clients) =
-        (regions(&network, "--nodes", &flags.nodes)?, regions(&network, "--clients", &flags.clients)?);
+    let trips = RoundTrips::read(&text).map_err(|why| invalid(format!("{file}: {why}")))?;
+    let advice = if flags.nodes.is_empty() { ". Correct the file, or select places with --nodes" } else { "" };
+    let Selection { network, nodes, clients, warnings, .. } =
+        trips.select(&flags.nodes, &flags.clients).map_err(|why| invalid(format!("{file}: {why}{advice}")))?;
     if MOST_NODES < nodes.len() {
         return Err(invalid(format!("a cluster has at most {MOST_NODES} nodes: name their places with --nodes")).into());
     }
     if flags.figure.canonicalize().is_ok_and(|figure| flags.file.canonicalize().is_ok_and(|file| file == figure)) {
         return Err(invalid(format!("the figure would replace {file}: use another --figure")).into());
+    }
+    for warning in &warnings {
+        on_stderr(format_args!("warning: {file}: {warning}"));
     }
     let all = placements(contender, &network, &nodes, &clients).map_err(invalid)?;
     let names = |regions: &[Region]| regions.iter().map(|region| &*network.regions[*region]).collect::<Vec<_>>();
@@ -37,9 +41,8 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
     fs::write(&flags.figure, svg).with_context(|| format!("cannot write {}", flags.figure.display()))?;
     if flags.json {
         let (figure, nodes, clients) = (flags.figure.display().to_string(), names(&nodes), names(&clients));
-        say(
-            json!({ "protocol": contender.name, "nodes": nodes, "clients": clients, "ranking": all, "figure": figure }),
-        );
+        say(json!({ "protocol": contender.name, "nodes": nodes, "clients": clients, "ranking": all, "figure": figure,
+                "warnings": warnings }));
     } else {
         say(format!(
             "The latency of a write in ms, with {} on {} nodes. Only the network takes time.\n",
@@ -54,16 +57,6 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
         ));
     }
     Ok(ExitCode::SUCCESS)
-}
-
-/// The regions with these names, or all regions if there are no names.
-fn regions(network: &Network, flag: &str, names: &[String]) -> anyhow::Result<Vec<Region>> {
-    if names.is_empty() {
-        return Ok((0..network.regions.len()).collect());
-    }
-    let unknown =
-        |name| invalid(format!("{flag}: there is no place {name:?}: expected one of {}", network.regions.join(", ")));
-    names.iter().map(|name| Ok(network.region(name).ok_or_else(|| unknown(name))?)).collect()
 }
 
 fn table(all: &[Placement], clients: &[&str]) {

@@ -1,0 +1,110 @@
+//! Splits a text into rows of fields, as a person, a spreadsheet or a web page has written them.
+
+/// The number of a line, and its fields.
+pub(super) type Row = (usize, Vec<String>);
+
+/// The lines with fields, without titles and empty columns.
+pub(super) fn rows(text: &str) -> Result<Vec<Row>, String> {
+    let lines = lines(text);
+    let separates = |mark: &u8| lines.len() <= 2 * lines.iter().filter(|(_, line)| has(line, (*mark).into())).count();
+    let separator = [b';', b'|', b'\t', b','].into_iter().find(separates).unwrap_or(b' ');
+    let row = |(number, line): &(usize, String)| {
+        Ok((*number, split(line, separator).map_err(|error| format!("line {number}: {error}"))?))
+    };
+    let mut rows = lines.iter().map(row).collect::<Result<Vec<Row>, String>>()?;
+    rows.retain(|(_, fields)| !fields.is_empty());
+    let filled = |(_, fields): &Row| fields.iter().filter(|field| !field.is_empty()).count();
+    let mut titles = rows.iter().take_while(|row| filled(row) < 2).count();
+    // A row above the names can group them, for example by continent.
+    if let [above, names, ..] = &rows[titles..] {
+        titles += usize::from(is_header(&above.1) && is_header(&names.1) && filled(above) + 1 < names.1.len());
+    }
+    let has_header = rows.get(titles).is_some_and(|(_, fields)| is_header(fields));
+    rows.drain(..if has_header { titles } else { 0 });
+    let empty = rows.iter().map(|(_, fields)| fields.iter().take_while(|field| field.is_empty()).count()).min();
+    rows.iter_mut().for_each(|(_, fields)| _ = fields.drain(..empty.unwrap_or(0)));
+    Ok(rows)
+}
+
+pub(super) fn is_header(fields: &[String]) -> bool {
+    let rest = || fields.iter().skip(1);
+    rest().all(|field| can_be_name(field) || field.is_empty()) && rest().any(|field| is_name(field))
+}
+
+/// Whether a field means "no time" if it stands where a time belongs.
+pub(super) fn is_blank(field: &str) -> bool {
+    DASHES.contains(&field) || ["x", "n/a", "#n/a", "na", "nan", "null"].iter().any(|it| it.eq_ignore_ascii_case(field))
+}
+
+/// Whether a field is a name if it stands where a name belongs. There, `NA` can be North America.
+pub(super) fn can_be_name(field: &str) -> bool {
+    !DASHES.contains(&field) && number(field).is_none()
+}
+
+/// Whether a field can only be a name.
+pub(super) fn is_name(field: &str) -> bool {
+    can_be_name(field) && !is_blank(field)
+}
+
+/// A number of milliseconds, also with a decimal comma or with its unit.
+pub(super) fn number(field: &str) -> Option<f64> {
+    let digits = field.trim_end_matches("ms").trim_end().replace(',', ".");
+    digits.parse().ok().filter(|number: &f64| number.is_finite())
+}
+
+/// The lines with their numbers, without comments, rules, and the text around the tables of a Markdown page.
+fn lines(text: &str) -> Vec<(usize, String)> {
+    let text = text.trim_start_matches('\u{feff}').replace("\r\r\n", "\n").replace("\r\n", "\n");
+    let all = || text.split(['\n', '\r']);
+    let is_rule = |line: &str| line.chars().all(|letter| "-+|:=,;\" \t".contains(letter));
+    let is_markdown = all().any(|line| is_rule(line) && line.contains('|') && line.contains('-'));
+    let is_comment = |line: &str| ["#", "sep=", "```"].iter().any(|mark| line.trim_start().starts_with(mark));
+    let has_data = |line: &str| !is_rule(line) && !is_comment(line) && (!is_markdown || line.contains('|'));
+    let mut lines: Vec<(usize, String)> = Vec::new();
+    for (nth, line) in (1..).zip(all()).filter(|(_, line)| has_data(line)) {
+        match lines.last_mut() {
+            // A browser copies a row of cloudping as its name and a tab, and then a line for each time.
+            Some((_, row)) if row.ends_with('\t') && line.ends_with("ms") && number(line).is_some() => {
+                row.extend([line, "\t"]);
+            }
+            // Tabs at the beginning of a line are empty fields, so the lines are not trimmed.
+            _ => lines.push((nth, line.to_owned())),
+        }
+    }
+    lines
+}
+
+/// Whether `mark` separates fields in this line. Within quotes or as a decimal comma, it does not.
+fn has(line: &str, mark: char) -> bool {
+    let mut words = line.split('"').step_by(2).flat_map(|unquoted| unquoted.split(' '));
+    let is_decimal = |word: &str| mark == ',' && word != line.trim() && word.split(',').all(|it| number(it).is_some());
+    words.any(|word| word.contains(mark) && !(is_decimal(word) && number(word).is_some()))
+}
+
+fn split(line: &str, separator: u8) -> csv::Result<Vec<String>> {
+    let mark = char::from(separator);
+    // Building a reader takes much longer than splitting a line, and a list of pairs has many lines.
+    let mut fields: Vec<String> = if line.contains('"') {
+        // A quote counts only at the beginning of a field.
+        let line = line.replace(&format!("{mark} \""), &format!("{mark}\""));
+        let mut reader = csv::ReaderBuilder::new().has_headers(false).delimiter(separator).from_reader(line.as_bytes());
+        reader.records().next().transpose()?.iter().flatten().map(without_markup).collect()
+    } else {
+        line.split(mark).map(without_markup).collect()
+    };
+    fields.retain(|field| mark != ' ' || !field.is_empty() && field != "ms");
+    fields.truncate(fields.iter().rposition(|field| !field.is_empty()).map_or(0, |last| last + 1));
+    Ok(fields)
+}
+
+/// The text of a field that is bold, in italics, code or a link.
+fn without_markup(field: &str) -> String {
+    let field = field.replace("**", "").replace("<br>", " ").replace(char::is_control, " ");
+    let marks = [("<b>", "</b>"), ("__", "__"), ("_", "_"), ("*", "*"), ("`", "`")];
+    let text = marks.iter().fold(field.trim(), |text, (open, close)| {
+        text.strip_prefix(open).and_then(|rest| rest.strip_suffix(close)).unwrap_or(text)
+    });
+    text.strip_prefix('[').and_then(|link| link.split_once("](")).map_or(text, |(text, _)| text).trim().to_owned()
+}
+
+const DASHES: [&str; 5] = ["", "-", "--", "–", "—"];

@@ -1,0 +1,104 @@
+//! The forms of files with round trips, and their mistakes.
+
+use crate::{MILLISECOND, Network, RoundTrips, Selection};
+
+#[test]
+fn all_forms_give_the_same_network() {
+    let expected =
+        Network::from_round_trips(",Oslo,New York,Rome\nOslo,0,90.5,42\nNew York,90.5,0,110\nRome,42,110,0\n");
+    assert_eq!(expected.as_ref().map(|network| network.way(1, 0)), Ok(45_250_000));
+    for form in [
+        "\u{feff}sep=;\r\nfrom;Oslo;New York;Rome;;\r\nOslo;0;90,5;42;;\r\nNew York;90,5;0;110;;\r\nRome;42;110;0;;\r\n;;;\r\n",
+        "\tOslo\tNew York\tRome\rOslo\t\t90.5\t42\rNew York\t\t\t110\rRome",
+        "Round trips, in ms\n\n;;Oslo;New York;Rome\n;rome;42;110;-\n;OSLO;-;90,5;42\n;new york;90,5;-;110",
+        "Oslo,New York,Rome\n0,\"90,5\",42\n\"90,5\",0,110\n42,110,0",
+        "Oslo\nNew York, 90.5\nRome, 42, 110",
+        "# measured with ping\n      Oslo  \"New York\"  Rome\nOslo  0\n\"New York\"  90.5 ms  0\nRome  42ms  110  0\n",
+        "| | Oslo | New York | Rome |\n|---|--:|--:|--:|\n| Oslo | – | 90.5 ms | 42 |\n| New York | | – | 110 |\n| Rome | | | – |",
+        "from,to,ms\nOslo, \"New York\", 90.5\nOslo,Rome,42\nRome,New York,110\nRome,Oslo,42",
+        "Oslo \"New York\" 90,5\nOslo Rome 42,0\nRome \"New York\" 110",
+        "Oslo;New York;90,5\nOslo;Rome;42\nRome;New York;110",
+        ",North,,South\n,Oslo,New York,Rome,Notes\nOslo,0,90.5,42,new\nNew York,90.5,0,110\nRome,42,110,0",
+        ",Oslo,New York,Rome\nOslo,,90.5,42\nNew York,,,110",
+        ",Oslo,New York,Rome\nÓslo,NA,90.5,42\nnew-york,90.5,NA,110\nRo\u{302}me,42,110,NA\nMeasured in May",
+        ",Oslo,New York,Rome,Mean\nOslo,0,90.5,42,44\nNew York,,0,110,67\nRome,,,0,51\nGrand Total,0,90.5,152,162",
+        "from,to,ms\nOslo,New York,90.5\nOslo,Rome,42\nRome,Oslo,\nRome,New York,110\nTotal,,242.5",
+        "Text, and more.\n\n| From | **Oslo** | `New York` |\n|-|-|-|\n| **Oslo** | | **90.5** |\n| [Rome](r) | 42 | 110 |\n\n\
+         More text.\n\n| From | Rome |\n|-|-|\n| __New York__ | 110 |\n{: caption}",
+        "To \\ From\tOslo\tNew York\tRome\nOslo\t\n0ms\n90.5ms\n42ms\nNew York\t\n90.5ms\n0ms\n110ms\nRome\t\n42ms\n110ms\n0ms",
+    ] {
+        assert_eq!(Network::from_round_trips(form), expected, "{form:?}");
+    }
+}
+
+#[test]
+fn mistakes_are_named() {
+    for (text, why) in [
+        ("# nothing\n", "it has no round trips"),
+        ("0,1\n1,0", "the places have no names"),
+        ("a,b,1\na,c,2", "the round trip from b to c is missing"),
+        ("a,b,1\na,b,2", "line 2: the round trip from a to b takes 2 ms, but 1 ms in line 1"),
+        (",a,b\na,0,-4\nb,4,0", "line 2: invalid time \"-4\""),
+        (",a,b,c\na,0,4,soon", "line 2: invalid time \"soon\""),
+        (",a,b\na,0,4,5", "line 2: 3 times, but there are only 2 columns"),
+        (",a,A\na,0,4", "two places have the name \"A\""),
+        ("a b c\na 0 40 50\nb 0 60\nc 0", "line 3: 60 ms within b is too long"),
+        ("a,b,4\nb,a,40", "line 1: the round trip from a to b takes 4 ms, but the opposite one 40 ms"),
+        ("  a b c\na  42 30\nb 42  35\nc 30 35", "line 2: 42 ms within a is too long"),
+        ("a,b,42\na,c,\"1,205\"\nb,c,900", "line 2: 1,205 can mean two numbers: write 1205 or 1.205"),
+        (",a,b\na,0,40\nb,40,0\nSumme,40,40", "\"Summe\" has a row, but no column"),
+        (",a,b,Rome\na,0,9,8\nb,9,0,7\nRoma,8,7,0", "\"Rome\" has a column, but no row"),
+        (",a,b,c\na,,40,0\nb,40,,0", "\"c\" has a column, but no row"),
+        ("a,b,40\na,c,0\nb,c,0", "line 2: the round trip from a to c is missing: 0 ms"),
+        ("a,a,0", "expected at least two places"),
+    ] {
+        let found = Network::from_round_trips(text).expect_err(text);
+        assert!(found.starts_with(why), "{text:?}: {found}");
+    }
+}
+
+#[test]
+fn unusual_names_are_names() {
+    for names in [["EU", "NA", "x"], ["San José", "San Jose", "Max"], ["Hall 1", "Hall 2", "Hall 3"]] {
+        let [a, b, c] = names;
+        for text in
+            [format!(",{a},{b},{c}\n{a},0,8,6\n{b},8,NA,4\n{c},6,4,0"), format!("{a},{b},8\n{a},{c},6\n{b},{c},4")]
+        {
+            let network = Network::from_round_trips(&text).expect(&text);
+            assert_eq!((network.way(1, 2), network.regions), (2 * MILLISECOND, names.map(String::from).into()));
+        }
+    }
+}
+
+#[test]
+fn a_selection_needs_only_its_own_times() {
+    let text = ";Bern, CH;Rome (eu-south-9);Lima;Gap;Bad;Zero\n\
+                Bern, CH;;20;200;;?;0\nRome (eu-south-9);20;;210;30;9;0\nLima;200;210;;;;0\nGap;;30\nBad;?;9";
+    let Selection { network, nodes, clients, warnings } = select(text, "eu-south-9,Bern, CH,bern ch", "").unwrap();
+    assert_eq!((nodes, clients, network.way(2, 1)), (vec![0, 1, 1], vec![1, 0, 2], 100 * MILLISECOND));
+    let left_out: Vec<_> = warnings.iter().filter_map(|warning| warning.split('"').nth(1)).collect();
+    assert_eq!(left_out, ["Gap", "Bad", "Zero"]);
+    for (client, why) in [("Gap", "is missing"), ("Bad", "invalid time"), ("Zero", "0 ms"), ("Rome", "no place")] {
+        assert!(select(text, "Bern, CH", client).unwrap_err().contains(why), "{client}");
+    }
+}
+
+#[test]
+fn two_places_can_be_in_one_building() {
+    assert_eq!(select("a,b,0\na,c,40\nb,c,41", "", "").unwrap().warnings, ["the round trip from a to b takes 0 ms"]);
+}
+
+#[test]
+fn a_setting_selects_places_of_a_large_file() {
+    let pairs: Vec<_> = (1..150).map(|place| format!("p{place},p0,{place}")).collect();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, pairs.join("\n")).unwrap();
+    let set = |places: &str| Network::from_file(&format!("{}{places}", file.path().display())).unwrap();
+    assert_eq!(set(":p140+p0").unwrap().one_way, [[0, 70 * MILLISECOND], [70 * MILLISECOND, 0]]);
+    assert!(set("").unwrap_err().ends_with(":A+B+C selects places"));
+}
+
+fn select(text: &str, nodes: &str, clients: &str) -> Result<Selection, String> {
+    let [nodes, clients] = [nodes, clients].map(|all| all.split_terminator(',').map(String::from).collect::<Vec<_>>());
+    RoundTrips::read(text)?.select(&nodes, &clients)
+}
