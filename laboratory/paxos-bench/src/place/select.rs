@@ -72,12 +72,13 @@ impl RoundTrips {
             checked.map_err(|why| warnings.push(format!("{name:?} is left out: {why}"))).is_ok()
         };
         if nodes.is_empty() {
-            nodes = all.filter(|place| is_kept(*place, self.check_place(*place))).collect();
+            nodes = all.filter(|place| is_kept(*place, self.check_place(*place, is_whole))).collect();
             // One node more or less changes the quorums, so a warning would not be enough.
             nodes.iter().try_for_each(|node| check_sides(*node))?;
             clients = if clients.is_empty() { nodes.clone() } else { clients };
         } else if clients.is_empty() {
-            let check = |place| self.check_place(place).and(check_sides(place)).and(self.check_times(place, &nodes));
+            let check =
+                |place| self.check_place(place, is_whole).and(check_sides(place)).and(self.check_times(place, &nodes));
             clients = all.filter(|place| nodes.contains(place) || is_kept(*place, check(*place))).collect();
         }
         let mut seen = BTreeSet::new();
@@ -120,11 +121,11 @@ impl RoundTrips {
     }
 
     /// Refuses the row or the column of a sum, and notes below or beside a table.
-    fn check_place(&self, place: usize) -> Result<(), String> {
+    fn check_place(&self, place: usize, is_whole: bool) -> Result<(), String> {
         let Place { name, has_row, has_column, .. } = &self.places[place];
         let pairs = (0..self.places.len()).flat_map(|other| [(place, other), (other, place)]);
         let mut fields = pairs.filter_map(|pair| self.times.get(&pair)).peekable();
-        let can_be_note = has_row != has_column && (*has_row || fields.peek().is_some());
+        let can_be_note = has_row != has_column && if fields.peek().is_some() { is_whole } else { *has_row };
         if (*has_row || *has_column) && is_summary(name) && self.time(place, place).is_none_or(|time| NEAR < time) {
             Err("it summarises other places".into())
         } else if can_be_note && fields.all(Result::is_err) {
