@@ -6,19 +6,22 @@ use paxos::{
 };
 use paxos_run::Header;
 
-use crate::{Entry, Options, Protocol, Purpose, entry};
+use crate::{Entry, Options, Protocol, entry};
 
 impl Options {
-    /// The options that `header` sets. The others have the same values as in `paxos node`.
+    /// The options that `header` sets. The others have the same values as in `paxos node`, except that the store on
+    /// Egalitarian Paxos has a [pipeline](Self::store) only if the header names one.
     ///
     /// # Errors
     ///
     /// If the protocol does not have one of these options.
     pub fn of<I>(header: &Header<I>) -> Result<Self, String> {
+        let is_egalitarian = header.protocol == Protocol::Epaxos.world();
         let known = match find(&header.protocol) {
+            Some((entry, _)) if is_egalitarian => [entry.options, &["pipeline", "batch_commands"]].concat(),
             Some((entry, true)) if entry.is_log() => [LOG, STORE, entry.options].concat(),
             Some((entry, false)) if entry.has_limits() => [LOG, entry.options].concat(),
-            Some((entry, is_store)) if !is_store || entry.purpose == Purpose::Graph => entry.options.to_vec(),
+            Some((entry, false)) => entry.options.to_vec(),
             _ => Vec::new(),
         };
         if let Some(name) = header.options.keys().find(|name| !known.contains(&name.as_str())) {
@@ -30,6 +33,10 @@ impl Options {
         if option("window", 1) == 0 {
             return Err("invalid option window 0: expected at least 1".to_owned());
         }
+        let has_batch = header.options.contains_key("batch_commands");
+        if is_egalitarian && has_batch && option("pipeline", 0).min(option("batch_commands", 0)) == 0 {
+            return Err("invalid option batch_commands: expected at least 1, and also the option pipeline".to_owned());
+        }
         Ok(Self {
             log: paxos::multi::Options {
                 window: option("window", default.log.window),
@@ -38,7 +45,7 @@ impl Options {
             thrifty: option("thrifty", 0) != 0,
             leases: option("leases", 0) != 0,
             store: paxos_kv::Options {
-                pipeline: size("pipeline", default.store.pipeline),
+                pipeline: size("pipeline", if is_egalitarian { 0 } else { default.store.pipeline }),
                 batch_bytes: size("batch_bytes", default.store.batch_bytes),
                 batch_commands: size("batch_commands", default.store.batch_commands),
                 queue_bytes: size("queue_bytes", default.store.queue_bytes),

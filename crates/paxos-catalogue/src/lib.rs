@@ -272,7 +272,8 @@ pub struct Options {
     pub thrifty: bool,
     /// Whether leaders have leases.
     pub leases: bool,
-    /// The options of a store on a log.
+    /// The options of a store on a log. The store on Egalitarian Paxos has `pipeline` and `batch_commands`. With a `pipeline`
+    /// of 0, it is the plain [`Egalitarian::new`], as in the scripts and recorded runs that name no pipeline.
     pub store: paxos_kv::Options,
     /// The number of answers to clients that each register of a store keeps. `None` for the default number.
     pub answers: Option<usize>,
@@ -282,7 +283,7 @@ pub struct Options {
 /// [`world`](Protocol::world) of a store. The protocols decide about values of type `V`; registers and stores have
 /// their own values. Returns `None` if there is no such protocol.
 pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) -> Option<W::Output> {
-    let Options { log, thrifty, leases, answers, .. } = *options;
+    let Options { log, thrifty, leases, store: limits, answers } = *options;
     Some(match name {
         "basic" => visitor.decision(basic::Replica::<V>::new),
         "fast" => visitor.decision(fast::Replica::<V>::new),
@@ -300,7 +301,10 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
             Some(answers) => Registers::new(id, quorums).remembering(answers),
         }),
         "kv-epaxos" => visitor.store(move |id, quorums| {
-            let store = Egalitarian::new(id, quorums).retaining(log.retain);
+            let mut store = Egalitarian::new(id, quorums).retaining(log.retain);
+            if 0 < limits.pipeline {
+                store = store.pipelining(limits.pipeline, limits.batch_commands).sending_once(Egalitarian::LONG);
+            }
             if let Some(answers) = answers { store.remembering(answers) } else { store }
         }),
         _ => return enter_with::<Store, V, W>(name, options, visitor),

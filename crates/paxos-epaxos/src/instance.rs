@@ -41,6 +41,11 @@ impl<C: Command> Instance<C> {
     }
 }
 
+/// The ballot of the slow path. Only the owner uses round 0, and `Ballot::FAST` has node 0.
+pub(crate) fn slow_ballot(owner: NodeId) -> Ballot {
+    Ballot { round: 0, node: owner.max(NodeId(1)) }
+}
+
 /// All commands that this node has heard of.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Instances<C: Command> {
@@ -88,9 +93,9 @@ impl<C: Command> Instances<C> {
         self.accesses.insert(id, access);
     }
 
-    /// Whether `owner` has an open command with this key.
-    pub(crate) fn is_busy(&self, key: &Option<C::Key>, owner: NodeId) -> bool {
-        self.by_key.get(key).is_some_and(|ids| ids.range(CommandId::upto(owner, u64::MAX)).next().is_some())
+    /// The number of open commands of `owner` with this key.
+    pub(crate) fn count_open(&self, key: &Option<C::Key>, owner: NodeId) -> usize {
+        self.by_key.get(key).map_or(0, |ids| ids.range(CommandId::upto(owner, u64::MAX)).count())
     }
 
     /// The open commands in `among` that conflict with the command `id`.

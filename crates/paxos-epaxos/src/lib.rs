@@ -33,6 +33,7 @@
 //!   - `execution.rs` finds the order.
 //!   - `recovery.rs` finishes the command of a node that has stopped, and `suspicion.rs` decides when.
 //!   - `catch_up.rs` and `snapshot.rs` help a node that has missed commands.
+//!   - `short.rs` sends a long command only once.
 //!   - `past.rs` stops a node that was started with an old copy of its data.
 //! - `observed.rs` defines what checkers can see.
 //!
@@ -80,7 +81,8 @@
 //! - **Requests are repeated** until they have an answer. A node that knows the result answers every request with it.
 //! - **A late report ends a validation at once**, if it has a vote or comes from the owner. The paper first waits.
 //! - **A no-op conflicts with nothing.** Instead, a node never forgets that it has seen a command on a key.
-//! - **An owner has one open command on each key.** Without this rule, a command can wait for ever: see `execution.rs`.
+//! - **An owner has one open command on each key**, or [a few](Replica::pipelining). Without a limit, a command can wait
+//!   for ever: see `execution.rs`.
 //! - **A snapshot is merged** with the state of its receiver, because neither needs to contain the other.
 //!
 //! # What it does not do

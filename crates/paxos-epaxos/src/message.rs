@@ -15,6 +15,9 @@ pub type Event<C> = paxos_process::Event<Message<C>, Timer, Request<C>>;
 pub type Effects<C> = paxos_process::Effects<Message<C>, Record<C>, Timer, Output<C>>;
 
 /// A message between nodes. In each, `id` is the command that it is about.
+///
+/// With [`sending_once`](crate::Replica::sending_once), an owner also sends `Waiting`, `PreAcceptOk` and `AcceptOk`, as
+/// short forms of `PreAccept`, `Accept` and `Commit`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(
@@ -194,8 +197,8 @@ impl Timed for Timer {
 /// A request of the application.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Request<C> {
-    /// Execute this command on all nodes. It waits until the earlier commands of this node on its key are executed here.
-    /// The replica does not limit the waiting commands.
+    /// Execute this command on all nodes. It waits until the earlier commands of this node on its key are executed here,
+    /// unless the replica has a [pipeline](crate::Replica::pipelining). The replica does not limit the waiting commands.
     Propose(C),
     /// Recover this command now, and not only after a timeout. It is ignored if the node does not know of the command
     /// before it, because all skipped numbers would need a recovery too.

@@ -18,6 +18,7 @@ impl<C: Command> Replica<C> {
         let promised = || Fact::Promised { ballot, from: slot, votes: Vec::new() };
         let proposed = |content| Fact::Proposed { slot, ballot, value: value(content), quorum: NodeSet::EMPTY };
         match message {
+            _ if self.is_short(message) => None,
             Message::PreAccept { command, deps, .. } => {
                 Some(Fact::All(vec![promised(), proposed(Content::Command(command.clone(), deps.clone()))]))
             }

@@ -6,6 +6,7 @@ mod execution;
 mod past;
 mod proposer;
 mod recovery;
+mod short;
 mod snapshot;
 mod suspicion;
 
@@ -19,6 +20,7 @@ use self::{
     catch_up::{Fetching, Kept},
     execution::Blocked,
     proposer::{Attempt, Own},
+    short::Short,
     snapshot::Transfers,
     suspicion::Suspicion,
 };
@@ -42,6 +44,7 @@ pub struct Replica<C: Command> {
     pub(crate) suspicion: Suspicion,
     pub(crate) fetching: Fetching,
     pub(crate) transfers: Transfers<C>,
+    pub(crate) short: Short,
     /// A command of this node that it has not recorded. The node then does nothing more.
     missing: Option<MissingPast>,
 }
@@ -64,6 +67,7 @@ impl<C: Command> Replica<C> {
             suspicion: Suspicion::new(quorums.members()),
             fetching: Fetching::default(),
             transfers: Transfers::new(),
+            short: Short::default(),
             missing: None,
         }
     }
@@ -73,6 +77,19 @@ impl<C: Command> Replica<C> {
     #[must_use]
     pub const fn retaining(mut self, commands: u64) -> Self {
         self.kept.most = commands;
+        self
+    }
+
+    /// Sets how many commands of this node can be open on one key. The default is 1. With more, a command need not wait for
+    /// the last one, but it can be executed before it.
+    ///
+    /// # Panics
+    ///
+    /// If `commands` is 0.
+    #[must_use]
+    pub const fn pipelining(mut self, commands: usize) -> Self {
+        assert!(0 < commands, "the pipeline needs room for at least one command");
+        self.own.pipeline = commands;
         self
     }
 
@@ -225,7 +242,10 @@ impl<C: Command> Process for Replica<C> {
                 own.into_iter().for_each(|id| self.recover(id, out));
             }
             Event::Receive { from, message } => {
-                if self.quorums.members().contains(from) && message.id().is_none_or(|id| self.is_valid(id)) {
+                if self.quorums.members().contains(from)
+                    && message.id().is_none_or(|id| self.is_valid(id))
+                    && let Some(message) = self.restore(from, message, out)
+                {
                     self.missing = self.missing_in(&message);
                     if self.missing.is_some() {
                         return;

@@ -1,5 +1,7 @@
 //! Tests with a network that the test controls. `paxos-models` searches and simulates the replica with all kinds of faults.
 
+mod options;
+
 use alloc::{collections::VecDeque, format, string::String, vec::Vec};
 
 use paxos_process::{NodeId, NodeSet, Process};

@@ -148,7 +148,12 @@ fn of_store(entry: &Entry, replica: &str, options: &Options) -> Kind {
     let changeable = if replica.contains(".changeable(") { ".changeable()" } else { "" };
     let kind = match entry.purpose {
         Purpose::Graph => {
-            Kind::new(vec!["paxos_registers::Egalitarian"], "Egalitarian", replica.replace("Replica", "Egalitarian"))
+            let limits = match (options.store.pipeline, options.store.batch_commands) {
+                (0, _) => String::new(),
+                (pipeline, batch) => format!(".pipelining({pipeline}, {batch}).sending_once(Egalitarian::LONG)"),
+            };
+            let store = replica.replace("Replica", "Egalitarian") + &limits;
+            Kind::new(vec!["paxos_registers::Egalitarian"], "Egalitarian", store)
         }
         _ => Kind::new(
             uses,

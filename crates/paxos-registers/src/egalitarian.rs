@@ -1,5 +1,7 @@
 //! The store on Egalitarian Paxos. Each key has the same state as a register, and a command is a group of operations on it.
 
+mod pipeline;
+
 use alloc::vec::Vec;
 use core::{fmt, ops::Bound};
 
@@ -12,6 +14,7 @@ use paxos_messages::{Fact, Memory, Observed, Phase, Slot, multi::Entry};
 use paxos_process::{BulkId, EffectsOf, Event, EventOf, MissingPast, NodeId, Past, Process};
 use paxos_quorums::Quorums;
 
+use self::pipeline::Pipeline;
 use crate::{
     Key, State, Wish,
     once::ROOM,
@@ -23,6 +26,7 @@ use crate::{
 pub struct Egalitarian {
     replica: Replica<Operations>,
     waiting: Waiting,
+    pipeline: Pipeline<Operations>,
     room: u32,
 }
 
@@ -89,10 +93,34 @@ fn find(keys: &Keys<Operations>, query: &Query<&[u8]>) -> Found {
 }
 
 impl Egalitarian {
+    /// The size in bytes from which `paxos node` sends a command only once. A second copy of a shorter command costs little,
+    /// and saves a round trip for a node that has missed the first one.
+    pub const LONG: usize = 256;
+
     /// Creates node `id` of a cluster, without data. After a restart, replay its records before you use it.
     #[must_use]
     pub fn new(id: NodeId, quorums: Quorums) -> Self {
-        Self { replica: Replica::new(id, quorums), waiting: Waiting::new(), room: ROOM as u32 }
+        let pipeline = Pipeline::new(1, usize::MAX);
+        Self { replica: Replica::new(id, quorums), waiting: Waiting::new(), pipeline, room: ROOM as u32 }
+    }
+
+    /// Gives the node the limits of a leader: a command has at most `batch` operations, a key has at most `pipeline` open
+    /// commands, and all keys together have at most `pipeline * batch` open operations. By default, a key has one open
+    /// command, so an operation can wait for two. Call this before the first request.
+    ///
+    /// # Panics
+    ///
+    /// If a limit is 0.
+    #[must_use]
+    pub fn pipelining(self, pipeline: usize, batch: usize) -> Self {
+        assert!(0 < batch, "a command needs room for at least one operation");
+        Self { replica: self.replica.pipelining(pipeline), pipeline: Pipeline::new(pipeline, batch), ..self }
+    }
+
+    /// See [`Replica::sending_once`]. A good size is [`LONG`](Self::LONG).
+    #[must_use]
+    pub fn sending_once(self, bytes: usize) -> Self {
+        Self { replica: self.replica.sending_once(bytes), ..self }
     }
 
     /// Limits the answers that a key stores to `room`, for the commands of this node.
@@ -128,50 +156,72 @@ impl Egalitarian {
             _ => fold.word(state.opened),
         };
         let digest = if self.replica.is_at_rest() { states().fold(Fold::new(), add).finish() } else { 0 };
-        Status { chosen: applied, applied, digest, ..self.waiting.status(states()) }
+        let under_way = self.pipeline.len() as u64;
+        Status { chosen: applied, applied, digest, under_way, ..self.waiting.status(states()) }
     }
 
     /// Handles a client request. Returns the answer if there is one at once.
-    fn ask(&mut self, token: u64, ask: Ask, out: &mut EffectsOf<Self>) -> Result<(), Option<Reply>> {
+    fn ask(&mut self, token: u64, ask: Ask) -> Result<(), Option<Reply>> {
         let stale = if let Ask::ReadStale(query) = &ask { Some(query.clone()) } else { None };
         let (key, wish) = wish(ask, || self.status())?;
         if let Some(query) = stale {
             return Err(Some(Reply::Found(find(self.replica.keys(), &query.borrowed()))));
         }
         self.waiting.add(key.clone(), token, wish)?;
-        self.propose(key, out);
+        self.pipeline.line_up(key);
         Ok(())
     }
 
-    /// Proposes the operations that wait for this key as one command, unless the last one is not executed yet.
-    fn propose(&mut self, key: Option<Key>, out: &mut EffectsOf<Self>) {
+    /// Proposes waiting operations as long as the pipeline has room.
+    fn propose(&mut self, out: &mut EffectsOf<Self>) {
+        while let Some((key, place, most)) = self.pipeline.next_turn() {
+            // Commands can end in any order, and only their content shows whose clients get the results. So a command waits
+            // for an equal one: the result of an earlier read could be too old.
+            if let Some((command, count)) = self.next_command(&key, place, most)
+                && self.pipeline.place(&key, &command).is_none()
+            {
+                self.pipeline.begin(key.clone(), place, command.clone(), self.waiting.take(&key, count));
+                self.line_up(key);
+                self.drive(Event::Request(epaxos::Request::Propose(command)), out);
+            }
+        }
+    }
+
+    fn line_up(&mut self, key: Option<Key>) {
+        if self.waiting.queued(&key).next().is_some() {
+            self.pipeline.line_up(key);
+        }
+    }
+
+    /// A command with at most `most` of the operations that wait for this key, and their number.
+    fn next_command(&self, key: &Option<Key>, place: u64, most: usize) -> Option<(Operations, usize)> {
         // A range has up to two keys, and its answer can be long.
         let (each, mut bytes) = (key.as_ref().map_or(BATCH / 16, |key| 64 + length(key)), 0);
-        let has_room = |wish: &Wish| {
+        let has_room = |wish: &&Wish| {
+            let is_first = bytes == 0;
             bytes += each + wish.bytes();
-            bytes <= BATCH
+            is_first || bytes <= BATCH
         };
-        let Some(wishes) = self.waiting.begin(&key, has_room) else { return };
         let read = |query| Command::Do {
             session: SessionId::NONE,
-            sequence: 0,
+            sequence: place, // so that two reads are not equal
             acknowledged: 0,
             operation: Operation::Read(query),
         };
-        let command = |wish| match (wish, &key) {
+        let command = |wish| match (wish, key) {
             (Wish::Execute(command), _) => command,
             (Wish::Range(query), _) => read(query),
             (Wish::Read, Some(Key::Of(key))) => read(Query::Get { key: key.clone() }),
             (Wish::Read, _) => unreachable!("a read has a key"),
         };
-        let commands: Vec<_> = wishes.into_iter().map(command).collect();
+        let commands: Vec<_> = self.waiting.queued(key).take(most).take_while(has_room).cloned().map(command).collect();
         let reads = commands.iter().all(|command| matches!(command, Command::Do { operation: Operation::Read(_), .. }));
-        let access = key.map_or(Access::ReadsAll, if reads { Access::Reads } else { Access::Writes });
+        let access = key.clone().map_or(Access::ReadsAll, if reads { Access::Reads } else { Access::Writes });
         let operations = Operations { access, batch: Batch::of(&commands), room: self.room };
-        self.drive(Event::Request(epaxos::Request::Propose(operations)), out);
+        (!commands.is_empty()).then_some((operations, commands.len()))
     }
 
-    /// Passes an event to the replica, answers the clients of executed commands, and proposes the next ones.
+    /// Passes an event to the replica, and answers the clients of executed commands.
     fn drive(&mut self, event: EventOf<Replica<Operations>>, out: &mut EffectsOf<Self>) {
         for output in out.inside(|out| self.replica.step(event, out)) {
             let (command, mut outcomes) = match output {
@@ -185,14 +235,16 @@ impl Egalitarian {
                 epaxos::Output::Executed { .. } | epaxos::Output::Committed(..) => continue,
             };
             let key = command.access.key().cloned();
-            for (token, wish) in self.waiting.end(&key) {
+            let clients = self.pipeline.end(&key, &command).unwrap_or_default();
+            self.waiting.release(&clients);
+            for (token, wish) in clients {
                 let reply = match (wish, outcomes.next()) {
                     (Wish::Read | Wish::Range(_), Some(Outcome::Found(found))) => Reply::Found(found),
                     (_, outcome) => outcome.map_or(Reply::Unknown, Reply::Done),
                 };
                 out.emit(Output::Answer { token, reply });
             }
-            self.propose(key, out);
+            self.line_up(key);
         }
     }
 }
@@ -207,7 +259,7 @@ impl Process for Egalitarian {
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
         match event {
             Event::Request(Request::Client { token, ask }) => {
-                let reply = self.ask(token, ask, out).err().flatten();
+                let reply = self.ask(token, ask).err().flatten();
                 out.outputs.extend(reply.map(|reply| Output::Answer { token, reply }));
             }
             // There is no leader, and a checkpoint is always a snapshot.
@@ -216,6 +268,7 @@ impl Process for Egalitarian {
             Event::Receive { from, message } => self.drive(Event::Receive { from, message }, out),
             Event::Timeout(timer) => self.drive(Event::Timeout(timer), out),
         }
+        self.propose(out);
     }
 
     fn replay(&mut self, record: Self::Record) {

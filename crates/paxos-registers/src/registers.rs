@@ -80,7 +80,7 @@ impl Registers {
 
     /// Starts one change with all operations that wait for this register, if there are any.
     fn change(&mut self, key: Key, out: &mut EffectsOf<Self>) {
-        if let Some(wishes) = self.waiting.begin(&Some(key.clone()), |_| true) {
+        if let Some(wishes) = self.waiting.begin(&Some(key.clone())) {
             self.drive(Event::Request(cas::Request::Change(key, Wishes { wishes, room: self.room })), out);
         }
     }

@@ -1,7 +1,10 @@
-//! The clients that wait at a node. Each key has at most one group of operations in progress. All operations that arrive
+//! The clients that wait at a node. A register has at most one group of operations in progress. All operations that arrive
 //! meanwhile form the next group. As with a batch in a log, the cost of a group hardly depends on its size.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, VecDeque},
+    vec::Vec,
+};
 use core::mem;
 
 use paxos_kv::{Ask, Command, Failure, MAX_COMMAND, Operation, Query, Reply, Status, members::Objection};
@@ -23,7 +26,7 @@ pub(crate) struct Waiting {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Queue {
     under_way: Vec<(u64, Wish)>,
-    next: Vec<(u64, Wish)>,
+    next: VecDeque<(u64, Wish)>,
 }
 
 impl Waiting {
@@ -37,16 +40,14 @@ impl Waiting {
             return Err(Reply::Busy);
         }
         (self.clients, self.bytes) = (self.clients + 1, self.bytes + wish.bytes());
-        self.keys.entry(key).or_default().next.push((token, wish));
+        self.keys.entry(key).or_default().next.push_back((token, wish));
         Ok(())
     }
 
-    /// Begins the next group of this key, unless one is in progress. It has the first operation, and the following ones as
-    /// long as `has_room` returns true for all of them.
-    pub(crate) fn begin(&mut self, key: &Option<Key>, mut has_room: impl FnMut(&Wish) -> bool) -> Option<Vec<Wish>> {
+    /// Begins the next group of this key, unless one is in progress.
+    pub(crate) fn begin(&mut self, key: &Option<Key>) -> Option<Vec<Wish>> {
         let queue = self.keys.get_mut(key).filter(|queue| queue.under_way.is_empty())?;
-        let count = queue.next.iter().take_while(|(_, wish)| has_room(wish)).count();
-        queue.under_way.extend(queue.next.drain(..count.max(1)));
+        queue.under_way.extend(queue.next.drain(..));
         Some(queue.under_way.iter().map(|(_, wish)| wish.clone()).collect())
     }
 
@@ -57,9 +58,30 @@ impl Waiting {
         if queue.next.is_empty() {
             self.keys.remove(key);
         }
-        self.clients -= ended.len();
-        self.bytes -= ended.iter().map(|(_, wish)| wish.bytes()).sum::<usize>();
+        self.release(&ended);
         ended
+    }
+
+    /// The operations on this key that are in no group yet.
+    pub(crate) fn queued(&self, key: &Option<Key>) -> impl Iterator<Item = &Wish> {
+        self.keys.get(key).into_iter().flat_map(|queue| &queue.next).map(|(_, wish)| wish)
+    }
+
+    /// Removes the first `count` of them, for a caller that keeps its groups itself. They count as waiting until their
+    /// [`release`](Self::release).
+    pub(crate) fn take(&mut self, key: &Option<Key>, count: usize) -> Vec<(u64, Wish)> {
+        let Some(queue) = self.keys.get_mut(key) else { return Vec::new() };
+        let taken = queue.next.drain(..count).collect();
+        if queue.next.is_empty() {
+            self.keys.remove(key);
+        }
+        taken
+    }
+
+    /// The clients of this group no longer wait.
+    pub(crate) fn release(&mut self, group: &[(u64, Wish)]) {
+        self.clients -= group.len();
+        self.bytes -= group.iter().map(|(_, wish)| wish.bytes()).sum::<usize>();
     }
 
     /// The status of a node with these states. There is no leader and no log, so the fields for them are empty.

@@ -309,6 +309,10 @@ impl Settings {
             Some(file) => {
                 let options = [("thrifty", self.flags.thrifty), ("leases", self.flags.leases)];
                 let options = options.into_iter().filter(|(_, set)| *set).map(|(name, _)| (name.to_owned(), 1));
+                let pipeline = ("pipeline".to_owned(), self.options().store.pipeline as u64);
+                let is_named =
+                    self.protocol == Protocol::Epaxos || self.protocol.has_log() && self.flags.pipeline.is_some();
+                let options = options.chain(is_named.then_some(pipeline));
                 let header = (self.protocol.world(), self.quorums, options.collect());
                 Recording::to(file, header, self.id, records.len(), event_log)?
             }

@@ -128,7 +128,7 @@ impl Contender {
         }
         let (setting, timing) = (&setting, setting.timing);
         let order = Order { contender: self, setting, quorums, seed, is_real };
-        // All logs have the same limits for their batches.
+        // All logs and Egalitarian Paxos have the same limits for their batches.
         let Setting { pipeline, batch, .. } = *setting;
         let store = paxos_kv::Options { pipeline, batch_commands: batch, ..paxos_kv::Options::default() };
         let mut options =

@@ -115,7 +115,9 @@ impl Combination {
             ];
             all.extend(rare.into_iter().filter_map(|(name, value, is_set)| is_set.then_some((name, value))));
         }
-        if is_store && entry.is_log() {
+        if name == "kv-epaxos" {
+            all.extend([("pipeline", store.pipeline as u64), ("batch_commands", store.batch_commands as u64)]);
+        } else if is_store && entry.is_log() {
             let sizes = [
                 ("pipeline", store.pipeline),
                 ("batch_bytes", store.batch_bytes),

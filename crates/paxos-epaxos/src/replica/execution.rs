@@ -11,6 +11,9 @@
 //! pause, each could depend on a newer one, and the first would wait for ever. So an owner begins its next command on a key
 //! only when it has executed the last one. Then the graph from the last one is complete, and does not contain the next
 //! one. So no path leads from a command to a later one of the same owner and key, and every path ends.
+//!
+//! With a pipeline, an owner has a few open commands on a key. Those that reach a waiting command wait too, and keep their
+//! places. So the pipelines fill, no new command extends the paths, and they end as well.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},

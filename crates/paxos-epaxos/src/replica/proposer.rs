@@ -8,7 +8,7 @@ use alloc::{
 use paxos_messages::{Ballot, CommandId, multi::Patience, single};
 use paxos_process::{NodeId, NodeSet};
 
-use crate::{Command, Content, Deps, Effects, Message, Record, Replica, Report};
+use crate::{Command, Content, Deps, Effects, Message, Record, Replica, Report, instance::slow_ballot};
 
 /// The work of this node to commit a command, in one ballot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -19,6 +19,8 @@ pub(crate) struct Attempt<C> {
     pub(crate) answered: NodeSet,
     /// When to repeat this request. `None` until the timer has fired once.
     patience: Option<Patience>,
+    /// How often it was repeated in a short form.
+    pub(crate) short_repeats: u8,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -52,11 +54,13 @@ pub(crate) struct Own<C: Command> {
     /// The keys whose next command may begin now.
     free: Vec<Option<C::Key>>,
     pub(crate) asked: BTreeMap<CommandId, C>,
+    /// The maximum number of those with an ID on one key.
+    pub(crate) pipeline: usize,
 }
 
 impl<C: Command> Own<C> {
     pub(crate) const fn new() -> Self {
-        Self { queues: BTreeMap::new(), free: Vec::new(), asked: BTreeMap::new() }
+        Self { queues: BTreeMap::new(), free: Vec::new(), asked: BTreeMap::new(), pipeline: 1 }
     }
 
     pub(crate) fn add(&mut self, command: C) {
@@ -81,10 +85,10 @@ impl<C: Command> Own<C> {
 }
 
 impl<C: Command> Replica<C> {
-    /// Begins the next command on each key on which this node has no open command.
+    /// Begins the next command on each key on which this node has room for another open one.
     pub(crate) fn propose(&mut self, out: &mut Effects<C>) {
         for key in core::mem::take(&mut self.own.free) {
-            if !self.instances.is_busy(&key, self.id)
+            if self.instances.count_open(&key, self.id) < self.own.pipeline
                 && let Some(mut queue) = self.own.queues.remove(&key)
                 && let Some(command) = queue.pop_front()
             {
@@ -125,7 +129,7 @@ impl<C: Command> Replica<C> {
         let ballot = if union == first && self.quorums.is_fast(*answered) {
             Ballot::FAST
         } else if !may_be_fast && self.quorums.is_majority(*answered) {
-            Ballot { round: 0, node: self.id.max(NodeId(1)) } // only the owner uses round 0, and `FAST` has node 0
+            slow_ballot(self.id)
         } else {
             return;
         };
@@ -136,7 +140,7 @@ impl<C: Command> Replica<C> {
     /// Votes for `content`, and asks the other nodes for their votes. The fast ballot needs no other vote.
     pub(crate) fn accept(&mut self, id: CommandId, ballot: Ballot, content: Content<C>, out: &mut Effects<C>) {
         if ballot != Ballot::FAST {
-            out.send(self.others(), Message::Accept { id, ballot, content: content.clone() });
+            self.broadcast(ballot, Message::Accept { id, ballot, content: content.clone() }, out);
         }
         self.enter(id, ballot, Stage::Accepting);
         self.vote(self.id, id, ballot, content, out);
@@ -154,14 +158,14 @@ impl<C: Command> Replica<C> {
             if ballot == Ballot::FAST { from == self.id } else { self.quorums.is_majority(attempt.answered) };
         if let Some(vote) = self.instances.open[&id].acceptor.accepted().filter(|_| is_chosen) {
             let content = vote.value.clone();
-            out.send(self.others(), Message::Commit { id, content: content.clone() });
+            self.broadcast(ballot, Message::Commit { id, content: content.clone() }, out);
             self.commit(id, content, out);
         }
     }
     // ANCHOR_END: paths
 
     pub(crate) fn enter(&mut self, id: CommandId, ballot: Ballot, stage: Stage<C>) {
-        self.attempts.insert(id, Attempt { ballot, stage, answered: NodeSet::EMPTY, patience: None });
+        self.attempts.insert(id, Attempt { ballot, stage, answered: NodeSet::EMPTY, patience: None, short_repeats: 0 });
     }
 
     /// Ends the attempt of this node if its ballot is below `promised`.
@@ -191,12 +195,16 @@ impl<C: Command> Replica<C> {
             let (ballot, silent) = (*ballot, self.quorums.members().difference(*answered));
             match (stage, instance.first.clone(), instance.acceptor.accepted()) {
                 (Stage::PreAccepting(_), Some((command, deps)), _) => {
-                    out.send_after_sync(silent, Message::PreAccept { id, command, deps: deps.clone() });
+                    let request = Message::PreAccept { id, command, deps: deps.clone() };
+                    let to = self.repeat_short(silent, &request, out);
+                    out.send_after_sync(to, request);
                     self.pre_accepted(self.id, id, &deps, out);
                 }
                 (Stage::Accepting, _, Some(vote)) => {
                     let to = if ballot == Ballot::FAST { NodeSet::only(self.id) } else { silent };
-                    out.send(to, Message::Accept { id, ballot, content: vote.value.clone() });
+                    let request = Message::Accept { id, ballot, content: vote.value.clone() };
+                    let to = self.repeat_short(to, &request, out);
+                    out.send(to, request);
                 }
                 (Stage::Recovering(_), ..) => out.send_after_sync(silent, Message::Recover { id, ballot }),
                 (Stage::Validating(validation), Some(first), _) => self.repeat_validation(id, validation, first, out),

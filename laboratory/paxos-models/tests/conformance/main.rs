@@ -62,6 +62,14 @@ conformance!(raft, simulated::multi(3, paxos_raft::Replica::<String>::new), 0..f
 conformance!(cas, simulated::cas(3, Registers::new), 0..few());
 conformance!(epaxos, simulated::graph(3, Epaxos::new), 0..few());
 conformance!(kv_on_epaxos, store_on_epaxos(3), 0..few());
+conformance!(short_epaxos, simulated::graph(5, |id, quorums| Epaxos::new(id, quorums).sending_once(0)), 0..few());
+conformance!(
+    pipelined_kv_on_epaxos,
+    simulated::kv(3, simulated::STORE, |id, quorums, _| {
+        paxos_registers::Egalitarian::new(id, quorums).retaining(8).pipelining(3, 1).sending_once(0)
+    }),
+    0..few()
+);
 conformance!(log_of_basic, simulated::multi(3, paxos_instances::OfBasic::<String>::new).without_leader(), 0..few());
 conformance!(
     log_of_fast,
