@@ -32,18 +32,7 @@ impl Machine {
     ///
     /// When no run has a single client, or when the system does not report processor times.
     pub fn of_runs(contender: &Contender, runs: &[(&Setting, &Run)]) -> Self {
-        let sum = |run: &Run, of: fn(&Traffic) -> u64| run.did.traffic.iter().map(of).sum::<u64>() as f64;
-        let [message, kilobyte, flush] = fit(runs, |setting, run| {
-            let (answers, others) = (sum(run, |node| node.answers), setting.nodes.len() as f64 - 1.0);
-            // Each message between nodes is counted by its sender and by its receiver. The requests and answers of
-            // clients count too.
-            let messages = 2.0 * sum(run, Traffic::messages) + 2.0 * answers;
-            // A message to all other nodes is encoded once, and decoded by each of them.
-            let bytes = sum(run, Traffic::bytes) * (1.0 + 1.0 / others)
-                + answers * (setting.workload.payload as f64 + QUESTION);
-            let busy = sum(run, |node| node.busy.expect("the system reports the processor time of each node"));
-            (busy, [messages, bytes / 1e3, sum(run, |node| node.syncs)])
-        });
+        let [message, kilobyte, flush] = fit(runs, processor_bill);
         let [sync, written] = fit(runs, |_, run| {
             (sum(run, |node| node.syncing), [sum(run, |node| node.syncs), sum(run, |node| node.written) / 1e3])
         });
@@ -83,6 +72,21 @@ impl Machine {
         self
     }
 
+    /// This machine with the costs of one run, which can be of any protocol. The processor times of the nodes keep their
+    /// proportions.
+    pub(crate) fn with_costs_of(&self, setting: &Setting, run: &Run) -> Self {
+        let Costs { step, kilobyte, flush, .. } = self.costs;
+        let (busy, amounts @ [.., syncs]) = processor_bill(setting, run);
+        let prices = [step, kilobyte, flush].map(|price| price as f64);
+        let billed: f64 = prices.iter().zip(amounts).map(|(price, amount)| price * amount).sum();
+        let [step, kilobyte, flush] = prices.map(|price| (price * busy / billed.max(1.0)) as Time);
+        let sync = (sum(run, |node| node.syncing) / syncs.max(1.0)) as Time;
+        let client = (run.did.asking.unwrap_or(0) as f64 / sum(run, |node| node.answers).max(1.0)) as Time;
+        // Nodes report only the mean. Equal syncs would keep the nodes in step, which real ones never are.
+        let sync = (sync / 2, sync + sync / 2);
+        Self { costs: Costs { step, send: step, kilobyte, wire: 0, sync, written: 0, flush, client }, ..self.clone() }
+    }
+
     /// The predicted mean time from one answer to the next, in nanoseconds.
     fn pace(&self, contender: &Contender, setting: &Setting) -> f64 {
         pace(&self.predict(contender, &Setting { length: setting.length / 4, ..setting.clone() }, 1))
@@ -108,6 +112,23 @@ impl Machine {
         ours(&mut outcome.did.asking);
         Run::new(&here, seed, &outcome)
     }
+}
+
+/// The processor time of all nodes in a run, and their messages, kilobytes and syncs.
+fn processor_bill(setting: &Setting, run: &Run) -> (f64, [f64; 3]) {
+    let (answers, others) = (sum(run, |node| node.answers), setting.nodes.len() as f64 - 1.0);
+    // Each message between nodes is counted by its sender and by its receiver. The requests and answers of
+    // clients count too.
+    let messages = 2.0 * sum(run, Traffic::messages) + 2.0 * answers;
+    // A message to all other nodes is encoded once, and decoded by each of them.
+    let bytes =
+        sum(run, Traffic::bytes) * (1.0 + 1.0 / others) + answers * (setting.workload.payload as f64 + QUESTION);
+    let busy = sum(run, |node| node.busy.expect("the system reports the processor time of each node"));
+    (busy, [messages, bytes / 1e3, sum(run, |node| node.syncs)])
+}
+
+fn sum(run: &Run, of: fn(&Traffic) -> u64) -> f64 {
+    run.did.traffic.iter().map(of).sum::<u64>() as f64
 }
 
 /// The mean time from one answer to the next, in nanoseconds.

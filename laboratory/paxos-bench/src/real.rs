@@ -130,7 +130,7 @@ fn run(
 struct Live<C> {
     lines: Lines,
     cluster: C,
-    answers: Receiver<Answer>,
+    answers: Receiver<Vec<Answer>>,
     nodes: NodeSet,
     has_leader: bool,
     /// The pause before a client asks another node, if the node that it has asked is down.
@@ -166,10 +166,13 @@ impl<C: Cluster> Live<C> {
             }
             return;
         }
+        self.lines.flush();
         let next = self.agenda.next_at().map_or(end, |next| next.min(end));
         // `lines` keeps a sender, so the only error is the end of the time.
-        if let Ok(answer) = self.answers.recv_timeout(Duration::from_nanos(next.saturating_sub(now))) {
-            self.hear(answer);
+        if let Ok(first) = self.answers.recv_timeout(Duration::from_nanos(next.saturating_sub(now))) {
+            let later: Vec<_> = self.answers.try_iter().flatten().collect();
+            first.into_iter().chain(later).for_each(|answer| self.hear(answer));
+            self.lines.flush();
         }
     }
 
@@ -187,6 +190,7 @@ impl<C: Cluster> Live<C> {
 
     /// Injects a fault, or ends one. Other faults were refused before the run.
     fn fail(&mut self, fault: &Fault) {
+        self.lines.flush();
         // No node crashes while its work is counted.
         while self.before.as_ref().is_some_and(|counting| !counting.is_finished()) {
             thread::sleep(Duration::from_millis(1));
@@ -221,7 +225,7 @@ impl<C: Cluster> Live<C> {
     /// Asks all nodes for their status, and waits until `count` has counted all nodes, but not for long.
     fn ask_all(&mut self, count: impl Fn(&BTreeMap<NodeId, Option<Status>>) -> usize) {
         self.statuses.clear();
-        self.nodes.iter().for_each(|node| self.lines.ask(node, OURS, &Ask::Status));
+        self.nodes.iter().for_each(|node| self.lines.ask(node, OURS, Ask::Status));
         let end = self.now() + PATIENCE;
         while count(&self.statuses) < self.nodes.len() && self.now() < end {
             self.turn(end);
@@ -257,7 +261,7 @@ impl<C: Cluster> Runner for Live<C> {
     }
 
     fn ask(&mut self, _: Region, node: NodeId, token: u64, ask: Ask) {
-        self.lines.ask(node, token, &ask);
+        self.lines.ask(node, token, ask);
     }
 
     fn run_until(&mut self, most: Time, done: impl Fn(&Clients) -> bool) -> bool {

@@ -187,7 +187,8 @@ impl Scenario {
     /// The figures and the expected results.
     pub fn shows(&self, results: &Results) -> Shown {
         let (mut figures, mut claims) = (Vec::new(), Vec::new());
-        let predictions = machine::predictions(results);
+        let learned = machine::learned(results);
+        let predictions = machine::predictions(results, learned.as_ref());
         for drawing in &self.figures {
             for (name, panel) in drawing.names.iter().zip(drawing.panels.iter().map(String::as_str).chain([""])) {
                 let here = if panel.is_empty() { results.clone() } else { results.panel(panel) };
@@ -202,6 +203,7 @@ impl Scenario {
                 claims.extend(drawing.claims.iter().map(claim));
             }
         }
+        claims.extend(machine::batches(results, learned.as_ref()));
         Shown { figures, claims }
     }
 

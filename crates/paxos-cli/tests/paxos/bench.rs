@@ -68,7 +68,7 @@ fn impossible_settings_are_refused_before_a_process_starts() {
     };
     let slow = Setting { faults: vec![(0, Fault::Slow(1, 10))], ..Setting::default() };
     assert!(refused("multi", &slow).contains("Slow(1, 10)"));
-    assert!(refused("raft", &Setting { batch: 1, ..Setting::default() }).contains("pipeline of 4"));
+    assert!(refused("raft", &Setting { batch: 1, ..Setting::default() }).contains("at most 4096 commands"));
     assert!(refused("forgetful", &Setting::default()).contains("does not run Multi-Paxos that loses its data"));
     assert!(refused("multi", &Setting::default()).contains("no-place"));
 }

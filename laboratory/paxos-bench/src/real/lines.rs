@@ -1,4 +1,7 @@
 //! Connections to all nodes. They have their own thread, so the clients do not wait when they send a request.
+//!
+//! Requests and answers pass between the two threads in batches. If they passed one by one, the scheduler of the system would
+//! decide how many requests share a frame, and so how large the batches of the nodes are.
 
 use std::{
     path::PathBuf,
@@ -15,7 +18,10 @@ use paxos_node::{ClientError, Connection};
 use paxos_process::NodeId;
 use tokio::{
     runtime::{Builder, Handle},
-    sync::oneshot,
+    sync::{
+        mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel},
+        oneshot,
+    },
 };
 
 use super::{Answer, processor};
@@ -27,7 +33,9 @@ type Wire = Connection<Ask, Reply>;
 /// is made.
 pub(super) struct Lines {
     runtime: Handle,
-    answers: Sender<Answer>,
+    answers: UnboundedSender<Answer>,
+    /// The requests that are not sent yet, with their nodes and their tokens.
+    asked: Vec<(NodeId, u64, Ask)>,
     /// The connection to each node. `None` while a new one is made.
     lines: Vec<Arc<Mutex<Option<Wire>>>>,
     cluster: Arc<Config>,
@@ -42,11 +50,13 @@ async fn connect(config: &Config, node: NodeId) -> Result<Wire, ClientError> {
 }
 
 impl Lines {
-    pub(super) fn new(cluster: &Config, answers: Sender<Answer>) -> Result<Self, String> {
+    pub(super) fn new(cluster: &Config, clients: Sender<Vec<Answer>>) -> Result<Self, String> {
         let unable = |error| format!("cannot create connections: {error}");
         let runtime = Builder::new_current_thread().enable_all().build().map_err(unable)?;
         let (_open, closed) = oneshot::channel::<()>();
         let handle = runtime.handle().clone();
+        let (answers, arrived) = unbounded_channel();
+        handle.spawn(gather(arrived, clients));
         let (tell, told) = mpsc::channel();
         let carry = move || {
             let _ = tell.send(processor::this_thread()); // the receiver waits below
@@ -55,7 +65,7 @@ impl Lines {
         thread::Builder::new().name("lines".into()).spawn(carry).map_err(unable)?;
         let lines = cluster.nodes.keys().map(|_| Arc::default()).collect();
         let (cluster, thread) = (Arc::new(cluster.clone()), told.recv().ok().flatten());
-        Ok(Self { runtime: handle, answers, lines, cluster, thread, _open })
+        Ok(Self { runtime: handle, answers, asked: Vec::new(), lines, cluster, thread, _open })
     }
 
     /// Connects to all nodes.
@@ -75,21 +85,44 @@ impl Lines {
         processor::thread(self.thread.as_deref()?)
     }
 
-    pub(super) fn ask(&self, node: NodeId, token: u64, ask: &Ask) {
-        let shared = &self.lines[position(node)];
-        let mut line = shared.lock().expect("the lock is not poisoned");
-        let answers = self.answers.clone();
-        if let Some(wire) = line.as_ref().filter(|wire| !wire.is_over()) {
-            let answer = wire.ask(ask);
-            self.runtime.spawn(async move {
-                let _ = answers.send((node, token, answer.await.ok())); // the run may be over
-            });
+    /// Adds a request to those of the next [`flush`](Self::flush).
+    pub(super) fn ask(&mut self, node: NodeId, token: u64, ask: Ask) {
+        self.asked.push((node, token, ask));
+    }
+
+    /// Sends the requests.
+    pub(super) fn flush(&mut self) {
+        if self.asked.is_empty() {
             return;
         }
-        if line.take().is_some() {
-            self.runtime.spawn(again(Arc::clone(shared), Arc::clone(&self.cluster), node));
-        }
-        let _ = answers.send((node, token, None)); // the run may be over
+        let (asked, lines) = (std::mem::take(&mut self.asked), self.lines.clone());
+        let (answers, cluster) = (self.answers.clone(), Arc::clone(&self.cluster));
+        self.runtime.spawn(async move {
+            for (node, token, ask) in asked {
+                let (shared, answers) = (&lines[position(node)], answers.clone());
+                let mut line = shared.lock().expect("the lock is not poisoned");
+                if let Some(wire) = line.as_ref().filter(|wire| !wire.is_over()) {
+                    let answer = wire.ask(&ask);
+                    tokio::spawn(async move {
+                        let _ = answers.send((node, token, answer.await.ok())); // the run may be over
+                    });
+                    continue;
+                }
+                if line.take().is_some() {
+                    tokio::spawn(again(Arc::clone(shared), Arc::clone(&cluster), node));
+                }
+                let _ = answers.send((node, token, None)); // the run may be over
+            }
+        });
+    }
+}
+
+/// Passes the answers to the clients. Tasks run in the order in which they were woken, so this one runs after those of all
+/// answers of a frame.
+async fn gather(mut answers: UnboundedReceiver<Answer>, clients: Sender<Vec<Answer>>) {
+    let mut batch = Vec::new();
+    while 0 < answers.recv_many(&mut batch, usize::MAX).await {
+        let _ = clients.send(std::mem::take(&mut batch)); // the run may be over
     }
 }
 

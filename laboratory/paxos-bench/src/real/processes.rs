@@ -57,12 +57,13 @@ impl Processes {
             return Err(format!("paxos cluster does not run {}", contender.title));
         }
         check(contender, setting)?;
-        let Setting { pipeline, batch, timing, .. } = Setting::default();
+        let Setting { batch, timing, .. } = Setting::default();
         let waits = |Timing { heartbeat, election, retry, .. }: Timing| (heartbeat, election, retry);
-        if (setting.pipeline, setting.batch) != (pipeline, batch) {
-            return Err(format!(
-                "processes always have a pipeline of {pipeline} batches, each with at most {batch} commands"
-            ));
+        if setting.batch != batch {
+            return Err(format!("processes always have batches of at most {batch} commands"));
+        }
+        if 64 < setting.pipeline {
+            return Err("processes have a pipeline of at most 64 batches: use --on threads".into());
         }
         if waits(setting.timing) != waits(timing) {
             return Err("processes always use the times of a local network: use --set to set timing.heartbeat=40ms, \
@@ -112,6 +113,7 @@ impl Running {
         let leads = protocol.has_leader();
         let leases = (leads && setting.has_leases()).then_some("--leases");
         cluster.options = contender.cluster.into_iter().flatten().copied().chain(leases).map(str::to_owned).collect();
+        cluster.options.push(format!("--pipeline={}", setting.pipeline));
         let (config, events) = (cluster.config(), Events::new());
         let remote = events.remote();
         let mut supervisor = Supervisor::new(cluster, events)?;

@@ -2,28 +2,60 @@
 
 use paxos_plot::{Axis, Bar, Bars, Series};
 
-use crate::{Cell, Machine, Measured, Results, Run, Statistic, statistics::statistic};
+use crate::{Cell, Claim, Machine, Measured, Metric, Results, Run, Setting, Statistic, median, statistics::statistic};
 
 /// The panel of the loads from which the simulator learns.
 const LOADS: &str = "loads";
 /// The number of loads that the simulator learns from.
 const LEARNED: usize = 3;
+/// The largest expected factor between the messages or the syncs of simulated and of real nodes.
+const FACTOR: f64 = 1.5;
 
-/// The prediction of the simulator for every measured cell. Empty if the simulator could not learn: a load is missing,
+/// The costs of the machine. `None` if the simulator could not learn: a load is missing,
 /// or the system does not report the processor time of the processes.
-pub(super) fn predictions(results: &Results) -> Vec<(&Measured, Run)> {
+pub(super) fn learned(results: &Results) -> Option<Machine> {
     let loads = results.points.iter().filter(|measured| measured.cell.panel == LOADS).take(LEARNED);
     let learned: Vec<_> = loads.filter(|measured| measured.holds()).collect();
     let runs = learned.iter().flat_map(|measured| measured.runs.iter().map(|run| (&measured.cell.setting, run)));
     let runs: Vec<_> = runs.collect();
-    let is_timed = |run: &Run| {
-        run.did.asking.is_some() && run.did.traffic.iter().all(|node| node.busy.is_some_and(|busy| 0 < busy))
-    };
     let has_single = runs.iter().any(|(setting, _)| setting.workload.clients == 1);
     if !has_single || learned.len() < LEARNED || !runs.iter().all(|(_, run)| is_timed(run)) {
-        return Vec::new();
+        return None;
     }
-    let machine = Machine::of_runs(learned[0].cell.contender, &runs);
+    Some(Machine::of_runs(learned[0].cell.contender, &runs))
+}
+
+fn is_timed(run: &Run) -> bool {
+    run.did.asking.is_some() && run.did.traffic.iter().all(|node| node.busy.is_some_and(|busy| 0 < busy))
+}
+
+/// For each point of the protocols, whether simulated and real nodes need equally many messages and syncs for a write. Each
+/// real run is simulated with its own costs.
+pub(super) fn batches(results: &Results, machine: Option<&Machine>) -> Vec<Claim> {
+    let Some(machine) = machine.filter(|_| results.whole && results.backend.is_real()) else { return Vec::new() };
+    let claim = |measured: &Measured| {
+        let Cell { contender, setting, series, .. } = &measured.cell;
+        let short = Setting { warm_up: setting.warm_up / 2, length: setting.length / 2, ..setting.clone() };
+        let again = |run: &Run| machine.with_costs_of(setting, run).predict(contender, &short, run.seed);
+        let runs: Vec<Run> = measured.runs.iter().map(again).collect();
+        let [messages, syncs] = [Metric::Messages, Metric::Syncs].map(|metric| {
+            let (simulated, real) = (median(metric)(&Vec::from_iter(&runs)), measured.number(&median(metric)));
+            let ratio = simulated / real;
+            (
+                (1.0 / FACTOR..=FACTOR).contains(&ratio),
+                format!("{} {simulated:.3} / {real:.3} = {ratio:.2}", metric.name()),
+            )
+        });
+        let says = format!("{series}, pipeline {}: simulated / real is within a factor of {FACTOR}", setting.pipeline);
+        Claim::new(says, messages.0 && syncs.0, format!("for a write, {}, {}", messages.1, syncs.1))
+    };
+    let is_compared = |it: &&Measured| it.cell.panel != LOADS && it.holds() && it.runs.iter().all(is_timed);
+    results.points.iter().filter(is_compared).map(claim).collect()
+}
+
+/// The prediction of the simulator for every measured cell.
+pub(super) fn predictions<'a>(results: &'a Results, machine: Option<&Machine>) -> Vec<(&'a Measured, Run)> {
+    let Some(machine) = machine else { return Vec::new() };
     let predict = |Cell { contender, setting, .. }: &Cell| machine.predict(contender, setting, 1);
     let valid = results.points.iter().filter(|measured| measured.holds());
     valid.map(|measured| (measured, predict(&measured.cell))).collect()
@@ -53,7 +85,7 @@ pub(super) fn ratios(y: Axis, predictions: &[(&Measured, Run)]) -> Bars {
 }
 
 /// Whether the simulator has not learned from this load. Multi-Paxos with 40 clients is in both panels. It is one of
-/// the learned loads, so it is not new in the panel of the protocols either.
+/// the learned loads, so it is not new in the panel of the protocols either. The longer pipeline is left out.
 fn is_new(cell: &Cell) -> bool {
-    if cell.panel == LOADS { LEARNED as f64 <= cell.x } else { cell.contender.name != "multi" }
+    if cell.panel == LOADS { LEARNED as f64 <= cell.x } else { cell.contender.name != "multi" && cell.x == 0.0 }
 }
