@@ -4,7 +4,7 @@ use paxos_kv::MAX_SESSIONS;
 use serde_json::{Map, Value, json};
 
 use crate::{
-    Arrivals, Fault, MICROSECOND, MILLISECOND, SECOND, SHORT_NAMES, Setting, Time, Timing,
+    Arrivals, Fault, Flaw, MICROSECOND, MILLISECOND, SECOND, SHORT_NAMES, Setting, Time, Timing,
     short::time,
     window::{Given, shown},
 };
@@ -44,6 +44,7 @@ impl Setting {
             return Ok(changed);
         }
         let mut whole = serde_json::to_value(self).map_err(|error| error.to_string())?;
+        whole["links"] = json!(self.links); // it is left out if it is empty
         let mut place = &mut whole;
         for part in key.trim().split('.') {
             let fields =
@@ -136,10 +137,11 @@ impl Setting {
             }
             [at, fault @ ..] => (*at, fault),
         };
-        let fault = Fault::parse(fault).filter(|fault| self.can_fail(fault)).ok_or_else(|| {
+        let fault = Fault::parse(fault)?.filter(|fault| self.can_fail(fault)).ok_or_else(|| {
             format!(
                 "expected crash N, crash-leader, power-off N, power-off-leader, replace N, restart, cut N M, heal, \
-                 slow N TIMES, slow-disk N TIMES, slow-link N BYTES, add N, remove N or swap OLD NEW, with \
+                 slow N TIMES, slow-disk N TIMES, slow-link N BYTES, loss [N M] PERCENT, delay [N M] TIME, \
+                 add N, remove N or swap OLD NEW, with \
                  nodes from 1 to {}. The setting `nodes` also counts those that are added",
                 self.nodes.len()
             )
@@ -160,6 +162,7 @@ impl Setting {
             Fault::Cut(one, other) | Fault::Swap(one, other) => is_node(one) && is_node(other),
             Fault::Slow(node, times) | Fault::SlowDisk(node, times) => is_node(node) && 0 < *times,
             Fault::SlowLink(node, rate) => is_node(node) && 0 < *rate,
+            Fault::Link(flaw) => flaw.link.is_none_or(|(one, other)| is_node(&one) && is_node(&other)),
             Fault::CrashLeader | Fault::PowerOffLeader | Fault::Restart | Fault::Heal => true,
         }
     }
@@ -178,7 +181,7 @@ impl Setting {
             Arrivals::Poisson(rate) | Arrivals::Constant(rate) => 0.0 < rate && rate <= MOST_RATE,
             Arrivals::Closed | Arrivals::Counted(_) => true,
         };
-        let has_batches = (1..=64).contains(&self.pipeline) && 0 < self.batch;
+        let has_batches = (1..=1_024).contains(&self.pipeline) && 0 < self.batch;
         let has_faults = self.faults.iter().all(|(_, fault)| self.can_fail(fault));
         let is_patient = [heartbeat, election.0, retry.0, patience].iter().all(|timeout| SHORTEST <= *timeout);
         let ends = workload.arrivals != Arrivals::Closed || 0 < network.longest() + costs.step + costs.sync.0;
@@ -196,7 +199,11 @@ impl Setting {
             ([workload.reads, workload.conflict].into_iter().all(is_percentage), "expected a percentage from 0 to 100"),
             ((0.0..2.0).contains(&workload.zipf), "expected a zipf exponent of at least 0 and below 2"),
             (workload.payload <= MOST_PAYLOAD, "expected values of at most 262144 bytes"),
-            (has_batches, "expected a pipeline of 1 to 64 batches, and batches of at least one command"),
+            (has_batches, "expected a pipeline of 1 to 1024 batches, and batches of at least one command"),
+            (
+                self.links.iter().all(|flaw| self.can_fail(&Fault::Link(*flaw))),
+                "expected a link between existing nodes, numbered from 1",
+            ),
             (has_faults, "expected faults of existing nodes, and slow nodes with a factor of at least 1"),
             (MILLISECOND <= self.length, "expected a length of at least 1ms, to measure anything"),
             (
@@ -213,8 +220,18 @@ impl Setting {
 }
 
 impl Fault {
-    /// Parses a fault in the form of a schedule, such as `cut 1 3`.
-    fn parse(words: &[&str]) -> Option<Self> {
+    /// Parses a fault in the form of a schedule, such as `cut 1 3`. `None` if it has no known form.
+    fn parse(words: &[&str]) -> Result<Option<Self>, String> {
+        let flaw = match *words {
+            [name @ ("loss" | "delay"), amount] => format!("{name}={amount}").parse(),
+            [name @ ("loss" | "delay"), one, other, amount] => Flaw::parse(name, Some((one, other)), amount),
+            _ => return Ok(Self::with_numbers(words)),
+        };
+        flaw.map(|flaw| Some(Self::Link(flaw)))
+    }
+
+    /// Parses a fault that has only whole numbers after its name.
+    fn with_numbers(words: &[&str]) -> Option<Self> {
         let (name, numbers) = words.split_first()?;
         let numbers: Vec<u64> = numbers.iter().map(|number| number.parse().ok()).collect::<Option<_>>()?;
         // The same fault in the JSON form of a setting.

@@ -27,6 +27,7 @@
 mod setting;
 
 mod change;
+mod flaw;
 mod network;
 mod short;
 mod window;
@@ -89,6 +90,7 @@ pub use cell::Cell;
 pub use conditions::{Pulse, facts};
 pub use contender::{Contender, contender, contenders};
 pub use files::{draw, write};
+pub use flaw::Flaw;
 pub use machine::Machine;
 pub use network::{Network, Region};
 pub use outcome::{Did, Operation, Outcome, Return, Storage, Traffic, Verdict};

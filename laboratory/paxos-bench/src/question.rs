@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::{Cell, Effort, Scenario, Setting, cell::number, change::key_of, window::Given};
+use crate::{Cell, Effort, Flaw, Scenario, Setting, cell::number, change::key_of, window::Given};
 
 /// The changes of a user to a scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,8 +38,8 @@ impl Question {
         let changes: Vec<(String, Vec<String>)> = changes.collect::<Result<_, _>>()?;
         for (place, (key, values)) in changes.iter().enumerate() {
             // `slow-disk` and `slow-node` add a fault, so a user can repeat them for several nodes.
-            let earlier = changes[..place].iter().find(|(other, _)| other == key && !key.starts_with("slow-"));
-            if let Some((_, earlier)) = earlier {
+            let mut same = changes[..place].iter().filter(|(other, _)| other == key && !key.starts_with("slow-"));
+            if let Some((_, earlier)) = same.find(|(_, earlier)| !Flaw::are_apart(key, earlier, values)) {
                 let all = [earlier.as_slice(), values].concat().join(",");
                 return Err(format!("--set changes {key} twice. To measure several values, write {key}={all}"));
             }
@@ -85,6 +85,8 @@ impl Question {
         // The faults of a scenario are about its leader, or about followers. They come last.
         let of_scenario = changed.faults.iter_mut().rev().take(if given.faults { 0 } else { usual.faults.len() });
         of_scenario.for_each(|(_, fault)| fault.exchange(usual.leader, changed.leader));
+        let links = changed.links.iter_mut().filter(|flaw| usual.links.contains(flaw));
+        links.for_each(|flaw| flaw.exchange(usual.leader, changed.leader));
         let is_number = |(key, values): &(String, Vec<String>)| key == "clients" && !values[0].starts_with('[');
         if !self.changes.iter().any(is_number) && !self.has("workload.clients") {
             changed.workload.clients = changed.workload.clients.max(changed.enough_clients());
@@ -190,7 +192,7 @@ fn listed(text: &str) -> Vec<String> {
 /// measurement takes.
 fn fields(setting: &Setting) -> BTreeMap<String, Value> {
     let whole = serde_json::to_value(setting).unwrap_or_default();
-    let mut fields = BTreeMap::new();
+    let mut fields = BTreeMap::from([("links".to_owned(), Value::Array(Vec::new()))]);
     for (name, value) in whole.as_object().into_iter().flatten() {
         match value.as_object().filter(|_| ["costs", "timing", "workload"].contains(&name.as_str())) {
             Some(inner) => fields.extend(inner.iter().map(|(part, value)| (format!("{name}.{part}"), value.clone()))),

@@ -85,6 +85,9 @@ pub(crate) fn check(contender: &Contender, setting: &Setting) -> Result<(), Stri
     if setting.network.one_way != Setting::default().network.one_way || 0 < setting.network.jitter {
         return Err(NO_DELAY.into());
     }
+    if let Some(flaw) = setting.flaws().next() {
+        return Err(format!("real nodes have loopback connections, which cannot have {flaw}: use the simulator"));
+    }
     if setting.cores.is_some() {
         return Err("real nodes use all processors of this machine: use the simulator, or taskset".into());
     }

@@ -3,7 +3,7 @@
 use paxos_process::{NodeId, NodeSet};
 use serde::{Deserialize, Serialize};
 
-use crate::{MICROSECOND, MILLISECOND, Network, Reads, Region, SECOND, Time, Workload};
+use crate::{Flaw, MICROSECOND, MILLISECOND, Network, Reads, Region, SECOND, Time, Workload};
 
 /// All settings of a run except its protocol and its seed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -14,6 +14,9 @@ pub struct Setting {
     pub clients: Vec<Region>,
     /// The delays between the regions.
     pub network: Network,
+    /// The loss and the delay of links between nodes, from the beginning of the workload on. For a link, its last entry counts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub links: Vec<Flaw>,
     /// The times that nodes and clients need for single steps.
     pub costs: Costs,
     /// The number of processors that all nodes and clients share. With `None`, each node has its own processor, and all
@@ -26,7 +29,7 @@ pub struct Setting {
     /// The number of the node that becomes the leader at the beginning. The first node has the number 1. Protocols
     /// without a leader ignore this setting.
     pub leader: u8,
-    /// The maximum number of batches in flight. It is at most 64, because the logs refuse more.
+    /// The maximum number of batches in flight. It is at most 1,024.
     pub pipeline: usize,
     /// The maximum number of commands in a batch.
     pub batch: usize,
@@ -119,7 +122,7 @@ impl Timing {
 }
 
 /// A fault, or the end of one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fault {
     /// The process of a node crashes, and its connections close. In the simulator, it also loses all records that were not synced.
@@ -134,7 +137,7 @@ pub enum Fault {
     Restart,
     /// The link between these two nodes breaks in both directions.
     Cut(u8, u8),
-    /// All links work again.
+    /// All links work again, with the loss and the delay of [`Setting::links`].
     Heal,
     /// A node needs this many times as long for everything.
     Slow(u8, u32),
@@ -142,6 +145,8 @@ pub enum Fault {
     SlowDisk(u8, u32),
     /// Each link from and to a node transfers only this many bytes per second.
     SlowLink(u8, u64),
+    /// One link or all links get another loss or delay.
+    Link(Flaw),
     /// A crashed node gets a new disk, so it restarts without its data. If its protocol has no rule for this, the node
     /// stays down.
     Replace(u8),
@@ -155,7 +160,7 @@ pub enum Fault {
 
 impl Fault {
     /// Puts each of these two nodes in the place of the other one.
-    pub(crate) const fn exchange(&mut self, one: u8, other: u8) {
+    pub(crate) fn exchange(&mut self, one: u8, other: u8) {
         const fn exchange(node: &mut u8, one: u8, other: u8) {
             if *node == one || *node == other {
                 *node = one + other - *node;
@@ -174,6 +179,7 @@ impl Fault {
                 exchange(first, one, other);
                 exchange(second, one, other);
             }
+            Self::Link(flaw) => flaw.exchange(one, other),
             Self::CrashLeader | Self::PowerOffLeader | Self::Restart | Self::Heal => {}
         }
     }
@@ -196,6 +202,13 @@ impl Setting {
         later.fold(NodeSet::first(self.nodes.len().min(63) as u8), NodeSet::without)
     }
 
+    /// The loss and the delays of links, including those that are faults.
+    pub(crate) fn flaws(&self) -> impl Iterator<Item = &Flaw> {
+        let faults =
+            self.faults.iter().filter_map(|(_, fault)| if let Fault::Link(flaw) = fault { Some(flaw) } else { None });
+        self.links.iter().chain(faults)
+    }
+
     /// Whether leaders have leases.
     pub(crate) fn has_leases(&self) -> bool {
         self.workload.read == Reads::Leased
@@ -209,6 +222,7 @@ impl Default for Setting {
             nodes: vec![0; 3],
             clients: vec![0],
             network: Network::lan(100_000),
+            links: Vec::new(),
             costs: Costs::FREE,
             cores: None,
             timing: Timing::LAN,

@@ -1,15 +1,14 @@
 //! Short forms of settings, so that a user can write `network=10ms` instead of a matrix of nanoseconds.
 
-use std::{path::Path, time::Duration};
+use std::time::Duration;
 
 use paxos_server::args::duration;
-use paxos_text::{MAX_TEXT, read_file};
 
-use crate::{Arrivals, Fault, Network, Region, Setting, Time};
+use crate::{Arrivals, Fault, Flaw, Network, Region, Setting, Time};
 
 /// The short names of settings: a name, an example, and what it means. Each works like the path of a setting, for
 /// example in [`Setting::with`].
-pub const SHORT_NAMES: [(&str, &str, &str); 11] = [
+pub const SHORT_NAMES: [(&str, &str, &str); 14] = [
     ("nodes", "5", "number of nodes"),
     ("clients", "40", "number of clients"),
     ("rate", "5000", "operations per second, at random times. Without it, a client asks again when it has its answer"),
@@ -20,10 +19,13 @@ pub const SHORT_NAMES: [(&str, &str, &str); 11] = [
         "network",
         "10ms",
         "delay of each message, also of those of clients. Or `regions`, for up to five distant regions. Or a file of \
-         round trips, as for `bench place`",
+         round trips, as for `bench place`, or some of its places: rtt.csv:Oslo+Rome+Lima",
     ),
+    ("loss", "5", "percentage of the messages between nodes that are lost. With 1-2:5, only between n1 and n2"),
+    ("delay", "1-2:20ms", "additional delay between n1 and n2, in each direction. With 20ms alone, between all nodes"),
     ("disk", "1ms", "time of a disk sync, or a range such as 1ms..5ms"),
     ("batch", "16", "maximum number of commands in a batch"),
+    ("pipeline", "16", "maximum number of batches in progress"),
     ("slow-disk", "2:10", "the disk of n2 needs ten times as long"),
     ("slow-node", "2:10", "n2 needs ten times as long for everything"),
 ];
@@ -48,15 +50,20 @@ impl Setting {
             "value" => workload.payload = whole()?,
             "network" if value == "regions" => changed = self.in_regions(),
             "network" if value.starts_with('{') => return Ok(None),
-            "network" if Path::new(value).is_file() || value.ends_with(".csv") => {
-                let text = read_file(value, MAX_TEXT).map_err(|error| format!("cannot read the file: {error}"))?;
-                let network = Network { jitter: self.network.jitter, ..Network::from_round_trips(&text)? };
-                changed = Self { network, ..changed }.spread();
+            "network" if let Some(network) = Network::from_file(value) => {
+                changed = Self { network: Network { jitter: self.network.jitter, ..network? }, ..changed }.spread();
             }
             "network" => {
                 let delay = time(value).ok_or("expected a time such as 10ms, regions, or a file with round trips")?;
                 changed = Self { network: Network { jitter: self.network.jitter, ..Network::lan(delay) }, ..changed }
                     .spread();
+            }
+            "loss" | "delay" => {
+                let flaw: Flaw = format!("{key}={value}").parse()?;
+                changed.links.retain(|earlier| !earlier.is_like(&flaw));
+                changed.links.push(flaw);
+                // The value of one link counts, in whichever order the options are.
+                changed.links.sort_by_key(|flaw| flaw.link);
             }
             "disk" => {
                 let (least, most) = value.split_once("..").unwrap_or((value, value));

@@ -136,6 +136,7 @@ fn carry_out<S: Runner>(runner: &mut S, setting: &Setting, outcome: &mut Outcome
     let begin = runner.now();
     let from = begin + setting.warm_up;
     runner.enter(from, Due::Measure);
+    setting.links.iter().for_each(|flaw| runner.enter(begin, Due::Fault(Fault::Link(*flaw))));
     setting.faults.iter().for_each(|(after, fault)| runner.enter(begin + after, Due::Fault(fault.clone())));
     runner.act(Clients::begin);
     let counted = setting.is_counted();

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use paxos_kv::MAX_SESSIONS;
 
-use crate::{Arrivals, Fault, MILLISECOND, Run, SECOND, Setting, Time, Timing, mean_of};
+use crate::{Arrivals, Fault, Flaw, MILLISECOND, Run, SECOND, Setting, Time, Timing, mean_of};
 
 /// What a user has chosen. The times that a user has set stay as they are.
 #[derive(Clone, Copy, Debug, Default)]
@@ -24,8 +24,11 @@ impl Setting {
     /// The timeouts for this network and these disks. If the election timeout were shorter than the messages and syncs of an
     /// election, each election would be interrupted by the next one. The present timeouts were made for the setting `usual`.
     pub(crate) fn fitting_timing(&self, usual: &Self) -> Timing {
+        // A delay that is a fault does not count, because the run must show what it does with the usual timeouts.
+        let way =
+            |setting: &Self| setting.way().saturating_add(setting.links.iter().map(Flaw::delay).max().unwrap_or(0));
         let needed =
-            |setting: &Self, ways| setting.way().saturating_mul(ways).max(setting.costs.sync.1.saturating_mul(4));
+            |setting: &Self, ways| way(setting).saturating_mul(ways).max(setting.costs.sync.1.saturating_mul(4));
         if needed(self, 10) <= self.timing.election.0.max(needed(usual, 10)) {
             return self.timing;
         }
@@ -68,7 +71,10 @@ impl Setting {
             Arrivals::Closed | Arrivals::Counted(_) => LENGTH * with_attempts,
         };
         let for_faults = fitted.last_failure().map_or(0, |at| (at + 2 * fitted.fail_over()).saturating_sub(warm_up));
-        let length = (usual.length * stretch).max(rounded(for_load.max(for_faults)));
+        // Even a rare loss can stop all clients for a timeout, so a run needs room for several of them.
+        let is_lossy = fitted.flaws().any(|flaw| 0.0 < flaw.loss());
+        let for_loss = if is_lossy { TIMEOUTS * fitted.timing.election.1.min(DAY) } else { 0 };
+        let length = (usual.length * stretch).max(rounded(for_load.max(for_faults).max(for_loss)));
         if given.length { fitted } else { Self { length, ..fitted } }
     }
 
@@ -127,7 +133,8 @@ impl Setting {
         let (costs, nodes) = (self.costs, self.nodes.len() as f64);
         let waiting = if self.is_open() { 1.0 } else { self.workload.clients as f64 };
         let rounds = (waiting / (self.pipeline as f64 * self.batch as f64)).ceil();
-        let network = 4.0 * self.way() as f64 + 2.0 * costs.sync.1 as f64;
+        let of_all_links = self.lateness(self.links.iter().filter(|flaw| flaw.link.is_none()));
+        let network = 4.0 * self.way() as f64 + 2.0 * costs.sync.1 as f64 + of_all_links;
         let kilobytes = self.workload.payload as f64 / 1_000.0;
         let for_bytes = kilobytes * nodes * (costs.wire as f64 + costs.kilobyte as f64 + costs.written as f64);
         let for_steps = (costs.step as f64 + costs.send as f64) * (1.0 + nodes / self.batch as f64);
@@ -139,7 +146,18 @@ impl Setting {
         // A slow node may delay no operation. So it makes a run only as much longer as the memory for the operations allows.
         let slowest = self.faults.iter().map(slowness).fold(1.0, f64::max);
         let most = (MOST / (LENGTH as f64 * self.workload.clients as f64)).max(1.0);
-        ((network * rounds).max(work) * slowest.min(most)).min(DAY as f64) as Time
+        let usual = (network * rounds).max(work);
+        // The same holds for a single link, unless a rate limits the number of operations.
+        let with_flaws = usual + self.lateness(self.flaws()) - of_all_links;
+        let with_flaws = if self.is_open() { with_flaws } else { with_flaws.min(usual * most) };
+        (usual * slowest.min(most)).max(with_flaws).min(DAY as f64) as Time
+    }
+
+    /// About the time that the worst of these links adds to a round trip. A lost message costs a timeout.
+    fn lateness<'a>(&self, flaws: impl Iterator<Item = &'a Flaw>) -> f64 {
+        let (delay, loss) =
+            flaws.fold((0, 0.0), |(delay, loss), flaw| (flaw.delay().max(delay), flaw.loss().max(loss)));
+        2.0 * delay as f64 + loss * self.timing.election.1.min(DAY) as f64
     }
 
     /// About the longest time until clients get answers again after a crash of the leader.
@@ -167,6 +185,9 @@ impl Setting {
 
 /// Whether a fault can stop the cluster.
 const fn is_failure(fault: &Fault) -> bool {
+    if let Fault::Link(flaw) = fault {
+        return 1.0 <= flaw.loss();
+    }
     !matches!(fault, Fault::Heal | Fault::Restart | Fault::Slow(..) | Fault::SlowDisk(..) | Fault::SlowLink(..))
 }
 
@@ -183,6 +204,8 @@ pub(crate) fn shown(time: Time) -> String {
 /// The warm-up and the measurement take this many times as long as an operation.
 const WARM_UP: u64 = 5;
 const LENGTH: u64 = 50;
+/// With loss, a measurement takes at least this many election timeouts.
+const TIMEOUTS: u64 = 5;
 /// A measurement is refused if it takes less than this many times as long as an operation.
 const SHORTEST: u64 = 10;
 /// The minimum number of operations for a meaningful 99th percentile.

@@ -218,12 +218,12 @@ pub struct How {
     /// Keep the files of the processes in memory. Nothing is durable then, and every caption says so
     #[arg(long)]
     pub not_durable: bool,
-    /// Change a setting at every point, such as network=10ms. With several values, such as batch=1,16,256, each of them
-    /// is measured. `bench list SCENARIO` shows the names. You can repeat this option
+    /// Change a setting at every point, such as network=10ms, loss=5 or delay=1-2:20ms. With several values, such as
+    /// batch=1,16,256, each of them is measured. `bench list SCENARIO` shows the names. You can repeat this option
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = change)]
     pub changes: Vec<String>,
     /// File that says what fails at every point, and when. It has lines such as `500ms crash-leader`, `1s restart`,
-    /// `1s power-off 2`, `1s cut 1 2`, `2s heal`, `2s slow 3 10`, `2s slow-disk 3 10`
+    /// `1s power-off 2`, `1s cut 1 2`, `2s heal`, `2s slow 3 10`, `2s slow-disk 3 10`, `1s loss 1 2 5%`, `1s delay 1 2 20ms`
     #[arg(long, value_name = "FILE")]
     pub faults: Option<PathBuf>,
     /// Compare each point with the results in this directory of an earlier report

@@ -12,6 +12,7 @@ pub(super) const FILES: &[&str] = &[
     include_str!("../scenarios/outage.toml"),
     include_str!("../scenarios/members.toml"),
     include_str!("../scenarios/partial.toml"),
+    include_str!("../scenarios/loss.toml"),
     include_str!("../scenarios/zones.toml"),
     include_str!("../scenarios/hot.toml"),
     include_str!("../scenarios/skew.toml"),

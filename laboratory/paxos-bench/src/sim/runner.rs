@@ -14,9 +14,10 @@ use paxos_sim::{
 
 use super::cluster::Cluster;
 use crate::{
-    Contender, Did, Fault, MILLISECOND, Outcome, Region, Setting, Storage, Time, Traffic, Verdict,
+    Contender, Did, Fault, Flaw, MILLISECOND, Outcome, Region, Setting, Storage, Time, Traffic, Verdict,
     clients::{Alarm, Clients},
     contender::Kind,
+    flaw::Harm,
     steps::{Due as Planned, OURS, Runner, compare_digests, position, run_steps},
     store::size,
 };
@@ -162,7 +163,8 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
                 self.engine.cut(place(one), place(other), Time::MAX);
                 self.engine.cut(place(other), place(one), Time::MAX);
             }
-            Fault::Heal => self.engine.heal(),
+            Fault::Heal => self.heal(&self.setting.links),
+            Fault::Link(flaw) => self.impair(flaw),
             Fault::Slow(node, times) => self.engine.slow_down(place(node), times),
             Fault::SlowDisk(node, times) => self.engine.slow_disk(place(node), times),
             Fault::SlowLink(node, rate) => self.engine.set_rate(place(node), Some(rate)),
@@ -173,6 +175,25 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
                 self.agenda.enter(self.now(), Due::Operate);
             }
         }
+    }
+
+    fn impair(&mut self, flaw: Flaw) {
+        let (nodes, Setting { nodes: places, network, .. }) = (self.nodes, self.setting);
+        let links = nodes.iter().flat_map(|from| nodes.without(from).iter().map(move |to| (from, to)));
+        for (from, to) in links.filter(|(from, to)| flaw.covers(from.0, to.0)) {
+            let (from, to) = (position(from), position(to));
+            match flaw.harm {
+                Harm::Loss(_) => self.engine.set_loss(from, to, flaw.loss()),
+                Harm::Delay(time) => self.engine.set_latency(from, to, network.way(places[from], places[to]) + time),
+            }
+        }
+    }
+
+    /// Ends all outages, losses and delays of links, except those that are `lasting`.
+    fn heal(&mut self, lasting: &[Flaw]) {
+        let sound = [Harm::Loss(0.0), Harm::Delay(0)].map(|harm| Flaw { link: None, harm });
+        sound.iter().chain(lasting).for_each(|flaw| self.impair(*flaw));
+        self.engine.heal();
     }
 
     /// Asks the leader for the next step of the first change, again and again, as `paxos members` does.
@@ -265,7 +286,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
     }
 
     fn mend(&mut self) {
-        self.engine.heal();
+        self.heal(&[]);
         for node in 0..self.setting.nodes.len() {
             self.engine.set_rate(node, None);
             self.engine.slow_down(node, 1);
