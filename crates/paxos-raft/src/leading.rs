@@ -2,7 +2,6 @@
 
 use alloc::collections::BTreeMap;
 
-use paxos_leader::Receipts;
 use paxos_messages::{
     Slot,
     multi::{Output, Timer},
@@ -92,10 +91,10 @@ impl<V: Value> Replica<V> {
     // ANCHOR_END: tick
 
     /// If this node leads, returns the followers that need their messages again. On a full link, messages may still wait
-    /// in a queue. So an interval ends for a follower only with its [receipt](Receipts).
+    /// in a queue. So an interval ends for a follower only with its [receipt](paxos_leader::Receipts).
     fn find_lost_messages(&mut self) -> Option<NodeSet> {
-        let is_busy = Receipts::FEW < self.log.end().0.saturating_sub(self.chosen.0);
-        let (is_numbered, missing) = (self.receipts.are_on() || is_busy, self.receipts.missing());
+        self.receipts.turn_on_for((self.chosen.0..self.log.end().0).filter_map(|slot| self.log.entry(Slot(slot))));
+        let (is_numbered, missing) = (self.receipts.are_on(), self.receipts.missing());
         let leading = self.leading()?;
         let (awaited, overdue) = (leading.awaited(), leading.rewind_overdue(missing));
         if is_numbered || !overdue.is_empty() {

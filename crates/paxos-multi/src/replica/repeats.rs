@@ -12,7 +12,7 @@ use crate::Replica;
 /// What a leader has sent, and may still be on its way.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct InFlight {
-    /// The receipts for proposals.
+    /// The receipts for proposals. While they are off, the other fields are unused.
     proposals: Receipts,
     /// The receipts for answers to `Fetch`.
     pages: Receipts,
@@ -25,14 +25,15 @@ impl InFlight {
 }
 
 impl<V: Value> Replica<V> {
-    // ANCHOR: repeat
     /// Call this before each regular heartbeat. For the proposer, an interval ends only when a quorum has answered the
     /// heartbeat with which it began. A proposal from before this heartbeat should have its votes by then.
     pub(crate) fn repeat_lost_proposals(&mut self, out: &mut Effects<V>) {
         let (ballot, quorums, others) = (self.proposer.leads(), self.proposer.voters().first, self.others());
-        let is_busy = self.proposer.proposed(Slot(self.learner.learned().0.saturating_add(Receipts::FEW))).is_some();
-        let receipts = &mut self.in_flight.proposals;
-        let (is_numbered, missing, sent) = (receipts.are_on() || is_busy, receipts.missing(), out.sends.len());
+        let open = || (self.learner.learned().0..u64::MAX).map_while(|slot| self.proposer.proposed(Slot(slot)));
+        let InFlight { proposals: receipts, pages, .. } = &mut self.in_flight;
+        receipts.turn_on_for(open());
+        let is_idle = self.serves && open().next().is_none() && pages.missing().is_empty();
+        let (is_numbered, missing, sent) = (receipts.are_on() && !is_idle, receipts.missing(), out.sends.len());
         if quorums.is_phase2(quorums.members().difference(missing)) {
             // If a thrifty leader has selected a node that is slow or down, only the other nodes need the proposals.
             let served = self.proposer.selected().filter(|selected| !selected.intersection(missing).is_empty());
@@ -45,22 +46,25 @@ impl<V: Value> Replica<V> {
             self.reads.new_round();
         }
     }
-    // ANCHOR_END: repeat
 
     /// Whether this node answers a `Fetch`. A follower cannot see the queue of its leader, and asks again while the
     /// answer waits there. So the leader sends the same values again only after a receipt.
     pub(crate) fn may_send_page(&mut self, to: NodeId, first: Slot, partial: Option<(Slot, u64)>) -> bool {
         let gets_heartbeats = self.proposer.leads().is_some() && self.others().contains(to);
         let needs_snapshot = first < self.learner.first();
-        let InFlight { proposals, pages, page_ends } = &mut self.in_flight;
-        if !proposals.are_on() || !gets_heartbeats || needs_snapshot {
+        if !gets_heartbeats || needs_snapshot {
             return true;
         }
+        let InFlight { proposals, pages, page_ends } = &mut self.in_flight;
         if pages.missing().contains(to) && page_ends.get(&to).is_some_and(|end| first < *end) {
             return false;
         }
-        pages.ask(NodeSet::only(to), self.reads.round());
-        page_ends.insert(to, self.learner.page_end(first, partial));
+        let end = self.learner.page_end(first, partial);
+        proposals.turn_on_for((first.0..end.0).filter_map(|slot| self.learner.chosen(Slot(slot))));
+        if proposals.are_on() {
+            pages.ask(NodeSet::only(to), self.reads.round());
+            page_ends.insert(to, end);
+        }
         true
     }
 

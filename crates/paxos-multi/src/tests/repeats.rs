@@ -1,6 +1,5 @@
 //! A leader with receipts repeats lost values soon, and values that are only late not at all.
 
-use paxos_leader::Receipts;
 use paxos_process::{Effects, Event, Process};
 
 use super::*;
@@ -8,13 +7,12 @@ use super::*;
 const LEADER: NodeId = NodeId(1);
 const THIRD: NodeId = NodeId(3);
 
-/// Three nodes whose leader has been busy, so that its receipts are on.
+/// Three nodes whose leader has repeated a proposal, so that its receipts are on.
 fn with_receipts(thrifty: bool) -> Cluster {
     let mut cluster = Cluster::of(majority(3), |id| Replica::new(id, majority(3), Options::default()).thrifty(thrifty));
     cluster.request(LEADER, Request::Campaign).settle();
-    for command in 0..=Receipts::FEW {
-        cluster.request(LEADER, Request::Propose(command));
-    }
+    cluster.request(LEADER, Request::Propose(0));
+    (0..3).for_each(|_| cluster.apply(Choice::Fire(LEADER, Timer::Heartbeat)));
     (0..2).for_each(|_| cluster.fire(LEADER, Timer::Heartbeat));
     cluster
 }
