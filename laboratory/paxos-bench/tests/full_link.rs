@@ -9,7 +9,7 @@ use paxos_bench::SECOND;
 
 /// Nodes, bytes of a value, Mbit/s and clients. A write waits for 2 to 13 heartbeat intervals.
 const CASES: [(u32, u32, u32, u32); 5] =
-    [(5, 16_000, 100, 40), (5, 4_000, 25, 20), (3, 4_000, 10, 40), (9, 8_000, 50, 20), (5, 4_000, 25, 100)];
+    [(5, 16_000, 100, 40), (5, 4_000, 25, 20), (3, 4_000, 10, 40), (9, 8_000, 50, 15), (5, 4_000, 25, 100)];
 
 #[test]
 fn a_leader_uses_its_full_link() {
