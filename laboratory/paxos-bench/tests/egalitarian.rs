@@ -12,12 +12,12 @@ fn latency(changes: &str) -> f64 {
     waits.iter().sum::<u64>() as f64 / waits.len() as f64 / MILLISECOND as f64
 }
 
-/// With 100 clients, a request waits longer for its link than the timer that repeats it.
+/// With 30 clients, a request waits longer for its link than the timer that repeats it.
 #[test]
 fn long_values_fill_the_links() {
-    let links = "nodes=5 value=16000 costs.wire=240us workload.keys=10000 warm_up=1s length=1s";
-    for clients in [40, 100] {
-        let shortest = f64::from(clients) / 5.0 * 4.0 * 16.0 * 0.24;
+    let links = "nodes=5 value=16000 costs.wire=800us workload.keys=100 workload.private=true warm_up=3s length=3s";
+    for clients in [10, 30] {
+        let shortest = f64::from(clients) / 5.0 * 4.0 * 16.0 * 0.8;
         let share = shortest / latency(&format!("{links} clients={clients}"));
         assert!(0.9 < share, "{clients} clients: {share}");
     }

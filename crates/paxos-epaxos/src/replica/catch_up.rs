@@ -76,7 +76,7 @@ impl<C: Command> Replica<C> {
             *is_expected = !patience.is_over(false);
         }
         self.repeat_transfer(out);
-        self.short.on_heartbeat();
+        self.short.on_heartbeat(out);
     }
 
     /// Asks for the commands that the sender of a heartbeat had already at its last one. Newer ones may be on their way.

@@ -21,6 +21,8 @@ pub(crate) struct Attempt<C> {
     patience: Option<Patience>,
     /// How often it was repeated in a short form.
     pub(crate) short_repeats: u8,
+    /// The timeouts at which a recovery has repeated nothing, because the links may be full.
+    skipped: u8,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -165,7 +167,10 @@ impl<C: Command> Replica<C> {
     // ANCHOR_END: paths
 
     pub(crate) fn enter(&mut self, id: CommandId, ballot: Ballot, stage: Stage<C>) {
-        self.attempts.insert(id, Attempt { ballot, stage, answered: NodeSet::EMPTY, patience: None, short_repeats: 0 });
+        self.attempts.insert(
+            id,
+            Attempt { ballot, stage, answered: NodeSet::EMPTY, patience: None, short_repeats: 0, skipped: 0 },
+        );
     }
 
     /// Ends the attempt of this node if its ballot is below `promised`.
@@ -185,10 +190,13 @@ impl<C: Command> Replica<C> {
 
     /// Repeats the requests without an answer, with growing pauses.
     pub(crate) fn retry(&mut self, out: &mut Effects<C>) {
+        let grace = self.grace();
         let is_due = |(id, attempt): (&CommandId, &mut Attempt<C>)| {
+            let is_early = 0 < attempt.ballot.round && attempt.skipped < grace;
+            attempt.skipped += u8::from(is_early);
             let is_new = attempt.patience.is_none();
             let patience = attempt.patience.get_or_insert_default();
-            (!is_new && patience.is_over(false)).then_some(*id)
+            (!is_new && patience.is_over(false) && !is_early).then_some(*id)
         };
         for id in self.attempts.iter_mut().filter_map(is_due).collect::<Vec<_>>() {
             let (Attempt { ballot, stage, answered, .. }, instance) = (&self.attempts[&id], &self.instances.open[&id]);

@@ -29,8 +29,11 @@ pub(crate) struct Short {
     long: Option<usize>,
     /// For how many more of its heartbeats the permit of each node holds. A node can return with an earlier version.
     received: BTreeMap<NodeId, u8>,
-    /// After how many more heartbeats this node renews its permit for each owner.
+    /// For how many more heartbeats this node renews its permit for each owner. On a full link, long commands come in bursts,
+    /// and a permit that ended between two of them would fill the link even more.
     given: BTreeMap<NodeId, u8>,
+    /// The heartbeats since the last renewal.
+    age: u8,
 }
 
 impl Short {
@@ -60,8 +63,13 @@ impl Short {
     }
 
     /// This node sends a heartbeat.
-    pub(crate) fn on_heartbeat(&mut self) {
+    pub(crate) fn on_heartbeat<C: Command>(&mut self, out: &mut Effects<C>) {
         self.given.retain(|_, left| count_down(left));
+        self.age += u8::from(!self.given.is_empty());
+        if self.age == PERMIT / 2 {
+            self.age = 0;
+            out.send(self.given.keys().copied().collect(), Message::Fetch { ids: Vec::new() });
+        }
     }
 }
 
@@ -92,6 +100,17 @@ impl<C: Command> Replica<C> {
         silent.difference(able)
     }
 
+    /// How many more timeouts a recovery gets, because the open commands may fill the links. Its messages are whole, so each
+    /// needless repetition or ballot delays all others, until no recovery ends any more.
+    pub(crate) fn grace(&self) -> u8 {
+        if self.short.long.is_none() {
+            return 0;
+        }
+        let commands = self.instances.open.values().filter_map(|instance| Some(&instance.first.as_ref()?.0));
+        let bytes: usize = commands.filter(|command| self.short.is_long(*command)).map(C::bytes).sum();
+        (bytes / BYTES_OF_A_TIMEOUT).min(MOST_GRACE) as u8
+    }
+
     /// Whether a message that this node has just sent is a short form.
     pub(crate) fn is_short(&self, message: &Message<C>) -> bool {
         match message {
@@ -111,10 +130,8 @@ impl<C: Command> Replica<C> {
         let Some(id) = message.id().filter(|id| id.owner == from) else { return Some(message) };
         let first = || self.instances.open.get(&id)?.first.clone();
         let whole = match message {
-            Message::Waiting { matching: 0, .. } | Message::PreAcceptOk { .. } if self.is_committed(id) => {
-                self.remind(from, id, out);
-                return None;
-            }
+            // The owner nearly always knows the result by now. If not, it fetches it after the next heartbeats.
+            Message::Waiting { matching: 0, .. } | Message::PreAcceptOk { .. } if self.is_committed(id) => return None,
             Message::Waiting { matching: 0, .. } => {
                 first().map(|(command, deps)| Message::PreAccept { id, command, deps })
             }
@@ -137,10 +154,10 @@ impl<C: Command> Replica<C> {
     fn notice(&mut self, from: NodeId, message: &Message<C>, out: &mut Effects<C>) {
         match message {
             Message::PreAccept { command, .. } if self.short.is_long(command) => {
-                self.short.given.entry(from).or_insert_with(|| {
+                let is_first = self.short.given.insert(from, u8::MAX).is_none();
+                if is_first {
                     out.send(NodeSet::only(from), Message::Fetch { ids: Vec::new() });
-                    PERMIT / 2
-                });
+                }
             }
             Message::Fetch { ids } if ids.is_empty() => _ = self.short.received.insert(from, PERMIT),
             Message::Fetch { ids } => {
@@ -182,3 +199,6 @@ const fn count_down(left: &mut u8) -> bool {
 const PERMIT: u8 = 16;
 /// How many repetitions of a request are short for all nodes, because their first permits can wait for a full link too.
 const WITHOUT_PERMIT: u8 = 4;
+/// A recovery gets one more timeout for this many bytes of open commands, up to a limit.
+const BYTES_OF_A_TIMEOUT: usize = 16 << 10;
+const MOST_GRACE: usize = 32;

@@ -58,7 +58,7 @@ impl<C: Command> Replica<C> {
         *heard_before = mem::take(heard);
         let (due, ages, advanced) =
             (mem::replace(due, self.instances.known.clone()), mem::take(ages), mem::take(advanced));
-        let running = self.suspicion.running(self.id);
+        let (running, grace) = (self.suspicion.running(self.id), self.grace());
         for owner in self.quorums.members() {
             // An owner that commits has a quorum, so it finishes its other commands itself.
             if owner != self.id && running.contains(owner) && advanced.contains(owner) {
@@ -69,7 +69,7 @@ impl<C: Command> Replica<C> {
                 let age = ages.get(&id).filter(|(ballot, _)| *ballot == promised).map_or(1, |(_, age)| age + 1);
                 self.suspicion.ages.insert(id, (promised, age));
                 // The owner repeats the requests of round 0 without end. A node without a majority would only interrupt.
-                if self.turn(id, promised, running) <= age
+                if self.turn(id, promised, running, grace) <= age
                     && self.attempts.get(&id).is_none_or(|attempt| 0 < attempt.ballot.round)
                     && self.quorums.is_majority(running)
                 {
@@ -82,7 +82,7 @@ impl<C: Command> Replica<C> {
 
     /// After how many periods in the ballot `promised` this node recovers the command. The turns go round, from the node
     /// that has tried last, so that a node with bad links cannot take all of them. Each ballot gets more time.
-    fn turn(&self, id: CommandId, promised: Option<Ballot>, running: NodeSet) -> u64 {
+    fn turn(&self, id: CommandId, promised: Option<Ballot>, running: NodeSet, grace: u8) -> u64 {
         let recovery = promised.filter(|ballot| 0 < ballot.round);
         let (round, last) = recovery.map_or((0, id.owner), |ballot| (ballot.round, ballot.node));
         let in_turn = running.iter().filter(|node| last <= *node).chain(running);
@@ -90,6 +90,7 @@ impl<C: Command> Replica<C> {
         let before = if last == self.id && 0 < round { running.len() } else { before } as u64;
         let no_ops = self.suspicion.no_ops.get(&id.owner).copied().unwrap_or(0);
         let turn = 1 + if running.contains(id.owner) { (4 * before) << no_ops } else { 2 * before };
+        let turn = turn + if running.contains(last) { u64::from(grace) } else { 0 };
         round.saturating_add(turn + if self.fetching.is_offered(id, running) { FOR_FETCHING } else { 0 })
     }
 }

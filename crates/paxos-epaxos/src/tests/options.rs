@@ -47,6 +47,7 @@ fn permitted() -> Cluster {
 #[test]
 fn a_command_crosses_each_link_once_on_both_paths_and_when_it_is_repeated() {
     let mut cluster = permitted();
+    (0..40).for_each(|_| cluster.tick(Timer::Heartbeat, &ALL));
     ALL.into_iter().for_each(|id| cluster.ask(id, &format!("x append {id}")));
     (0..40).for_each(|_| cluster.step(1, Event::Timeout(Timer::Retry)));
     cluster.ask(1, "z append a");
