@@ -57,13 +57,16 @@ fn a_closed_connection_also_helps_on_slow_links() {
 #[test]
 fn measured_delays_prevent_false_elections() {
     for name in ["multi", "raft"] {
-        let leaderless = |read| {
+        let leaderless = |read, seed| {
             let links = "network=20ms network.jitter=40ms workload.arrivals=constant:1 clients=5 warm_up=5s";
             let setting = usual(&format!("{links} length=3600s read={read}"));
-            Run::new(&setting, 1, &valid(name, &setting, 1)).number(Metric::Leaderless)
+            Run::new(&setting, seed, &valid(name, &setting, seed)).number(Metric::Leaderless)
         };
-        let (measured, fixed) = (leaderless("confirmed"), leaderless("leased"));
+        // Not every hour has a delay that is long enough.
+        let mut hours = (1..=5).map(|seed| (seed, leaderless("leased", seed)));
+        let (seed, fixed) = hours.find(|(_, fixed)| 0.0 < *fixed).expect("fixed timers lose a leader");
+        let measured = leaderless("confirmed", seed);
         println!("{name:6} at most {measured:.0} ms without a leader, {fixed:.0} ms with fixed timers");
-        assert!(measured == 0.0 && 0.0 < fixed, "{name}: {measured} and {fixed} ms");
+        assert!(measured == 0.0, "{name}: {measured} and {fixed} ms");
     }
 }
