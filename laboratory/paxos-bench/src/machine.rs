@@ -83,7 +83,7 @@ impl Machine {
         let sync = (sum(run, |node| node.syncing) / syncs.max(1.0)) as Time;
         let client = (run.did.asking.unwrap_or(0) as f64 / sum(run, |node| node.answers).max(1.0)) as Time;
         // Nodes report only the mean. Equal syncs would keep the nodes in step, which real ones never are.
-        let sync = (sync / 2, sync + sync / 2);
+        let sync = (0, 2 * sync);
         Self { costs: Costs { step, send: step, kilobyte, wire: 0, sync, written: 0, flush, client }, ..self.clone() }
     }
 
