@@ -36,7 +36,7 @@ impl Cell {
             &["workload.conflict", "workload.keys", "workload.zipf", "workload.local", "workload.private"];
         let (protocol, setting @ Setting { workload, costs, .. }) = (self.contender.protocol, &self.setting);
         let (has_leader, is_log, read) = (protocol.has_leader(), !self.contender.orders_by_key(), workload.read);
-        let (has_reads, has_no_disk) = (0.0 < workload.reads, costs.sync.1 == 0);
+        let (has_reads, has_no_disk) = (0.0 < workload.reads, costs.sync.1 == 0 && costs.written == 0);
         let is_idle = Costs { wire: 0, sync: (0, 0), written: 0, ..*costs } == Costs::FREE;
         let all: [(bool, &[&str], &str); _] = [
             (protocol == Cas, &["batch", "pipeline"], "each register has its own rounds"),
@@ -60,7 +60,7 @@ impl Cell {
             (has_reads && is_log && !has_leader && read == Reads::Leased, READ, "only a leader can have a lease"),
             (100.0 <= workload.reads, &["value", "workload.payload"], "no client writes"),
             (setting.is_counted(), &["length"], "the run ends after the number of operations in workload.arrivals"),
-            (has_no_disk, &["slow-disk", "costs.written", "costs.flush"], "a sync takes no time (use disk=1ms)"),
+            (has_no_disk, &["slow-disk", "costs.flush"], "a sync takes no time (use disk=1ms)"),
             (is_idle, &["cores"], "no step takes time (use costs.step=2us)"),
             (is_idle && has_no_disk, &["slow-node"], "no step takes time (use costs.step=2us)"),
         ];

@@ -9,7 +9,7 @@ use paxos_bench::{SHORT_NAMES, Setting, contenders};
 use crate::{number, row};
 
 /// Nothing but the keys and the timeouts is random here, and few operations fit into a run.
-const USUAL: &str = "network=5ms disk=1ms clients=6 warm_up=50ms length=1500ms";
+const USUAL: &str = "network=10ms disk=2ms clients=4 warm_up=50ms length=1s";
 const APART: &str = "network=regions workload.keys=1 length=20s";
 const FAILS: &str = r#"faults=[["100ms",{"power-off":1}]] length=2s timing.patience=100ms"#;
 
@@ -17,28 +17,30 @@ const FAILS: &str = r#"faults=[["100ms",{"power-off":1}]] length=2s timing.patie
 const CHANGES: &[(&str, &str)] = &[
     (
         "",
-        "nodes=5 clients=2 workload.clients=2 rate=50 workload.arrivals=constant:50 value=30000 workload.payload=30000",
+        "nodes=5 clients=2 workload.clients=2 rate=50 workload.arrivals=constant:50",
     ),
-    ("", "network=2ms network.one_way=[[2000000]] network.jitter=1ms disk=3ms costs.sync=3ms..3ms"),
-    ("", "costs.step=500us costs.send=500us costs.kilobyte=3ms costs.wire=5ms costs.written=5ms costs.client=5ms"),
-    ("", "slow-disk=1:20 slow-node=1:20 workload.ask=2 read=logged"),
-    ("costs.step=500us", "cores=1"),
-    ("cores=1", "costs.flush=1ms"),
+    ("", "network=9ms network.one_way=[[9000000]] network.jitter=1ms disk=5ms costs.sync=5ms..5ms"),
+    ("", "costs.step=1ms costs.send=1ms costs.kilobyte=5ms costs.wire=9ms costs.written=9ms costs.client=5ms"),
+    ("", "slow-disk=1:15 slow-node=1:15 loss=3 delay=5ms workload.ask=2 read=logged"),
+    ("costs.step=1ms", "cores=1"),
+    ("cores=1", "costs.flush=2ms"),
     ("workload.keys=1", "workload.keys=9 workload.private=true workload.local=true workload.zipf=1.5"),
     ("workload.keys=9", "workload.zipf=1.9 workload.conflict=100"),
-    ("workload.keys=1", "timing.retry=2ms..4ms"),
-    ("workload.ask=1 clients=4", "pipeline=1"),
+    ("loss=5 length=3s", "timing.retry=100ms..200ms"),
+    ("workload.ask=1", "pipeline=1"),
     ("workload.ask=1 workload.keys=1 pipeline=1", "batch=1"),
-    ("value=3000", "reads=50 workload.reads=50"),
+    ("costs.wire=2ms", "value=500 workload.payload=500"),
+    ("costs.wire=2ms value=500", "reads=50 workload.reads=50"),
     ("reads=50", "read=leased read=logged read=stale workload.read=stale"),
-    ("reads=100", "value=30000"),
+    ("reads=100", "value=3000"),
     ("", "timing.heartbeat=5ms"),
     (APART, "leader=2 workload.local=true"),
     ("", r#"faults=[["100ms",{"crash":1}]]"#),
-    (FAILS, "timing.election=500ms..600ms timing.patience=700ms warm_up=1s length=4s"),
+    (FAILS, "timing.election=70ms..90ms"),
+    (FAILS, "timing.patience=700ms warm_up=1s length=4s"),
     ("workload.arrivals=counted:100", "length=4s"),
-    ("costs.sync=[0,0]", "slow-disk=1:20 costs.written=5ms costs.flush=1ms"),
-    ("costs.sync=[0,0] costs.step=0 costs.send=0 costs.kilobyte=0", "cores=1 slow-node=1:20"),
+    ("costs.sync=[0,0] costs.written=0", "slow-disk=1:20 costs.flush=1ms"),
+    ("costs.sync=[0,0] costs.written=0 costs.step=0 costs.send=0 costs.kilobyte=0", "cores=1 slow-node=1:20"),
 ];
 
 fn key(change: &str) -> &str {
