@@ -38,9 +38,13 @@ impl Measured {
     fn trials(&self) -> Vec<Cell> {
         let Cell { contender, setting: setting @ Setting { pipeline, workload, timing, .. }, .. } = &self.cell;
         let protocol = contender.protocol;
-        let fills_pipeline = !self.cell.ignores("pipeline") && (*pipeline as f64) < 1.5 * self.in_progress();
+        let has_conflicts = 0.5 < self.number(&median(Metric::Conflicts));
+        // In Egalitarian Paxos, each key has a pipeline, and all keys together have as much room as a leader.
+        let room =
+            pipeline.saturating_mul(if protocol == Protocol::Epaxos && !has_conflicts { setting.batch } else { 1 });
+        let fills_pipeline = !self.cell.ignores("pipeline") && (room as f64) < 1.5 * self.in_progress();
         let lacks_clients = setting.is_open() && setting.last_failure().is_none() && self.waits_for_clients();
-        let pauses = protocol == Protocol::Cas && 0.5 < self.number(&median(Metric::Conflicts));
+        let pauses = protocol == Protocol::Cas && has_conflicts;
         let collides = matches!(protocol, Protocol::Basic | Protocol::Fast) || pauses;
         let changes = [
             (fills_pipeline, format!("pipeline={}", (16 * pipeline).min(1_024))),

@@ -1,6 +1,8 @@
 //! What a reader must know to compare a row with the others: what it has ignored, what it really had, and what has decided it.
 
-use crate::{Cell, Fault, Measured, Metric, Results, change::key_of, median};
+use paxos_catalogue::Protocol;
+
+use crate::{Backend, Cell, Fault, Measured, Metric, Reads, Results, Setting, change::key_of, median};
 
 /// A sentence that can concern several rows, and the numbers of one row. These can be empty.
 pub(crate) type Remark = (String, String);
@@ -45,10 +47,38 @@ impl Results {
             "A limit of ours may have decided: more operations were in progress than pipeline and batch allow",
             format!("{:.0}, with room for {room}", point.in_progress()),
         );
+        for handicap in handicaps(point, &self.backend) {
+            remark(true, &format!("Our Egalitarian Paxos {handicap}"), String::new());
+        }
         let gains = point.gains.as_deref().unwrap_or_default().join(", ");
         remark(!gains.is_empty(), "A limit or a choice of ours has decided, and not the protocol", gains);
         all
     }
+}
+
+/// What slows down this point, although the paper of Egalitarian Paxos does not need it. `docs/src/epaxos.md` has the reasons.
+fn handicaps(point: &Measured, backend: &Backend) -> impl Iterator<Item = &'static str> {
+    let Cell { contender, setting: Setting { nodes, workload, costs, batch, .. }, .. } = &point.cell;
+    let has_disk = 0 < costs.sync.1 && *backend != Backend::Threads;
+    let could_batch = 1 < *batch && workload.conflict < 100.0 && 2.0 < point.in_progress();
+    let all = [
+        (
+            could_batch && 0 < costs.step + costs.send,
+            "batches only operations on the same key, but a log batches all (compare with batch=1)",
+        ),
+        (has_disk, "waits for three syncs in a row, and a leader for one"),
+        (
+            has_disk && 0 < costs.written && 1_000 <= workload.payload,
+            "writes each value to each disk two or three times",
+        ),
+        (0 < costs.wire && (64..256).contains(&workload.payload), "sends a command of less than 256 bytes twice"),
+        (0.0 < workload.reads && workload.read != Reads::Stale, "has no leases, so a read costs as much as a write"),
+        (
+            nodes.len() == 3 && BY_CHANCE < point.number(&median(Metric::Conflicts)),
+            "asks both other nodes. That of the paper asks one, and then needs no second round in a conflict",
+        ),
+    ];
+    all.into_iter().filter(|(is_so, _)| *is_so && contender.protocol == Protocol::Epaxos).map(|(_, handicap)| handicap)
 }
 
 /// So many percent of the operations may meet on a key by chance, without a remark.

@@ -109,7 +109,7 @@ struct Drawing {
     x: Axis,
     y: Axis,
     of: String,
-    /// The numbers of the paper: lines in a distribution with their texts, or lines across the bars of these curves.
+    /// The numbers of the paper: lines in a distribution with their texts, or bars below those of these curves.
     paper: Vec<(String, Vec<f64>)>,
     /// For each expected result, its text, its condition and the text with the measured numbers.
     claims: Vec<[String; 3]>,

@@ -34,7 +34,8 @@ fn every_point_has_a_name_of_its_own() {
 
 /// The figures in the book that come from the simulator.
 const IN_THE_BOOK: &str = "rate-3 regions conflict egalitarian egalitarian-tail slow crash-leader crash-timeline partial \
-                           zones-gone elections-randomness elections-length quorums-paper quorums-busy quorums-crashes";
+                           zones-gone elections-randomness elections-length elections-randomness-paper \
+                           elections-length-paper elections-wide-area quorums-paper quorums-busy quorums-crashes";
 
 /// The beginning of the page with all expected results.
 const EXPECTED: &str = "\

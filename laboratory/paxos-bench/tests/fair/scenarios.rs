@@ -64,3 +64,9 @@ fn a_row_names_the_limit_that_has_decided_it() {
     let warnings = warnings("custom", "multi", "costs.step=200us batch=1 pipeline=16");
     assert!(!warnings.contains("has decided"), "{warnings}");
 }
+
+#[test]
+fn a_handicap_stands_only_beside_the_rows_that_it_affects() {
+    let has = |name, protocol| row(name, protocol, "clients=5").table(false).contains("three syncs in a row");
+    assert!(has("custom", "epaxos") && !has("custom", "multi") && !has("regions", "epaxos"));
+}
