@@ -6,7 +6,7 @@ use paxos::{
 };
 use paxos_run::Header;
 
-use crate::{Entry, Options, Protocol, entry};
+use crate::{Entry, Options, Protocol, Purpose, entry};
 
 impl Options {
     /// The options that `header` sets. The others have the same values as in `paxos node`, except that the store on
@@ -19,6 +19,7 @@ impl Options {
         let is_egalitarian = header.protocol == Protocol::Epaxos.world();
         let known = match find(&header.protocol) {
             Some((entry, _)) if is_egalitarian => [entry.options, &["pipeline", "batch_commands"]].concat(),
+            Some((entry, true)) if entry.purpose == Purpose::Log => [LOG, STORE, entry.options, &["receipts"]].concat(),
             Some((entry, true)) if entry.is_log() => [LOG, STORE, entry.options].concat(),
             Some((entry, false)) if entry.has_limits() => [LOG, entry.options].concat(),
             Some((entry, false)) => entry.options.to_vec(),
@@ -61,6 +62,12 @@ impl Options {
 pub fn find(name: &str) -> Option<(&'static Entry, bool)> {
     let store = Protocol::ALL.into_iter().find(|protocol| protocol.world() == name);
     store.map(|store| (store.entry(), true)).or_else(|| Some((entry(name)?, false)))
+}
+
+/// Whether the leaders of this cluster use [receipts](crate::Visitor::wants_receipts).
+#[must_use]
+pub fn has_receipts<I>(header: &Header<I>) -> bool {
+    header.options.get("receipts").is_some_and(|value| *value != 0)
 }
 
 /// The quorums of the acceptors. The registers of `cas` can have fewer acceptors than nodes. So can a log with the option

@@ -26,6 +26,11 @@ pub trait Visitor<V: Word>: Sized {
     /// The result of the task.
     type Output;
 
+    /// Whether the leader of a store uses [receipts](paxos::multi::Replica::with_receipts), as in a real node.
+    fn wants_receipts(&self) -> bool {
+        false
+    }
+
     /// Runs the task with a protocol that makes one decision.
     fn decision<P: Decision<V>>(self, make: impl Make<P>) -> Self::Output {
         self.any(make)

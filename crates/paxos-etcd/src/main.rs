@@ -44,8 +44,10 @@ fn main() -> ExitCode {
             ending::collect_orphans();
             node.run(
                 |id, quorums, options, keeps_history| -> Member {
-                    let replica =
-                        Replica::new(id, quorums, options.log).thrifty(options.thrifty).leased(options.leases);
+                    let replica = Replica::new(id, quorums, options.log)
+                        .thrifty(options.thrifty)
+                        .leased(options.leases)
+                        .with_receipts(true);
                     Member::new(replica, options.store, keeps_history)
                 },
                 grpc::start,

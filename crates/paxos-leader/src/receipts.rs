@@ -12,24 +12,14 @@ use core::hash::{Hash, Hasher};
 use paxos_process::{NodeId, NodeSet};
 
 /// The receipts for which a leader waits: for each node, the first round of heartbeats whose answer counts.
-///
-/// Receipts are off until the leader first repeats a message, or sends [large values](Self::turn_on_for). So the
-/// heartbeats of a small run are equal, and the model checker has fewer states to search.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Receipts(Option<BTreeMap<NodeId, u64>>);
 
 impl Receipts {
-    /// The leader has not asked for a receipt yet.
+    /// The leader uses no receipts, so none is ever missing.
     pub const OFF: Self = Self(None);
-
-    /// Turns the receipts on if these values are so large that even one needless copy of them can delay the clients.
-    pub fn turn_on_for(&mut self, values: impl Iterator<Item: Hash>) {
-        if !self.are_on() {
-            let mut size = Size(0);
-            values.for_each(|value| value.hash(&mut size));
-            self.0 = (LARGE <= size.finish()).then(BTreeMap::new);
-        }
-    }
+    /// The leader uses receipts, and has not asked for one yet.
+    pub const ON: Self = Self(Some(BTreeMap::new()));
 
     /// Whether the leader must [ask](Self::ask) for receipts, and give its heartbeats [new rounds](crate::Reads::new_round).
     #[must_use]
@@ -39,7 +29,9 @@ impl Receipts {
 
     /// Waits for a receipt from each of `nodes`, for all messages so far. The last heartbeat had this `round`.
     pub fn ask(&mut self, nodes: NodeSet, round: u64) {
-        self.0.get_or_insert_default().extend(nodes.iter().map(|node| (node, round + 1)));
+        if let Some(awaited) = &mut self.0 {
+            awaited.extend(nodes.iter().map(|node| (node, round + 1)));
+        }
     }
 
     /// `from` has answered a heartbeat of this `round`.
@@ -66,23 +58,3 @@ impl Hash for Receipts {
         }
     }
 }
-
-/// Estimates the size of values. A protocol does not know their encoding, but it can count the bytes that they hash.
-struct Size(u64);
-
-impl Hasher for Size {
-    fn write(&mut self, bytes: &[u8]) {
-        self.0 += bytes.len() as u64;
-    }
-
-    fn write_usize(&mut self, _: usize) {
-        self.0 += 8; // the same on every machine
-    }
-
-    fn finish(&self) -> u64 {
-        self.0
-    }
-}
-
-/// At 1 Mbit/s, this many bytes take almost a usual heartbeat interval.
-const LARGE: u64 = 4_000;

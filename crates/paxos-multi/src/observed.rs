@@ -56,7 +56,9 @@ impl<V: Value> Observed for Replica<V> {
 
     fn without_memory(&self, life: u64) -> Option<Self> {
         let leased = self.detector.is_leased();
-        let new = Self::without_memory(self.id, self.quorums, self.options, life).leased(leased);
+        let new = Self::without_memory(self.id, self.quorums, self.options, life)
+            .leased(leased)
+            .with_receipts(self.has_receipts());
         let new = Self { thrifty: self.thrifty.clone(), ..new };
         Some(self.members.commands().into_iter().fold(new, Self::changeable))
     }

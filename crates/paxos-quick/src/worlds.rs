@@ -3,7 +3,9 @@
 use std::hash::Hash;
 
 use paxos_cas as cas;
-use paxos_catalogue::{ENTRIES, Entry, Make, Options, Protocol, Purpose, Subject, Visitor, acceptors, find};
+use paxos_catalogue::{
+    ENTRIES, Entry, Make, Options, Protocol, Purpose, Subject, Visitor, acceptors, find, has_receipts,
+};
 use paxos_quorums::{Quorums, Rule};
 use paxos_sim::{Header, Invariant, Scriptable, Setting, World};
 use serde::{Serialize, de::DeserializeOwned};
@@ -70,9 +72,11 @@ pub fn enter<W: InWorld>(header: &Header, what: W) -> Result<W::Output, String> 
         (true, false) => ".changeable(paxos_members::Commands::text())",
         (true, true) => ".changeable(Batch::CHANGES)",
     };
-    let replica = replica(entry, &options, &acceptors) + changeable;
+    let receipts = has_receipts(header);
+    let replica =
+        replica(entry, &options, &acceptors) + if receipts { ".with_receipts(true)" } else { "" } + changeable;
     let kind = if is_store { of_store(entry, &replica, &options) } else { of_replica(entry, replica) };
-    let inside = Inside { what, setting, quorums, kind };
+    let inside = Inside { what, setting, quorums, kind, receipts };
     if entry.purpose == Purpose::Registers && !is_store && !cfg!(target_family = "wasm") {
         // A script can have any length. The runs of the catalogue and of the page are short, and list all changes.
         return Ok(inside.any(cas::Replica::<char, cas::Edit, cas::Recent<cas::Edit>>::new));
@@ -90,13 +94,19 @@ pub struct Inside<W> {
     pub quorums: Quorums,
     /// The description of the processes.
     pub kind: Kind,
+    /// Whether the leader of a store uses receipts.
+    pub receipts: bool,
 }
 
 impl<W: InWorld> Visitor<String> for Inside<W> {
     type Output = W::Output;
 
+    fn wants_receipts(&self) -> bool {
+        self.receipts
+    }
+
     fn any<P: Subject>(self, make: impl Make<P>) -> W::Output {
-        let Self { what, setting, quorums, kind } = self;
+        let Self { what, setting, quorums, kind, .. } = self;
         what.run(|| World::new(setting, |id| make(id, quorums).with_changes()), &kind)
     }
 }

@@ -89,22 +89,6 @@ impl<V: Value> Replica<V> {
         }
     }
     // ANCHOR_END: tick
-
-    /// If this node leads, returns the followers that need their messages again. On a full link, messages may still wait
-    /// in a queue. So an interval ends for a follower only with its [receipt](paxos_leader::Receipts).
-    fn find_lost_messages(&mut self) -> Option<NodeSet> {
-        self.receipts.turn_on_for((self.chosen.0..self.log.end().0).filter_map(|slot| self.log.entry(Slot(slot))));
-        let (is_numbered, missing) = (self.receipts.are_on(), self.receipts.missing());
-        let leading = self.leading()?;
-        let (awaited, overdue) = (leading.awaited(), leading.rewind_overdue(missing));
-        if is_numbered || !overdue.is_empty() {
-            self.receipts.ask(awaited.difference(missing), self.reads.round());
-        }
-        if is_numbered && !awaited.is_empty() {
-            self.reads.new_round();
-        }
-        Some(overdue)
-    }
 }
 
 /// Stepping down.

@@ -3,6 +3,7 @@
 // The extensions that have fields in a node.
 pub(crate) mod change;
 pub(crate) mod leases;
+mod repeats;
 
 use alloc::vec::Vec;
 

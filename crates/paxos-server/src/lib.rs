@@ -214,6 +214,10 @@ impl Node {
 impl Visitor<String> for Settings {
     type Output = anyhow::Result<ExitCode>;
 
+    fn wants_receipts(&self) -> bool {
+        true
+    }
+
     fn store<R: StoreNode>(mut self, make: impl Make<R>) -> anyhow::Result<ExitCode> {
         let stopping = Stopping::listen(self.flags.common.stop_with_stdin)?;
         if !self.join(&stopping)? {
@@ -307,7 +311,11 @@ impl Settings {
         let event_log = EventLog::new(self.id, recovery.clone(), members);
         let observer = match &self.flags.common.record {
             Some(file) => {
-                let options = [("thrifty", self.flags.thrifty), ("leases", self.flags.leases)];
+                let options = [
+                    ("thrifty", self.flags.thrifty),
+                    ("leases", self.flags.leases),
+                    ("receipts", self.protocol.has_leader()),
+                ];
                 let options = options.into_iter().filter(|(_, set)| *set).map(|(name, _)| (name.to_owned(), 1));
                 let pipeline = ("pipeline".to_owned(), self.options().store.pipeline as u64);
                 let is_named =

@@ -160,6 +160,10 @@ struct Order<'a> {
 impl Visitor<String> for Order<'_> {
     type Output = Result<Outcome, String>;
 
+    fn wants_receipts(&self) -> bool {
+        true
+    }
+
     fn store<P: StoreNode>(self, make: impl Make<P>) -> Self::Output {
         let Self { contender, setting, quorums, seed, is_real } = self;
         let make = |id| make(id, quorums);

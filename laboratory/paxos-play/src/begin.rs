@@ -1,7 +1,9 @@
 //! What the page offers, and the boards that it creates from the heads of scripts.
 
 use paxos_board::{Board, Clients, Decides, Game, Kind, MOST_NODES, Offer, Rule};
-use paxos_catalogue::{ENTRIES, Entry, Make, Options, Protocol, Purpose, Subject, Visitor, acceptors, find};
+use paxos_catalogue::{
+    ENTRIES, Entry, Make, Options, Protocol, Purpose, Subject, Visitor, acceptors, find, has_receipts,
+};
 use paxos_judge::Explanation;
 use paxos_lab_log::{PROTOCOL, WRONG, Wrong};
 use paxos_mutants::{History, Home, Mutant, WrongService, store_texts, store_world, visit};
@@ -117,6 +119,10 @@ impl Begin {
 
 impl Visitor<String> for Begin {
     type Output = Box<dyn Board>;
+
+    fn wants_receipts(&self) -> bool {
+        has_receipts(&self.header)
+    }
 
     fn any<P: Subject>(self, make: impl Make<P>) -> Box<dyn Board> {
         let Self { header, kind, acceptors, .. } = self;

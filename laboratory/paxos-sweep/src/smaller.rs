@@ -112,6 +112,7 @@ impl Combination {
                 ("retain", log.retain, retains),
                 ("thrifty", 1, thrifty),
                 ("leases", 1, leases),
+                ("receipts", 1, is_store && entry.purpose == paxos_catalogue::Purpose::Log),
             ];
             all.extend(rare.into_iter().filter_map(|(name, value, is_set)| is_set.then_some((name, value))));
         }

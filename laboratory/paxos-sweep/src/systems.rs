@@ -57,7 +57,9 @@ impl Creating<'_> {
         let undone = mutant.as_deref().and_then(|name| name.parse::<Undone>().ok());
         let wrong =
             mutant.as_deref().filter(|_| undone.is_none()).map(|name| name.parse::<Mutant>().expect("a mutant"));
-        let member = move |id, quorums| -> Member { Member::new(replica(id, quorums, &options), options.store, false) };
+        let member = move |id, quorums| -> Member {
+            Member::new(replica(id, quorums, &options).with_receipts(undone.is_none()), options.store, false)
+        };
         match (protocol.as_str(), undone, wrong) {
             (_, Some(Undone::X1), _) => {
                 let make = |id, quorums, _| {
@@ -79,7 +81,7 @@ impl Creating<'_> {
             }
             ("own", ..) => {
                 let make = |id, quorums| {
-                    let replica = replica(id, quorums, &options).changeable(Batch::CHANGES);
+                    let replica = replica(id, quorums, &options).with_receipts(true).changeable(Batch::CHANGES);
                     Service::<_, Custom<Digits>>::of(replica, options.store).changeable()
                 };
                 (self.task)(&unscripted(mixed(self.combination, simulated::custom_of(nodes, make))));
@@ -104,6 +106,10 @@ impl Creating<'_> {
 
 impl Visitor<String> for Creating<'_> {
     type Output = ();
+
+    fn wants_receipts(&self) -> bool {
+        self.combination.mutant.is_none()
+    }
 
     fn decision<P: Decision<String>>(self, make: impl Make<P>) {
         (self.task)(&scripted(mixed(self.combination, simulated::basic(self.combination.nodes, make))));

@@ -25,24 +25,36 @@ impl InFlight {
 }
 
 impl<V: Value> Replica<V> {
+    /// With `true`, a leader does not repeat values that still wait for a full link: see [`Receipts`]. Use this on a real
+    /// network. Its heartbeats then differ from each other, so a model checker has more states to search.
+    #[must_use]
+    pub fn with_receipts(mut self, receipts: bool) -> Self {
+        let receipts = if receipts { Receipts::ON } else { Receipts::OFF };
+        self.in_flight = InFlight { proposals: receipts.clone(), pages: receipts, page_ends: BTreeMap::new() };
+        self
+    }
+
+    pub(crate) const fn has_receipts(&self) -> bool {
+        self.in_flight.proposals.are_on()
+    }
+
     /// Call this before each regular heartbeat. For the proposer, an interval ends only when a quorum has answered the
     /// heartbeat with which it began. A proposal from before this heartbeat should have its votes by then.
     pub(crate) fn repeat_lost_proposals(&mut self, out: &mut Effects<V>) {
         let (ballot, quorums, others) = (self.proposer.leads(), self.proposer.voters().first, self.others());
-        let open = || (self.learner.learned().0..u64::MAX).map_while(|slot| self.proposer.proposed(Slot(slot)));
+        let has_proposals = self.proposer.proposed(self.learner.learned()).is_some();
         let InFlight { proposals: receipts, pages, .. } = &mut self.in_flight;
-        receipts.turn_on_for(open());
-        let is_idle = self.serves && open().next().is_none() && pages.missing().is_empty();
-        let (is_numbered, missing, sent) = (receipts.are_on() && !is_idle, receipts.missing(), out.sends.len());
+        let is_idle = self.serves && !has_proposals && pages.missing().is_empty();
+        let (missing, sent) = (receipts.missing(), out.sends.len());
         if quorums.is_phase2(quorums.members().difference(missing)) {
             // If a thrifty leader has selected a node that is slow or down, only the other nodes need the proposals.
             let served = self.proposer.selected().filter(|selected| !selected.intersection(missing).is_empty());
             self.proposer.again(|slot| self.learner.voters(slot, ballot).union(served.unwrap_or(NodeSet::EMPTY)), out);
-            if is_numbered || sent < out.sends.len() {
+            if !is_idle || sent < out.sends.len() {
                 receipts.ask(others, self.reads.round());
             }
         }
-        if is_numbered {
+        if receipts.are_on() && (!is_idle || sent < out.sends.len()) {
             self.reads.new_round();
         }
     }
@@ -52,19 +64,15 @@ impl<V: Value> Replica<V> {
     pub(crate) fn may_send_page(&mut self, to: NodeId, first: Slot, partial: Option<(Slot, u64)>) -> bool {
         let gets_heartbeats = self.proposer.leads().is_some() && self.others().contains(to);
         let needs_snapshot = first < self.learner.first();
-        if !gets_heartbeats || needs_snapshot {
+        if !self.has_receipts() || !gets_heartbeats || needs_snapshot {
             return true;
         }
-        let InFlight { proposals, pages, page_ends } = &mut self.in_flight;
+        let InFlight { pages, page_ends, .. } = &mut self.in_flight;
         if pages.missing().contains(to) && page_ends.get(&to).is_some_and(|end| first < *end) {
             return false;
         }
-        let end = self.learner.page_end(first, partial);
-        proposals.turn_on_for((first.0..end.0).filter_map(|slot| self.learner.chosen(Slot(slot))));
-        if proposals.are_on() {
-            pages.ask(NodeSet::only(to), self.reads.round());
-            page_ends.insert(to, end);
-        }
+        pages.ask(NodeSet::only(to), self.reads.round());
+        page_ends.insert(to, self.learner.page_end(first, partial));
         true
     }
 

@@ -24,7 +24,7 @@ impl<V: Value> Replica<V> {
     /// - A new leader asks all acceptors. When it has a quorum of votes for a slot, including its own, it only asks
     ///   these acceptors from then on.
     /// - If one of them does not answer for longer than a heartbeat interval, the leader asks all acceptors again, also
-    ///   for the proposals in progress. Then it again selects the first acceptors that answer. On a full link, an
+    ///   for the proposals in progress. Then it again selects the first acceptors that answer. With receipts, an
     ///   interval lasts until a quorum has answered its heartbeat.
     /// - The other nodes learn from the heartbeat how far the log is chosen, and fetch the values. This costs one
     ///   message for each command and one request for each page, instead of two messages for each command.

@@ -7,9 +7,11 @@ use super::*;
 const LEADER: NodeId = NodeId(1);
 const THIRD: NodeId = NodeId(3);
 
-/// Three nodes whose leader has repeated a proposal, so that its receipts are on.
+/// Three nodes with receipts, which have chosen one value.
 fn with_receipts(thrifty: bool) -> Cluster {
-    let mut cluster = Cluster::of(majority(3), |id| Replica::new(id, majority(3), Options::default()).thrifty(thrifty));
+    let mut cluster = Cluster::of(majority(3), |id| {
+        Replica::new(id, majority(3), Options::default()).thrifty(thrifty).with_receipts(true)
+    });
     cluster.request(LEADER, Request::Campaign).settle();
     cluster.request(LEADER, Request::Propose(0));
     (0..3).for_each(|_| cluster.apply(Choice::Fire(LEADER, Timer::Heartbeat)));
