@@ -73,7 +73,12 @@ impl Measured {
 
     /// What the change of `trial` gains, if it is much.
     fn gain(&self, trial: &Self) -> Option<String> {
-        let runs: [&Run; 2] = [self.runs.first()?, trial.runs.first().filter(|_| trial.holds())?];
+        // A measurement that is too short for a row is still long enough to show a large gain.
+        let runs: [&Run; 2] = [self.runs.first()?, trial.runs.first().filter(|run| !run.latency.is_empty())?];
+        if !runs[1].verdict.holds() {
+            let is_unsafe = [runs[1].verdict.linearizable, runs[1].verdict.digests].contains(&Some(false));
+            return is_unsafe.then(|| format!("with {}, {}", trial.cell.label, trial.why_in_short()));
+        }
         let (both, change) = (|name| runs.map(|run| statistic(name)(&[run])), &trial.cell.label);
         // One outage decides the mean.
         let (name, what) =

@@ -85,7 +85,7 @@ impl Question {
         // The faults of a scenario are about its leader, or about followers. They come last.
         let of_scenario = changed.faults.iter_mut().rev().take(if given.faults { 0 } else { usual.faults.len() });
         of_scenario.for_each(|(_, fault)| fault.exchange(usual.leader, changed.leader));
-        let links = changed.links.iter_mut().filter(|flaw| usual.links.contains(flaw));
+        let links = changed.links.iter_mut().filter(|flaw| !given.is_leaderless && usual.links.contains(flaw));
         links.for_each(|flaw| flaw.exchange(usual.leader, changed.leader));
         let is_number = |(key, values): &(String, Vec<String>)| key == "clients" && !values[0].starts_with('[');
         if !self.changes.iter().any(is_number) && !self.has("workload.clients") {
@@ -123,8 +123,9 @@ impl Question {
         let is_late = |key: &str| key.starts_with("timing") || key.starts_with("slow-");
         let mut changed = apply(usual.clone(), &|key| key == "nodes")?;
         // A user who chooses the keys must get them, and not a part of them for each client.
-        changed.workload.private &=
-            !["workload.keys", "workload.local", "workload.zipf"].iter().any(|key| self.has(key));
+        changed.workload.private &= !(self.has("workload.keys")
+            || self.has("workload.zipf") && 1 < usual.workload.keys
+            || self.has("workload.local") && (1 < usual.clients.len() || self.has("network")));
         changed = apply(changed, &|key| key == "network")?;
         changed = apply(changed, &|key| key.starts_with("network."))?;
         changed = apply(changed, &|key| key == "nodes")?;
@@ -233,7 +234,12 @@ fn named_by_settings(points: &[Changed], varied: &[String], is_wrong: bool) -> V
         let typed = combination.iter().filter(|change| varied.iter().any(|key| change.starts_with(key))).cloned();
         let left: Vec<String> = if is_wrong {
             let name = |field: String| format!("{field}={}", shown(&own[&field]));
-            of_scenario(combination).into_iter().map(name).collect()
+            // What changes along a curve stays on the horizontal axis.
+            let curve = points.iter().filter(|it| it.combination == *combination && it.cell.series == cell.series);
+            let along = differing(&curve.map(|it| it.fields.clone()).collect::<Vec<_>>());
+            let mut all = of_scenario(combination);
+            all.sort_by_key(|field| !along.contains(field));
+            all.into_iter().map(name).collect()
         } else {
             let place = if has_places { cell.place() } else { cell.label.clone() };
             [cell.panel.clone(), place].into_iter().filter(|name| !name.is_empty()).collect()

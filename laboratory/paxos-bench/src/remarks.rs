@@ -43,21 +43,25 @@ impl Results {
         );
         let room = setting.pipeline.saturating_mul(setting.batch);
         remark(
-            self.backend.is_real() && !point.cell.ignores("pipeline") && (room as f64) < point.in_progress(),
+            (self.backend.is_real() || setting.pipeline == 1_024)
+                && !point.cell.ignores("pipeline")
+                && (room as f64) < point.in_progress(),
             "A limit of ours may have decided: more operations were in progress than pipeline and batch allow",
             format!("{:.0}, with room for {room}", point.in_progress()),
         );
         for handicap in handicaps(point, &self.backend) {
-            remark(true, &format!("Our Egalitarian Paxos {handicap}"), String::new());
+            remark(true, &handicap, String::new());
         }
-        let gains = point.gains.as_deref().unwrap_or_default().join(", ");
-        remark(!gains.is_empty(), "A limit or a choice of ours has decided, and not the protocol", gains);
+        let gains = point.gains.iter().flatten().map(String::as_str);
+        let (nodes, limits): (Vec<_>, Vec<_>) = gains.partition(|gain| gain.contains("workload.ask"));
+        remark(!limits.is_empty(), "A limit of ours has decided, and not the protocol", limits.join(", "));
+        remark(!nodes.is_empty(), "The result depends on the nodes that clients ask", nodes.join(", "));
         all
     }
 }
 
 /// What slows down this point, although the paper of Egalitarian Paxos does not need it. `docs/src/epaxos.md` has the reasons.
-fn handicaps(point: &Measured, backend: &Backend) -> impl Iterator<Item = &'static str> {
+pub(crate) fn handicaps(point: &Measured, backend: &Backend) -> impl Iterator<Item = String> {
     let Cell { contender, setting: Setting { nodes, workload, costs, batch, .. }, .. } = &point.cell;
     let has_disk = 0 < costs.sync.1 && *backend != Backend::Threads;
     let could_batch = 1 < *batch && workload.conflict < 100.0 && 2.0 < point.in_progress();
@@ -78,7 +82,9 @@ fn handicaps(point: &Measured, backend: &Backend) -> impl Iterator<Item = &'stat
             "asks both other nodes. That of the paper asks one, and then needs no second round in a conflict",
         ),
     ];
-    all.into_iter().filter(|(is_so, _)| *is_so && contender.protocol == Protocol::Epaxos).map(|(_, handicap)| handicap)
+    all.into_iter()
+        .filter(|(is_so, _)| *is_so && contender.protocol == Protocol::Epaxos)
+        .map(|(_, handicap)| format!("Our Egalitarian Paxos {handicap}"))
 }
 
 /// So many percent of the operations may meet on a key by chance, without a remark.

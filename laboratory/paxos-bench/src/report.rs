@@ -1,10 +1,12 @@
 //! The report: for each scenario its question, the expected results, the measured results and the figures.
 
+use std::collections::BTreeSet;
+
 use paxos_plot::{Report, Section, Table};
 
 use crate::{
-    Claim, Did, Measured, Metric, Pulse, Results, SECOND, Scenario, Setting, Shown, Time, scenario::own, scenarios,
-    statistics::statistic, window::shown,
+    Claim, Did, Measured, Metric, Pulse, Results, SECOND, Scenario, Setting, Shown, Time, remarks::handicaps,
+    results::program, scenario::own, scenarios, statistics::statistic, window::shown,
 };
 
 /// A scenario with its results.
@@ -46,6 +48,10 @@ impl Experiment {
         if !whole || backend.is_real() != scenario.for_real {
             experiment.shown.claims.clear();
         }
+        // The results of an earlier version can lack a curve that a claim needs.
+        if experiment.results.program != program() {
+            experiment.shown.claims.retain(|claim| !claim.found.contains("NaN"));
+        }
         experiment
     }
 
@@ -82,7 +88,9 @@ impl Experiment {
         );
         let source = Some(&self.scenario.source).filter(|source| !source.is_empty() && self.change().is_none());
         let source = source.map(|source| format!("After {source}."));
-        source.into_iter().chain([backend.to_string()]).chain(self.change()).chain([settings]).collect()
+        let costs: BTreeSet<_> = points.iter().filter(|it| it.holds()).flat_map(|it| handicaps(it, backend)).collect();
+        let costs = costs.into_iter().map(|cost| format!("{cost}."));
+        source.into_iter().chain([backend.to_string()]).chain(costs).chain(self.change()).chain([settings]).collect()
     }
 
     /// A note about the settings that the user has changed, and about the times that follow from them. `None` if there are

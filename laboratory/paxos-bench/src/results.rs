@@ -203,7 +203,7 @@ impl Results {
 }
 
 /// A text that changes with each build.
-fn program() -> String {
+pub(crate) fn program() -> String {
     let file = std::env::current_exe().and_then(fs::metadata);
     let time = |file: &fs::Metadata| file.modified().ok()?.duration_since(UNIX_EPOCH).ok();
     file.map_or_else(|_| String::new(), |file| format!("{} {:?}", file.len(), time(&file)))

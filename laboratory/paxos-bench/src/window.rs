@@ -71,11 +71,22 @@ impl Setting {
             Arrivals::Closed | Arrivals::Counted(_) => LENGTH * with_attempts,
         };
         let for_faults = fitted.last_failure().map_or(0, |at| (at + 2 * fitted.fail_over()).saturating_sub(warm_up));
-        // Even a rare loss can stop all clients for a timeout, so a run needs room for several of them.
-        let is_lossy = fitted.flaws().any(|flaw| 0.0 < flaw.loss());
-        let for_loss = if is_lossy { TIMEOUTS * fitted.timing.election.1.min(DAY) } else { 0 };
-        let length = (usual.length * stretch).max(rounded(for_load.max(for_faults).max(for_loss)));
+        let length = (usual.length * stretch).max(rounded(for_load.max(for_faults).max(fitted.length_for_loss())));
         if given.length { fitted } else { Self { length, ..fitted } }
+    }
+
+    /// Even a rare loss can stop all clients for a timeout, so a run needs room for several of them. But a single link may stop
+    /// no client, and all operations must fit into the memory.
+    fn length_for_loss(&self) -> Time {
+        if self.flaws().all(|flaw| flaw.loss() == 0.0) {
+            return 0;
+        }
+        let links = self.links.iter().copied().filter(|flaw| flaw.link.is_none()).collect();
+        let between_answers = match self.workload.arrivals {
+            Arrivals::Poisson(rate) | Arrivals::Constant(rate) => SECOND as f64 / rate,
+            _ => Self { links, faults: Vec::new(), ..self.clone() }.pace() as f64 / self.workload.clients as f64,
+        };
+        (TIMEOUTS * self.timing.election.1.min(DAY)).min((4.0 * MOST * between_answers) as Time)
     }
 
     /// Refuses a measurement that ends before the nodes can have recovered from a failure.

@@ -40,17 +40,23 @@ impl Network {
     /// The network of a setting such as `rtt.csv`, or `rtt.csv:Oslo+Rome+Lima` for some places in this order. `None` if
     /// `value` names no file.
     pub fn from_file(value: &str) -> Option<Result<Self, String>> {
+        Some(Self::select_in_file(value)?.map(|selection| selection.network))
+    }
+
+    /// The [warnings](Selection::warnings) about the files of a change such as `network=rtt.csv`.
+    pub fn warnings_on(change: &str) -> Vec<String> {
+        let values = change.strip_prefix("network=").into_iter().flat_map(|values| values.split(','));
+        values.filter_map(|value| Self::select_in_file(value)?.ok()).flat_map(|selection| selection.warnings).collect()
+    }
+
+    fn select_in_file(value: &str) -> Option<Result<Selection, String>> {
         let splits = value.match_indices(':').map(|(at, _)| (&value[..at], &value[at + 1..]));
         let is_file = |(file, _): &(&str, _)| Path::new(file).is_file() || file.ends_with(".csv");
         let (file, names) = [(value, "")].into_iter().chain(splits).find(is_file)?;
         let names: Vec<String> = names.split_terminator('+').map(String::from).collect();
         let advice = if names.is_empty() { format!(". network={file}:A+B+C selects places") } else { String::new() };
         let text = read_file(file, MAX_TEXT).map_err(|error| format!("cannot read the file: {error}"));
-        Some(
-            text.and_then(|text| {
-                Ok(RoundTrips::read(&text)?.select(&names, &names).map_err(|why| why + &advice)?.network)
-            }),
-        )
+        Some(text.and_then(|text| RoundTrips::read(&text)?.select(&names, &names).map_err(|why| why + &advice)))
     }
 }
 

@@ -8,7 +8,7 @@ use std::{
 use anyhow::Context as _;
 use clap::ValueEnum as _;
 use paxos_bench::{
-    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Question, Results, Scenario, Setting,
+    Archive, Backend, Cell, Contender, Effort, Experiment, Network, Processes, Question, Results, Scenario, Setting,
 };
 use paxos_quick::{
     flags::bench::{How, On},
@@ -59,6 +59,7 @@ fn backend(how: &How, scenario: &Scenario) -> anyhow::Result<Backend> {
 /// The points of a scenario with the changes of the user. The error is a mistake of the user.
 fn cells(how: &How, scenario: &Scenario, protocols: Option<&[&'static Contender]>) -> Result<Vec<Cell>, String> {
     how.changes.iter().filter_map(|change| Setting::note_on_unit(change)).for_each(on_stderr);
+    how.changes.iter().flat_map(|change| Network::warnings_on(change)).for_each(on_stderr);
     let effort = if how.quick { Effort::Quick } else { Effort::Full };
     let cells = protocols.map_or_else(|| scenario.cells(effort), |protocols| scenario.cells_of(effort, protocols));
     let read = |file: &PathBuf| match read_file(file, MAX_TEXT) {
