@@ -79,6 +79,10 @@ impl Run {
                     let (header, node) = meta(&line).map_err(wrong)?;
                     match &run {
                         None => run = Some((header, node)),
+                        Some((first, of)) if *of == node && first.options != header.options => {
+                            let why = "the node has restarted here with other options or another version";
+                            return Err(wrong(format!("{why}: replay a copy with only the lines before this one")));
+                        }
                         Some(first) if *first == (header, node) => {}
                         Some(_) => return Err(wrong("this part comes from another node or cluster".to_owned())),
                     }

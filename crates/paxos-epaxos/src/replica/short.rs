@@ -76,6 +76,7 @@ impl Short {
 impl<C: Command> Replica<C> {
     /// Leaves a command of at least this many [`bytes`](Command::bytes) out of the `Accept` and the `Commit` of its owner,
     /// because the `PreAccept` has contained it. Nodes without this option, or with an earlier version, get whole messages.
+    /// But they ignore the first four repetitions of a lost request, which are short for all nodes.
     #[must_use]
     pub const fn sending_once(mut self, bytes: usize) -> Self {
         self.short.long = Some(bytes);
@@ -106,7 +107,8 @@ impl<C: Command> Replica<C> {
         if self.short.long.is_none() {
             return 0;
         }
-        let commands = self.instances.open.values().filter_map(|instance| Some(&instance.first.as_ref()?.0));
+        let open = self.instances.open.values().filter(|instance| instance.committed.is_none());
+        let commands = open.filter_map(|instance| Some(&instance.first.as_ref()?.0));
         let bytes: usize = commands.filter(|command| self.short.is_long(*command)).map(C::bytes).sum();
         (bytes / BYTES_OF_A_TIMEOUT).min(MOST_GRACE) as u8
     }

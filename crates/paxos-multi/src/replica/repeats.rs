@@ -68,7 +68,9 @@ impl<V: Value> Replica<V> {
             return true;
         }
         let InFlight { pages, page_ends, .. } = &mut self.in_flight;
-        if pages.missing().contains(to) && page_ends.get(&to).is_some_and(|end| first < *end) {
+        // A node that has lost its disk answers no heartbeats, so its receipt never arrives.
+        let is_awaited = self.detector.is_alive(to) && pages.missing().contains(to);
+        if is_awaited && page_ends.get(&to).is_some_and(|end| first < *end) {
             return false;
         }
         pages.ask(NodeSet::only(to), self.reads.round());

@@ -61,3 +61,15 @@ fn a_page_is_repeated_only_after_a_receipt_or_a_lost_disk() {
         assert_eq!(sent.count(), pages, "{between:?}");
     }
 }
+
+/// A node that has lost its disk fetches values, but answers no heartbeat.
+#[test]
+fn a_node_that_sends_no_receipts_gets_a_lost_page_again() {
+    let (mut leader, mut out) = (with_receipts(false).node(LEADER).clone(), Effects::new());
+    let fetch = || Event::Receive { from: THIRD, message: Message::Fetch { from: Slot(0), partial: None } };
+    for event in [fetch(), Event::Timeout(Timer::Election), fetch()] {
+        leader.step(event, &mut out);
+    }
+    assert!(leader.leads().is_some());
+    assert_eq!(out.sends.iter().filter(|sent| matches!(sent.message, Message::Learn { slot: Slot(0), .. })).count(), 2);
+}
