@@ -19,7 +19,7 @@ use paxos_messages::{
 use paxos_process::{NodeId, NodeSet, Value};
 use paxos_quorums::{Joint, Quorums};
 
-use crate::{Effects, Leading, Message, Position, Record, Replica, Term, progress::PAGE, replica::Role};
+use crate::{Effects, Leading, Message, Position, Record, Replica, Term, replica::Role};
 
 /// Elect: at most one leader in each term (§5.2).
 impl<V: Value> Replica<V> {
@@ -162,7 +162,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn append_command(&mut self, command: V, out: &mut Effects<V>) {
         let before = self.log.last();
         self.add(Entry::Command(command), out);
-        let ready = self.ready(before.end, PAGE);
+        let ready = self.ready(before.end, self.most_in_flight());
         if !ready.is_empty() {
             out.send(ready, self.entries(before, true));
         }

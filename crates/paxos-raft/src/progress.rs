@@ -214,6 +214,11 @@ impl<V: Value> Replica<V> {
         if let Role::Leader(leading) = &self.role { leading.everywhere() } else { Slot(0) }
     }
 
+    /// The maximum number of entries in flight to one follower. With fewer than the window, a large window has no effect.
+    pub(crate) fn most_in_flight(&self) -> u64 {
+        PAGE.max(self.options.window)
+    }
+
     /// The followers to which all entries before `slot` were sent, and that have to answer fewer than `most` of them. They
     /// now get the rest of the log with one message.
     pub(crate) fn ready(&mut self, slot: Slot, most: u64) -> NodeSet {
@@ -254,7 +259,7 @@ impl<V: Value> Replica<V> {
         } else {
             self.log.read(it.next);
             while it.next < end
-                && it.next.0 - it.matched.0 < PAGE
+                && it.next.0 - it.matched.0 < self.most_in_flight()
                 && let Some(before) = self.log.position(it.next)
             {
                 out.send(to, self.entries(before, true));
@@ -268,7 +273,7 @@ impl<V: Value> Replica<V> {
     // ANCHOR_END: supply
 }
 
-/// The maximum number of entries in flight to one follower.
+/// So many entries may be in flight to one follower, also if the window is smaller.
 pub(crate) const PAGE: u64 = 64;
 /// The number of bytes of a snapshot that are sent together.
 const PAGE_BYTES: u64 = (PART * PARTS) as u64;
