@@ -11,8 +11,8 @@
 //! the lost data.
 
 use std::{
-    fs::File,
-    io::{self, ErrorKind},
+    fs::{self, File},
+    io::{self, ErrorKind, Write},
     path::Path,
     str::FromStr,
     thread,
@@ -93,7 +93,14 @@ impl<R: Serialize + DeserializeOwned> Faulty<R> {
     /// Writes only a part of the appended records, like a disk that fails during the write. `part` returns the number
     /// of bytes that are written.
     fn write_in_part(&mut self, part: impl FnOnce(u64, &mut ChaCha8Rng) -> u64) -> Result<(), StoreError> {
+        // A sync can note the new length of the log in this file. One that fails never does.
+        let lock = self.store.path().with_file_name("lock");
+        let note = fs::read(&lock);
         self.store.sync()?;
+        if let Ok(note) = note {
+            let restore = |mut file: File| file.write_all(&note).and_then(|()| file.set_len(note.len() as u64));
+            File::options().write(true).open(&lock).and_then(restore).map_err(|error| failed("write", &lock, error))?;
+        }
         let added = self.store.len_bytes() - self.stable;
         let arrives = part(added, &mut self.rng);
         let file = self.store.path();
@@ -250,6 +257,18 @@ mod tests {
         assert!(lengths.contains(&("full", 1)) && lengths.contains(&("fsync", 1)) && lengths.contains(&("fsync", 3)));
         assert!(2 <= short, "a short write ends anywhere: {lengths:?}");
         assert_eq!(after("slow:1"), (true, all.map(str::to_owned).to_vec()));
+    }
+
+    /// Windows cannot read the locked file with the note.
+    #[cfg(unix)]
+    #[test]
+    fn a_long_record_that_was_not_synced_is_not_missed() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut disk = Faulty::new(stable(directory.path()), "short:1".parse().unwrap());
+        (0..3).for_each(|_| disk.append(&"x".repeat(500_000)).unwrap());
+        assert!(disk.sync().is_err());
+        drop(disk);
+        assert!((1..4).contains(&open(directory.path()).1.len()));
     }
 
     #[test]
