@@ -53,6 +53,9 @@ impl Setting {
                 (usual.warm_up as f64 * pace as f64 / usual.pace().max(1) as f64) as Time
             }
             Arrivals::Counted(_) => usual.warm_up * stretch,
+            Arrivals::Closed if self.mixes_reads_and_writes() && !usual.mixes_reads_and_writes() => {
+                (usual.warm_up * stretch).max(rounded(MIXED_WARM_UP * pace))
+            }
             _ => (usual.warm_up * stretch).max(rounded(WARM_UP * with_attempts)),
         };
         // A fault keeps its place in the warm-up or in the measurement. A node that is slow from the beginning stays so.
@@ -73,6 +76,10 @@ impl Setting {
         let for_faults = fitted.last_failure().map_or(0, |at| (at + 2 * fitted.fail_over()).saturating_sub(warm_up));
         let length = (usual.length * stretch).max(rounded(for_load.max(for_faults).max(fitted.length_for_loss())));
         if given.length { fitted } else { Self { length, ..fitted } }
+    }
+
+    fn mixes_reads_and_writes(&self) -> bool {
+        0.0 < self.workload.reads && self.workload.reads < 100.0
     }
 
     /// Even a rare loss can stop all clients for a timeout, so a run needs room for several of them. But a single link may stop
@@ -215,6 +222,8 @@ pub(crate) fn shown(time: Time) -> String {
 /// The warm-up and the measurement take this many times as long as an operation.
 const WARM_UP: u64 = 5;
 const LENGTH: u64 = 50;
+/// Clients that get their answers together send together again. If they mix reads and writes, these groups form only slowly.
+const MIXED_WARM_UP: u64 = 150;
 /// With loss, a measurement takes at least this many election timeouts.
 const TIMEOUTS: u64 = 5;
 /// A measurement is refused if it takes less than this many times as long as an operation.

@@ -108,9 +108,13 @@ fn throughput_latency_and_messages_are_those_of_a_longer_run() {
         let short = point("custom", &[&case[..], &["costs.step=20us"]].concat());
         let (warm_up, length) = (3 * short.setting.warm_up, 3 * short.setting.length);
         let long = Cell { setting: Setting { warm_up, length, ..short.setting.clone() }, ..short.clone() };
-        // Colliding proposers answer very different numbers in each run.
+        // Colliding proposers answer very different numbers in each run. Chance also decides which groups readers and
+        // writers form, and whether a thrifty leader selects the slow follower.
         let has_leader = short.contender.protocol.has_leader();
-        let seeds = if !has_leader && case[1] == "disk=5ms" { 4 } else { 1 };
+        let varies = !has_leader && case[1] == "disk=5ms"
+            || case.contains(&"reads=50") && !case.contains(&"rate=40")
+            || case[0] == "thrifty" && case.contains(&"slow-disk=2:3");
+        let seeds = if varies { 4 } else { 1 };
         let (mut results, name) = (measure(vec![short, long], seeds), case.join(" ").replace(MATRIX, "matrix"));
         let found = ["answered", "mean", "messages"].map(|of| [0, 1].map(|nth| estimate(&results.points[nth], of)));
         let setting = results.points[0].cell.setting.clone();

@@ -9,20 +9,21 @@ use paxos_bench::{SHORT_NAMES, Setting, contenders};
 use crate::{number, row};
 
 /// Nothing but the keys and the timeouts is random here, and few operations fit into a run.
-const USUAL: &str = "network=10ms disk=2ms clients=4 warm_up=50ms length=1s";
+const USUAL: &str = "network=5ms disk=1ms clients=6 warm_up=50ms length=1500ms";
 const APART: &str = "network=regions workload.keys=1 length=20s";
-const FAILS: &str = r#"faults=[["100ms",{"power-off":1}]] length=2s timing.patience=100ms"#;
+const FAILS: &str = r#"faults=[["100ms",{"power-off":1}]] length=2s timing.patience=100ms workload.keys=1"#;
 
 /// The conditions under which some changes can have an effect, and these changes.
 const CHANGES: &[(&str, &str)] = &[
     ("", "nodes=5 clients=2 workload.clients=2 rate=50 workload.arrivals=constant:50"),
     ("", "network=9ms network.one_way=[[9000000]] network.jitter=1ms disk=5ms costs.sync=5ms..5ms"),
     ("", "costs.step=1ms costs.send=1ms costs.kilobyte=5ms costs.wire=9ms costs.written=9ms costs.client=5ms"),
-    ("", "slow-disk=1:15 slow-node=1:15 loss=10 delay=5ms workload.ask=2 read=logged"),
+    ("", "slow-disk=1:15 slow-node=1:15 workload.ask=2 read=logged"),
     ("costs.step=1ms", "cores=1"),
-    ("cores=1", "costs.flush=2ms"),
+    ("cores=1 nodes=5", "costs.flush=2ms"),
     ("workload.keys=1", "workload.keys=9 workload.private=true workload.local=true workload.zipf=1.5"),
     ("workload.keys=9", "workload.zipf=1.9 workload.conflict=100"),
+    ("length=5s", "loss=10 delay=5ms"),
     ("loss=5 length=3s", "timing.retry=100ms..200ms"),
     ("workload.ask=1 batch=2", "pipeline=1"),
     ("workload.ask=1 workload.keys=1 pipeline=1", "batch=1"),
