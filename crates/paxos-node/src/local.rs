@@ -155,7 +155,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
                 }
                 Some(Posted { input, place }) => {
                     self.taken.push(place);
-                    self.admit(input, batch);
+                    self.admit(input, batch, process);
                 }
                 None => break,
             }
@@ -204,7 +204,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         }
     }
 
-    fn admit(&mut self, input: Input<P, A>, batch: &mut Vec<EventOf<P>>) {
+    fn admit(&mut self, input: Input<P, A>, batch: &mut Vec<EventOf<P>>, process: &P) {
         match input {
             Input::Closed { from } => _ = self.closed.insert(from),
             Input::Messages { from, messages } => {
@@ -216,13 +216,13 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
                     if self.pending.is_operator(connection) && !self.answers.concerns_node(&request) {
                         self.pending.refuse(connection, id);
                     } else if let Some(token) = self.pending.add(connection, id, bytes) {
-                        batch.push(Event::Request(self.answers.ask(token, request)));
+                        self.request(token, request, batch, process);
                     }
                 }
             }
             Input::Local { request, reply } => {
                 if let Some(token) = self.pending.add_local(reply) {
-                    batch.push(Event::Request(self.answers.ask(token, request)));
+                    self.request(token, request, batch, process);
                 }
             }
             Input::Connected { connection, is_operator, answers } => {
@@ -230,6 +230,17 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
             }
             Input::Disconnected { connection } => self.pending.disconnect(connection),
             Input::Stop => self.stopping = true,
+        }
+    }
+
+    /// Answers a request at once, or adds it to `batch`.
+    fn request(&mut self, token: u64, ask: A::Ask, batch: &mut Vec<EventOf<P>>, process: &P) {
+        match self.answers.at_once(&ask, process) {
+            Some(reply) => {
+                self.pending.answer(token, reply);
+                write(self.network.as_ref(), || self.pending.flush());
+            }
+            None => batch.push(Event::Request(self.answers.ask(token, ask))),
         }
     }
 }

@@ -5,11 +5,16 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use paxos_catalogue::StoreNode;
 use paxos_kv::{Ask, Inspection, Output, PeerConnection, Reply, Request, Status, members::Objection};
 use paxos_node::{Answers, Counts, Stats};
-use paxos_process::Process;
 
-use crate::{Protocol, event_log::Recovery, following::Following};
+use crate::{
+    Protocol,
+    event_log::Recovery,
+    following::Following,
+    wire::{Question, WireAsk, pack},
+};
 
 /// Translates client requests into requests of the service, and outputs of the service into answers.
 #[derive(Clone, Default)]
@@ -43,11 +48,12 @@ impl Answering {
     }
 }
 
-impl<P: Process<Request = Request, Output = Output>> Answers<P> for Answering {
-    type Ask = Ask;
+impl<P: StoreNode> Answers<P> for Answering {
+    type Ask = WireAsk;
     type Reply = Reply;
 
-    fn concerns_node(&self, ask: &Ask) -> bool {
+    fn concerns_node(&self, ask: &WireAsk) -> bool {
+        let WireAsk::Ask(ask) = ask else { return true };
         match ask {
             Ask::Status
             | Ask::Inspect
@@ -60,7 +66,15 @@ impl<P: Process<Request = Request, Output = Output>> Answers<P> for Answering {
         }
     }
 
-    fn ask(&mut self, token: u64, ask: Ask) -> Request {
+    fn at_once(&mut self, ask: &WireAsk, _process: &P) -> Option<Reply> {
+        let WireAsk::Question(question) = ask else { return None };
+        Some(match question {
+            Question::Backup => pack(&()),
+        })
+    }
+
+    fn ask(&mut self, token: u64, ask: WireAsk) -> Request {
+        let WireAsk::Ask(ask) = ask else { unreachable!("`at_once` answers all questions") };
         if let Ask::Change(next) = &ask
             && let Some(objection) = self.members.as_ref().and_then(|members| members.objection(next, &self.counts()))
         {
@@ -146,7 +160,6 @@ fn inspection(status: Status, counts: &Counts) -> Inspection {
 pub(crate) mod tests {
     use std::{net::SocketAddr, time::Duration};
 
-    use paxos_catalogue::StoreNode;
     use paxos_codec::encode;
     use paxos_kv::{Batch, Command, Failure, Found, Outcome, Query, Service};
     use paxos_messages::{Ballot, Slot, Timed as _, Timeouts};

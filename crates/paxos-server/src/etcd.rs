@@ -175,7 +175,8 @@ impl Settings {
         let client =
             Client::at(nodes, Config { key: self.key.clone(), ..Config::new([].into(), self.cluster.clone()) });
         let (id, cluster, handle) = (self.id, self.cluster.clone(), handle.clone());
-        start(Running { id, cluster, listen, advertised, ask: Box::new(move |ask| handle.ask(ask)), client }).map(Some)
+        start(Running { id, cluster, listen, advertised, ask: Box::new(move |ask| handle.ask(ask.into())), client })
+            .map(Some)
     }
 }
 

@@ -62,7 +62,7 @@ async fn hand_over<R: StoreNode>(node: NodeId, handle: &Handle<R, Answering>, el
             // The peer with the fewest waiting bytes is most likely not behind.
             let Some((&to, _)) = peers.iter().min_by_key(|(_, peer)| peer.queued_bytes) else { return };
             info!(target: "paxos::node", %node, %to, "hands over its leadership before it stops");
-            let _ = handle.ask(Ask::Transfer(to)); // there is no answer
+            let _ = handle.ask(Ask::Transfer(to).into()); // there is no answer
             asked.push(to);
             next = Instant::now() + election / 2;
         }

@@ -11,8 +11,12 @@ use std::{
 use paxos_kv::{Ask, Reply, client::Config, members::Configuration};
 use paxos_node::{Address, ClientError};
 use paxos_process::{NodeId, NodeSet};
+use serde::de::DeserializeOwned;
 
-use crate::Inspection;
+use crate::{
+    Inspection,
+    wire::{Question, WireAsk, unpack},
+};
 
 /// The client of an operator. It can connect to a node that accepts no more clients, and sends only requests about this
 /// node.
@@ -33,6 +37,19 @@ pub type Inspected = BTreeMap<NodeId, Result<Inspection, ClientError>>;
 /// If `config` does not contain the node.
 pub fn ask(config: &Config, node: NodeId, asked: &Ask, deadline: Instant) -> Result<Reply, ClientError> {
     Operator::operate(config.nodes[&node], &config.cluster, config.key.as_ref(), deadline)?.ask(asked, deadline)
+}
+
+/// Asks one node a question, like [`ask`]. `T` is the type of its answer. If the program of the node is too old for the
+/// question, the error is [`ClientError::Dismissed`].
+pub(crate) fn question<T: DeserializeOwned>(
+    config: &Config,
+    node: NodeId,
+    question: Question,
+    deadline: Instant,
+) -> Result<T, ClientError> {
+    let mut operator =
+        paxos_node::Client::operate(config.nodes[&node], &config.cluster, config.key.as_ref(), deadline)?;
+    unpack(&operator.ask(&WireAsk::from(question), deadline)?)
 }
 
 /// Sends the same request to all these nodes at the same time. Waits for the answers until `deadline`, but at most one

@@ -82,6 +82,7 @@ mod metrics;
 mod record;
 mod serving;
 mod settings;
+mod wire;
 
 use advice::{advised, forgotten, if_old_copy, remembered, without_data};
 use answering::Answering;

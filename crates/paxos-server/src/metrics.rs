@@ -120,7 +120,7 @@ pub(super) async fn status<R: StoreNode>(handle: &Handle<R, Answering>) -> Optio
 
 /// The answer of the process, if it comes at once.
 pub(super) async fn answer<R: StoreNode>(handle: &Handle<R, Answering>, ask: Ask) -> Option<Reply> {
-    timeout(MOMENT, handle.ask(ask).ok()?).await.ok()?.ok()
+    timeout(MOMENT, handle.ask(ask.into()).ok()?).await.ok()?.ok()
 }
 
 fn write_status(status: &Status, text: &mut String) {

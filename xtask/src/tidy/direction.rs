@@ -81,7 +81,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // paxos-fuzz sends generated input to code that reads external data.
     (Both, "paxos-fuzz", ANYTHING),
     // A node contains every protocol, the driver, and the code that records a run.
-    (Both, "paxos-server", "process messages quorums catalogue kv node run text"),
+    (Both, "paxos-server", "process messages quorums multi raft catalogue codec kv node run text"),
     (Both, "paxos-quick", ANYTHING),
     // paxos-etcd is built at its first use, so it needs few crates besides the gRPC server.
     (Both, "paxos-etcd", "process multi kv node server coordination"),

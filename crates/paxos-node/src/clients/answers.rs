@@ -25,6 +25,13 @@ pub trait Answers<P: Process> {
         false
     }
 
+    /// Answers a request by looking at the process, between two of its steps. With `None`, which is the default, the
+    /// request goes to [`ask`](Self::ask). The process waits meanwhile, so this must not take long.
+    fn at_once(&mut self, ask: &Self::Ask, process: &P) -> Option<Self::Reply> {
+        let _ = (ask, process);
+        None
+    }
+
     /// Translates a client request with this token into a request of the process.
     fn ask(&mut self, token: u64, ask: Self::Ask) -> P::Request;
 
