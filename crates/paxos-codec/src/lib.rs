@@ -71,7 +71,7 @@ mod payload;
 
 pub use error::{DecodeError, EncodeError, FrameError};
 pub use frame::{FRAME_HEADER, Frames, MAX_FRAME, close_frame, encode_frame};
-pub use payload::{decode, decode_first, decode_long, encode, encode_long, encoded_len};
+pub use payload::{decode, decode_first, decode_long, encode, encode_in_pieces, encode_long, encoded_len};
 
 /// The maximum length of a payload: 1 MiB.
 pub const MAX_PAYLOAD: usize = 1 << 20;

@@ -63,6 +63,18 @@ pub fn encode_long<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, EncodeEr
     bincode::serde::encode_to_vec(value, LONG).map_err(|error| EncodeError::Unsupported(error.to_string()))
 }
 
+/// Passes the bytes of [`encode_long`] to `take`, without keeping them all in memory. Each piece except the last has 4 KiB.
+///
+/// # Errors
+///
+/// If the type cannot be encoded.
+pub fn encode_in_pieces<T: Serialize + ?Sized>(value: &T, take: &mut dyn FnMut(&[u8])) -> Result<(), EncodeError> {
+    let mut writer = PieceWriter { piece: Vec::with_capacity(PIECE), take };
+    encode_into_writer(value, &mut writer, LONG).map_err(|error| EncodeError::Unsupported(error.to_string()))?;
+    (writer.take)(&writer.piece);
+    Ok(())
+}
+
 /// Reads a value that [`encode_long`] has written, of at most 1 GiB.
 ///
 /// # Errors
@@ -119,6 +131,27 @@ impl Writer for LimitedWriter<'_> {
         Ok(())
     }
 }
+
+struct PieceWriter<'a> {
+    piece: Vec<u8>,
+    take: &'a mut dyn FnMut(&[u8]),
+}
+
+impl Writer for PieceWriter<'_> {
+    fn write(&mut self, mut bytes: &[u8]) -> Result<(), bincode::error::EncodeError> {
+        while let Some((first, rest)) = bytes.split_at_checked(PIECE - self.piece.len()) {
+            self.piece.extend_from_slice(first);
+            (self.take)(&self.piece);
+            self.piece.clear();
+            bytes = rest;
+        }
+        self.piece.extend_from_slice(bytes);
+        Ok(())
+    }
+}
+
+/// Nodes compare hashes of such pieces, so this length must never change.
+const PIECE: usize = 4 << 10;
 
 fn decode_error(error: bincode::error::DecodeError) -> DecodeError {
     match error {

@@ -309,7 +309,7 @@ pub enum Failure {
     /// The client has sent too many operations without acknowledging their answers. The store cannot keep more answers
     /// for one session. Nothing was changed.
     TooManyUnderWay,
-    /// The bytes are not a valid command. Nothing was changed.
+    /// The bytes are not a valid command, or a query has panicked. Nothing was changed.
     Unreadable,
     /// The store has no room for a new entry of this size: see [`MAX_STORE`]. A write to an existing key needs the same
     /// room. Nothing was changed.
@@ -346,7 +346,8 @@ impl fmt::Display for Failure {
             Self::Acknowledged => f.write_str("already acknowledged by the client: the answer is no longer stored"),
             Self::TooManyUnderWay => f.write_str("the session has too many operations in progress"),
             Self::Unreadable => f.write_str(
-                "the nodes do not know this command: the cluster is for another application, or its program is older",
+                "the nodes do not know this command: the cluster is for another application, or its program is older. \
+                 If it is a query, it may have panicked: see the log of the node",
             ),
             Self::StoreFull => write!(f, "the store is full: the limit is {} MiB of keys and values", MAX_STORE >> 20),
             Self::NoRanges => f.write_str(

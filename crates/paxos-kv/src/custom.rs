@@ -7,22 +7,21 @@ mod state_machine;
 
 mod encoding;
 mod node_part;
+mod panics;
+mod saving;
 
-use alloc::vec::Vec;
+use alloc::{boxed::Box, string::String, vec::Vec};
 use core::{any::type_name, marker::PhantomData, ops::Range};
 
-use paxos_codec::{decode_long, encode_long};
 use paxos_messages::{Ballot, Bytes};
 
 use encoding::{asked, decoded, encoded, name};
 pub use node_part::{NodePart, PartEffects};
+pub use panics::{catch_panic, is_panic_caught};
+use saving::{Saving, join_parts};
 pub use state_machine::StateMachine;
 
-use crate::{
-    Actions, Failure, Found, Operation, Outcome, Query, State, Timer,
-    hash::Fold,
-    wire::{Reader, put_u64},
-};
+use crate::{Actions, Failure, Found, Operation, Outcome, Query, State, Timer, hash::Fold, wire::Reader};
 
 /// The state of a service with a [`StateMachine`], whose nodes have the [`NodePart`] `P`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -88,17 +87,9 @@ impl<M: StateMachine, P> Custom<M, P> {
     }
 
     fn read(&self, query: &Query<&[u8]>) -> Result<Found, Failure> {
-        Ok(Found::Value(encoded(&self.machine.read(asked::<M>(query)?)).ok()))
+        let read = || Ok(Found::Value(encoded(&self.machine.read(asked::<M>(query)?)).ok()));
+        catch_panic(read).unwrap_or(Err(Failure::Unreadable))
     }
-}
-
-/// A state that is being saved.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Saving<M> {
-    /// Bytes that are not written yet.
-    bytes: Vec<u8>,
-    /// The state at the beginning, and its next part. `None` if there is only one part.
-    parts: Option<(M, M)>,
 }
 
 /// A snapshot contains the history in a `u64`, and then the parts of the state machine, or all of it as one part. Before
@@ -115,7 +106,7 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
             Operation::Custom { command } => decoded::<M, M::Command>(command).is_ok(),
             // A node that joins needs any command that is chosen: see `joining.rs` in `paxos-server`.
             Operation::Read(Query::Get { key: [] }) => true,
-            Operation::Read(query) => asked::<M>(query).is_ok(),
+            Operation::Read(query) => catch_panic(|| asked::<M>(query).is_ok()) == Ok(true),
             _ => false,
         };
         if is_valid { Ok(()) } else { Err(Failure::Unreadable) }
@@ -133,54 +124,36 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         [0, self.history]
     }
 
+    fn content(&self) -> Option<Box<dyn FnOnce() -> Option<u64> + Send>> {
+        let machine = self.machine.clone();
+        Some(Box::new(move || saving::hash(&machine)))
+    }
+
     fn bytes(&self) -> usize {
         0
     }
 
     /// # Panics
     ///
-    /// If the state cannot be saved, or a short one is not the same after it was restored. The node stops before the
-    /// snapshot replaces the log, so a corrected program can still read everything.
+    /// Here or in `write`, if the snapshot would not restore the state.
     fn save(&self) -> (Saving<M>, usize) {
-        let mut bytes = self.history.to_le_bytes().to_vec();
-        let parts = self.machine.part(None).map(|first| (self.machine.clone(), first));
-        if parts.is_none() {
-            put_part(&mut bytes, &self.machine);
-        }
-        let (length, saving) = (bytes.len(), Saving { bytes, parts });
-        if length <= CHECKED {
-            let (mut whole, mut unread) = (Vec::new(), 0..0);
-            if Self::write(&mut saving.clone(), &mut whole, CHECKED) {
-                unread.end = whole.len();
-                let restored = Self::restore(0, &whole.into(), &mut unread);
-                let problem = "is not the same after it was saved and restored: save all its fields";
-                assert!(restored.is_some_and(|restored| restored == *self), "{} {problem}", type_name::<M>());
-            }
-        }
-        (saving, length)
+        Saving::new(self.history.to_le_bytes().to_vec(), &self.machine)
     }
 
     fn write(saving: &mut Saving<M>, out: &mut Vec<u8>, end: usize) -> bool {
-        out.append(&mut saving.bytes);
-        while let Some((machine, part)) = saving.parts.take() {
-            put_part(out, &part);
-            saving.parts = machine.part(Some(&part)).map(|next| (machine, next));
-            if end <= out.len() {
-                break;
-            }
-        }
-        saving.parts.is_none()
+        saving.write(out, end)
     }
 
-    fn restore(_: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
+    fn restore(keys: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
+        Self::restore_or_explain(keys, snapshot, unread).ok()
+    }
+
+    fn restore_or_explain(_: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Result<Self, Option<String>> {
         let mut reader = Reader::new(&snapshot.as_slice()[unread.clone()]);
-        let history = reader.u64()?;
-        let mut machine: M = decode_long(reader.part()?).ok()?;
-        while !reader.is_empty() {
-            machine.join(decode_long(reader.part()?).ok()?);
-        }
+        let history = reader.u64().ok_or(None)?;
+        let machine = join_parts(&mut reader)?;
         unread.start = unread.end;
-        Some(Self { machine, history, part: PhantomData })
+        Ok(Self { machine, history, part: PhantomData })
     }
 
     fn run_on_node(&mut self, operation: &Operation<&[u8]>, part: &mut P, out: &mut Actions<Timer>) -> Outcome {
@@ -199,11 +172,11 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         part: &mut P,
         out: &mut Actions<Timer>,
     ) -> Option<Result<Found, Failure>> {
-        match asked::<M>(query) {
-            Ok(query) => part.asked(token, query, is_confirmed, &self.machine, &mut PartEffects::new(out)),
-            Err(failure) => return Some(Err(failure)),
-        }
-        None
+        let ask = |query| part.asked(token, query, is_confirmed, &self.machine, &mut PartEffects::new(out));
+        let failure = catch_panic(|| asked::<M>(query).map(ask)).unwrap_or(Err(Failure::Unreadable)).err()?;
+        // The other actions stay, because the part may have noted them as done before its panic.
+        out.answers.retain(|(answered, _)| *answered != token);
+        Some(Err(failure))
     }
 
     fn leads(&self, ballot: Option<Ballot>, part: &mut P, out: &mut Actions<Timer>) {
@@ -220,13 +193,3 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         part.restored(&self.machine, &mut PartEffects::new(out));
     }
 }
-
-/// Appends the length of a part, and the part.
-fn put_part<M: StateMachine>(out: &mut Vec<u8>, part: &M) {
-    let part = encode_long(part).unwrap_or_else(|error| panic!("cannot save {}: {error}", type_name::<M>()));
-    put_u64(out, part.len() as u64);
-    out.extend_from_slice(&part);
-}
-
-/// Up to this length, each saved state is restored and compared, which takes a few milliseconds.
-const CHECKED: usize = 1 << 20;

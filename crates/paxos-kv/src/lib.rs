@@ -26,7 +26,8 @@
 //!   whole state into bytes.
 //! - `state` is the interface to the state below the sessions. `store` has the keys and values, in the sorted map of
 //!   `map`. `custom` has a state machine of your own.
-//! - `ask` has the requests of clients and the answers, and `status` the state of a node.
+//! - `ask` has the requests of clients and the answers, and `status` the state of a node. `comparable` lets a
+//!   program compare the states of its nodes.
 //! - `service` is the node. `queue` makes batches of commands, `reads` confirms reads, and `part` has what the state needs
 //!   on one node besides the log.
 //!
@@ -94,6 +95,7 @@ mod map;
 mod snapshot;
 
 mod ask;
+mod comparable;
 mod status;
 
 mod text;
@@ -123,8 +125,9 @@ pub use command::{
     Command, Failure, Found, MAX_KEY, MAX_PAGE, MAX_PAGE_BYTES, MAX_STORE, MAX_VALUE, Operation, Outcome, Page, Query,
     SessionId, Written,
 };
+pub use comparable::{AfterSlot, Comparable};
 #[cfg(feature = "custom")]
-pub use custom::{Custom, NodePart, PartEffects, StateMachine};
+pub use custom::{Custom, NodePart, PartEffects, StateMachine, catch_panic, is_panic_caught};
 pub use hash::Fold;
 pub use machine::Machine;
 pub use map::Map;

@@ -3,8 +3,14 @@
 //! A node continues to work while it writes a snapshot. The snapshot needs the entries as they were at its beginning, and
 //! a copy of all entries would block the node. So the entries are in chunks, which clones share. A write copies only the
 //! chunk that contains its key, and only if a clone still shares this chunk.
+//!
+//! To check the snapshot, the node divides the map into parts, joins them, and compares the result with the map. Unchanged
+//! parts join to the very chunks from which they were cut. So the result needs little memory, and is compared and freed fast.
 
-use alloc::{collections::BTreeMap, sync::Arc};
+use alloc::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+};
 use core::{
     borrow::Borrow,
     cmp::Ordering,
@@ -20,13 +26,17 @@ pub struct Map<K, V> {
     /// The chunks, by their first possible key. A chunk ends where the next one begins. No chunk is empty.
     chunks: BTreeMap<K, Arc<BTreeMap<K, V>>>,
     len: usize,
+    /// In an unchanged [part](Self::part), and in a map that ends with one: the chunk from which the last chunk was cut.
+    last_cut_from: Weak<BTreeMap<K, V>>,
+    /// In an unchanged part: the same for the first chunk.
+    first_cut_from: Weak<BTreeMap<K, V>>,
 }
 
 impl<K, V> Map<K, V> {
     /// Creates a map without entries.
     #[must_use]
     pub const fn new() -> Self {
-        Self { chunks: BTreeMap::new(), len: 0 }
+        Self { chunks: BTreeMap::new(), len: 0, last_cut_from: Weak::new(), first_cut_from: Weak::new() }
     }
 
     /// The number of entries.
@@ -113,13 +123,59 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     pub fn part(&self, after: Option<&Self>, entries: usize) -> Option<Self> {
         let last = after.and_then(|after| after.chunks.last_key_value()?.1.last_key_value());
         let start = last.map_or(Bound::Unbounded, |(last, _)| Bound::Excluded(last));
-        let part: Self = self.range(start).take(entries).map(|(key, value)| (key.clone(), value.clone())).collect();
+        let begin = last.and_then(|(last, _)| self.chunks.range(..=last).next_back());
+        let begin = begin.map_or(Bound::Unbounded, |(begin, _)| Bound::Included(begin));
+        let mut part = Self::new();
+        for (_, chunk) in self.chunks.range::<K, _>((begin, Bound::Unbounded)) {
+            let room = entries - part.len;
+            if room == 0 {
+                break;
+            }
+            if part.is_empty() {
+                part.first_cut_from = Arc::downgrade(chunk);
+            }
+            part.last_cut_from = Arc::downgrade(chunk);
+            if chunk.len() <= room && last.map(|(last, _)| last) < chunk.keys().next() {
+                part.push(Arc::clone(chunk));
+            } else {
+                let cut = chunk.range::<K, _>((start, Bound::Unbounded)).take(room);
+                part.push(Arc::new(cut.map(|(key, value)| (key.clone(), value.clone())).collect()));
+            }
+        }
         (!part.is_empty()).then_some(part)
     }
 
     /// Adds all entries of another map.
-    pub fn append(&mut self, other: Self) {
-        other.chunks.into_values().for_each(|chunk| self.extend(Arc::unwrap_or_clone(chunk)));
+    pub fn append(&mut self, mut other: Self) {
+        let Some((first, _)) = other.iter().next() else { return };
+        if self.chunks.values().next_back().and_then(|last| last.keys().next_back()).is_some_and(|last| first <= last) {
+            return other.chunks.into_values().for_each(|chunk| self.extend(Arc::unwrap_or_clone(chunk)));
+        }
+        // Two pieces of one chunk are joined. So are short chunks of unknown origin, because many chunks make a clone slow.
+        let origin = other.first_cut_from.upgrade();
+        if let Some((last, first)) = self.chunks.values_mut().next_back().zip(other.chunks.first_entry())
+            && (origin.is_none() || self.last_cut_from.ptr_eq(&other.first_cut_from))
+            && last.len() + first.get().len() <= LARGEST
+        {
+            let first = first.remove();
+            self.len += first.len();
+            match origin.filter(|origin| origin.len() == last.len() + first.len()) {
+                Some(origin) => *last = origin,
+                None => Arc::make_mut(last).extend(Arc::unwrap_or_clone(first)),
+            }
+        }
+        let is_mixed = other.chunks.is_empty() && !self.last_cut_from.ptr_eq(&other.last_cut_from);
+        other.chunks.into_values().for_each(|chunk| self.push(chunk));
+        self.first_cut_from = Weak::new();
+        self.last_cut_from = if is_mixed { Weak::new() } else { other.last_cut_from };
+    }
+
+    /// Adds a chunk whose keys are above all others.
+    fn push(&mut self, chunk: Arc<BTreeMap<K, V>>) {
+        if let Some(first) = chunk.keys().next() {
+            self.len += chunk.len();
+            self.chunks.insert(first.clone(), chunk);
+        }
     }
 
     fn range<'a, Q: Ord + ?Sized>(&'a self, start: Bound<&Q>) -> impl Iterator<Item = (&'a K, &'a V)> + use<'a, K, V, Q>
@@ -136,11 +192,12 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         first.into_iter().flatten().chain(later.flat_map(|(_, chunk)| chunk.iter()))
     }
 
-    /// The chunk for this key, and its first possible key. `None` if all keys are higher.
+    /// The chunk for this key, to change it, and its first possible key. `None` if all keys are higher.
     fn chunk<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<(&K, &mut Arc<BTreeMap<K, V>>)>
     where
         K: Borrow<Q>,
     {
+        (self.first_cut_from, self.last_cut_from) = (Weak::new(), Weak::new());
         self.chunks.range_mut::<Q, _>(to(key)).next_back()
     }
 }
@@ -174,7 +231,10 @@ impl<K: Ord + Clone, V: Clone> Extend<(K, V)> for Map<K, V> {
 /// earlier entries.
 impl<K: PartialEq, V: PartialEq> PartialEq for Map<K, V> {
     fn eq(&self, other: &Self) -> bool {
-        self.len == other.len && self.iter().eq(other.iter())
+        let pairs = self.chunks.values().zip(other.chunks.values());
+        let shared = pairs.take_while(|(own, other)| Arc::ptr_eq(own, other)).count();
+        let [own, others] = [self, other].map(|map| map.chunks.values().skip(shared).flat_map(|chunk| chunk.iter()));
+        self.len == other.len && own.eq(others)
     }
 }
 
@@ -216,7 +276,11 @@ where
     V: serde::Deserialize<'de> + Clone,
 {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        BTreeMap::deserialize(deserializer).map(Self::from_iter)
+        let (mut entries, mut map) = (BTreeMap::<K, V>::deserialize(deserializer)?.into_iter(), Self::new());
+        while 0 < entries.len() {
+            map.push(Arc::new(entries.by_ref().take(LARGEST).collect()));
+        }
+        Ok(map)
     }
 }
 
@@ -228,6 +292,29 @@ mod tests {
     use alloc::{format, string::String, vec::Vec};
 
     use super::*;
+
+    #[test]
+    fn unchanged_parts_join_to_the_chunks_of_their_map() {
+        let map: Map<u32, u32> = (0..2_000).map(|key| (key * 7 % 2_000, key)).collect();
+        for entries in [1, 100, 128, 200, 1_000, usize::MAX] {
+            let parts = || core::iter::successors(map.part(None, entries), |last| map.part(Some(last), entries));
+            assert!(parts().map(|part| part.len()).eq([(); 2_000].chunks(entries).map(<[()]>::len)));
+            let mut whole = Map::new();
+            parts().for_each(|part| whole.append(part));
+            assert!(whole.chunks.values().map(Arc::as_ptr).eq(map.chunks.values().map(Arc::as_ptr)), "{entries}");
+
+            for key in [0, 199, 200, 1_999] {
+                let mut changed = Map::new();
+                for mut part in parts() {
+                    if part.get(&key).is_some() {
+                        part.insert(key, u32::MAX);
+                    }
+                    changed.append(part);
+                }
+                assert!(changed != map && changed.get(&key) == Some(&u32::MAX) && changed.iter().count() == 2_000);
+            }
+        }
+    }
 
     /// After random changes, the map must have the same entries as a `BTreeMap`, and its clones must not have changed.
     #[test]

@@ -29,8 +29,8 @@ use paxos_messages::{
 use paxos_process::{Awaited, BulkId, Effects, EffectsOf, Event, EventOf, MissingPast, NodeId, Past, Process};
 
 use crate::{
-    Actions, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Reply, Request, SessionId, State,
-    Store,
+    Actions, AfterSlot, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Reply, Request, SessionId,
+    State, Store,
     queue::Queue,
     reads::Reads,
     snapshot::{Sharing, Writing},
@@ -77,6 +77,7 @@ pub struct Service<R, S: State = Store> {
     writing: Option<Writing<S>>,
     /// The last snapshot, until all unchanged values in the store share its memory.
     sharing: Option<Sharing>,
+    after_slot: Option<AfterSlot>,
     options: Options,
 }
 
@@ -122,6 +123,7 @@ impl<R: Log, S: State> Service<R, S> {
             may_write: 0,
             writing: None,
             sharing: None,
+            after_slot: None,
             options,
         }
     }
@@ -249,6 +251,7 @@ impl<R: Log, S: State> Service<R, S> {
         // A change of members has a token, but no command.
         tokens.for_each(|token| out.emit(Output::Answer { token, reply: self.members() }));
         self.act(actions, out);
+        self.after_slot.iter().for_each(|see| see.0(&self.machine));
         out.emit(Output::Applied { slot, entry });
     }
 

@@ -15,7 +15,10 @@
 //! The sessions are part of the state. Without them, a node that has installed the snapshot could execute a command
 //! twice, when its client repeats the request.
 
-use alloc::vec::Vec;
+use alloc::{
+    string::{String, ToString},
+    vec::Vec,
+};
 use core::{error::Error, fmt};
 
 use paxos_messages::{Bytes, Slot};
@@ -50,6 +53,10 @@ impl Machine {
 
 impl<S: State> Machine<S> {
     /// Returns the whole state as bytes. For 100,000 keys this takes about ten milliseconds.
+    ///
+    /// # Panics
+    ///
+    /// If the bytes would not restore a state machine of your own.
     #[must_use]
     pub fn snapshot(&self) -> Bytes {
         Writing::new(self).advance(usize::MAX).expect("a piece without a limit contains the whole snapshot")
@@ -85,6 +92,16 @@ impl<S: State> Machine<S> {
     ///
     /// If the bytes are not a snapshot, have another version, or are damaged.
     pub fn of_snapshot(snapshot: &Bytes) -> Result<Self, RestoreError> {
+        Self::decode(snapshot, &mut None)
+    }
+
+    /// The same as [`of_snapshot`](Self::of_snapshot), with an error for the user.
+    pub(crate) fn restore_or_explain(snapshot: &Bytes) -> Result<Self, String> {
+        let mut explanation = None;
+        Self::decode(snapshot, &mut explanation).map_err(|error| explanation.unwrap_or_else(|| error.to_string()))
+    }
+
+    fn decode(snapshot: &Bytes, explanation: &mut Option<String>) -> Result<Self, RestoreError> {
         let bytes = snapshot.as_slice();
         let (head, rest) = bytes.split_at_checked(MAGIC.len()).ok_or(RestoreError::Short)?;
         if head != MAGIC {
@@ -110,7 +127,10 @@ impl<S: State> Machine<S> {
         let sessions = sessions(&mut reader, commands).ok_or(RestoreError::Sessions)?;
         let keys = reader.u64().ok_or(RestoreError::Entries)?;
         let mut unread = body.len() - reader.left()..body.len();
-        let state = S::restore(keys, snapshot, &mut unread).ok_or(RestoreError::Entries)?;
+        let state = S::restore_or_explain(keys, snapshot, &mut unread).map_err(|why| {
+            *explanation = why;
+            RestoreError::Entries
+        })?;
         match unread.len() {
             0 => Ok(Self { applied: Slot(applied), commands, sessions, state }),
             more => Err(RestoreError::Long(more)),

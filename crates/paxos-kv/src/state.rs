@@ -1,6 +1,6 @@
 //! What a service replicates: the state that the operations of clients read and change.
 
-use alloc::vec::Vec;
+use alloc::{boxed::Box, string::String, vec::Vec};
 use core::{fmt::Display, ops::Range};
 
 use paxos_messages::{Ballot, Bytes, Timed, multi};
@@ -45,6 +45,12 @@ pub trait State: Value + Default + Send + Sync + 'static {
     /// The number of keys, and a hash of the state. Equal states have equal numbers, on all machines.
     fn summary(&self) -> [u64; 2];
 
+    /// If the [`summary`](Self::summary) does not cover the content of the state: a function that hashes a copy of this
+    /// content. It can take long, so another thread calls it. It returns `None` if the content cannot be encoded.
+    fn content(&self) -> Option<Box<dyn FnOnce() -> Option<u64> + Send>> {
+        None
+    }
+
     /// The size of the state in bytes, or 0 if it is not known.
     fn bytes(&self) -> usize;
 
@@ -58,6 +64,15 @@ pub trait State: Value + Default + Send + Sync + 'static {
     /// Restores a state with this number of keys from the bytes of `snapshot` in `unread`, and removes them from this
     /// range. Returns `None` if they are not valid.
     fn restore(keys: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self>;
+
+    /// The same as [`restore`](Self::restore).
+    ///
+    /// # Errors
+    ///
+    /// If the bytes are not valid. The error can say why, and what to do.
+    fn restore_or_explain(keys: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Result<Self, Option<String>> {
+        Self::restore(keys, snapshot, unread).ok_or(None)
+    }
 
     /// Lets the state use the memory of a complete snapshot, so that its content is in memory only once. Begins at the
     /// start of `rest`, stops after about `piece` bytes, and removes them from this range.

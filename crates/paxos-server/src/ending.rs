@@ -89,7 +89,7 @@ pub(crate) fn on_request(with_stdin: bool, stop: impl Fn(Haste) + Clone + Send +
 }
 
 /// From now on, a panic in any thread ends the process with exit code 4. A program that continues without one of its
-/// threads looks healthy, but does only a part of its work.
+/// threads looks healthy, but does only a part of its work. A panic that fails only one request is logged instead.
 pub fn at_a_panic() {
     panic::set_hook(Box::new(|panic| {
         let trace = Backtrace::capture(); // empty, unless RUST_BACKTRACE is set
@@ -98,6 +98,10 @@ pub fn at_a_panic() {
         }
         let said = panic.payload_as_str().unwrap_or("a panic without a message");
         let (thread, place) = (thread::current(), panic.location().map(ToString::to_string).unwrap_or_default());
+        if paxos_kv::is_panic_caught() {
+            tracing::error!(target: "paxos::node", "a request has panicked at {place}, and the node continues: {said}");
+            return;
+        }
         let thread = thread.name().unwrap_or("without a name");
         on_stderr(format_args!("thread {thread:?} panicked at {place}"));
         on_stderr(format_args!("error: {}", paxos_node::NodeError::Panicked(said.to_owned())));

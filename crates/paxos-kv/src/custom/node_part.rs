@@ -5,8 +5,8 @@ use core::{marker::PhantomData, time::Duration};
 use paxos_messages::Ballot;
 use paxos_process::Value;
 
-use super::{Custom, encoded};
-use crate::{Actions, Found, Reply, StateMachine, Timer};
+use super::{Custom, catch_panic, encoded};
+use crate::{Actions, Failure, Found, Reply, StateMachine, Timer};
 
 /// What a [`StateMachine`] `M` does on one node, besides the log: it keeps requests waiting, measures time, and proposes
 /// commands.
@@ -36,6 +36,9 @@ pub trait NodePart<M: StateMachine>: Value + Default + Send + Sync + 'static {
     ///
     /// If the query `is_confirmed`, this node leads, and the state machine contains all commands that were answered before
     /// the query arrived. Otherwise the client has asked this node for its own, perhaps old state.
+    ///
+    /// If this method panics, only the query fails, and the part keeps the changes that it has made. A panic in another
+    /// method stops the node. So use [`PartEffects::answer_with`] for a query that has waited.
     fn asked(&mut self, token: u64, query: M::Query, _is_confirmed: bool, machine: &M, out: &mut PartEffects<'_, M>) {
         out.answer(token, &machine.read(query));
     }
@@ -67,6 +70,13 @@ impl<'a, M: StateMachine> PartEffects<'a, M> {
     /// Answers the request with this token.
     pub fn answer(&mut self, token: u64, answer: &M::Answer) {
         self.0.answers.push((token, Reply::Found(Found::Value(encoded(answer).ok()))));
+    }
+
+    /// Answers the request with this token with the result of `read`. If `read` panics, only this request fails.
+    pub fn answer_with(&mut self, token: u64, read: impl FnOnce() -> M::Answer) {
+        if catch_panic(|| self.answer(token, &read())).is_err() {
+            self.0.answers.push((token, Reply::Failed(Failure::Unreadable)));
+        }
     }
 
     /// Calls [`NodePart::timeout`] after this time. If a timer of the same length is set, it starts again.

@@ -11,7 +11,7 @@ impl<R: Log, S: State> Service<R, S> {
     ///
     /// If the snapshot is damaged or does not end at `upto`. With a wrong state, this node would give wrong answers.
     pub(super) fn restore(&mut self, upto: Slot, state: &Bytes, out: &mut EffectsOf<Self>) {
-        let machine = Machine::of_snapshot(state)
+        let machine = Machine::restore_or_explain(state)
             .unwrap_or_else(|error| panic!("cannot restore the snapshot to {upto}: {error}"));
         assert!(machine.applied() == upto, "the snapshot to {upto} contains a state to {}", machine.applied());
         self.machine = machine;

@@ -1,9 +1,14 @@
 //! What a node reports about itself.
 
 use super::{Log, Service};
-use crate::{State, Status};
+use crate::{AfterSlot, State, Status};
 
 impl<R: Log, S: State> Service<R, S> {
+    /// Shows the state to this function after each slot that the node applies.
+    pub fn after_slot(&mut self, see: AfterSlot) {
+        self.after_slot = Some(see);
+    }
+
     /// The status of this node.
     #[must_use]
     pub fn status(&self) -> Status {
