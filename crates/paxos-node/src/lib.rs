@@ -184,6 +184,8 @@ mod leases;
 
 mod store;
 
+mod seed;
+
 mod hex;
 
 mod stats;
@@ -212,5 +214,6 @@ pub use node::{Config, Handle, Node, NodeError, Peers};
 pub use paxos_process::QUIET;
 pub use paxos_wal::{WalError, create_directory, dangling_link, private_file, sync_directory};
 pub use ports::free_addresses;
+pub use seed::Seed;
 pub use stats::{Counts, Measured, PeerCounts, Stats};
 pub use store::{DiskFaults, Faulty, Identity, KnownNodes, OldCopy, Origin, Store, StoreError};

@@ -17,7 +17,8 @@
 //! 1. `demo.rs` is the first command to try.
 //! 2. `replay.rs` runs scripts, in the simulated clusters of `worlds.rs`.
 //! 3. `cluster.rs` keeps a cluster of node processes running, also for `etcd.rs`.
-//! 4. `kv.rs`, `client.rs` and `load.rs` are clients. `members.rs` adds and removes nodes.
+//! 4. `kv.rs`, `client.rs` and `load.rs` are clients. `members.rs` adds and removes nodes, and `backup.rs` saves
+//!    and restores a store.
 //! 5. `judge.rs` checks client histories and traces.
 //! 6. `flags.rs` has the flags of the laboratory's commands, and `help.rs` has the overview of all commands.
 
@@ -27,6 +28,7 @@ use clap::{FromArgMatches as _, Subcommand};
 use output::{Reported, invalid};
 use paxos_server::{ending, logging};
 
+mod backup;
 pub mod cargo;
 pub mod checks;
 mod client;
@@ -65,6 +67,8 @@ enum Store {
     Node(Box<paxos_server::Node>),
     Kv(kv::Kv),
     Members(members::Members),
+    Backup(backup::Save),
+    Restore(backup::Restore),
     Etcd(etcd::Etcd),
     Propose(client::Propose),
     Learn(client::Learn),
@@ -143,6 +147,8 @@ fn execute(command: Command, laboratory: &Laboratory, lab: RunLab) -> anyhow::Re
         }
         Command::Store(Store::Kv(command)) => command.run(),
         Command::Store(Store::Members(command)) => command.run(),
+        Command::Store(Store::Backup(command)) => command.run(),
+        Command::Store(Store::Restore(command)) => command.run(),
         Command::Store(Store::Etcd(command)) => command.run(),
         Command::Store(Store::Propose(command)) => command.run(),
         Command::Store(Store::Learn(command)) => command.run(),

@@ -11,6 +11,7 @@ use paxos_node::{Answers, Counts, Stats};
 
 use crate::{
     Protocol,
+    downloads::Downloads,
     event_log::Recovery,
     following::Following,
     wire::{Question, WireAsk, pack},
@@ -31,6 +32,7 @@ pub(super) struct Answering {
     about_node: BTreeMap<u64, Ask>,
     /// The same for changes that this node refuses if it leads.
     refused: BTreeMap<u64, Objection>,
+    downloads: Downloads,
 }
 
 impl Answering {
@@ -66,10 +68,11 @@ impl<P: StoreNode> Answers<P> for Answering {
         }
     }
 
-    fn at_once(&mut self, ask: &WireAsk, _process: &P) -> Option<Reply> {
+    fn at_once(&mut self, ask: &WireAsk, process: &P) -> Option<Reply> {
         let WireAsk::Question(question) = ask else { return None };
         Some(match question {
-            Question::Backup => pack(&()),
+            Question::Backup => pack(&self.downloads.begin(process)),
+            Question::BackupPage(id) => pack(&self.downloads.page(*id)),
         })
     }
 
@@ -96,6 +99,7 @@ impl<P: StoreNode> Answers<P> for Answering {
     }
 
     fn answered(&mut self, output: Output, tell: &mut dyn FnMut(u64, Reply)) {
+        self.downloads.expire();
         let Output::Answer { token, mut reply } = output else { return };
         if let (Reply::Members(report), Some(members)) = (&mut reply, &self.members) {
             members.complete(report, &self.counts());

@@ -239,6 +239,6 @@ impl fmt::Display for Clients {
 }
 
 /// The name of the state machine, in `cluster.toml` and in the identity of the data.
-pub const MACHINE: &str = "etcd/1";
+pub const MACHINE: &str = crate::identity::COORDINATION;
 /// The port that IANA has assigned to the clients of etcd.
 const PORT: u16 = 2379;

@@ -17,3 +17,6 @@ pub fn identity(words: &str, node: NodeId, cluster: &str, quorums: &Quorums) -> 
     let membership = format!("{} {quorums}", quorums.members());
     Identity { node, cluster: cluster.to_owned(), membership, protocol: words.to_owned() }
 }
+
+/// The name of the state machine of the coordination service.
+pub(crate) const COORDINATION: &str = "etcd/1";

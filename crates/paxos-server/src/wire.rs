@@ -20,8 +20,10 @@ use serde::{
 /// question closes the connection. Add new variants at the end, because their position is their number on the wire.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Question {
-    /// Begin a backup.
+    /// Begin a download of the records of this node. The answer is its ID: see `downloads.rs`.
     Backup,
+    /// Send the next page of this download.
+    BackupPage(u64),
 }
 
 /// A request to a node.

@@ -149,4 +149,4 @@ pub(crate) fn free_space(_path: &Path) -> Option<u64> {
     None
 }
 
-const USED: &[u8] = b"This directory holds a write-ahead log: its node has made promises.\n";
+pub(crate) const USED: &[u8] = b"This directory holds a write-ahead log: its node has made promises.\n";

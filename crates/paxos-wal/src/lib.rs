@@ -97,6 +97,8 @@ mod recovery;
 
 mod format;
 
+mod read_only;
+
 mod image;
 
 mod directory;

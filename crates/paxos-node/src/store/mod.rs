@@ -1,7 +1,7 @@
 //! The data of a node on disk.
 //!
 //! - `log` is the log of a node. Its first entry is the `identity` of the owner. `replacement` decides when a shorter
-//!   log replaces it.
+//!   log replaces it. `read_only` reads it for a backup.
 //! - `faults` is a disk that fails on purpose.
 //! - `known` has the IDs of the data directories of the node and its peers, and the ID of their cluster.
 //! - `old_copy` marks a directory that a peer has shown to be an old copy.
@@ -12,6 +12,7 @@ mod identity;
 mod known;
 mod log;
 mod old_copy;
+mod read_only;
 mod replacement;
 
 pub use error::StoreError;

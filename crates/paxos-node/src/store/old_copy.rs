@@ -32,8 +32,12 @@ impl OldCopy {
         ))
     }
 
-    /// Fails if `directory` has the mark.
-    pub(super) fn check(directory: &Path) -> io::Result<()> {
+    /// Checks that `directory` is not marked as an old copy.
+    ///
+    /// # Errors
+    ///
+    /// If it has the mark, or if the mark cannot be read.
+    pub fn check(directory: &Path) -> io::Result<()> {
         match fs::read(directory.join(FILE)) {
             Ok(bytes) => {
                 let text = String::from_utf8_lossy(&bytes);

@@ -99,5 +99,5 @@ fn role(node: NodeId, now: &Configuration) -> &'static str {
 
 /// What to do without a leader.
 pub(super) const NO_LEADER: &str = "The members cannot change without a leader. If the majority is lost, start enough \
-    voters with their data again: they may have other addresses. If their data is gone, no command repairs the cluster. Read \
-    the keys from the remaining nodes, and write them to a new cluster: see \"Changing members\" in the manual.";
+    voters with their data again: they may have other addresses. If their data is gone, save what a remaining node knows with \
+    `paxos backup --node ID` or `--data DIR`, and create a new cluster with `paxos restore`.";

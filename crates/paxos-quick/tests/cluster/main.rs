@@ -3,6 +3,7 @@
 mod all_killed;
 mod alone;
 mod asking;
+mod backups;
 mod by_hand;
 mod demo;
 mod disk;

@@ -82,11 +82,28 @@ impl LocalCluster {
         nodes: u8,
         port: Option<u16>,
     ) -> anyhow::Result<Self> {
+        Self::create_with(machine, directory, protocol, rule, nodes, port, None)
+    }
+
+    /// Creates a cluster. With `restore`, this function creates the data of each node.
+    pub(crate) fn create_with(
+        machine: Option<&str>,
+        directory: &Path,
+        protocol: Protocol,
+        rule: Rule,
+        nodes: u8,
+        port: Option<u16>,
+        restore: Option<CreateNode<'_>>,
+    ) -> anyhow::Result<Self> {
         check(directory)?;
+        if restore.is_none() && fs::read_to_string(directory.join(UNFINISHED)).is_ok_and(|text| text == RESTORING) {
+            bail!("a restore into {} was interrupted: repeat it, or remove the directory", directory.display());
+        }
         let members = addresses(nodes, port)?;
         create_directory(directory).with_context(|| format!("cannot create {}", directory.display()))?;
         remove_unfinished(directory).with_context(|| format!("cannot clear {}", directory.display()))?;
-        begin(directory).with_context(|| format!("cannot write to {}", directory.display()))?;
+        begin(directory, if restore.is_some() { RESTORING } else { MARK })
+            .with_context(|| format!("cannot write to {}", directory.display()))?;
         let key = Key::generate().context("cannot get random numbers for the key")?;
         write_private(&directory.join(KEY), &(key.to_hex() + "\n")).context("cannot write the key")?;
         let name = format!("local-{}", &Key::generate()?.to_hex()[..8]);
@@ -95,7 +112,7 @@ impl LocalCluster {
         let cluster =
             Self { directory, name, protocol, machine, rule, key, members, members_file: None, options, record };
         for &id in cluster.members.keys() {
-            cluster.create_node(id)?;
+            restore.unwrap_or(&Self::create_node)(&cluster, id)?;
         }
         cluster.describe()?;
         finish(&cluster.directory)?;
@@ -136,6 +153,8 @@ impl LocalCluster {
     }
 }
 
+type CreateNode<'a> = &'a dyn Fn(&LocalCluster, NodeId) -> anyhow::Result<()>;
+
 /// Checks that `directory` contains a valid cluster, or that a cluster can be created there.
 fn check(directory: &Path) -> anyhow::Result<()> {
     if LocalCluster::exists(directory) {
@@ -173,9 +192,9 @@ fn entries(directory: &Path) -> io::Result<impl Iterator<Item = DirEntry>> {
 }
 
 /// Marks all files in `directory` as those of an incomplete cluster, until the mark is removed.
-fn begin(directory: &Path) -> io::Result<()> {
+fn begin(directory: &Path, text: &str) -> io::Result<()> {
     let mut mark = File::create(directory.join(UNFINISHED))?;
-    mark.write_all(MARK.as_bytes())?;
+    mark.write_all(text.as_bytes())?;
     mark.sync_all()?;
     sync_directory(directory)
 }
@@ -194,7 +213,8 @@ fn finish(directory: &Path) -> anyhow::Result<()> {
 
 /// Whether `directory` contains a cluster that was not created completely.
 fn is_unfinished(directory: &Path) -> bool {
-    !LocalCluster::exists(directory) && fs::read_to_string(directory.join(UNFINISHED)).is_ok_and(|text| text == MARK)
+    !LocalCluster::exists(directory)
+        && fs::read_to_string(directory.join(UNFINISHED)).is_ok_and(|text| text == MARK || text == RESTORING)
 }
 
 /// Removes the files of an incomplete cluster. The mark is removed last. So if this is interrupted, the next start can
@@ -241,6 +261,8 @@ const UNFINISHED: &str = "unfinished";
 /// The content of the file `unfinished`.
 const MARK: &str =
     "A cluster is being founded here. If it is not finished, `paxos cluster` removes it and begins anew.\n";
+/// Its content during a restore. An empty cluster must not take the place of the restored one.
+const RESTORING: &str = "A backup is being restored here. If it is not finished, repeat `paxos restore`.\n";
 
 #[cfg(test)]
 mod tests {
@@ -285,15 +307,16 @@ mod tests {
             fs::remove_file(directory.join(DESCRIPTION)).unwrap();
         };
         assert!(created(all_but_its_description).is_err(), "without the mark, the files can belong to the user");
-        created(|directory| begin(directory).unwrap()).unwrap();
+        created(|directory| begin(directory, MARK).unwrap()).unwrap();
         created(|directory| fs::write(directory.join(UNFINISHED), "").unwrap()).unwrap();
         created(|directory| {
             create(directory, Protocol::Multi, 15).unwrap();
             fs::rename(directory.join(DESCRIPTION), directory.join(NEW_DESCRIPTION)).unwrap();
-            begin(directory).unwrap();
+            begin(directory, MARK).unwrap();
         })
         .unwrap();
         assert!(created(|directory| fs::write(directory.join(UNFINISHED), "mine").unwrap()).is_err());
+        assert!(created(|directory| begin(directory, RESTORING).unwrap()).is_err());
         let empty_beside_a_key = |directory: &Path| {
             fs::write(directory.join(UNFINISHED), "").unwrap();
             fs::write(directory.join(KEY), "mine").unwrap();
@@ -305,7 +328,7 @@ mod tests {
     fn a_complete_cluster_with_the_mark_is_kept() {
         let directory = tempfile::tempdir().unwrap();
         let cluster = create(directory.path(), Protocol::Multi, 3).unwrap();
-        begin(directory.path()).unwrap(); // as if the process was killed before it removed the mark
+        begin(directory.path(), MARK).unwrap(); // as if the process was killed before it removed the mark
         assert!(!is_unfinished(directory.path()));
         remove_unfinished(directory.path()).unwrap();
         for _ in 0..2 {

@@ -34,6 +34,11 @@ use crate::hex::{from_hex, to_hex};
 pub(crate) struct ClusterId(BTreeSet<(NodeId, [u8; 8])>);
 
 impl ClusterId {
+    /// The ID in which all `members` have the same mark: see `seed.rs`.
+    pub(crate) fn common(members: NodeSet, mark: [u8; 8]) -> Self {
+        Self(members.iter().take(MARKS).map(|node| (node, mark)).collect())
+    }
+
     /// Adds the mark of a node with this data ID, if there is room.
     pub(super) fn add(&mut self, node: NodeId, data: DataId) {
         self.inherit(&Self([(node, *data.first_chunk().expect("a data ID is longer than a mark"))].into()));
@@ -46,7 +51,7 @@ impl ClusterId {
     }
 
     /// The nodes that have a mark.
-    pub(super) fn nodes(&self) -> NodeSet {
+    pub(crate) fn nodes(&self) -> NodeSet {
         self.0.iter().map(|(node, _)| *node).collect()
     }
 
@@ -56,12 +61,12 @@ impl ClusterId {
     }
 
     /// Whether both certainly belong to different clusters.
-    pub(super) fn contradicts(&self, other: &Self) -> bool {
+    pub(crate) fn contradicts(&self, other: &Self) -> bool {
         !self.matches(other) && !self.nodes().intersection(other.nodes()).is_empty()
     }
 
     /// Reads the file in a data directory. Returns `None` if there is no file.
-    pub(super) fn read(directory: &Path) -> io::Result<Option<Self>> {
+    pub(crate) fn read(directory: &Path) -> io::Result<Option<Self>> {
         let file = directory.join(FILE);
         let bytes = match fs::read(&file) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -72,7 +77,7 @@ impl ClusterId {
         id.map(Some).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, damaged()))
     }
 
-    pub(super) fn store(&self, directory: &Path) -> io::Result<()> {
+    pub(crate) fn store(&self, directory: &Path) -> io::Result<()> {
         let lines: String = self.0.iter().map(|(node, mark)| format!("{node} {}\n", to_hex(mark))).collect();
         replace_file(&directory.join(FILE), &format!("{HEADING}\n{lines}"))
     }

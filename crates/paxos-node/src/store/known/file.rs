@@ -57,7 +57,7 @@ impl Origin {
 
 pub(super) fn damaged(file: &Path) -> io::Error {
     let problem = format!(
-        "{} is damaged. Copy it from a backup. If there is none: stop all nodes, remove this file from each data \
+        "{} is damaged. Take it from a copy of the directory. If there is none: stop all nodes, remove this file from each data \
          directory, and start them again",
         file.display()
     );

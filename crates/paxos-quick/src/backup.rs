@@ -1,0 +1,210 @@
+//! `paxos backup` and `paxos restore`. The work is done by `paxos_server::backup`.
+
+use std::{
+    mem,
+    path::PathBuf,
+    process::{self, ExitCode},
+};
+
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Rule;
+use paxos_server::{
+    Protocol,
+    args::{self, Member},
+    backup::{Backup, BackupError},
+    cluster::MAX_NODES,
+};
+use serde_json::{Value, json};
+
+use crate::{
+    kv::Target,
+    output::{self, Reported, called, failed, grouped, invalid, quoted, tell},
+};
+
+/// Save a store in a file, from a running cluster or from one node, or check such a file
+///
+/// This works for the key-value store and for your own state machines, with Multi-Paxos and Raft. A backup of a running
+/// cluster has every write that was acknowledged before it began. If the majority is lost, use --node or --data: the
+/// backup then has what this one node knows, and the command says what may be missing.
+#[derive(clap::Args)]
+#[command(after_help = SAVE)]
+pub(crate) struct Save {
+    /// File of the backup. An existing file is never replaced
+    file: PathBuf,
+    /// Take what this running node knows, without a quorum
+    #[arg(long, value_name = "ID", value_parser = args::node_id, conflicts_with_all = ["data", "check"])]
+    node: Option<NodeId>,
+    /// Take what the stopped node with this data directory knows, and ask no cluster. The directory is only read
+    #[arg(long, value_name = "DIR", conflicts_with = "check")]
+    data: Option<PathBuf>,
+    /// Only check and describe the file, without a cluster
+    #[arg(long)]
+    check: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+const SAVE: &str = "Examples:
+  cargo paxos backup shop.backup --cluster here            from a running cluster
+  cargo paxos backup shop.backup --to 10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001 --key key
+  cargo paxos backup shop.backup --cluster here --node 3   from a node without a quorum
+  cargo paxos backup shop.backup --data here/n3            from a stopped node
+  cargo paxos backup shop.backup --check
+
+Exit code: 0 the backup is saved, or valid; 1 with --check: the file is damaged, or not a backup; 2 invalid arguments; \
+4 the command failed.";
+
+/// Create the data of a new cluster from a backup, before its nodes run
+///
+/// Without --id, this creates a whole cluster on this machine, with a new name and a new key. For several machines, run
+/// the command on each with its --id, and with the same file, --peers and --name. The new cluster refuses the nodes and
+/// the clients of the old one. If the command is interrupted, repeat it.
+#[derive(clap::Args)]
+#[command(after_help = RESTORE)]
+pub(crate) struct Restore {
+    /// File of `cargo paxos backup`
+    file: PathBuf,
+    /// New or empty directory for the cluster, or with --id for this node
+    #[arg(long, value_name = "DIR")]
+    data: PathBuf,
+    /// Number of nodes on this machine
+    #[arg(long, default_value_t = 3, conflicts_with = "id")]
+    #[arg(value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_NODES)))]
+    nodes: u8,
+    /// Port of the first node. The other nodes use the next ports [default: free ports]
+    #[arg(long, conflicts_with = "id", value_parser = clap::value_parser!(u16).range(1..))]
+    port: Option<u16>,
+    /// Restore only the node with this number
+    #[arg(long, value_parser = args::node_id, requires_all = ["peers", "name"])]
+    id: Option<NodeId>,
+    /// With --id: all nodes of the new cluster, ID=HOST:PORT,ID=HOST:PORT,...
+    #[arg(long, value_delimiter = ',', value_name = "ID=ADDR", requires = "id")]
+    peers: Vec<Member>,
+    /// With --id: name of the new cluster. Use one that no earlier cluster has had
+    #[arg(long, requires = "id")]
+    name: Option<String>,
+    /// Protocol of the new cluster: multi or raft [default: that of the backup]
+    #[arg(long, value_enum, hide_possible_values = true)]
+    protocol: Option<Protocol>,
+    /// Quorums of the new cluster: majority, flexible:P1,P2, grid:COLUMNS or weighted:P1,P2:W,W,...
+    #[arg(long, default_value = "majority", value_name = "RULE")]
+    quorums: Rule,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+const RESTORE: &str = "Examples:
+  cargo paxos restore shop.backup --data new     three nodes on this machine. To start them:
+  cargo paxos cluster --data new
+  On the first of three machines:
+    PEERS=1=10.0.0.1:7001,2=10.0.0.2:7001,3=10.0.0.3:7001
+    cargo paxos restore shop.backup --data n1 --id 1 --peers $PEERS --name shop-2
+    cargo paxos node --data n1 --id 1 --peers $PEERS --cluster shop-2 --key key
+
+Exit code: 0 restored; 2 invalid arguments; 4 the command failed.";
+
+impl Save {
+    pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
+        let refused = |error| self.refused(&error);
+        let backup = match (&self.data, self.node) {
+            _ if self.check => Backup::read(&self.file),
+            _ if self.file.exists() => Err(BackupError::Exists(self.file.clone())),
+            (Some(directory), _) => Backup::of_directory(directory),
+            (None, Some(node)) => Backup::of_node(&self.target.config()?, node),
+            (None, None) => Backup::of_cluster(&self.target.config()?),
+        };
+        let backup = backup.map_err(refused)?;
+        let (fields, text) = describe(&backup).map_err(refused)?;
+        if !self.check {
+            finish_despite_ctrl_c()?;
+            backup.save(&self.file).map_err(refused)?;
+        }
+        let verdict = if self.check { "valid" } else { "saved" };
+        tell(self.target.json(), &fields, format_args!("{} is {verdict}.\n{text}", self.file.display()));
+        Ok(ExitCode::SUCCESS)
+    }
+
+    fn refused(&self, error: &BackupError) -> Reported {
+        let reported = self.target.failed(error, false);
+        match error {
+            BackupError::Damaged | BackupError::Format if self.check => return Reported(ExitCode::FAILURE),
+            BackupError::NoLeader(_) => output::on_stderr(
+                "Check that you have named all nodes. If the majority is lost, add --node ID for a node that runs, or \
+                 use --data DIR for a stopped one.",
+            ),
+            _ => {}
+        }
+        reported
+    }
+}
+
+impl Restore {
+    pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
+        let refused = |error| match error {
+            BackupError::SameName(_) | BackupError::NoMember(_) => invalid(error),
+            BackupError::Protocol => invalid("a restore works only with --protocol multi or raft"),
+            error => failed(error, false, self.json),
+        };
+        let (rule, peers) = (self.quorums, self.peers.iter().map(|peer| peer.id).collect::<NodeSet>());
+        if peers.len() < self.peers.len() {
+            return Err(invalid("--peers names a node twice").into());
+        }
+        let members = if self.id.is_some() { peers } else { NodeSet::first(self.nodes) };
+        let quorums = rule.of(members).map_err(|problem| invalid(format_args!("--quorums {rule}: {problem}")))?;
+        let backup = Backup::read(&self.file).map_err(refused)?;
+        let (fields, text) = describe(&backup).map_err(refused)?;
+        let protocol = self.protocol.unwrap_or(backup.summary().protocol);
+        protocol.entry().allows(rule).map_err(invalid)?;
+        finish_despite_ctrl_c()?;
+        let (directory, is_own) = (self.data.display().to_string(), backup.summary().machine.is_some());
+        let (data, program) = (quoted(&directory), if is_own { "YOUR-PROGRAM" } else { called() });
+        let (name, start) = if let Some((id, name)) = self.id.zip(self.name.clone()) {
+            backup.restore(&self.data, id, &name, protocol, &quorums).map_err(refused)?;
+            let peers: Vec<_> = self.peers.iter().map(|peer| format!("{}={}", peer.id.0, peer.address)).collect();
+            let start = format!(
+                "Restore the other nodes from the same file. Start this one with these options, and your --key:\n  \
+                 {program} node --data {data} --id {} --peers {} --cluster {} --protocol {} --quorums {rule}",
+                id.0,
+                quoted(&peers.join(",")),
+                quoted(&name),
+                protocol.name()
+            );
+            (name, start)
+        } else {
+            let cluster = backup.restore_local(&self.data, protocol, rule, self.nodes, self.port).map_err(refused)?;
+            let start = match is_own {
+                true => format!("Start each node: {program} node --config {data}/cluster.toml --id ID"),
+                false => format!("Start it: {program} cluster --data {data}"),
+            };
+            (cluster.name, start)
+        };
+        let fields = json!({ "directory": directory, "cluster": name, "protocol": protocol.name(), "backup": fields });
+        tell(self.json, &fields, format_args!("{text}\n{directory} now has data of the new cluster {name:?}. {start}"));
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+/// What a backup contains, as JSON and as text.
+fn describe(backup: &Backup) -> Result<(Value, String), BackupError> {
+    let (summary, keys, checksum) = (backup.summary(), backup.keys()?, backup.checksum());
+    let fields = json!({
+        "cluster": summary.cluster, "node": summary.node.to_string(), "protocol": summary.protocol.name(),
+        "machine": summary.machine, "time": summary.time, "slots": summary.slots, "keys": keys, "checksum": checksum,
+        "complete": summary.is_complete, "unconfirmed": summary.unconfirmed, "left_out": summary.left_out,
+        "behind": summary.is_behind,
+    });
+    let keys = keys.map(|keys| format!("Keys: {}. ", grouped(keys))).unwrap_or_default();
+    Ok((fields, format!("{summary}\n{keys}Checksum: {checksum}")))
+}
+
+/// From now on, only a second Ctrl-C ends the program, so that the first one leaves no unfinished files.
+fn finish_despite_ctrl_c() -> Result<(), ctrlc::Error> {
+    let mut was_pressed = false;
+    ctrlc::set_handler(move || {
+        if mem::replace(&mut was_pressed, true) {
+            process::exit(output::FAILED.into());
+        }
+        output::on_stderr("The files are being written. Press Ctrl-C again to stop before they are complete.");
+    })
+}

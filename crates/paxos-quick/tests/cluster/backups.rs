@@ -1,0 +1,19 @@
+//! The commands `backup` and `restore`. The tests of `paxos-server` run restored clusters.
+
+use crate::{
+    local::Local,
+    support::{ends_with, paxos},
+};
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals and a shell")]
+fn backups_are_taken_checked_and_restored() {
+    let mut cluster = Local::start_with("--protocol raft");
+    cluster.ok("put colour blue");
+    cluster.all_equal();
+    cluster.stop_node("n3");
+    cluster.follow("backups", &[]);
+    cluster.stop_node("n2");
+    let mut without_quorum = paxos("backup none --cluster cluster --deadline 300ms");
+    ends_with(without_quorum.current_dir(cluster.path()), 4, &["no leader confirms", "--node ID"]);
+}

@@ -1,0 +1,119 @@
+//! Why a backup cannot be taken, read or restored.
+
+use std::{
+    error::Error,
+    fmt, io,
+    path::{Path, PathBuf},
+};
+
+use paxos_node::{ClientError, StoreError, WalError};
+use paxos_process::NodeId;
+
+/// Why a backup cannot be taken, read or restored.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum BackupError {
+    /// This file or directory cannot be read.
+    Read(PathBuf, io::Error),
+    /// This file or directory cannot be written.
+    Write(PathBuf, io::Error),
+    /// This file exists, or this directory is not empty.
+    Exists(PathBuf),
+    /// The file is not a backup, or has the format of a later version.
+    Format,
+    /// The file is damaged or incomplete.
+    Damaged,
+    /// The protocol is neither Multi-Paxos nor Raft.
+    Protocol,
+    /// The store is the coordination service, which has backups of its own.
+    Coordination,
+    /// This directory has no log.
+    NoLog(PathBuf),
+    /// A node runs in this directory.
+    InUse(PathBuf),
+    /// A log is damaged, or cannot be read or written.
+    Log(StoreError),
+    /// This node has neither a snapshot nor the first entry of the log.
+    Empty(NodeId),
+    /// No node has confirmed in time that it leads. The text has the last answer of each node.
+    NoLeader(String),
+    /// The cluster has no such node.
+    NoMember(NodeId),
+    /// The program of this node is too old to send a backup.
+    Outdated(NodeId),
+    /// This node has not sent all its records.
+    Unanswered(NodeId, ClientError),
+    /// The new cluster has this name, like the cluster of the backup.
+    SameName(String),
+    /// The backup is for another state machine: the one with this name, or the key-value store.
+    Machine(Option<String>),
+}
+
+impl BackupError {
+    /// The error for a failed write that must not replace anything.
+    pub(super) fn writing(path: &Path, error: io::Error) -> Self {
+        match error.kind() {
+            io::ErrorKind::AlreadyExists | io::ErrorKind::DirectoryNotEmpty => Self::Exists(path.to_owned()),
+            _ => Self::Write(path.to_owned(), error),
+        }
+    }
+}
+
+impl fmt::Display for BackupError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Read(path, error) => write!(f, "cannot read {}: {error}", path.display()),
+            Self::Write(path, error) => write!(f, "cannot write {}: {error}", path.display()),
+            Self::Exists(path) => write!(f, "{} has other data, which stay unchanged: use a new path", path.display()),
+            Self::Format => {
+                f.write_str("the file is not a backup of `paxos backup`, or a later version has written it")
+            }
+            Self::Damaged => f.write_str("the backup is damaged or incomplete: use another copy"),
+            Self::Protocol => f.write_str(
+                "backups work only with Multi-Paxos and Raft. With another protocol, stop all nodes, and copy all data \
+                 directories",
+            ),
+            Self::Coordination => f.write_str("for the coordination service, use `etcdctl snapshot save`"),
+            Self::NoLog(path) => write!(f, "{} has no file `wal`: name the data directory of one node", path.display()),
+            Self::InUse(path) => {
+                write!(f, "a node runs in {}: stop it, or take the backup from the running node", path.display())
+            }
+            Self::Log(StoreError::Wal(WalError::Corrupt { file, offset, damage })) => {
+                write!(f, "{} is corrupt at byte {offset}: {damage}. Use another node", file.display())
+            }
+            Self::Log(error) => error.fmt(f),
+            Self::Empty(node) => {
+                write!(f, "{node} has no state, perhaps because it has lost its data: use another node")
+            }
+            Self::NoLeader(answers) => write!(f, "no leader confirms that a backup would have all writes ({answers})"),
+            Self::NoMember(node) => write!(f, "{node} is not one of the given nodes"),
+            Self::Outdated(node) => write!(
+                f,
+                "the program of {node} is too old to send a backup: update it, or stop a node and use its directory"
+            ),
+            Self::Unanswered(node, error) => write!(f, "{node} has not sent its data: {error}"),
+            Self::SameName(name) => write!(
+                f,
+                "the backup comes from the cluster {name:?}: give the new cluster another name, so that it refuses the \
+                 old nodes and clients"
+            ),
+            Self::Machine(name) => {
+                write!(f, "the backup is for {}: use its program", name.as_deref().unwrap_or("the key-value store"))
+            }
+        }
+    }
+}
+
+impl Error for BackupError {}
+
+impl From<StoreError> for BackupError {
+    fn from(error: StoreError) -> Self {
+        match error {
+            StoreError::Wal(WalError::InUse { directory }) => Self::InUse(directory),
+            StoreError::Wal(WalError::Io { path, error, .. }) if error.kind() == io::ErrorKind::DirectoryNotEmpty => {
+                Self::Exists(path)
+            }
+            error => Self::Log(error),
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! What a backup says about itself.
+
+use std::fmt;
+
+use paxos_process::NodeId;
+use serde::{Deserialize, Serialize, Serializer};
+
+use crate::Protocol;
+
+/// Where a backup comes from, and what it may lack. `Display` says this in sentences.
+// This is also the header of the file, so another field needs a new version of the format.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Summary {
+    /// The name of the cluster.
+    pub cluster: String,
+    /// The node whose data these are.
+    pub node: NodeId,
+    /// The protocol of the cluster.
+    #[serde(serialize_with = "as_variant")]
+    pub protocol: Protocol,
+    /// The name of the state machine, if it is not the key-value store.
+    pub machine: Option<String>,
+    /// When the backup was taken, in seconds since 1970.
+    pub time: u64,
+    /// The number of slots in the backup, including those in its snapshot.
+    pub slots: u64,
+    /// Whether the backup certainly has every write that was acknowledged before it began.
+    pub is_complete: bool,
+    /// How many of the last slots the node did not know to be chosen. A restore executes them.
+    pub unconfirmed: u64,
+    /// The number of votes that are not in the backup, because the node had no value for an earlier slot.
+    pub left_out: u64,
+    /// Whether the node was recovering, was receiving a snapshot, or had an old copy of its data.
+    pub is_behind: bool,
+}
+
+impl fmt::Display for Summary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { cluster, node, slots, unconfirmed, left_out, .. } = self;
+        let (machine, protocol) = (self.machine.as_deref().unwrap_or("the key-value store"), self.protocol.title());
+        writeln!(f, "The backup has {machine} up to slot {slots}, from {node} of cluster {cluster:?} ({protocol}).")?;
+        if self.is_complete {
+            return f.write_str("It has every write that was acknowledged before it began.");
+        }
+        write!(f, "Acknowledged writes may be missing: all that the cluster has chosen without {node}.")?;
+        if 0 < *unconfirmed {
+            write!(
+                f,
+                "\n{node} did not know whether its entries from slot {} on are chosen. A restore executes them, \
+                 although some may never have been acknowledged.",
+                slots.saturating_sub(*unconfirmed)
+            )?;
+        }
+        if 0 < *left_out {
+            write!(
+                f,
+                "\n{node} had no value for slot {slots}, so its votes for later slots are left out: {left_out}."
+            )?;
+        }
+        if self.is_behind {
+            write!(f, "\n{node} had lost data or was far behind, so much can be missing. Prefer another node.")?;
+        }
+        Ok(())
+    }
+}
+
+/// Writes what `Deserialize` of a protocol reads.
+fn as_variant<S: Serializer>(protocol: &Protocol, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_unit_variant("Protocol", *protocol as u32, protocol.name())
+}

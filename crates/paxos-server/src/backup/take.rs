@@ -1,0 +1,196 @@
+//! Takes a backup from a running cluster, from one running node, or from the directory of a stopped node.
+
+use std::{
+    collections::BTreeMap,
+    path::Path,
+    thread,
+    time::{Duration, Instant, SystemTime},
+};
+
+use paxos_codec::decode_first;
+use paxos_kv::{Ask, Query, Reply, client::Config};
+use paxos_messages::Bytes;
+use paxos_node::{Client, ClientError, OldCopy, Store};
+use paxos_process::NodeId;
+
+use super::{
+    content::{Knowledge, MultiRecord, RaftRecord, Record},
+    error::BackupError,
+    file::Backup,
+    summary::Summary,
+};
+use crate::{
+    Protocol,
+    identity::COORDINATION,
+    inspect::{self, inspect_members},
+    wire::{Question, WireAsk, unpack},
+};
+
+impl Backup {
+    /// Takes a backup from the leader. It has every write that was acknowledged before this call. The deadline in
+    /// `config` limits the search for the leader, and each of its answers.
+    ///
+    /// # Errors
+    ///
+    /// If the store has no backups, or if no leader sends its data. Without a quorum, use [`of_node`](Self::of_node).
+    pub fn of_cluster(config: &Config) -> Result<Self, BackupError> {
+        let (mut config, deadline, mut answers) = (config.clone(), Instant::now() + config.deadline, BTreeMap::new());
+        while Instant::now() < deadline {
+            let (inspected, _) = inspect_members(&mut config, deadline);
+            if inspected.values().flatten().any(|found| found.status.leaderless) {
+                return Err(BackupError::Protocol);
+            }
+            if let Some(leader) = inspect::leader(&inspected)
+                && confirms(&config, leader, deadline)
+            {
+                match Self::over_network(&config, leader, true) {
+                    Err(BackupError::Unanswered(..)) if Instant::now() + PAUSE < deadline => {} // try the next leader
+                    result => return result,
+                }
+            }
+            // An attempt that the deadline has cut off says nothing about a node.
+            if answers.is_empty() || Instant::now() < deadline {
+                answers = inspected;
+            }
+            thread::sleep(PAUSE);
+        }
+        let answers = answers.iter().map(|(node, answer)| match answer {
+            Ok(_) => format!("{node} runs"),
+            Err(error) => format!("{node}: {error}"),
+        });
+        Err(BackupError::NoLeader(answers.collect::<Vec<_>>().join("; ")))
+    }
+
+    /// Takes a backup of what one running node knows. This needs no quorum, so writes may be missing.
+    ///
+    /// # Errors
+    ///
+    /// If the store has no backups, or if the node has no data or does not send them.
+    pub fn of_node(config: &Config, node: NodeId) -> Result<Self, BackupError> {
+        Self::over_network(config, node, false)
+    }
+
+    /// Takes a backup of what a stopped node knows, so writes may be missing. The directory is only read.
+    ///
+    /// # Errors
+    ///
+    /// If the store has no backups, if the node runs, or if its log is missing, empty or damaged.
+    pub fn of_directory(directory: impl AsRef<Path>) -> Result<Self, BackupError> {
+        fn replay<R: Record>(directory: &Path, node: NodeId) -> Result<Knowledge, BackupError> {
+            Ok(Knowledge::of(R::checkpoint(node, Store::read(directory)?)))
+        }
+        let directory = directory.as_ref();
+        if matches!(directory.join("wal").try_exists(), Ok(false)) {
+            return Err(BackupError::NoLog(directory.to_owned()));
+        }
+        let owner = paxos_node::Identity::read(directory)?;
+        let source = source(&owner.cluster, owner.node, &owner.protocol)?;
+        let replay = if source.protocol == Protocol::Raft { replay::<RaftRecord> } else { replay::<MultiRecord> };
+        let mut known = replay(directory, owner.node)?;
+        known.is_behind |= OldCopy::check(directory).is_err();
+        Self::of_knowledge(source, known)
+    }
+
+    fn over_network(config: &Config, node: NodeId, is_complete: bool) -> Result<Self, BackupError> {
+        let address = *config.nodes.get(&node).ok_or(BackupError::NoMember(node))?;
+        let deadline = || Instant::now() + config.deadline;
+        let mut operator = Client::operate(address, &config.cluster, config.key.as_ref(), deadline())
+            .map_err(|error| BackupError::Unanswered(node, error))?;
+        Self::download(&config.cluster, operator.node(), is_complete, &mut |ask| operator.ask(&ask, deadline()))
+    }
+
+    /// Takes a backup from the node that answers `ask`. With `is_complete`, it has applied all acknowledged writes.
+    pub(crate) fn download(
+        cluster: &str,
+        node: NodeId,
+        is_complete: bool,
+        ask: Asking<'_>,
+    ) -> Result<Self, BackupError> {
+        let unanswered = |error| BackupError::Unanswered(node, error);
+        let unknown = |error| match error {
+            ClientError::Dismissed(_) => BackupError::Outdated(node),
+            error => unanswered(error),
+        };
+        let Reply::Founding { protocol, .. } = ask(Ask::Founding.into()).map_err(unknown)? else {
+            return Err(BackupError::Protocol);
+        };
+        let source = Summary { is_complete, ..source(cluster, node, &protocol)? };
+        // The records of Raft do not show which entries are chosen.
+        let Reply::Status(status) = ask(Ask::Status.into()).map_err(unanswered)? else {
+            return Err(unanswered(ClientError::Misunderstood("unexpected answer".into())));
+        };
+        let id = ask(Question::Backup.into()).and_then(|reply| unpack(&reply)).map_err(unknown)?;
+        let receive = if source.protocol == Protocol::Raft { receive::<RaftRecord> } else { receive::<MultiRecord> };
+        let mut known = receive(id, ask).map_err(unanswered)?;
+        known.chosen = known.chosen.max(status.applied.0);
+        Self::of_knowledge(source, known)
+    }
+
+    fn of_knowledge(mut summary: Summary, known: Knowledge) -> Result<Self, BackupError> {
+        let Knowledge { mut content, chosen, after_gap, is_behind, .. } = known;
+        if summary.is_complete {
+            content.entries.truncate(chosen.saturating_sub(content.upto) as usize);
+        } else if content.end() == 0 {
+            return Err(BackupError::Empty(summary.node));
+        } else {
+            (summary.left_out, summary.is_behind) = (after_gap.len() as u64, is_behind);
+        }
+        (summary.slots, summary.unconfirmed) = (content.end(), content.end().saturating_sub(chosen));
+        Self::new(&summary, content)
+    }
+}
+
+/// Sends a request to one node, and waits for the answer.
+type Asking<'a> = &'a mut dyn FnMut(WireAsk) -> Result<Reply, ClientError>;
+
+/// Whether `leader` answers a linearizable read. An own state machine refuses this query, but only after the confirmation.
+fn confirms(config: &Config, leader: NodeId, deadline: Instant) -> bool {
+    let read = Ask::Read(Query::Get { key: Bytes::default() });
+    let client = Client::connect(config.nodes[&leader], &config.cluster, config.key.as_ref(), deadline);
+    matches!(client.and_then(|mut client| client.ask(&read, deadline)), Ok(Reply::Found(_) | Reply::Failed(_)))
+}
+
+/// A summary without slots. `words` is the protocol in the identity of the node.
+fn source(cluster: &str, node: NodeId, words: &str) -> Result<Summary, BackupError> {
+    let (words, machine) = words.split_once(' ').map_or((words, None), |(words, machine)| (words, Some(machine)));
+    let protocol = [Protocol::Multi, Protocol::Raft].into_iter().find(|protocol| protocol.words() == words);
+    // A restore would give out revisions a second time, and clients use them as fencing tokens.
+    if machine == Some(COORDINATION) {
+        return Err(BackupError::Coordination);
+    }
+    Ok(Summary {
+        cluster: cluster.to_owned(),
+        node,
+        protocol: protocol.ok_or(BackupError::Protocol)?,
+        machine: machine.map(str::to_owned),
+        time: SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs(),
+        slots: 0,
+        is_complete: false,
+        unconfirmed: 0,
+        left_out: 0,
+        is_behind: false,
+    })
+}
+
+/// Receives all pages of the download with this ID.
+fn receive<R: Record>(id: u64, ask: Asking<'_>) -> Result<Knowledge, ClientError> {
+    let mut bytes = Vec::new();
+    loop {
+        match unpack::<Option<Bytes>>(&ask(Question::BackupPage(id).into())?)? {
+            None => {
+                return Err(ClientError::Refused("too many backups are in progress, or this one has paused".into()));
+            }
+            Some(page) if page.is_empty() => break,
+            Some(page) => bytes.extend_from_slice(page.as_slice()),
+        }
+    }
+    let (mut unread, mut records) = (&bytes[..], Vec::<R>::new());
+    while !unread.is_empty() {
+        records.push(decode_first(&mut unread).map_err(|error| ClientError::Misunderstood(error.to_string()))?);
+    }
+    drop(bytes);
+    Ok(Knowledge::of(records))
+}
+
+/// The pause between two searches for the leader.
+const PAUSE: Duration = Duration::from_millis(100);
