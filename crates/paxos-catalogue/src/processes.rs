@@ -90,6 +90,14 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
         (ballot.map(ToString::to_string), slot)
     }
 
+    fn comparable(&self) -> Option<&dyn paxos_kv::Comparable> {
+        Some(self.machine())
+    }
+
+    fn after_slot(&mut self, see: paxos_kv::AfterSlot) {
+        self.after_slot(see);
+    }
+
     fn recovers(record: &Record<Batch>) -> Option<bool> {
         match record {
             Record::Forgotten(..) => Some(true),
@@ -132,6 +140,14 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
         (message.term().map(|term| term.to_string()), slot)
     }
 
+    fn comparable(&self) -> Option<&dyn paxos_kv::Comparable> {
+        Some(self.machine())
+    }
+
+    fn after_slot(&mut self, see: paxos_kv::AfterSlot) {
+        self.after_slot(see);
+    }
+
     fn part(record: &raft::Record<Batch>) -> Option<&SnapshotPart> {
         use raft::Record;
         if let Record::Snapshot(_, part) | Record::SnapshotAndMembers(_, part, _) = record { Some(part) } else { None }
@@ -152,6 +168,14 @@ impl<S: State> StoreNode for Service<OfBasic<Batch>, S> {
         about_instance(message)
     }
 
+    fn comparable(&self) -> Option<&dyn paxos_kv::Comparable> {
+        Some(self.machine())
+    }
+
+    fn after_slot(&mut self, see: paxos_kv::AfterSlot) {
+        self.after_slot(see);
+    }
+
     fn part(record: &instances::Record<Batch>) -> Option<&SnapshotPart> {
         if let instances::Record::Snapshot(part) = record { Some(part) } else { None }
     }
@@ -161,6 +185,14 @@ impl<S: State> Subject for Service<OfFast<Batch>, S> {}
 impl<S: State> StoreNode for Service<OfFast<Batch>, S> {
     fn about(message: &instances::Message<Batch>) -> (Option<String>, Option<Slot>) {
         about_instance(message)
+    }
+
+    fn comparable(&self) -> Option<&dyn paxos_kv::Comparable> {
+        Some(self.machine())
+    }
+
+    fn after_slot(&mut self, see: paxos_kv::AfterSlot) {
+        self.after_slot(see);
     }
 
     fn part(record: &instances::Record<Batch>) -> Option<&SnapshotPart> {

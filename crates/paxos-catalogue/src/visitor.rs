@@ -166,6 +166,14 @@ pub trait StoreNode:
     /// The ballot, or the term, and the slot that a message is about.
     fn about(message: &Self::Message) -> (Option<String>, Option<Slot>);
 
+    /// The state, to compare it with that of other nodes. `None` if the store has no log.
+    fn comparable(&self) -> Option<&dyn paxos_kv::Comparable> {
+        None
+    }
+
+    /// Shows this state to a function after each slot.
+    fn after_slot(&mut self, _see: paxos_kv::AfterSlot) {}
+
     /// Whether this record shows that the node has lost its data and does not vote (`true`), or that it votes again
     /// (`false`). All other records return `None`.
     fn recovers(_record: &Self::Record) -> Option<bool> {

@@ -82,6 +82,14 @@ mod catalogue {
             }
         }
 
+        fn comparable(&self) -> Option<&dyn paxos_kv::Comparable> {
+            Some(self.service.machine())
+        }
+
+        fn after_slot(&mut self, see: paxos_kv::AfterSlot) {
+            self.service.after_slot(see);
+        }
+
         fn recovers(record: &Self::Record) -> Option<bool> {
             Inner::<S>::recovers(record)
         }

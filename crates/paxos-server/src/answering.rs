@@ -14,6 +14,7 @@ use crate::{
     downloads::Downloads,
     event_log::Recovery,
     following::Following,
+    samples::Sampler,
     wire::{Question, WireAsk, pack},
 };
 
@@ -25,6 +26,7 @@ pub(super) struct Answering {
     /// from the status.
     leaderless: bool,
     recovery: Recovery,
+    pub(super) sampler: Sampler,
     /// `None` if the members cannot change.
     pub(super) members: Option<Following>,
     /// The open requests that only this node can answer, by their tokens. The store answers them with its status.
@@ -73,6 +75,9 @@ impl<P: StoreNode> Answers<P> for Answering {
         Some(match question {
             Question::Backup => pack(&self.downloads.begin(process)),
             Question::BackupPage(id) => pack(&self.downloads.page(*id)),
+            Question::Samples { wanted } => {
+                pack(&process.comparable().map(|state| self.sampler.answer(state, *wanted)))
+            }
         })
     }
 

@@ -65,6 +65,7 @@ pub mod args;
 pub mod backup;
 mod basic;
 pub mod cluster;
+mod comparing;
 mod decree;
 mod downloads;
 pub mod ending;
@@ -82,8 +83,10 @@ pub mod logging;
 mod members_file;
 mod metrics;
 mod record;
+mod samples;
 mod serving;
 mod settings;
+pub mod states;
 mod wire;
 
 use advice::{advised, forgotten, if_old_copy, remembered, without_data};
@@ -287,7 +290,7 @@ impl Settings {
         let NodeData { store, records, origin, .. } = self.open::<R>(identity.clone(), is_lost)?;
         let members = service.configuration().map(|first| Following::new(self, first));
         let roster = members.as_ref().map(|members| members.roster.clone());
-        let process = if origin == Origin::Lost { self.without_memory(service)? } else { service };
+        let mut process = if origin == Origin::Lost { self.without_memory(service)? } else { service };
         let recovery = Recovery::default();
         records.iter().for_each(|record| recovery.see::<R>(record));
         if recovery.goes_on() {
@@ -295,6 +298,7 @@ impl Settings {
         }
         let mut answers = Answering::of(self.protocol, recovery.clone());
         answers.members.clone_from(&members);
+        process.after_slot(answers.sampler.after_slot());
         let leases = self.leases()?;
         // Peers may know a learner with an earlier disk. And a new learner cannot know which of its peers are new.
         let known =
@@ -329,14 +333,15 @@ impl Settings {
             }
             None => Recording::off(self.id, event_log),
         };
-        let (answering, mut served) = (answers.clone(), None);
+        let (answering, mut served, mut compares) = (answers.clone(), None, None);
         let hosted = Hosted { identity, process, records, store, known, leases, roster, durations, answers, observer };
         self.host(listen, hosted, |handle| {
             answering.counts_of(handle.stats());
             let (id, election, stopped) = (self.id, *self.election.end(), handle.clone());
             stopping.stops(move |haste| handover::stop(id, &stopped, election, haste));
             served = self.serve_clients(&handle)?; // until the node has stopped
-            self.metrics.map(|address| metrics::serve_at(address, self, handle, recovery)).transpose()
+            let findings = compares.insert(comparing::start(self, &answering, handle.clone())?).0.clone();
+            self.metrics.map(|address| metrics::serve_at(address, self, handle, recovery, findings)).transpose()
         })
     }
 

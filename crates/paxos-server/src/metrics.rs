@@ -10,7 +10,7 @@ use std::{
     fs, io,
     net::{SocketAddr, TcpListener},
     path::Path,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
     time::Duration,
 };
 
@@ -22,7 +22,7 @@ use paxos_process::NodeSet;
 use paxos_quorums::Quorums;
 use tokio::{runtime::Builder, time::timeout};
 
-use super::{answering::Answering, event_log::Recovery, settings::Settings};
+use super::{answering::Answering, comparing::Findings, event_log::Recovery, settings::Settings};
 
 /// Serves the metrics of a node with these `settings` at `address`, until the returned server is dropped.
 pub(super) fn serve_at<R: StoreNode>(
@@ -30,11 +30,12 @@ pub(super) fn serve_at<R: StoreNode>(
     settings: &Settings,
     handle: Handle<R, Answering>,
     recovery: Recovery,
+    findings: Arc<Findings>,
 ) -> anyhow::Result<MetricsServer> {
     let is_reserved = |port| settings.peers.values().any(|peer| peer.port() == port);
     let listener = listen(address, &settings.data, is_reserved);
     let listener = listener.with_context(|| format!("cannot serve metrics at {address}"))?;
-    serve(listener, handle, recovery, settings.quorums)
+    serve(listener, handle, recovery, findings, settings.quorums)
 }
 
 /// Serves the metrics of a node at `listener`, and whether the node is [ready].
@@ -42,6 +43,7 @@ fn serve<R: StoreNode>(
     listener: TcpListener,
     handle: Handle<R, Answering>,
     recovery: Recovery,
+    findings: Arc<Findings>,
     quorums: Quorums,
 ) -> anyhow::Result<MetricsServer> {
     let waiting = Arc::new(Builder::new_current_thread().enable_time().build().context("cannot serve metrics")?);
@@ -49,6 +51,9 @@ fn serve<R: StoreNode>(
     let write = move |text: &mut String| {
         handle.stats().counts().write_text(text);
         gauge(text, "inputs_waiting", "Messages and requests that wait for the process.", handle.waiting() as u64);
+        let (different, slot) = (findings.different.load(Relaxed), findings.slot.load(Relaxed));
+        gauge(text, "peers_with_different_state", "Connected peers with another state. This must be 0.", different);
+        gauge(text, "state_compared_slot", "The newest slot at which the state was compared with a peer.", slot);
         let status = waiting.block_on(status(&handle));
         let answers = "Whether the process answers immediately. It does not while its disk hangs or while it stops.";
         gauge(text, "process_answers", answers, status.is_some().into());
@@ -245,7 +250,7 @@ mod tests {
         let (heals, hangs) = channel();
         let node = Node::start(config, service, vec![], Hung(hangs), ()).unwrap();
         let listener = TcpListener::bind(anywhere).unwrap();
-        let server = serve(listener, node.handle(), Recovery::default(), quorums).unwrap();
+        let server = serve(listener, node.handle(), Recovery::default(), Arc::default(), quorums).unwrap();
         let heals = heals; // so that a failed assertion ends the sync before it drops the server
         let says = |words: &str| {
             let deadline = Instant::now() + PATIENCE;

@@ -24,6 +24,8 @@ pub(crate) enum Question {
     Backup,
     /// Send the next page of this download.
     BackupPage(u64),
+    /// Return the digests of the state. If it is still at the slot `wanted`, begin one more.
+    Samples { wanted: Option<paxos_messages::Slot> },
 }
 
 /// A request to a node.

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod custom;
+mod guards;
 mod machine;
 mod nodes;
 mod scripted;

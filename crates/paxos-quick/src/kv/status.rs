@@ -8,6 +8,7 @@ use paxos_process::NodeId;
 use paxos_server::{
     args,
     inspect::{Inspected, TransferError, inspect_members, is_leaderless, leader, transfer},
+    states::{Comparison, compare},
 };
 use serde_json::{Value, json};
 
@@ -25,7 +26,7 @@ mod warnings;
 
 use behind::{Behind, behind};
 use table::table;
-use warnings::{Warning, warnings};
+use warnings::{Warning, alarm, not_compared, warnings};
 
 /// Show the state of each node: its log, its queues and its disk, and which node leads
 #[derive(clap::Args)]
@@ -39,14 +40,15 @@ Columns:
   applied  The first slot that is not applied.
   queue    Commands that wait + batches in flight + reads that wait.
   sync     The average and the longest time of a disk sync.
-  digest   Nodes with equal digests at the same slot have the same state.
+  digest   Nodes with equal digests at the same slot have the same state. With a state machine of your own, the
+           digest is that of the last comparison. If this was at another slot, the slot follows.
 
 The protocols basic, fast, cas and epaxos have no leader. With cas, there is no log, so there are no slots and no digests. \
 With epaxos, chosen and applied count the executed commands, and a node has a digest only while all nodes run and are idle.
 
 The last lines name nodes that are catching up, and how long they still need. They also name nodes that have lost their \
-data, and say what to do. Nodes with different states at the same slot \
-are an alarm.
+data, and say what to do. Nodes with different states at the same slot are an alarm. While writes go on, the \
+states are compared at a recent slot.
 
 Exit code: 0 a leader serves clients, or the store needs no leader and most nodes answer; 1 neither of these, or nodes \
 have different states; 2 invalid arguments; 4 the command failed: it does not know the nodes of the cluster.")]
@@ -79,10 +81,12 @@ impl StatusCommand {
         named.silent.retain(|silent, _| config.nodes.values().all(|known| known.to_string() != *silent));
         let behind = behind(config, &mut inspected, deadline);
         let leader = leader(&inspected);
-        let warnings = warnings(&named, &inspected, deadline);
+        let mut warnings = warnings(&named, &inspected, deadline);
+        let states = compare(config, &inspected, deadline);
+        warnings.splice(..0, alarm(&inspected, &states));
         if self.target.json() {
             let silent = |(address, why)| json!({ "node": null, "address": address, "error": why });
-            let known = inspected.iter().map(|(node, found)| to_json(*node, config, found));
+            let known = inspected.iter().map(|(node, found)| to_json(*node, config, found, &states));
             let nodes: Vec<_> = known.chain(named.silent.iter().map(silent)).collect();
             say(json!({
                 "cluster": config.cluster, "leader": leader.map(|leader| leader.to_string()), "nodes": nodes,
@@ -91,7 +95,7 @@ impl StatusCommand {
                 "warnings": warnings.iter().map(Warning::to_json).collect::<Vec<_>>(),
             }));
         } else {
-            show(&named, &inspected, leader, &warnings);
+            show(&named, &inspected, &states, leader, &warnings);
             members.iter().filter(|now| 0 < now.members.number).for_each(|now| say(voters::summary(now)));
             behind.iter().for_each(|behind| say(format_args!("{behind}.")));
         }
@@ -100,8 +104,8 @@ impl StatusCommand {
     }
 }
 
-fn show(named: &Named, inspected: &Inspected, leader: Option<NodeId>, warnings: &[Warning]) {
-    table(named, inspected, leader).into_iter().for_each(say);
+fn show(named: &Named, inspected: &Inspected, states: &Comparison, leader: Option<NodeId>, warnings: &[Warning]) {
+    table(named, inspected, states, leader).into_iter().for_each(say);
     match leader {
         Some(leader) => say(format_args!("{leader} leads.")),
         None if is_leaderless(inspected) => say("This store has no leader: every node answers clients."),
@@ -115,6 +119,7 @@ fn show(named: &Named, inspected: &Inspected, leader: Option<NodeId>, warnings: 
              all of them. If a leader has just failed, try again in a moment.",
         ),
     }
+    not_compared(inspected, states).into_iter().for_each(say);
     warnings.iter().for_each(|warning| say(format_args!("{}.", warning.text)));
 }
 
@@ -122,13 +127,15 @@ fn mean_sync(inspection: &Inspection) -> Duration {
     inspection.sync_time.div_f64((inspection.syncs as f64).max(1.0))
 }
 
-fn to_json(node: NodeId, config: &Config, found: &Result<Inspection, ClientError>) -> Value {
+fn to_json(node: NodeId, config: &Config, found: &Result<Inspection, ClientError>, states: &Comparison) -> Value {
     let (name, address) = (node.to_string(), config.nodes[&node]);
     let inspection = match found {
         Ok(inspection) => inspection,
         Err(error) => return json!({ "node": name, "address": address, "error": error.to_string() }),
     };
     let status = &inspection.status;
+    let compared = states.compared.get(&node);
+    let compared = compared.map(|(slot, digest)| json!({ "slot": slot.0, "digest": format!("{digest:016x}") }));
     let peers = inspection.peers.iter().map(|peer| {
         json!({
             "node": peer.node.to_string(), "connected": peer.connected, "queued_bytes": peer.queued_bytes,
@@ -141,7 +148,7 @@ fn to_json(node: NodeId, config: &Config, found: &Result<Inspection, ClientError
         "leader": status.leader.map(|leader| leader.to_string()),
         "ballot": status.ballot.map(|ballot| ballot.to_string()),
         "chosen": status.chosen.0, "applied": status.applied.0, "digest": format!("{:016x}", status.digest),
-        "keys": status.keys, "bytes": status.bytes, "sessions": status.sessions,
+        "keys": status.keys, "bytes": status.bytes, "sessions": status.sessions, "compared": compared,
         "queued": status.queued, "under_way": status.under_way, "reads": status.reads,
         "records": inspection.records, "bytes_appended": inspection.bytes_appended, "log_bytes": inspection.log_bytes,
         "syncs": inspection.syncs, "mean_sync_ms": mean_sync(inspection).as_secs_f64() * 1e3,

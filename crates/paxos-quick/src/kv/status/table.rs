@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use paxos_process::NodeId;
-use paxos_server::{Inspection, inspect::Inspected};
+use paxos_server::{Inspection, inspect::Inspected, states::Comparison};
 
 use super::mean_sync;
 use crate::kv::target::Named;
@@ -15,20 +15,30 @@ struct Row(String, String, Result<[String; 8], String>);
 pub(super) fn table(
     Named { config, silent, .. }: &Named,
     inspected: &Inspected,
+    states: &Comparison,
     leader: Option<NodeId>,
 ) -> Vec<String> {
     let titles = ["ballot", "chosen", "applied", "keys", "queue", "sync", "log", "digest"].map(str::to_owned);
     let mut rows = vec![Row("node".into(), "address".into(), Ok(titles))];
     for (node, found) in inspected {
         let star = if leader == Some(*node) { "*" } else { "" };
-        let found = found.as_ref().map(cells).map_err(ToString::to_string);
+        let found = found.as_ref().map(|found| cells(found, digest(*node, found, states))).map_err(ToString::to_string);
         rows.push(Row(format!("{node}{star}"), config.nodes[node].to_string(), found));
     }
     rows.extend(silent.iter().map(|(address, why)| Row("?".into(), address.to_string(), Err(why.clone()))));
     lines(&rows)
 }
 
-fn cells(inspection: &Inspection) -> [String; 8] {
+fn digest(node: NodeId, Inspection { status, .. }: &Inspection, states: &Comparison) -> String {
+    let own = (status.digest != 0).then_some((status.applied, status.digest));
+    match if states.is_status_partial { states.compared.get(&node).copied() } else { own } {
+        Some((slot, digest)) if slot == status.applied => format!("{digest:016x}"),
+        Some((slot, digest)) => format!("{digest:016x} at {}", slot.0),
+        None => "-".into(),
+    }
+}
+
+fn cells(inspection: &Inspection, digest: String) -> [String; 8] {
     let status = &inspection.status;
     [
         status.ballot.map_or("-".into(), |ballot| ballot.to_string()),
@@ -38,7 +48,7 @@ fn cells(inspection: &Inspection) -> [String; 8] {
         format!("{}+{}+{}", status.queued, status.under_way, status.reads),
         format!("{} / {}", short(mean_sync(inspection)), short(inspection.longest_sync)),
         format!("{}K", inspection.log_bytes.div_ceil(1024)),
-        if status.digest == 0 { "-".to_owned() } else { format!("{:016x}", status.digest) },
+        digest,
     ]
 }
 

@@ -12,6 +12,7 @@ use paxos_process::NodeId;
 use paxos_server::{
     cluster::{LocalCluster, has_old_copy, must_stay_down},
     inspect::{Inspected, ask_all},
+    states::{ADVICE, Comparison},
 };
 use serde_json::{Value, json};
 
@@ -33,7 +34,7 @@ impl Warning {
     }
 }
 
-/// All warnings about a cluster, from the answers of its nodes and from the logs in its directory.
+/// The warnings about lost data, from the answers of the nodes and from the logs in the directory of the cluster.
 pub(super) fn warnings(named: &Named, inspected: &Inspected, deadline: Instant) -> Vec<Warning> {
     let missing = |node: NodeId| {
         let peers = inspected[&node].as_ref().map_or(&[][..], |found| &found.peers);
@@ -43,13 +44,38 @@ pub(super) fn warnings(named: &Named, inspected: &Inspected, deadline: Instant) 
         nodes if 1 < nodes.len() => Some(wait_for_each_other(nodes)),
         nodes => nodes.first().map(|node| recovers(*node, &missing(*node))),
     };
-    let states = inspected.iter().filter_map(|(node, found)| {
+    let silent = inspected.iter().filter(|(_, found)| found.is_err()).map(|(node, _)| *node);
+    let gone = silent.filter_map(|node| is_gone(named.local.as_ref()?, node));
+    recovering.into_iter().chain(gone).collect()
+}
+
+/// The alarm, if nodes have different states. Nodes with an older program have only the digest in their status.
+pub(super) fn alarm(inspected: &Inspected, states: &Comparison) -> Option<Warning> {
+    let whole =
+        states.different.iter().flat_map(|(slot, all)| all.iter().map(|(node, digest)| (*node, *slot, *digest)));
+    let in_status = inspected.iter().filter_map(|(node, found)| {
         let status = found.as_ref().ok()?.status;
         (status.digest != 0).then_some((*node, status.applied, status.digest))
     });
-    let silent = inspected.iter().filter(|(_, found)| found.is_err()).map(|(node, _)| *node);
-    let gone = silent.filter_map(|node| is_gone(named.local.as_ref()?, node));
-    different_states(states).into_iter().chain(recovering).chain(gone).collect()
+    different_states(whole).or_else(|| different_states(in_status)).or_else(|| ahead(&states.ahead))
+}
+
+/// A note about the nodes whose content is unknown, although there are others to compare them with.
+pub(super) fn not_compared(inspected: &Inspected, states: &Comparison) -> Option<String> {
+    let running = || inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node);
+    let nodes = names(&running().filter(|node| !states.compared.contains_key(node)).collect()).join(" and ");
+    (states.is_status_partial && 1 < running().count() && !nodes.is_empty()).then(|| {
+        format!("The state of {nodes} was not compared: a node is behind, needs more time, or has an older program.")
+    })
+}
+
+fn ahead(nodes: &BTreeSet<NodeId>) -> Option<Warning> {
+    let text = format!(
+        "ALARM: {} and the leader have different states: the leader lacks chosen slots, as if a majority had started \
+         with old copies of its data. {ADVICE}",
+        names(nodes).join(" and ")
+    );
+    (!nodes.is_empty()).then(|| Warning { is_alarm: true, nodes: nodes.clone(), text })
 }
 
 /// Returns a warning if nodes have different states after the same slots. `found` contains the first slot that each
@@ -62,10 +88,7 @@ fn different_states(found: impl Iterator<Item = (NodeId, Slot, u64)>) -> Option<
     let (slot, states) = states.into_iter().find(|(_, states)| 1 < states.len())?;
     let groups: Vec<_> = states.values().map(|nodes| names(nodes).join(" and ")).collect();
     let text = format!(
-        "ALARM: {} have different states after the same slots, those below {slot}. This must never happen, and clients \
-         can read wrong values. Stop all nodes, and copy their data directories before you do anything else. They show \
-         which node is wrong. With a state machine of your own, first check that its `apply` depends only on the state \
-         and the command",
+        "ALARM: {} have different states after the same slots, those below {slot}. {ADVICE}",
         groups.join(", and ")
     );
     Some(Warning { is_alarm: true, nodes: states.into_values().flatten().collect(), text })
