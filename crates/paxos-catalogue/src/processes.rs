@@ -1,5 +1,7 @@
 //! Implements the traits of `visitor.rs` for the processes of all protocols.
 
+use std::any::Any;
+
 use paxos::{
     basic,
     cas::{self, Edit},
@@ -67,6 +69,10 @@ impl Graph for epaxos::Replica<epaxos::Note> {}
 
 impl<S: State> Subject for Service<multi::Replica<Batch>, S> {}
 impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
+    fn state(&self) -> Option<&dyn Any> {
+        Some(self.machine().state())
+    }
+
     fn about(message: &Message<Batch>) -> (Option<String>, Option<Slot>) {
         let (ballot, slot) = match message {
             Message::Prepare { ballot, from } | Message::Promise { ballot, from, .. } => (Some(ballot), Some(*from)),
@@ -121,6 +127,10 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
 
 impl<S: State> Subject for Service<raft::Replica<Batch>, S> {}
 impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
+    fn state(&self) -> Option<&dyn Any> {
+        Some(self.machine().state())
+    }
+
     fn about(message: &raft::Message<Batch>) -> (Option<String>, Option<Slot>) {
         use raft::Message;
         let slot = match message {
@@ -164,6 +174,10 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
 
 impl<S: State> Subject for Service<OfBasic<Batch>, S> {}
 impl<S: State> StoreNode for Service<OfBasic<Batch>, S> {
+    fn state(&self) -> Option<&dyn Any> {
+        Some(self.machine().state())
+    }
+
     fn about(message: &instances::Message<Batch>) -> (Option<String>, Option<Slot>) {
         about_instance(message)
     }
@@ -183,6 +197,10 @@ impl<S: State> StoreNode for Service<OfBasic<Batch>, S> {
 
 impl<S: State> Subject for Service<OfFast<Batch>, S> {}
 impl<S: State> StoreNode for Service<OfFast<Batch>, S> {
+    fn state(&self) -> Option<&dyn Any> {
+        Some(self.machine().state())
+    }
+
     fn about(message: &instances::Message<Batch>) -> (Option<String>, Option<Slot>) {
         about_instance(message)
     }

@@ -1,6 +1,6 @@
 //! Traits for code that works with the processes of every protocol.
 
-use std::{fmt::Display, str::FromStr};
+use std::{any::Any, fmt::Display, str::FromStr};
 
 use paxos::{
     cas::{self, Edit, RegisterOf},
@@ -177,6 +177,11 @@ pub trait StoreNode:
     /// Whether this record shows that the node has lost its data and does not vote (`true`), or that it votes again
     /// (`false`). All other records return `None`.
     fn recovers(_record: &Self::Record) -> Option<bool> {
+        None
+    }
+
+    /// The [`State`](paxos_kv::State) of this node, for a caller that knows its type. `None` if the store has no log.
+    fn state(&self) -> Option<&dyn Any> {
         None
     }
 

@@ -52,10 +52,13 @@ mod connections;
 mod custom;
 pub mod file;
 mod leader;
+mod link;
 mod members;
 mod session;
+mod slots;
 
 use std::{
+    boxed::Box,
     collections::BTreeMap,
     net::SocketAddr,
     string::{String, ToString},
@@ -64,16 +67,17 @@ use std::{
 };
 
 use core::{error, fmt};
-pub use paxos_messages::Bytes;
+pub use paxos_messages::{Bytes, Slot};
 pub use paxos_node::{Address, Key};
 pub use paxos_process::NodeId;
 use tokio::time::Instant;
 
-pub use self::members::ChangeError;
 use self::{
     leader::{Answered, Leader},
+    link::{Link, Own},
     session::Session,
 };
+pub use self::{link::AskOwn, members::ChangeError};
 use crate::{Ask, Failure, Found, Operation, Outcome, Page, Query, Reply, Status, Written};
 
 /// The nodes, the name and the key of a cluster, and the time limits for requests.
@@ -132,8 +136,24 @@ impl Client {
     /// If `nodes` is empty.
     #[must_use]
     pub fn at(nodes: BTreeMap<NodeId, Address>, config: Config) -> Self {
+        Self::with(nodes, &config, None)
+    }
+
+    /// For `paxos-server`: a client that reaches the node `own` without a connection. `find` returns `None` while this node
+    /// does not run.
+    #[doc(hidden)]
+    pub fn beside(
+        nodes: BTreeMap<NodeId, Address>,
+        config: &Config,
+        own: NodeId,
+        find: impl Fn() -> Option<AskOwn> + Send + Sync + 'static,
+    ) -> Self {
+        Self::with(nodes, config, Some((own, Box::new(find))))
+    }
+
+    fn with(nodes: BTreeMap<NodeId, Address>, config: &Config, own: Option<Own>) -> Self {
         let (deadline, session) = (config.deadline, Session::new());
-        Self(Arc::new(Shared { deadline, leader: Arc::new(Leader::new(&config, nodes)), session }))
+        Self(Arc::new(Shared { deadline, leader: Arc::new(Leader::new(config, nodes, own)), session }))
     }
 
     /// Returns the value of a key. The result includes every write that was answered before this call.
@@ -247,12 +267,17 @@ impl Client {
     /// - [`Error::Unknown`]: the operation may have been executed, or may still be executed. The outcome is also
     ///   unknown if you drop the future.
     pub async fn execute(&self, operation: Operation) -> Result<Outcome, Error> {
+        self.execute_at_leader(operation).await.map(|(outcome, ..)| outcome)
+    }
+
+    /// Also returns the node that has answered, and the link to it.
+    async fn execute_at_leader(&self, operation: Operation) -> Result<(Outcome, NodeId, Link), Error> {
         let Shared { deadline, leader, session } = &*self.0;
         let deadline = Instant::now() + *deadline;
         loop {
             let place = session.place(leader, deadline).await?;
             let ask = Ask::Execute(place.command(operation.clone()));
-            let Answered { reply, may_be_done, .. } = leader.ask(&ask, deadline).await?;
+            let Answered { reply, may_be_done, node, link } = leader.ask(&ask, deadline).await?;
             match reply {
                 Reply::Done(Outcome::Failed(Failure::SessionExpired)) => {
                     place.has_expired();
@@ -266,7 +291,7 @@ impl Client {
                 // An earlier attempt may have reached a node that knows this command.
                 Reply::Failed(failure) if may_be_done => return Err(Error::Unknown(failure.to_string())),
                 Reply::Done(Outcome::Failed(failure)) | Reply::Failed(failure) => return Err(Error::Failed(failure)),
-                Reply::Done(outcome) => return Ok(outcome),
+                Reply::Done(outcome) => return Ok((outcome, node, link)),
                 _ => return Err(Error::mismatch()),
             }
         }

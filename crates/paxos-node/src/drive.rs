@@ -63,7 +63,7 @@ pub fn drive<P: Process, D: Disk<P::Record>, A: Answers<P>>(
             // A sync that no vote needs would delay the next request, so it waits for a quiet moment.
             let quiet = around.unsynced.map(|since: Instant| QUIET.saturating_sub(since.elapsed()));
             around.local.wait(&mut batch, quiet, process);
-            if batch.is_empty() {
+            if batch.is_empty() && around.unsynced.is_some_and(|since| QUIET <= since.elapsed()) {
                 around.sync()?;
             }
         } else {

@@ -74,8 +74,8 @@ where
     P: Process<Message: DeserializeOwned + Send, Request: Send> + 'static,
     A: Answers<P> + 'static,
 {
-    pub(crate) fn new(own: Own, peers: NodeSet, postbox: Postbox<P, A>) -> Self {
-        let places = Places::of_node(peers.len());
+    pub(crate) fn new(own: Own, peers: NodeSet, postbox: Postbox<P, A>, keeps_file_limit: bool) -> Self {
+        let places = Places::of_node(peers.len(), keeps_file_limit);
         Self {
             own,
             peers,

@@ -229,6 +229,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
                 self.pending.connect(connection, is_operator, answers);
             }
             Input::Disconnected { connection } => self.pending.disconnect(connection),
+            Input::Visit(visit) => visit(process),
             Input::Stop => self.stopping = true,
         }
     }

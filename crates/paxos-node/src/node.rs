@@ -56,6 +56,7 @@ pub struct Peers {
     known: Option<KnownNodes>,
     leases: Option<Leases>,
     roster: Option<Roster>,
+    keeps_file_limit: bool,
 }
 
 impl Peers {
@@ -63,7 +64,7 @@ impl Peers {
     /// the same peer here.
     #[must_use]
     pub const fn at(addresses: BTreeMap<NodeId, Address>) -> Self {
-        Self { addresses, known: None, leases: None, roster: None }
+        Self { addresses, known: None, leases: None, roster: None, keeps_file_limit: false }
     }
 
     /// The peers of a cluster whose members can change. [`Config::peers`] is not used. The node accepts all nodes of its
@@ -85,6 +86,13 @@ impl Peers {
     #[must_use]
     pub fn leases(self, leases: Leases) -> Self {
         Self { leases: Some(leases), ..self }
+    }
+
+    /// A node raises the process's limit of open files if it is too low for 4,096 clients. With `keeps`, the node accepts
+    /// fewer clients instead.
+    #[must_use]
+    pub fn keep_file_limit(self, keeps: bool) -> Self {
+        Self { keeps_file_limit: keeps, ..self }
     }
 }
 
@@ -149,7 +157,8 @@ where
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
         let (postbox, inbox) = mailbox(INBOX);
-        let (Peers { addresses, known, leases, roster: changing }, id) = (peers, config.identity.node);
+        let (Peers { addresses, known, leases, roster: changing, keeps_file_limit }, id) =
+            (peers, config.identity.node);
         let places = config.peers.into_iter().map(|(id, at)| (id, at.into())).chain(addresses);
         let roster = changing.clone().unwrap_or_else(|| Roster::new(id, places.collect()));
         let (peers, stats) = (roster.peers(), Stats::new(roster.peers()));
@@ -173,7 +182,7 @@ where
             pasts: pasts.clone(),
             stats: stats.clone(),
         };
-        let incoming = Arc::new(Listener::new(own.clone(), peers, postbox.clone()));
+        let incoming = Arc::new(Listener::new(own.clone(), peers, postbox.clone(), keeps_file_limit));
         let (delay, seed) = (config.delay, config.seed);
         let link = move |peer, address| Link { own: own.clone(), peer, address, delay, silence: SILENCE, seed };
         let links = Link::run_all(roster.clone(), queues.into_iter().collect(), link);
@@ -249,6 +258,16 @@ impl<P: Process, A: Answers<P>> Handle<P, A> {
     {
         let bytes = clients::check(&ask)?;
         self.postbox.ask(ask, bytes)
+    }
+
+    /// Calls `visit` on the thread of the process, between two steps. The node does nothing else meanwhile, and a panic
+    /// ends it. If the node ends first, `visit` is dropped.
+    ///
+    /// # Errors
+    ///
+    /// [`AskError::Busy`] if the inbox of the process is full.
+    pub fn visit(&self, visit: impl FnOnce(&P) + Send + 'static) -> Result<(), AskError> {
+        if self.postbox.visit(Box::new(visit)) { Ok(()) } else { Err(AskError::Busy) }
     }
 
     /// Stops the node after it has handled all earlier requests. Its records are synced, and its connections are

@@ -1,40 +1,38 @@
 //! What to do if a node cannot start with its data. The advice depends on the protocol, because only Multi-Paxos has a
 //! recovery rule for a node that has lost its votes.
 
-use std::{io, path::Path};
+use std::path::Path;
 
-use paxos_node::{NodeError, OldCopy, StoreError, WalError};
+use paxos_node::{StoreError, WalError};
 use paxos_process::NodeId;
 
-use crate::Protocol;
+use crate::{NodeError, Protocol};
 
 /// Adds advice to the error, if there is any. For damaged data, this is what the protocol allows. For the data of another
 /// protocol, this is the value of --protocol with which it was written.
-pub(super) fn advised(error: StoreError, protocol: Protocol, directory: &Path) -> anyhow::Error {
+pub(super) fn advised(error: StoreError, protocol: Protocol, directory: &Path) -> NodeError {
     match &error {
         StoreError::Wal(WalError::Corrupt { .. } | WalError::Missing { .. }) => {
-            anyhow::anyhow!("{error} {COPY} {}", without_data(protocol, None, directory))
+            NodeError::DamagedData(format!("{error} {COPY} {}", without_data(protocol, None, directory)))
         }
         StoreError::Foreign { found, .. } => {
             let mut others = Protocol::ALL.into_iter().filter(|other| *other != protocol);
             match others.find(|other| other.words() == found.protocol) {
-                Some(other) => anyhow::anyhow!("{error}. It was written with --protocol {}", other.name()),
-                None => error.into(),
+                Some(other) => {
+                    NodeError::ForeignData(format!("{error}. It was written with --protocol {}", other.name()))
+                }
+                None => NodeError::of_store(&error),
             }
         }
-        _ => error.into(),
+        _ => NodeError::of_store(&error),
     }
 }
 
 /// If the node has failed because it has an old copy of its data, adds what to do `otherwise`: without the newer data.
-pub(super) fn if_old_copy(error: anyhow::Error, otherwise: &str) -> anyhow::Error {
-    let old_copy = match (error.downcast_ref::<NodeError>(), error.downcast_ref::<io::Error>()) {
-        (Some(NodeError::Disk(cause)), _) => cause.downcast_ref::<OldCopy>(),
-        (_, cause) => cause.and_then(|cause| cause.get_ref()?.downcast_ref()),
-    };
-    match old_copy {
-        Some(old_copy) => anyhow::anyhow!("{old_copy}. If you have no complete one, {otherwise}"),
-        None => error,
+pub(super) fn if_old_copy(error: NodeError, otherwise: &str) -> NodeError {
+    match error {
+        NodeError::OldCopy(text) => NodeError::OldCopy(format!("{text}. If you have no complete one, {otherwise}")),
+        error => error,
     }
 }
 

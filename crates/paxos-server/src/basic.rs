@@ -2,18 +2,17 @@
 
 use std::{ops::RangeInclusive, process::ExitCode, time::Duration};
 
-use anyhow::bail;
 use clap::Arg;
 use paxos_catalogue::{Decision, Make, Options, Visitor, enter};
 use paxos_messages::single::{Output, Request, Timer};
-use paxos_node::{KnownNodes, Leases, Matching, Origin, Store, StoreError, WalError, expect_data, known_nodes};
+use paxos_node::{KnownNodes, Leases, Matching, Origin, Store, known_nodes};
 use paxos_quorums::Rule;
 
 use crate::{
-    Decree, LogFormat, advice, args,
-    ending::Stopping,
-    host::Hosted,
-    settings::{Common, Flags, Settings},
+    Decree, LogFormat, NodeError, advice, args,
+    flags::{Common, Flags},
+    host::{Host, Hosted},
+    settings::Settings,
 };
 
 mod log;
@@ -61,11 +60,10 @@ impl Basic {
         }
         let mut flags = Flags::default();
         flags.common = common;
-        flags.run(None, |settings| {
-            if settings.flags.common.record.is_some() {
-                return Ok(args::usage(NO_RECORD));
-            }
-            let node = OneDecision { settings, words, retry };
+        let prepare =
+            |settings: &Settings, _: &_| settings.config.record.as_ref().map_or(Ok(None), |_| Err(NO_RECORD.into()));
+        flags.run(None, prepare, |host, given| {
+            let node = OneDecision { host, log_format: given.log_format, words, retry };
             let ended = enter(protocol, &Options::default(), node).expect("the catalogue has both protocols");
             ended.map_err(|error| advice::if_old_copy(error, "the node must stay down permanently"))
         })
@@ -74,55 +72,56 @@ impl Basic {
 
 /// A node of Basic Paxos or Fast Paxos. `words` is the version of its records and messages.
 struct OneDecision {
-    settings: Settings,
+    host: Host,
+    log_format: LogFormat,
     words: &'static str,
     retry: RangeInclusive<Duration>,
 }
 
 impl Visitor<Decree> for OneDecision {
-    type Output = anyhow::Result<ExitCode>;
+    type Output = Result<(), NodeError>;
 
     /// Runs the node until it is stopped.
-    fn decision<P: Decision<Decree>>(self, make: impl Make<P>) -> anyhow::Result<ExitCode> {
-        let Self { settings, words, retry } = self;
+    fn decision<P: Decision<Decree>>(self, make: impl Make<P>) -> Self::Output {
+        let Self { host, log_format, words, retry } = self;
+        let (settings, listen) = (&host.settings, host.address()?);
         let (id, data) = (settings.id, &settings.data);
-        let stopping = Stopping::listen(settings.flags.common.stop_with_stdin)?;
-        let Some(listen) = settings.address(&stopping)? else { return Ok(ExitCode::SUCCESS) };
-        if settings.expect_data {
-            expect_data(data, id).map_err(anyhow::Error::msg)?;
-        }
+        settings.expect_data()?;
         // A directory without a log belongs to a new node, unless it contains the file of the known nodes.
         let is_new = !data.join("wal").exists();
         if is_new && KnownNodes::exist_in(data) {
             let data = data.display();
-            bail!("{id} has lost its log: {data} has other files of {id}, but no log. {MUST_STAY_DOWN}");
+            let problem = format!("{id} has lost its log: {data} has other files of {id}, but no log");
+            return Err(NodeError::LostData(format!("{problem}. {MUST_STAY_DOWN}")));
         }
         let identity = crate::identity(words, id, &settings.cluster, &settings.quorums);
-        let (store, records) = Store::open(data, identity.clone()).map_err(|error| match &error {
-            StoreError::Wal(WalError::Corrupt { .. } | WalError::Missing { .. }) => {
-                anyhow::anyhow!("{error} {} the node must stay down permanently", advice::COPY)
-            }
-            _ => error.into(),
-        })?;
+        let (store, records) =
+            Store::open(data, identity.clone()).map_err(|error| match NodeError::of_store(&error) {
+                NodeError::DamagedData(text) => {
+                    NodeError::DamagedData(format!("{text} {} the node must stay down permanently", advice::COPY))
+                }
+                error => error,
+            })?;
         let hosted = Hosted {
             identity,
             process: make(id, settings.quorums),
             records,
             store,
-            known: known_nodes(data, id, if is_new { Origin::NewCluster } else { Origin::Earlier })?,
+            known: known_nodes(data, id, if is_new { Origin::NewCluster } else { Origin::Earlier })
+                .map_err(NodeError::of_known_nodes)?,
             leases: Leases::default(),
             roster: None,
             durations: Box::new(move |Timer::Retry| retry.clone()),
             answers: Matching::new(answers),
-            observer: log::Log::new(id, settings.log_format),
+            observer: log::Log::new(id, log_format),
         };
-        let lost = settings.host(listen, hosted, |handle| {
-            stopping.stops(move |_| handle.stop());
+        let lost = host.drive(listen, hosted, |handle| {
+            host.stopping.stops(move |_| handle.stop());
             Ok(None)
         })?;
         match lost {
-            Some(why) => bail!("{why}. {MUST_STAY_DOWN}"),
-            None => Ok(ExitCode::SUCCESS),
+            Some(why) => Err(NodeError::LostData(format!("{why}. {MUST_STAY_DOWN}"))),
+            None => Ok(()),
         }
     }
 }

@@ -50,7 +50,7 @@ pub(crate) fn start<R: StoreNode>(
     let roster = answering.members.as_ref().map(|members| members.roster.clone());
     let comparing = Comparing {
         node: settings.id,
-        cluster: Config { key: settings.key.clone(), ..Config::new([].into(), settings.cluster.clone()) },
+        cluster: settings.for_client().1,
         roster: roster.unwrap_or_else(|| Roster::new(settings.id, settings.peers.clone())),
         sampler: answering.sampler.clone(),
         findings: Arc::clone(&findings),

@@ -43,7 +43,8 @@ impl Stopping {
     pub(super) fn listen(with_stdin: bool) -> anyhow::Result<Self> {
         let stopping = Self::default();
         let requested = stopping.clone();
-        on_request(with_stdin, move |haste| requested.request(haste))?;
+        on_request(with_stdin, move |haste| requested.request(haste))
+            .context("this node needs a process of its own: inside another program, use `Replicated::start`")?;
         Ok(stopping)
     }
 

@@ -2,7 +2,6 @@
 //! `paxos etcd` can check and explain them before that program is built.
 
 use std::{
-    any::Any,
     fmt,
     net::{Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
@@ -10,21 +9,18 @@ use std::{
     str::FromStr,
 };
 
-use paxos_catalogue::{Options, StoreNode, Visitor};
-use paxos_kv::client::{Client, Config};
-use paxos_node::{Address, Handle};
+use paxos_catalogue::{Options, StoreNode};
+use paxos_node::Address;
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
 
 pub use crate::serving::{Running, Start};
 use crate::{
-    Protocol,
-    answering::Answering,
-    args,
+    Protocol, args,
     cluster::DESCRIPTION,
-    ending,
-    lines::Log,
-    settings::{Flags, Settings, file},
+    flags::{Flags, Given, file},
+    serving::Serve,
+    settings::Settings,
 };
 
 /// The commands of the program `paxos-etcd`.
@@ -120,18 +116,15 @@ impl Node {
         start: Start,
     ) -> anyhow::Result<ExitCode> {
         let Self { clients, advertise, keep_history, flags } = self;
-        ending::not_with_the_terminal();
-        let ended = flags.run(Some(MACHINE), |mut settings| {
-            let serve = |listen| Ok((start, listen, settings.client_url(advertise, listen)?));
-            settings.serve = match settings.client_address(clients).and_then(serve) {
-                Ok(serve) => Some(serve),
-                Err(problem) => return Ok(args::usage(problem)),
-            };
-            let (options, keep_history) = (settings.options(), keep_history || settings.keep_history);
-            Visitor::<String>::store(settings, move |id, quorums| make(id, quorums, &options, keep_history))
-        });
-        let _ = std::io::Write::flush(&mut Log); // this never fails
-        ended
+        let prepare = |settings: &Settings, given: &Given| {
+            let listen = settings.client_address(clients, given.clients.as_deref())?;
+            let advertised = settings.client_url(advertise.or_else(|| given.advertise.clone()), listen)?;
+            Ok(Some(Serve { start, listen, advertised }))
+        };
+        flags.run(Some(MACHINE), prepare, |host, given| {
+            let (options, keep_history) = (host.settings.options(), keep_history || given.keep_history);
+            host.run(move |id, quorums| make(id, quorums, &options, keep_history))
+        })
     }
 }
 
@@ -141,7 +134,7 @@ impl Settings {
         let own = self.own.to_string();
         let host = own.rsplit_once(':').filter(|_| listen.ip().is_unspecified());
         let default = host.map_or_else(|| listen.to_string(), |(host, _)| format!("{host}:{}", listen.port()));
-        let url = given.or_else(|| self.advertise.clone()).unwrap_or(default);
+        let url = given.unwrap_or(default);
         let (scheme, address) = url.split_once("://").unwrap_or(("http", &url));
         match address.parse::<Address>() {
             Ok(address) if ["http", "https"].contains(&scheme) => Ok(format!("{scheme}://{address}")),
@@ -150,33 +143,18 @@ impl Settings {
     }
 
     /// Checks the options that only such a node has. The error is for the user.
-    fn client_address(&self, given: Option<Clients>) -> Result<SocketAddr, String> {
+    fn client_address(&self, given: Option<Clients>, written: Option<&str>) -> Result<SocketAddr, String> {
         if self.protocol != Protocol::Multi {
             return Err("the API of etcd is served only with Multi-Paxos: leave out --protocol".into());
         }
         if self.id.0 == 0 {
             return Err("clients of etcd take the ID 0 for a missing member: number the nodes from 1".into());
         }
-        let written = self.clients.as_deref().map(str::parse).transpose();
+        let written = written.map(str::parse).transpose();
         let written = written.map_err(|error| format!("invalid `clients` in the --config file: {error}"))?;
         let is_local = args::address(&self.own.to_string()).is_ok_and(|own| own.ip().is_loopback());
         let default = if is_local { Clients::Examples } else { Clients::At(Clients::Examples.of(NodeId(1))) };
         Ok(given.or(written).unwrap_or(default).of(self.id))
-    }
-
-    /// Starts the server for clients, if this node has one.
-    pub(super) fn serve_clients<R: StoreNode>(
-        &self,
-        handle: &Handle<R, Answering>,
-    ) -> anyhow::Result<Option<Box<dyn Any>>> {
-        let Some((start, listen, advertised)) = self.serve.clone() else { return Ok(None) };
-        let mut nodes = self.members_file.as_ref().map(|file| file.peers.clone()).unwrap_or_default();
-        nodes.extend(self.peers.clone().into_iter().chain([(self.id, self.own.clone())]));
-        let client =
-            Client::at(nodes, Config { key: self.key.clone(), ..Config::new([].into(), self.cluster.clone()) });
-        let (id, cluster, handle) = (self.id, self.cluster.clone(), handle.clone());
-        start(Running { id, cluster, listen, advertised, ask: Box::new(move |ask| handle.ask(ask.into())), client })
-            .map(Some)
     }
 }
 

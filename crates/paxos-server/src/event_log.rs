@@ -24,7 +24,7 @@ use paxos_node::Observer;
 use paxos_process::{Event, NodeId, NodeSet};
 use tracing::{Level, Span, debug, debug_span, enabled, field::display, info, info_span, trace};
 
-use crate::following::Following;
+use crate::{following::Following, owner::Owner};
 
 /// What a node still needs: its votes, if it has lost its data, and the rest of a snapshot. All clones of this value
 /// share one state.
@@ -69,11 +69,17 @@ pub(super) struct EventLog {
     recovery: Recovery,
     /// `None` if the members cannot change.
     members: Option<Following>,
+    owner: Arc<dyn Owner>,
 }
 
 impl EventLog {
-    pub(super) const fn new(node: NodeId, recovery: Recovery, members: Option<Following>) -> Self {
-        Self { node, recovery, members }
+    pub(super) const fn new(
+        node: NodeId,
+        recovery: Recovery,
+        members: Option<Following>,
+        owner: Arc<dyn Owner>,
+    ) -> Self {
+        Self { node, recovery, members, owner }
     }
 
     /// The span of a message: its phase, its ballot and its slot.
@@ -128,6 +134,7 @@ impl<R: StoreNode> Observer<R> for EventLog {
     }
 
     fn telling(&mut self, output: &Output) {
+        self.owner.told(output);
         let node = self.node;
         let span = |ballot: Option<Ballot>, slot: Option<Slot>, phase: &'static str| {
             let (ballot, slot) = (ballot.map(display), slot.map(display));

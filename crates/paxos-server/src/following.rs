@@ -1,6 +1,6 @@
 //! What a running node does when the members change: it connects to the new ones, stores them, and reports them.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, sync::Arc};
 
 use paxos_catalogue::StoreNode;
 use paxos_kv::{
@@ -10,14 +10,12 @@ use paxos_kv::{
 use paxos_messages::Slot;
 use paxos_node::{Address, Counts, Roster};
 use paxos_process::{NodeId, NodeSet};
-use serde_json::json;
 use tracing::{info, warn};
 
 use crate::{
-    LogFormat,
     identity::words_with,
-    lines::on_stdout,
     members_file::{MEMBERS, update_members},
+    owner::Owner,
     settings::Settings,
 };
 
@@ -29,7 +27,7 @@ pub(super) struct Following {
     first: Members,
     protocol: String,
     file: PathBuf,
-    log_format: LogFormat,
+    owner: Arc<dyn Owner>,
     /// The newest configuration that the roster has.
     used: Version,
     /// The newest one that is known to be chosen.
@@ -41,14 +39,14 @@ type Version = (u64, Slot, bool);
 
 impl Following {
     /// `first` is the configuration of a node without records.
-    pub(super) fn new(settings: &Settings, first: &Configuration) -> Self {
-        let (node, log_format, file) = (settings.id, settings.log_format, settings.data.join(MEMBERS));
+    pub(super) fn new(settings: &Settings, first: &Configuration, owner: Arc<dyn Owner>) -> Self {
+        let (node, file) = (settings.id, settings.data.join(MEMBERS));
         let roster =
             Roster::new(node, settings.peers.clone().into_iter().chain([(node, settings.own.clone())]).collect());
         settings.members_file.iter().for_each(|file| roster.change(file.peers.clone(), file.removed));
         roster.call_first(settings.alive);
         let (protocol, used) = (words_with(settings.protocol, settings.machine.as_deref()), version(first));
-        Self { roster, node, first: first.members.clone(), protocol, file, log_format, used, chosen: used }
+        Self { roster, node, first: first.members.clone(), protocol, file, owner, used, chosen: used }
     }
 
     /// Call this after each batch of the process. Returns whether the members have ever changed.
@@ -70,9 +68,7 @@ impl Following {
             if let Err(error) = update_members(&self.file, &self.first.quorums, &now) {
                 warn!(target: "paxos::node", node = %self.node, "{error:#}"); // the log has them too
             }
-            if self.log_format == LogFormat::Json {
-                on_stdout(json!({ "members": now.to_string() })); // for the supervisor
-            }
+            self.owner.members(&now);
         }
         0 < used.members.number
     }

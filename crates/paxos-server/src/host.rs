@@ -4,18 +4,30 @@ use std::{
     collections::BTreeMap,
     hash::{BuildHasher, RandomState},
     net::{SocketAddr, TcpListener},
+    sync::Arc,
 };
 
-use anyhow::Context as _;
 use paxos_catalogue::Subject;
 use paxos_node::{
     Answers, Config, Durations, Faulty, Handle, Identity, KnownNodes, Leases, MetricsServer, Node, Observer, Peers,
     Roster, Store,
 };
-use serde_json::json;
 use tracing::{info, warn};
 
-use crate::{LogFormat, cluster, ending::Stopping, lines, listening, logging::say_removed, settings::Settings};
+use crate::{
+    NodeError, cluster,
+    ending::Stopping,
+    listening,
+    owner::{Owner, Ready},
+    settings::Settings,
+};
+
+/// Everything that a node needs to run. It changes nothing that belongs to the whole process.
+pub(super) struct Host {
+    pub(super) settings: Settings,
+    pub(super) stopping: Stopping,
+    pub(super) owner: Arc<dyn Owner>,
+}
 
 /// A process, its data, and everything else that depends on its protocol.
 pub(super) struct Hosted<P: Subject, A, O> {
@@ -33,13 +45,14 @@ pub(super) struct Hosted<P: Subject, A, O> {
     pub(super) observer: O,
 }
 
-impl Settings {
-    /// Returns the address at which the node listens, or `None` if the user stops the node before it is known. If the
-    /// address is in use, a new node fails here, before it writes anything.
-    pub(super) fn address(&self, stopping: &Stopping) -> anyhow::Result<Option<SocketAddr>> {
-        let listen = self.listen.or_else(|| listening::at(self.id, &self.own, &self.peers, stopping));
-        if let Some(listen) = listen.filter(|_| cluster::is_empty(&self.data)) {
-            TcpListener::bind(listen).with_context(|| format!("cannot listen on {listen}"))?;
+impl Host {
+    /// Returns the address at which the node listens. If it is in use, a new node fails here, before it writes anything.
+    pub(super) fn address(&self) -> Result<SocketAddr, NodeError> {
+        let Settings { config, id, own, peers, data, .. } = &self.settings;
+        let listen = config.listen.or_else(|| listening::at(*id, own, peers, &self.stopping, || self.owner.waits()));
+        let listen = listen.ok_or(NodeError::Stopped)?;
+        if cluster::is_empty(data) {
+            TcpListener::bind(listen).map_err(|error| NodeError::listen(listen, &error))?;
         }
         Ok(listen)
     }
@@ -47,48 +60,39 @@ impl Settings {
     /// Runs the process until it is stopped, or until a peer shows that the node has lost its data. In the second case,
     /// returns the explanation. `begun` gets the handle of the running node. It returns the server of the counters, whose
     /// port is closed when the node reports that it has stopped.
-    pub(super) fn host<P: Subject, A: Answers<P> + Send + 'static>(
+    pub(super) fn drive<P: Subject, A: Answers<P> + Send + 'static>(
         &self,
         listen: SocketAddr,
         hosted: Hosted<P, A, impl Observer<P> + Send + 'static>,
-        begun: impl FnOnce(Handle<P, A>) -> anyhow::Result<Option<MetricsServer>>,
-    ) -> anyhow::Result<Option<String>> {
+        begun: impl FnOnce(Handle<P, A>) -> Result<Option<MetricsServer>, NodeError>,
+    ) -> Result<Option<String>, NodeError> {
         let Hosted { identity, process, records, store, known, leases, roster, durations, answers, observer } = hosted;
-        let (id, memory, count) = (self.id, store.path().to_owned(), records.len());
-        let (seed, delay) = (RandomState::new().hash_one(id), self.flags.common.delay);
-        let config =
-            Config { identity, listen, peers: BTreeMap::new(), durations, answers, key: self.key.clone(), seed, delay };
-        let peers = roster.clone().map_or_else(|| Peers::at(self.peers.clone()), Peers::changing);
-        let peers = peers.known(known.clone()).leases(leases);
-        let faults = self.flags.disk_faults.unwrap_or_default(); // by default, no fault ever happens
-        if let Some(faults) = self.flags.disk_faults {
+        let (settings, id, log, count) = (&self.settings, self.settings.id, store.path().to_owned(), records.len());
+        let (seed, delay, key) = (RandomState::new().hash_one(id), settings.config.delay, settings.config.key.clone());
+        let config = Config { identity, listen, peers: BTreeMap::new(), durations, answers, key, seed, delay };
+        let peers = roster.clone().map_or_else(|| Peers::at(settings.peers.clone()), Peers::changing);
+        let peers = peers.known(known.clone()).leases(leases).keep_file_limit(!self.owner.is_whole_process());
+        let faults = settings.config.disk_faults.unwrap_or_default(); // by default, no fault ever happens
+        if let Some(faults) = settings.config.disk_faults {
             warn!(target: "paxos::node", node = %id, ?faults, "disk faults are injected, as requested");
         }
         let node = Node::start_among(peers, config, process, records, Faulty::new(store, faults), observer)
-            .with_context(|| format!("cannot listen on {listen}"))?;
+            .map_err(|error| NodeError::listen(listen, &error))?;
         let (address, handle) = (node.address(), node.handle());
-        let metrics = begun(handle.clone())?;
-        info!(target: "paxos::node", node = %id, %address, records = count, "ready");
-        lines::on_stdout(match self.log_format {
-            LogFormat::Text => {
-                let clients = self.serve.as_ref().map(|(_, at, _)| format!(" for nodes and at {at} for clients"));
-                format!(
-                    "{id} is ready at {address}{}, with its memory in {}",
-                    clients.unwrap_or_default(),
-                    memory.display()
-                )
+        let server = begun(handle.clone());
+        match &server {
+            Ok(server) => {
+                info!(target: "paxos::node", node = %id, %address, records = count, "ready");
+                let metrics = server.as_ref().map(MetricsServer::address);
+                self.owner.ready(&Ready { address, metrics, log: &log, records: count });
             }
-            LogFormat::Json => {
-                let serving = metrics.as_ref().map(MetricsServer::address);
-                json!({ "ready": id.to_string(), "address": address, "records": count, "metrics": serving }).to_string()
-            }
-        });
-        node.join()?;
-        drop(metrics);
+            Err(_) => handle.stop(), // the port and the directory must be free when the error is reported
+        }
+        node.join().map_err(NodeError::of_driver)?;
+        drop(server?);
         info!(target: "paxos::node", node = %id, dropped = handle.dropped(), "stopped");
         if roster.is_some_and(|roster| roster.is_removed()) {
-            say_removed(id, self.log_format);
-            return Ok(None);
+            return Err(NodeError::Removed);
         }
         Ok(known.and_then(|known| known.lost()))
     }

@@ -42,22 +42,17 @@
 //! 8. `cluster.rs` runs the nodes of a cluster as processes, and `inspect.rs` asks running nodes for their state.
 //! 9. `etcd.rs` has the options of a node of `paxos-etcd`, and starts it. `serving.rs` has what its server gets.
 
-use std::{
-    hash::{BuildHasher, RandomState},
-    io::Write as _,
-    net::SocketAddr,
-    process::ExitCode,
-};
+use std::process::ExitCode;
 
-use anyhow::Context;
 pub use paxos_catalogue::Protocol;
-use paxos_catalogue::{Make, Options, StoreNode, Visitor, enter, enter_with};
-use paxos_kv::Custom;
-pub use paxos_kv::{Map, NodePart, PartEffects, StateMachine, client};
-pub use paxos_messages::Ballot;
-use paxos_messages::{Timed as _, Timeouts};
-use paxos_node::{Beginning, Identity, NodeData, Origin, expect_data};
-use tracing::warn;
+pub use paxos_kv::{
+    Failure, Found, Map, NodePart, PartEffects, Query, StateMachine, Status, client,
+    members::{self, Goal},
+};
+pub use paxos_messages::{Ballot, Slot};
+pub use paxos_node::Key;
+pub use paxos_process::{NodeId, NodeSet};
+pub use paxos_quorums::Rule;
 
 mod advice;
 mod answering;
@@ -66,11 +61,14 @@ pub mod backup;
 mod basic;
 pub mod cluster;
 mod comparing;
+mod config;
 mod decree;
 mod downloads;
 pub mod ending;
 pub mod etcd;
 mod event_log;
+mod flags;
+mod float;
 mod following;
 mod handover;
 mod host;
@@ -82,31 +80,34 @@ mod listening;
 pub mod logging;
 mod members_file;
 mod metrics;
+mod node_error;
+mod owner;
+mod program;
 mod record;
+mod replicated;
+mod running;
 mod samples;
 mod serving;
 mod settings;
 pub mod states;
 mod wire;
 
-use advice::{advised, forgotten, if_old_copy, remembered, without_data};
-use answering::Answering;
+pub use config::{Config, Start};
 pub use decree::Decree;
-use ending::Stopping;
-use event_log::{EventLog, Recovery};
-use following::Following;
-use host::Hosted;
+use flags::Flags;
+pub use float::Float;
+use host::Host;
 pub use identity::identity;
 use identity::words_with;
 use logging::LogFormat;
 pub use members_file::update_members;
+pub use node_error::NodeError;
 /// The earlier names of the requests and answers.
 #[doc(hidden)]
 pub use paxos_kv::{Ask as Asked, Reply as Replied};
 pub use paxos_kv::{Inspection, PeerConnection as Connection};
 pub use paxos_node::found;
-use record::Recording;
-use settings::{Flags, Settings};
+pub use replicated::{Error, Replicated};
 
 /// Whether the code of the nodes was compiled with optimisation: for size, or with at least level 2. If not,
 /// measurements come with a warning.
@@ -179,7 +180,7 @@ impl Node {
     /// If the data of the node cannot be read or written, if its address is in use, if a peer shows that its data are an
     /// old copy, or if the node has lost its data and its protocol has no recovery rule.
     pub fn run(self) -> anyhow::Result<ExitCode> {
-        self.run_logged(None, Settings::run)
+        self.run_as(None, Host::run_store)
     }
 
     /// Runs the node like [`run`](Self::run), with a state machine of your own instead of the key-value store.
@@ -197,182 +198,14 @@ impl Node {
     ///
     /// As for [`run`](Self::run).
     pub fn run_with_part<M: StateMachine, P: NodePart<M>>(self) -> anyhow::Result<ExitCode> {
-        self.run_logged(Some(M::NAME), Settings::run_custom::<M, P>)
+        self.run_as(Some(M::NAME), Host::run_custom::<M, P>)
     }
 
     /// `machine` is the name of the state machine, if it is not the key-value store.
-    fn run_logged(
-        self,
-        machine: Option<&str>,
-        run: impl FnOnce(Settings) -> anyhow::Result<ExitCode>,
-    ) -> anyhow::Result<ExitCode> {
-        ending::not_with_the_terminal();
-        let ended = match self.other {
+    fn run_as(self, machine: Option<&str>, run: fn(Host) -> Result<(), NodeError>) -> anyhow::Result<ExitCode> {
+        match self.other {
             Some(Other::Basic(basic)) => basic.run(),
-            None => self.flags.run(machine, run),
-        };
-        let _ = lines::Log.flush(); // this never fails
-        ended
-    }
-}
-
-/// Creates the store on the protocol of the settings, and runs a node with it.
-impl Visitor<String> for Settings {
-    type Output = anyhow::Result<ExitCode>;
-
-    fn wants_receipts(&self) -> bool {
-        true
-    }
-
-    fn store<R: StoreNode>(mut self, make: impl Make<R>) -> anyhow::Result<ExitCode> {
-        let stopping = Stopping::listen(self.flags.common.stop_with_stdin)?;
-        if !self.join(&stopping)? {
-            return Ok(ExitCode::SUCCESS);
+            None => self.flags.run(machine, |_, _| Ok(None), |host, _| run(host)),
         }
-        let service = make(self.id, self.quorums);
-        self.run_with(service, &stopping)
-    }
-}
-
-impl Settings {
-    fn run(self) -> anyhow::Result<ExitCode> {
-        enter(self.protocol.world(), &self.options(), self).expect("the catalogue has a store on each protocol")
-    }
-
-    fn run_custom<M: StateMachine, P: NodePart<M>>(self) -> anyhow::Result<ExitCode> {
-        let ended = enter_with::<Custom<M, P>, _, _>(self.protocol.world(), &self.options(), self);
-        ended.expect("the settings are valid only if the protocol has a log")
-    }
-
-    fn options(&self) -> Options {
-        let mut options = Options { thrifty: self.flags.thrifty, leases: self.flags.leases, ..Options::default() };
-        options.store.pipeline = self.flags.pipeline.map_or(options.store.pipeline, usize::from);
-        options
-    }
-
-    /// Runs a node with `service`, the initial state of a founding member. If a peer shows that the node has lost its
-    /// data, starts the node again with the recovery rule of its protocol. If the protocol has no such rule, this is an
-    /// error.
-    fn run_with<R: StoreNode>(self, service: R, stopping: &Stopping) -> anyhow::Result<ExitCode> {
-        // All this is checked before anything is written, so that a refused command leaves nothing behind.
-        let needs_data = !self.flags.new_cluster && !self.protocol.recalls();
-        anyhow::ensure!(!needs_data || !cluster::is_empty(&self.data), forgotten(self.protocol, self.id, &self.data));
-        self.flags.common.record.iter().try_for_each(|file| record::check(file, &self.data, &self.quorums))?;
-        let mut is_lost = false;
-        let Some(listen) = self.address(stopping)? else { return Ok(ExitCode::SUCCESS) };
-        let explained = |error| if_old_copy(error, &without_data(self.protocol, Some(self.id), &self.data));
-        while let Some(why) = self.run_once(service.clone(), listen, is_lost, stopping).map_err(explained)? {
-            if !self.protocol.recalls() {
-                return Err(anyhow::anyhow!(why).context(remembered(self.protocol, self.id)));
-            }
-            warn!(
-                target: "paxos::node",
-                node = %self.id, %why,
-                "starting again as a node that has lost its data. If the cluster is new, start all nodes without data"
-            );
-            is_lost = true;
-        }
-        Ok(ExitCode::SUCCESS)
-    }
-
-    /// Runs the node until it is stopped, or until a peer shows that the node has lost its data. In the second case,
-    /// returns the explanation. With `is_lost`, an earlier call has already returned this. Then the node first removes
-    /// the data that it has stored since the loss.
-    fn run_once<R: StoreNode>(
-        &self,
-        service: R,
-        listen: SocketAddr,
-        is_lost: bool,
-        stopping: &Stopping,
-    ) -> anyhow::Result<Option<String>> {
-        let words = words_with(self.protocol, self.machine.as_deref());
-        let identity = identity(&words, self.id, &self.cluster, &self.quorums);
-        let NodeData { store, records, origin, .. } = self.open::<R>(identity.clone(), is_lost)?;
-        let members = service.configuration().map(|first| Following::new(self, first));
-        let roster = members.as_ref().map(|members| members.roster.clone());
-        let mut process = if origin == Origin::Lost { self.without_memory(service)? } else { service };
-        let recovery = Recovery::default();
-        records.iter().for_each(|record| recovery.see::<R>(record));
-        if recovery.goes_on() {
-            warn!(target: "paxos::node", node = %self.id, "still without votes, until all other nodes have answered");
-        }
-        let mut answers = Answering::of(self.protocol, recovery.clone());
-        answers.members.clone_from(&members);
-        process.after_slot(answers.sampler.after_slot());
-        let leases = self.leases()?;
-        // Peers may know a learner with an earlier disk. And a new learner cannot know which of its peers are new.
-        let known =
-            paxos_node::known_nodes(&self.data, self.id, if self.is_new_learner { Origin::Lost } else { origin })?;
-        // `retry` is for CASPaxos. If another node interrupts the change of a register, the node waits for a random
-        // time from one heartbeat to three before it tries again.
-        let (heartbeat, election) = (self.heartbeat, self.election.clone());
-        let timeouts = Timeouts { heartbeat, election, retry: heartbeat..=3 * heartbeat };
-        let shortest = leases.clone();
-        let durations = Box::new(move |timer: R::Timer| {
-            if !timer.is_lease() {
-                return timer.length(&timeouts);
-            }
-            let wait = shortest.wait(); // a follower can have a shorter election timeout, or no leases
-            timer.length(&Timeouts { election: wait..=wait, ..timeouts.clone() })
-        });
-        let event_log = EventLog::new(self.id, recovery.clone(), members);
-        let observer = match &self.flags.common.record {
-            Some(file) => {
-                let options = [
-                    ("thrifty", self.flags.thrifty),
-                    ("leases", self.flags.leases),
-                    ("receipts", self.protocol.has_leader()),
-                ];
-                let options = options.into_iter().filter(|(_, set)| *set).map(|(name, _)| (name.to_owned(), 1));
-                let pipeline = ("pipeline".to_owned(), self.options().store.pipeline as u64);
-                let is_named =
-                    self.protocol == Protocol::Epaxos || self.protocol.has_log() && self.flags.pipeline.is_some();
-                let options = options.chain(is_named.then_some(pipeline));
-                let header = (self.protocol.world(), self.quorums, options.collect());
-                Recording::to(file, header, self.id, records.len(), event_log)?
-            }
-            None => Recording::off(self.id, event_log),
-        };
-        let (answering, mut served, mut compares) = (answers.clone(), None, None);
-        let hosted = Hosted { identity, process, records, store, known, leases, roster, durations, answers, observer };
-        self.host(listen, hosted, |handle| {
-            answering.counts_of(handle.stats());
-            let (id, election, stopped) = (self.id, *self.election.end(), handle.clone());
-            stopping.stops(move |haste| handover::stop(id, &stopped, election, haste));
-            served = self.serve_clients(&handle)?; // until the node has stopped
-            let findings = compares.insert(comparing::start(self, &answering, handle.clone())?).0.clone();
-            self.metrics.map(|address| metrics::serve_at(address, self, handle, recovery, findings)).transpose()
-        })
-    }
-
-    /// Returns a service that does not vote before all other nodes have answered. The data directory of this node has no
-    /// records, and no mark of a founding member. So the node may have lost promises and votes that it has sent.
-    fn without_memory<R: StoreNode>(&self, service: R) -> anyhow::Result<R> {
-        let start = RandomState::new().hash_one(self.id);
-        let service = service.without_memory(start).with_context(|| forgotten(self.protocol, self.id, &self.data))?;
-        warn!(
-            target: "paxos::node",
-            node = %self.id,
-            "the data is lost: this node does not vote until all other nodes have answered. If this is the first start of a \
-             new cluster, stop all nodes, and start them with --new-cluster"
-        );
-        Ok(service)
-    }
-
-    /// Opens the data of the node, and decides whether it is complete. [`run_once`](Self::run_once) explains `is_lost`.
-    fn open<R: StoreNode>(&self, identity: Identity, is_lost: bool) -> anyhow::Result<NodeData<R::Record>> {
-        if self.expect_data {
-            expect_data(&self.data, self.id).map_err(anyhow::Error::msg)?;
-        }
-        let may_be_new = if self.members_file.is_some() { self.is_new_learner } else { self.flags.new_cluster };
-        let beginning = match (is_lost, may_be_new) {
-            (true, _) => Beginning::Lost,
-            (false, true) => Beginning::NewCluster,
-            (false, false) => Beginning::Member,
-        };
-        let opened = NodeData::open_with(&self.data, identity, beginning, |record| R::recovers(record) == Some(true));
-        let mut data = opened.map_err(|error| advised(error, self.protocol, &self.data))?;
-        data.store = data.store.long_past(self.checkpoint_past);
-        Ok(data)
     }
 }

@@ -17,12 +17,13 @@ use crate::ending::Stopping;
 /// Returns the address at which a node listens. `own` is its address for other nodes, and `peers` has theirs. Waits until
 /// a host name can be resolved, because a name server can start later than the node. Returns `None` if the user stops the
 /// node in the meantime. But if the first lookup succeeds, its result is always returned, so that a new node can record
-/// that it is new (see [`Stopping`]).
+/// that it is new (see [`Stopping`]). `waits` is called when a lookup has failed.
 pub(super) fn at(
     node: NodeId,
     own: &Address,
     peers: &BTreeMap<NodeId, Address>,
     stopping: &Stopping,
+    waits: impl Fn(),
 ) -> Option<SocketAddr> {
     let (since, mut is_reported) = (Instant::now(), false);
     loop {
@@ -51,6 +52,7 @@ pub(super) fn at(
                     %node, %error, "waiting for its own address. To start without the name, use --listen"
                 );
                 is_reported = true;
+                waits();
             }
             Err(_) => {}
         }
@@ -93,7 +95,8 @@ mod tests {
     #[test]
     fn a_node_listens_at_an_address_of_this_machine() {
         let peers = |peer: &str| BTreeMap::from([(NodeId(2), peer.parse().unwrap())]);
-        let at = |own: &str, peer| at(NodeId(1), &own.parse().unwrap(), &peers(peer), &Stopping::default()).unwrap();
+        let at =
+            |own: &str, peer| at(NodeId(1), &own.parse().unwrap(), &peers(peer), &Stopping::default(), || {}).unwrap();
         let check = |own, peer, expected: &str| assert_eq!(at(own, peer).to_string(), expected, "{own}, {peer}");
         // An IP address is used as it is.
         check("127.0.0.1:7001", "192.0.2.1:7001", "127.0.0.1:7001");
@@ -119,14 +122,14 @@ mod tests {
     fn a_node_that_is_stopped_while_it_starts_still_gets_its_address() {
         let stopping = Stopping::default();
         stopping.request(Haste::HandOver);
-        assert!(at(NodeId(1), &"127.0.0.1:7001".parse().unwrap(), &BTreeMap::new(), &stopping).is_some());
+        assert!(at(NodeId(1), &"127.0.0.1:7001".parse().unwrap(), &BTreeMap::new(), &stopping, || {}).is_some());
     }
 
     #[test]
     fn a_node_that_waits_for_its_name_can_be_stopped() {
         let (own, stopping) = ("no..such..host:7001".parse().unwrap(), Stopping::default());
         thread::scope(|threads| {
-            let waiting = threads.spawn(|| at(NodeId(1), &own, &BTreeMap::new(), &stopping));
+            let waiting = threads.spawn(|| at(NodeId(1), &own, &BTreeMap::new(), &stopping, || {}));
             stopping.request(Haste::HandOver);
             assert_eq!(waiting.join().unwrap(), None);
         });

@@ -21,15 +21,12 @@ pub enum LogFormat {
 }
 
 /// Writes the log of this process to stderr. `RUST_LOG` sets the level, for all targets or for some of them, such as
-/// `RUST_LOG=warn,paxos::node=debug`. A line that cannot be written is lost, and the process continues.
+/// `RUST_LOG=warn,paxos::node=debug`. A line that cannot be written is lost, and the process continues. A process that
+/// already has a subscriber keeps it.
 ///
 /// # Errors
 ///
 /// If `RUST_LOG` is invalid.
-///
-/// # Panics
-///
-/// If the log of the process has been started before.
 pub fn start(format: LogFormat) -> Result<(), String> {
     set_json(format == LogFormat::Json);
     let wanted = env::var("RUST_LOG").ok().filter(|wanted| !wanted.is_empty()).unwrap_or_else(|| "info".into());
@@ -41,10 +38,10 @@ pub fn start(format: LogFormat) -> Result<(), String> {
     })?;
     let log = tracing_subscriber::fmt::layer().with_writer(|| Log).with_ansi(colours(&io::stderr()));
     let log = log.log_internal_errors(false); // it would print them with `eprintln!`, which can panic
-    match format {
-        LogFormat::Text => tracing_subscriber::registry().with(log).with(wanted).init(),
-        LogFormat::Json => tracing_subscriber::registry().with(log.json().flatten_event(true)).with(wanted).init(),
-    }
+    let _ = match format {
+        LogFormat::Text => tracing_subscriber::registry().with(log).with(wanted).try_init(),
+        LogFormat::Json => tracing_subscriber::registry().with(log.json().flatten_event(true)).with(wanted).try_init(),
+    };
     Ok(())
 }
 

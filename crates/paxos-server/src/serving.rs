@@ -1,11 +1,13 @@
 //! What a server for clients gets from its node: see `etcd.rs`.
 
-use std::{any::Any, net::SocketAddr};
+use std::{any::Any, net::SocketAddr, sync::Arc};
 
 use paxos_kv::{Ask, Reply, client::Client};
 use paxos_node::AskError;
 use paxos_process::NodeId;
 use tokio::sync::oneshot;
+
+use crate::{owner::Access, settings::Settings};
 
 /// A running node, for its gRPC server.
 pub struct Running {
@@ -26,5 +28,24 @@ pub struct Running {
 /// Starts a server. It stops when the result is dropped.
 pub type Start = fn(Running) -> anyhow::Result<Box<dyn Any>>;
 
-/// How a node serves clients: the function, and the two addresses of [`Running`].
-pub(super) type Serve = (Start, SocketAddr, String);
+/// How a node serves clients.
+pub(super) struct Serve {
+    pub(super) start: Start,
+    pub(super) listen: SocketAddr,
+    pub(super) advertised: String,
+}
+
+impl Serve {
+    /// Starts the server of this node.
+    pub(super) fn start(&self, settings: &Settings, node: Arc<dyn Access>) -> anyhow::Result<Box<dyn Any>> {
+        let (nodes, config) = settings.for_client();
+        (self.start)(Running {
+            id: settings.id,
+            cluster: settings.cluster.clone(),
+            listen: self.listen,
+            advertised: self.advertised.clone(),
+            ask: Box::new(move |ask| node.ask(ask.into())),
+            client: Client::at(nodes, config),
+        })
+    }
+}

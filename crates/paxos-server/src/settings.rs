@@ -1,160 +1,33 @@
-//! The options of a node. They come from the command line, from environment variables, and from a file. If several of
-//! them set an option, the first one in this order counts.
+//! The options of a node after they were checked, with what its files say about the members.
 
-use std::{
-    collections::BTreeMap,
-    env,
-    net::SocketAddr,
-    ops::RangeInclusive,
-    path::{Path, PathBuf},
-    process::ExitCode,
-    str::FromStr,
-    time::Duration,
-};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use anyhow::Context as _;
-use clap::{ValueEnum, builder::BoolishValueParser};
-use paxos_messages::Timeouts;
-use paxos_node::{Address, DiskFaults, Key, KnownNodes, Leases};
+use paxos_catalogue::Options;
+use paxos_kv::client;
+use paxos_node::{Address, KnownNodes, Leases};
 use paxos_process::{NodeId, NodeSet};
-use paxos_quorums::{Quorums, Rule};
+use paxos_quorums::Quorums;
 
 use crate::{
-    LogFormat, Protocol,
-    args::{self, Member},
-    ending, lines, logging,
-    logging::say_removed,
+    Config, NodeError, Protocol, Start, args,
     members_file::{MEMBERS, MembersFile},
-    serving::Serve,
 };
-
-pub(super) mod file;
-
-use file::{WrittenId, in_file, members, or_written, read};
-
-/// The options of a store. What is not given here is looked up in the file.
-#[derive(Default, clap::Args)]
-#[command(mut_args(args::without_empty_variable))]
-pub(super) struct Flags {
-    /// File with options, in TOML
-    #[arg(long, env = "PAXOS_CONFIG", value_name = "FILE")]
-    config: Option<PathBuf>,
-    /// Protocol of the store. It must be the same on every node, and it can never change [default: multi]
-    #[arg(long, env = "PAXOS_PROTOCOL", value_enum, value_name = "PROTOCOL")]
-    protocol: Option<Protocol>,
-    #[command(flatten)]
-    pub(super) common: Common,
-    /// Start this node as a member of a new cluster. Use this option only for the first start. Without it, a node with an
-    /// empty directory has lost its data. With Multi-Paxos, it votes again after all other nodes have reported what it may
-    /// have promised. With another protocol, it does not start
-    #[arg(long)]
-    pub(super) new_cluster: bool,
-    /// Start this node as one that `cargo paxos members` adds to a running cluster. --peers must name this node, and at
-    /// least one member. The option can stay after the first start: a node that loses its data later is recognised
-    #[arg(long, conflicts_with = "new_cluster")]
-    pub(super) join: bool,
-    /// When this node leads, it asks only as many nodes for votes as it needs. It sends fewer messages, but it must
-    /// wait for the slowest of these nodes. Only with Multi-Paxos
-    #[arg(long)]
-    pub(super) thrifty: bool,
-    /// A leader answers most reads at once, without asking other nodes. This is only correct if no clock runs more than
-    /// a quarter faster than another, and if no machine is suspended. Use this option on every node: while a node
-    /// without it is connected, the leader asks a quorum for each read. Only with Multi-Paxos and Raft
-    #[arg(long)]
-    pub(super) leases: bool,
-    /// Maximum number of batches in progress. `paxos bench` sets it
-    #[arg(long, hide = true, value_parser = clap::value_parser!(u8).range(1..=64))]
-    pub(super) pipeline: Option<u8>,
-    /// File with the cluster key, 64 hexadecimal digits. Nodes and clients without this key are refused
-    #[arg(long, env = "PAXOS_KEY", value_name = "FILE")]
-    key: Option<PathBuf>,
-    /// Serve counters at this address over HTTP, in the Prometheus text format. The path is /metrics, and /ready reports
-    /// whether the node is ready
-    #[arg(long, env = "PAXOS_METRICS", value_name = "ADDR", value_parser = args::address)]
-    metrics: Option<SocketAddr>,
-    /// Time between two heartbeats of the leader. With --protocol cas: the minimum time before a change is tried again
-    /// [default: 40ms]
-    #[arg(long, env = "PAXOS_HEARTBEAT", value_name = "TIME", value_parser = args::duration)]
-    heartbeat: Option<Duration>,
-    /// How long to wait for a leader before this node tries to lead: a random time in this range. Use several times the
-    /// heartbeat. Without leases, the time is shorter after a crash of the leader, and longer if it is slow [default: 200ms..400ms]
-    #[arg(long, env = "PAXOS_ELECTION", value_name = "MIN..MAX", value_parser = args::milliseconds)]
-    election: Option<RangeInclusive<Duration>>,
-    /// Compact the log on disk when it is larger than this many MiB
-    #[arg(long, default_value_t = 64, value_name = "MIB", value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
-    checkpoint_past: u64,
-    /// Inject disk faults for tests: fsync:P,full:P,short:P,slow:P,lie:P,seed:N, where P is a probability for each
-    /// sync. With fsync, a sync fails. With full, the disk is full. With short, it becomes full in the middle of a
-    /// write. With slow, a sync takes up to half a second. With lie, the disk reports a sync that it has not done, and
-    /// data can be lost
-    #[arg(long, value_name = "FAULTS")]
-    pub(super) disk_faults: Option<DiskFaults>,
-}
-
-/// The options of every node: of a store, and of a single decision.
-#[derive(Default, clap::Args)]
-pub(super) struct Common {
-    /// Number of this node, which must be in --peers
-    #[arg(long, env = "PAXOS_ID", value_parser = args::node_id)]
-    id: Option<NodeId>,
-    /// The first nodes of the cluster, including this one: ID=HOST:PORT,ID=HOST:PORT,... Host names are resolved again for
-    /// each connection
-    #[arg(long, env = "PAXOS_PEERS", value_delimiter = ',', value_name = "ID=ADDR")]
-    #[arg(value_parser = args::listed(Member::from_str))]
-    peers: Vec<Option<Member>>,
-    /// Data directory of this node. It is created if it does not exist. Each node has its own directory, and must
-    /// always use the same one, with the same first members and quorums. Addresses can change
-    #[arg(long, env = "PAXOS_DATA", value_name = "DIR")]
-    data: Option<PathBuf>,
-    /// End with an error if the data directory is empty, for example because its disk is not mounted. Use this option in
-    /// service files
-    #[arg(long, env = "PAXOS_EXPECT_DATA", value_parser = BoolishValueParser::new())]
-    expect_data: bool,
-    /// Listen at this address instead of the address in --peers
-    #[arg(long, env = "PAXOS_LISTEN", value_name = "ADDR", value_parser = args::address)]
-    listen: Option<SocketAddr>,
-    /// Quorums: majority, flexible:P1,P2 (number of nodes in each phase), grid:COLUMNS or weighted:P1,P2:W,W,...
-    /// (weight in each phase, and the weight of each node). The same on every node [default: majority, or fast for
-    /// Fast Paxos]
-    #[arg(long, env = "PAXOS_QUORUMS", value_name = "RULE")]
-    pub(super) quorums: Option<Rule>,
-    /// Name of the cluster. Nodes and clients of other clusters are refused [default: paxos]
-    #[arg(long, env = "PAXOS_CLUSTER", value_name = "NAME")]
-    cluster: Option<String>,
-    /// Record the run of this node at the end of this file, in the format paxos-run/1, for `cargo paxos trace`. Use
-    /// this option from the first start of the node. The file grows without limit
-    #[arg(long, env = "PAXOS_RECORD", value_name = "FILE", visible_alias = "trace")]
-    pub(super) record: Option<PathBuf>,
-    /// Format of the log, and of the line that the node prints when it is ready [default: text] [env:
-    /// PAXOS_LOG_FORMAT]
-    #[arg(long, value_enum, value_name = "FORMAT")]
-    pub(super) log_format: Option<LogFormat>,
-    /// The same as --log-format json
-    #[arg(long, conflicts_with = "log_format")]
-    pub(super) json: bool,
-    /// Delay each message to another node by this time, to simulate a slow network on one machine
-    #[arg(long, default_value = "0ms", value_name = "TIME", value_parser = args::duration)]
-    pub(super) delay: Duration,
-    /// Stop when stdin is closed, so that the node ends together with the program that started it
-    #[arg(long)]
-    pub(super) stop_with_stdin: bool,
-}
 
 /// The complete settings of a node.
 pub(super) struct Settings {
-    /// The options of the command line and the environment. Use this only for options that a file cannot contain.
-    pub(super) flags: Flags,
+    pub(super) config: Config,
     pub(super) protocol: Protocol,
     /// The name of the state machine, if it is not the key-value store.
     pub(super) machine: Option<String>,
     pub(super) id: NodeId,
-    /// The address of this node in --peers.
+    pub(super) data: PathBuf,
+    pub(super) cluster: String,
+    /// The address of this node among the peers.
     pub(super) own: Address,
-    /// The address at which the node listens, if it differs from `own`.
-    pub(super) listen: Option<SocketAddr>,
     /// The other nodes.
     pub(super) peers: BTreeMap<NodeId, Address>,
-    /// The first members. A node that joins gets them from the leader, in [`join`](Self::join).
+    /// The first members. A node that joins gets them from the leader, in `joining.rs`.
     pub(super) quorums: Quorums,
     /// The later members, if they have changed.
     pub(super) members_file: Option<MembersFile>,
@@ -162,133 +35,125 @@ pub(super) struct Settings {
     pub(super) is_new_learner: bool,
     /// If the node has no data: the members that answer the leader.
     pub(super) alive: NodeSet,
-    pub(super) data: PathBuf,
-    /// Whether an empty data directory is an error.
-    pub(super) expect_data: bool,
-    pub(super) cluster: String,
-    pub(super) key: Option<Key>,
-    pub(super) metrics: Option<SocketAddr>,
-    pub(super) heartbeat: Duration,
-    pub(super) election: RangeInclusive<Duration>,
-    pub(super) log_format: LogFormat,
-    /// The length of the log, in bytes, above which it is compacted.
-    pub(super) checkpoint_past: u64,
-    /// Only for `etcd.rs`: three options of the file, and the function that serves the clients.
-    pub(super) clients: Option<String>,
-    pub(super) advertise: Option<String>,
-    pub(super) keep_history: bool,
-    pub(super) serve: Option<Serve>,
 }
 
-impl Flags {
-    /// Reads missing options from the file, and checks all options. `machine` is the name of the state machine of this
-    /// program, if it is not the key-value store. The error is for the user. If the node was removed from its
-    /// cluster, reports this, and returns `None`.
-    fn settle(mut self, machine: Option<&str>) -> Result<Option<Settings>, String> {
-        let common = &self.common;
-        let written = self.config.as_deref().map(read).transpose()?.unwrap_or_default();
-        if self.config.is_some() && written.machine.as_deref() != machine {
-            let name = |machine: Option<&str>| machine.unwrap_or("the key-value store").to_owned();
-            let (written, own) = (name(written.machine.as_deref()), name(machine));
-            let add = machine.map(|machine| format!(". Is it a new file? Then add the line `machine = {machine:?}`"));
-            let add = add.or((written == "etcd/1").then(|| format!(": use `{} etcd node`", args::called())));
-            return Err(format!(
-                "the cluster in the --config file is for {written}, but this program is for {own}{}",
-                add.unwrap_or_default()
-            ));
-        }
-        self.thrifty |= written.thrifty;
-        self.leases |= written.leases;
-        let beside = self.config.as_deref().and_then(Path::parent).unwrap_or(Path::new("")).to_owned();
-        let log_format = common.log_format()?.or(written.log_format).unwrap_or(LogFormat::Text);
-        lines::set_json(log_format == LogFormat::Json); // also for errors in the other options
-        let id = match (common.id, written.id) {
-            (Some(id), _) => id,
-            (None, Some(id)) => {
-                let id = match id {
-                    WrittenId::Number(number) => NodeId::try_from(number).map_err(|error| error.to_string()),
-                    WrittenId::Name(name) => args::node_id(&name),
-                };
-                id.map_err(|error| in_file("id", error))?
-            }
-            (None, None) => return Err("no node number given: use --id, PAXOS_ID, or `id` in the --config file".into()),
-        };
-        let given: Vec<_> = common.peers.iter().flatten().cloned().collect();
-        let mut peers = members(&given, &written.peers)?;
-        let rule = or_written(common.quorums, "quorums", written.quorums.as_deref(), str::parse)?;
-        let members = peers.keys().copied().collect::<NodeSet>();
-        let protocol = self.protocol.or(written.protocol).unwrap_or_default();
-        let default_data = self.config.is_some().then(|| PathBuf::from(id.to_string()));
-        let data = common.data.clone().or_else(|| written.data.or(default_data).map(|data| beside.join(data)));
-        let members_file = self.members_file(data.as_deref())?;
+impl Settings {
+    /// Checks all options, and writes nothing. `machine` is the name of the state machine, if it is not the key-value store.
+    pub(super) fn of(config: Config, machine: Option<&str>) -> Result<Self, NodeError> {
+        let (invalid, protocol) = (NodeError::Config, config.protocol);
+        let id = valid(config.id).map_err(invalid)?;
+        let mut peers = config.members().map_err(invalid)?;
+        let members_file = config.members_file().map_err(NodeError::DamagedData)?;
         if members_file.as_ref().is_some_and(|file| file.removed.contains(id)) {
-            say_removed(id, log_format);
-            return Ok(None);
+            return Err(NodeError::Removed);
         }
-        let rule = rule.filter(|_| !self.join).unwrap_or(protocol.quorums());
-        protocol.entry().allows(rule)?;
-        let quorums = members_file.as_ref().map_or_else(|| rule.of(members), |file| Ok(file.first));
-        let quorums = quorums.map_err(|error| error.to_string())?;
-        let own = peers.remove(&id).ok_or_else(|| format!("--peers must name this node too: {}=HOST:PORT", id.0))?;
-        let data = data.ok_or("no data directory given: use --data, PAXOS_DATA, or `data` in the --config file")?;
-        let expect_data = common.expect_data || written.expect_data;
-        if expect_data && self.new_cluster {
-            return Err("--new-cluster is for a node without data, but --expect-data (or PAXOS_EXPECT_DATA, or \
-                        `expect-data` in the --config file) makes this an error: use only one of them"
-                .into());
-        }
-        let key = self.key.clone().or_else(|| written.key.map(|key| beside.join(key)));
-        let heartbeat = or_written(self.heartbeat, "heartbeat", written.heartbeat.as_deref(), args::duration)?;
-        let election = or_written(self.election.clone(), "election", written.election.as_deref(), args::milliseconds)?;
-        let defaults = Timeouts::default();
-        let (heartbeat, election) = (heartbeat.unwrap_or(defaults.heartbeat), election.unwrap_or(defaults.election));
-        if heartbeat.is_zero() || *election.start() < 2 * heartbeat {
-            return Err(format!(
-                "--election {:?}..{:?} is too short for a --heartbeat of {heartbeat:?}: use several heartbeats",
-                election.start(),
-                election.end()
-            ));
-        }
-        self.check(protocol, machine.is_some())?;
-        Ok(Some(Settings {
+        let rule = config.quorums.filter(|_| config.start != Start::Join).unwrap_or(protocol.quorums());
+        protocol.entry().allows(rule).map_err(|why| invalid(why.into()))?;
+        let quorums =
+            members_file.as_ref().map_or_else(|| rule.of(peers.keys().copied().collect()), |file| Ok(file.first));
+        let quorums = quorums.map_err(|error| invalid(error.to_string()))?;
+        let own =
+            peers.remove(&id).ok_or_else(|| invalid(format!("--peers must name this node too: {}=HOST:PORT", id.0)))?;
+        config.check(machine.is_some()).map_err(invalid)?;
+        let (machine, data, cluster) = (machine.map(str::to_owned), config.data.clone(), config.cluster.clone());
+        let (is_new_learner, alive) = (false, NodeSet::EMPTY);
+        Ok(Self {
+            config,
             protocol,
-            machine: machine.map(str::to_owned),
+            machine,
             id,
+            data,
+            cluster,
             own,
-            listen: or_written(common.listen, "listen", written.listen.as_deref(), args::address)?,
             peers,
             quorums,
             members_file,
-            is_new_learner: false,
-            alive: NodeSet::EMPTY,
-            data,
-            expect_data,
-            cluster: common.cluster.clone().or(written.cluster).unwrap_or_else(|| "paxos".into()),
-            key: key.map(Key::read).transpose().map_err(|error| error.to_string())?,
-            metrics: or_written(self.metrics, "metrics", written.metrics.as_deref(), args::address)?,
-            heartbeat,
-            election,
-            log_format,
-            checkpoint_past: self.checkpoint_past << 20,
-            clients: written.clients,
-            advertise: written.advertise,
-            keep_history: written.keep_history,
-            serve: None,
-            flags: self,
-        }))
+            is_new_learner,
+            alive,
+        })
+    }
+
+    pub(super) fn options(&self) -> Options {
+        let mut options = Options { thrifty: self.config.thrifty, leases: self.config.leases, ..Options::default() };
+        options.store.pipeline = self.config.pipeline.map_or(options.store.pipeline, usize::from);
+        options
+    }
+
+    /// What a client of this cluster needs: all known nodes, this one too, and its options.
+    pub(super) fn for_client(&self) -> (BTreeMap<NodeId, Address>, client::Config) {
+        let mut nodes = self.members_file.as_ref().map(|file| file.peers.clone()).unwrap_or_default();
+        nodes.extend(self.peers.clone().into_iter().chain([(self.id, self.own.clone())]));
+        let (key, deadline) = (self.config.key.clone(), self.config.deadline);
+        (nodes, client::Config { key, deadline, ..client::Config::new([].into(), self.cluster.clone()) })
+    }
+
+    /// Fails if the node must have data, and has none.
+    pub(super) fn expect_data(&self) -> Result<(), NodeError> {
+        if self.config.expect_data {
+            paxos_node::expect_data(&self.data, self.id).map_err(NodeError::LostData)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// How long this node waits with its votes for other leaders, and how long the other nodes do. Call this before the
+    /// file of known nodes is created: a node without this file has never been connected to a leader with a lease.
+    pub(super) fn leases(&self) -> Result<Leases, NodeError> {
+        if !self.protocol.has_leader() {
+            return Ok(Leases::default());
+        }
+        let shortest = *self.config.election.start();
+        let wait = if self.config.leases { shortest } else { Duration::ZERO };
+        let unknown = if KnownNodes::exist_in(&self.data) { shortest } else { Duration::ZERO };
+        let leases = Leases::open(&self.data, wait, unknown);
+        leases.with_context(|| format!("cannot write to {}", self.data.display())).map_err(NodeError::disk)
+    }
+}
+
+impl Config {
+    fn members(&self) -> Result<BTreeMap<NodeId, Address>, String> {
+        let mut members = BTreeMap::new();
+        for (id, address) in self.peers() {
+            let address = address.parse::<Address>().map_err(|why| format!("invalid address of {id}: {why}"))?;
+            if members.insert(valid(id)?, address).is_some() {
+                return Err(format!("--peers names {id} twice"));
+            }
+        }
+        args::check_distinct(&members)?;
+        Ok(members)
+    }
+
+    fn check(&self, is_custom: bool) -> Result<(), String> {
+        let (heartbeat, (shortest, longest)) = (self.heartbeat, self.election.clone().into_inner());
+        if self.data.as_os_str().is_empty() {
+            Err("no data directory given: use --data, PAXOS_DATA, or `data` in the --config file".into())
+        } else if self.expect_data && self.start == Start::NewCluster {
+            Err("--new-cluster is for a node without data, but --expect-data (or PAXOS_EXPECT_DATA, or `expect-data` in \
+                 the --config file) makes this an error: use only one of them".into())
+        } else if longest < shortest || Duration::from_secs(3600) < longest {
+            Err("--election needs two times of at most one hour, with the shorter time first".into())
+        } else if heartbeat.is_zero() || shortest / 2 < heartbeat {
+            Err(format!(
+                "--election {shortest:?}..{longest:?} is too short for a --heartbeat of {heartbeat:?}: use several \
+                 heartbeats"
+            ))
+        } else {
+            Ok(self.check_protocol(is_custom)?)
+        }
     }
 
     /// Checks that the options fit the protocol, and the state machine.
-    fn check(&self, protocol: Protocol, is_custom: bool) -> Result<(), &'static str> {
+    fn check_protocol(&self, is_custom: bool) -> Result<(), &'static str> {
+        let protocol = self.protocol;
         if self.thrifty && protocol != Protocol::Multi {
             Err("--thrifty works only with --protocol multi: the other protocols always ask all nodes")
         } else if self.leases && !protocol.has_leader() {
             Err("--leases works only with --protocol multi or raft: the other protocols have no leader")
-        } else if self.join && !protocol.has_leader() {
+        } else if self.start == Start::Join && !protocol.has_leader() {
             Err("--join works only with --protocol multi or raft: the members of the other protocols cannot change")
         } else if is_custom && !protocol.has_log() {
             Err("--protocol cas and epaxos work only with the key-value store: use a protocol with a log")
-        } else if is_custom && self.common.record.is_some() {
+        } else if is_custom && self.record.is_some() {
             Err("--record works only with the key-value store")
         } else {
             Ok(())
@@ -297,93 +162,17 @@ impl Flags {
 
     /// What the data directory and the file say about changed members. A node that was down during the first change finds
     /// them only in the file.
-    fn members_file(&self, data: Option<&Path>) -> Result<Option<MembersFile>, String> {
+    fn members_file(&self) -> Result<Option<MembersFile>, String> {
         let read = |file: Option<PathBuf>| {
             file.map_or(Ok(None), |file| MembersFile::read(&file)).map_err(|error| format!("{error:#}"))
         };
-        Ok(match (read(data.map(|data| data.join(MEMBERS)))?, read(self.config.clone())?) {
+        Ok(match (read(Some(self.data.join(MEMBERS)))?, read(self.file.clone())?) {
             (Some(stored), Some(given)) => Some(MembersFile { removed: stored.removed.union(given.removed), ..stored }),
             (stored, given) => stored.or(given),
         })
     }
-
-    /// Checks the options, starts the log, and runs a node. Invalid options are reported on stderr.
-    pub(super) fn run(
-        self,
-        machine: Option<&str>,
-        run: impl FnOnce(Settings) -> anyhow::Result<ExitCode>,
-    ) -> anyhow::Result<ExitCode> {
-        lines::set_json(self.common.log_format() == Ok(Some(LogFormat::Json))); // `settle` can fail
-        let Some(settled) = self.settle(machine).transpose() else { return Ok(ExitCode::SUCCESS) };
-        match settled.and_then(|settings| logging::start(settings.log_format).map(|()| settings)) {
-            Ok(settings) => {
-                ending::at_a_panic();
-                run(settings)
-            }
-            Err(problem) => Ok(args::usage(problem)),
-        }
-    }
 }
 
-impl Common {
-    /// The log format of the command line or the environment.
-    fn log_format(&self) -> Result<Option<LogFormat>, String> {
-        let json = self.json.then_some(LogFormat::Json);
-        json.or(self.log_format).map_or_else(exported_format, |format| Ok(Some(format)))
-    }
-}
-
-impl Settings {
-    /// How long this node waits with its votes for other leaders, and how long the other nodes do. Call this before the
-    /// file of known nodes is created: a node without this file has never been connected to a leader with a lease.
-    pub(super) fn leases(&self) -> anyhow::Result<Leases> {
-        if !self.protocol.has_leader() {
-            return Ok(Leases::default());
-        }
-        let shortest = *self.election.start();
-        let wait = if self.flags.leases { shortest } else { Duration::ZERO };
-        let unknown = if KnownNodes::exist_in(&self.data) { shortest } else { Duration::ZERO };
-        let leases = Leases::open(&self.data, wait, unknown);
-        leases.with_context(|| format!("cannot write to {}", self.data.display()))
-    }
-}
-
-/// The log format in `PAXOS_LOG_FORMAT`. It is read here and not by clap. With this variable and `--json`, clap would
-/// report a conflict.
-fn exported_format() -> Result<Option<LogFormat>, String> {
-    let exported = env::var("PAXOS_LOG_FORMAT").ok().filter(|format| !format.is_empty());
-    let read = |format: String| LogFormat::from_str(&format, true);
-    exported.map(read).transpose().map_err(|_| "invalid PAXOS_LOG_FORMAT: expected text or json".into())
-}
-
-#[cfg(test)]
-mod tests {
-    use clap::Parser as _;
-
-    use super::*;
-    use crate::cluster::LocalCluster;
-
-    #[derive(clap::Parser)]
-    struct Program {
-        #[command(flatten)]
-        flags: Flags,
-    }
-
-    #[test]
-    fn a_node_that_is_started_by_hand_uses_the_options_of_its_cluster() {
-        let (place, protocol) = (tempfile::tempdir().unwrap(), Protocol::Multi);
-        let mut cluster = LocalCluster::create(place.path(), protocol, protocol.quorums(), 3, None).unwrap();
-        let used = |cluster: &LocalCluster| {
-            let arguments = ["node", "--id=2", "--config", cluster.description().to_str().unwrap()].map(str::to_owned);
-            let settings = Program::parse_from(arguments).flags.settle(None).unwrap().unwrap();
-            (settings.flags.leases, settings.flags.thrifty, settings.metrics)
-        };
-        assert_eq!(used(&cluster), (false, false, None), "a cluster of an earlier version has no such file");
-        cluster.options = ["--leases", "--thrifty", "--metrics=127.0.0.1:0"].map(str::to_owned).into();
-        cluster.store_options().unwrap();
-        assert_eq!(used(&cluster), (true, true, Some(([127, 0, 0, 1], 0).into())));
-        cluster.options.clear();
-        cluster.store_options().unwrap();
-        assert_eq!(used(&cluster), (false, false, None), "only the last `paxos cluster` counts");
-    }
+fn valid(id: NodeId) -> Result<NodeId, String> {
+    NodeId::try_from(id.0).map_err(|error| error.to_string())
 }

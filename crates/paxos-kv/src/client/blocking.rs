@@ -1,16 +1,17 @@
 //! The same client for programs without an async runtime.
 
-use std::{future::Future, io, path::Path, thread};
+use std::{future::Future, io, path::Path, thread, time::Duration};
 
-use paxos_messages::Bytes;
+use paxos_members::{Goal, Objection, Report};
+use paxos_messages::{Bytes, Slot};
 use paxos_process::NodeId;
 use tokio::{
     runtime::{Builder, Handle},
     sync::oneshot,
 };
 
-use super::{Config, Error};
-use crate::{Page, StateMachine};
+use super::{ChangeError, Config, Error};
+use crate::{Found, Page, Query, StateMachine, Status};
 
 /// A client whose methods wait for the answer. Several threads can use it at the same time.
 ///
@@ -54,7 +55,7 @@ impl Client {
         Ok(Self { client, runtime: handle, _running: running })
     }
 
-    /// Waits for any request of the async client, such as `client.wait(|client| client.status(node))`.
+    /// Waits for any request of the async client, such as `client.wait(|client| client.founding())`.
     pub fn wait<'a, F: Future>(&'a self, request: impl FnOnce(&'a super::Client) -> F) -> F::Output {
         self.runtime.block_on(async { request(&self.client).await })
     }
@@ -107,5 +108,50 @@ impl Client {
     /// See [`ask_node`](super::Client::ask_node).
     pub fn ask_node<M: StateMachine>(&self, node: NodeId, query: &M::Query) -> Result<M::Answer, Error> {
         self.wait(|client| client.ask_node::<M>(node, query))
+    }
+
+    /// See [`apply_with_slot`](super::Client::apply_with_slot).
+    pub fn apply_with_slot<M: StateMachine>(&self, command: &M::Command) -> Result<(M::Answer, Slot), Error> {
+        self.wait(|client| client.apply_with_slot::<M>(command))
+    }
+
+    /// See [`ask_node_after`](super::Client::ask_node_after).
+    pub fn ask_node_after<M: StateMachine>(
+        &self,
+        node: NodeId,
+        slot: Slot,
+        query: &M::Query,
+    ) -> Result<M::Answer, Error> {
+        self.wait(|client| client.ask_node_after::<M>(node, slot, query))
+    }
+
+    /// See [`current_slot`](super::Client::current_slot).
+    pub fn current_slot(&self) -> Result<Slot, Error> {
+        self.wait(|client| client.current_slot())
+    }
+
+    /// See [`read_stale`](super::Client::read_stale).
+    pub fn read_stale(&self, query: Query) -> Result<Found, Error> {
+        self.wait(|client| client.read_stale(query))
+    }
+
+    /// See [`status`](super::Client::status).
+    pub fn status(&self, node: NodeId) -> Result<Status, Error> {
+        self.wait(|client| client.status(node))
+    }
+
+    /// See [`members`](super::Client::members).
+    pub fn members(&self) -> Result<Report, ChangeError> {
+        self.wait(|client| client.members())
+    }
+
+    /// See [`change_members`](super::Client::change_members).
+    pub fn change_members(
+        &self,
+        goal: &Goal,
+        limit: Duration,
+        watch: impl FnMut(&Report, Option<&Objection>),
+    ) -> Result<Report, ChangeError> {
+        self.wait(|client| client.change_members(goal, limit, watch))
     }
 }

@@ -5,9 +5,8 @@ use std::string::ToString;
 use paxos_codec::decode;
 use paxos_process::NodeId;
 use serde::de::DeserializeOwned;
-use tokio::time::Instant;
 
-use super::{Client, Error};
+use super::{Client, Error, Slot, link::Link};
 use crate::{Ask, Custom, Found, Outcome, Reply, StateMachine};
 
 impl Client {
@@ -18,8 +17,24 @@ impl Client {
     /// The same as for [`execute`](Self::execute). If the command was executed and its answer is longer than 256 KiB, the
     /// error is [`Error::Unknown`].
     pub async fn apply<M: StateMachine>(&self, command: &M::Command) -> Result<M::Answer, Error> {
-        match self.execute(Custom::<M>::operation(command).map_err(Error::Failed)?).await? {
-            Outcome::Found(found) => decoded(found),
+        decoded(self.apply_at_leader::<M>(command).await?.0)
+    }
+
+    /// The same as [`apply`](Self::apply), but also returns a slot that comes after the command. With it,
+    /// [`ask_node_after`](Self::ask_node_after) reads your own write at any node. This costs a second request to the leader.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`apply`](Self::apply).
+    pub async fn apply_with_slot<M: StateMachine>(&self, command: &M::Command) -> Result<(M::Answer, Slot), Error> {
+        let (found, node, link) = self.apply_at_leader::<M>(command).await?;
+        let slot = self.slot_after(node, &link).await?;
+        Ok((decoded(found)?, slot))
+    }
+
+    async fn apply_at_leader<M: StateMachine>(&self, command: &M::Command) -> Result<(Found, NodeId, Link), Error> {
+        match self.execute_at_leader(Custom::<M>::operation(command).map_err(Error::Failed)?).await? {
+            (Outcome::Found(found), node, link) => Ok((found, node, link)),
             _ => Err(Error::mismatch()),
         }
     }
@@ -39,8 +54,22 @@ impl Client {
     ///
     /// As for [`ask`](Self::ask). No other node is asked.
     pub async fn ask_node<M: StateMachine>(&self, node: NodeId, query: &M::Query) -> Result<M::Answer, Error> {
+        self.ask_node_after::<M>(node, Slot(0), query).await
+    }
+
+    /// Asks the state machine `M` on this node, as soon as the node has applied all slots below `slot`.
+    ///
+    /// # Errors
+    ///
+    /// As for [`ask_node`](Self::ask_node), and if the node does not reach the slot in time.
+    pub async fn ask_node_after<M: StateMachine>(
+        &self,
+        node: NodeId,
+        slot: Slot,
+        query: &M::Query,
+    ) -> Result<M::Answer, Error> {
         let ask = Ask::ReadStale(Custom::<M>::query(query).map_err(Error::Failed)?);
-        match self.0.leader.ask_node(node, &ask, Instant::now() + self.0.deadline).await? {
+        match self.ask_after(node, slot, &ask).await? {
             Reply::Found(found) => decoded(found),
             Reply::Failed(failure) => Err(Error::Failed(failure)),
             _ => Err(Error::mismatch()),

@@ -10,19 +10,25 @@ use std::{
 };
 
 use paxos_members::Objection;
-use paxos_node::{Address, ClientError};
+use paxos_node::{Address, ClientError, Connection};
 use paxos_process::{NodeId, NodeSet};
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep, timeout_at},
 };
 
-use super::{Config, Error, connections::Connections};
+use super::{
+    Config, Error,
+    connections::Connections,
+    link::{Link, Own},
+};
 use crate::{Ask, Reply};
 
 /// The nodes, the connections to them, and the node to ask first.
 pub(super) struct Leader {
     connections: Connections,
+    /// The node that needs no connection.
+    own: Option<Own>,
     /// The time limit for one node, before the client asks another one.
     patience: Duration,
     /// The node that gets the next request: the last known leader, or the next node in order.
@@ -36,6 +42,7 @@ pub(super) struct Answered {
     pub(super) reply: Reply,
     /// The node that has replied.
     pub(super) node: NodeId,
+    pub(super) link: Link,
     /// Whether an earlier attempt may have executed the command.
     pub(super) may_be_done: bool,
 }
@@ -51,10 +58,10 @@ struct FailedAttempt {
 }
 
 impl Leader {
-    pub(super) fn new(config: &Config, addresses: BTreeMap<NodeId, Address>) -> Self {
-        let (asked, following) =
-            (Mutex::new(*addresses.keys().next().expect("a cluster has a node")), Mutex::default());
-        Self { connections: Connections::new(config, addresses), patience: config.attempt, asked, following }
+    pub(super) fn new(config: &Config, addresses: BTreeMap<NodeId, Address>, own: Option<Own>) -> Self {
+        let first = own.as_ref().map(|(node, _)| node).or(addresses.keys().next());
+        let (asked, following) = (Mutex::new(*first.expect("a cluster has a node")), Mutex::default());
+        Self { connections: Connections::new(config, addresses), own, patience: config.attempt, asked, following }
     }
 
     /// Asks for the members from time to time, also while no caller has a request. Otherwise all nodes that the client
@@ -87,7 +94,7 @@ impl Leader {
         loop {
             let node = *self.asked();
             let failed = match self.attempt(node, ask, deadline).await {
-                Ok(reply) => return Ok(Answered { reply, node, may_be_done }),
+                Ok((reply, link)) => return Ok(Answered { reply, node, link, may_be_done }),
                 Err(failed) => failed,
             };
             may_be_done |= failed.may_be_done && matches!(ask, Ask::Execute(_));
@@ -116,24 +123,60 @@ impl Leader {
 
     /// Asks this node, once.
     pub(super) async fn ask_node(&self, node: NodeId, ask: &Ask, deadline: Instant) -> Result<Reply, Error> {
-        self.attempt(node, ask, deadline).await.map_err(|failed| Error::NotDone(format!("{node}: {}", failed.why)))
+        self.attempt(node, ask, deadline).await.map(|(reply, _)| reply).map_err(|failed| failed.at(node))
     }
 
-    async fn attempt(&self, node: NodeId, ask: &Ask, deadline: Instant) -> Result<Reply, FailedAttempt> {
-        let deadline = deadline.min(Instant::now() + self.patience);
-        let failure = |error| FailedAttempt::of(&error, false);
-        let connection = self.connections.get(node, deadline).await.map_err(failure)?;
+    /// Returns a link for several requests that must reach the node without a restart between them.
+    pub(super) async fn link_to(&self, node: NodeId, deadline: Instant) -> Result<Link, Error> {
+        self.link(node, self.limited(deadline)).await.map_err(|failed| failed.at(node))
+    }
+
+    /// Asks this node once, on this link.
+    pub(super) async fn ask_on(&self, node: NodeId, link: &Link, ask: &Ask, deadline: Instant) -> Result<Reply, Error> {
+        self.attempt_on(node, link, ask, self.limited(deadline)).await.map_err(|failed| failed.at(node))
+    }
+
+    /// The deadline of one attempt.
+    fn limited(&self, deadline: Instant) -> Instant {
+        deadline.min(Instant::now() + self.patience)
+    }
+
+    async fn link(&self, node: NodeId, deadline: Instant) -> Result<Link, FailedAttempt> {
+        let link = match &self.own {
+            Some((own, find)) if *own == node => {
+                find().map(Link::Own).ok_or_else(|| ClientError::Unsent("the node does not run".into()))
+            }
+            _ => self.connections.get(node, deadline).await.map(Link::Remote),
+        };
+        link.map_err(|error| FailedAttempt::of(&error, false))
+    }
+
+    async fn attempt(&self, node: NodeId, ask: &Ask, deadline: Instant) -> Result<(Reply, Link), FailedAttempt> {
+        let deadline = self.limited(deadline);
+        let link = self.link(node, deadline).await?;
+        Ok((self.attempt_on(node, &link, ask, deadline).await?, link))
+    }
+
+    async fn attempt_on(
+        &self,
+        node: NodeId,
+        link: &Link,
+        ask: &Ask,
+        deadline: Instant,
+    ) -> Result<Reply, FailedAttempt> {
+        let (failure, connection) = (|error| FailedAttempt::of(&error, false), link.connection());
         if matches!(ask, Ask::Members | Ask::Change(_) | Ask::Founding)
+            && connection.is_some()
             && !self.connections.knows_members(node, deadline).await.map_err(failure)?
         {
             return Ok(Reply::Objection(Objection::Version(NodeSet::only(node))));
         }
-        let reads = connection.heard();
-        let answer = match timeout_at(deadline, connection.ask(ask)).await {
+        let reads = connection.map(Connection::heard);
+        let answer = match timeout_at(deadline, link.ask(ask)).await {
             Ok(answer) => answer.map_err(|error| FailedAttempt::of(&error, error.is_unknown()))?,
             Err(_) => {
-                if connection.heard() == reads {
-                    self.connections.leave(node, &connection);
+                if let Some(connection) = connection.filter(|connection| Some(connection.heard()) == reads) {
+                    self.connections.leave(node, connection);
                 }
                 return Err(FailedAttempt::of(&ClientError::TimedOut, true));
             }
@@ -174,6 +217,10 @@ impl Leader {
 }
 
 impl FailedAttempt {
+    fn at(self, node: NodeId) -> Error {
+        Error::NotDone(format!("{node}: {}", self.why))
+    }
+
     fn of(error: &ClientError, may_be_done: bool) -> Self {
         Self {
             why: error.to_string(),

@@ -32,6 +32,8 @@ pub(crate) enum Input<P: Process, A: Answers<P>> {
     Disconnected { connection: u64 },
     /// A request from this program. If the receiver of `reply` is dropped, no answer is needed.
     Local { request: A::Ask, reply: oneshot::Sender<A::Reply> },
+    /// A function of this program that reads the process.
+    Visit(Box<dyn FnOnce(&P) + Send>),
     /// Stops the process after all earlier inputs.
     Stop,
 }
@@ -101,6 +103,11 @@ impl<P: Process, A: Answers<P>> Postbox<P, A> {
         let (reply, answer) = oneshot::channel();
         let has_room = self.put(1, bytes, self.room / 2, || Input::Local { request: ask, reply });
         if has_room { Ok(answer) } else { Err(AskError::Busy) }
+    }
+
+    /// Adds a function that reads the process. Returns false if there is no room.
+    pub(crate) fn visit(&self, visit: Box<dyn FnOnce(&P) + Send>) -> bool {
+        self.put(1, size_of_val(&*visit), self.room / 2, || Input::Visit(visit))
     }
 
     /// Ends the process after it has handled all earlier inputs.

@@ -14,11 +14,11 @@ impl Places {
     /// The limits of a node that can open enough files.
     pub(crate) const MOST: Self = Self { unfinished: 64, operators: 16, clients: 4096 };
 
-    /// The limits of a node with this many peers. If necessary and possible, raises the limit of open files of this
+    /// The limits of a node with this many peers. Unless it `keeps_limit`, it raises the limit of open files of this
     /// process, as other servers do. The usual limit of 1024 exists only for programs that call `select`.
-    pub(crate) fn of_node(peers: usize) -> Self {
+    pub(crate) fn of_node(peers: usize, keeps_limit: bool) -> Self {
         let Self { unfinished, operators, clients } = Self::MOST;
-        let files = open_files((own(peers) + unfinished + operators + clients) as u64);
+        let files = open_files(if keeps_limit { 0 } else { (own(peers) + unfinished + operators + clients) as u64 });
         files.map_or(Self::MOST, |files| Self::within(usize::try_from(files).unwrap_or(usize::MAX), peers))
     }
 

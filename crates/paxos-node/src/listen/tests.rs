@@ -76,7 +76,7 @@ fn listener(own: Own, bytes: usize) -> (Arc<IdleListener>, IdleInbox) {
 /// The same, with other limits, which `change` sets.
 fn listener_with(own: Own, bytes: usize, change: impl FnOnce(&mut IdleListener)) -> (Arc<IdleListener>, IdleInbox) {
     let (postbox, inbox) = mailbox(bytes);
-    let mut listener = Listener::new(own, NodeSet::only(NodeId(2)), postbox);
+    let mut listener = Listener::new(own, NodeSet::only(NodeId(2)), postbox, false);
     listener.heartbeat = Duration::from_millis(5);
     change(&mut listener);
     (Arc::new(listener), inbox)

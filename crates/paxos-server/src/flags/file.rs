@@ -5,14 +5,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use paxos_node::Address;
-use paxos_process::NodeId;
 use paxos_text::{MAX_TEXT, read_file};
 use serde::{Deserialize, de::IgnoredAny};
 
 use crate::{
     LogFormat, Protocol,
-    args::{self, Member},
+    args::Member,
     cluster::{DESCRIPTION, OPTIONS},
 };
 
@@ -77,19 +75,10 @@ pub(super) fn in_file(name: &str, error: impl std::fmt::Display) -> String {
 }
 
 /// All members of the cluster: those in the options, or else those in the file.
-pub(super) fn members(
-    given: &[Member],
-    written: &BTreeMap<String, String>,
-) -> Result<BTreeMap<NodeId, Address>, String> {
+pub(super) fn members(given: Vec<Member>, written: &BTreeMap<String, String>) -> Result<Vec<Member>, String> {
     let in_table = || written.iter().map(|(id, address)| format!("{id}={address}").parse::<Member>());
-    let all: Result<Vec<Member>, String> = if given.is_empty() { in_table().collect() } else { Ok(given.to_vec()) };
-    let mut members = BTreeMap::new();
-    for Member { id, address } in all.map_err(|error| in_file("peers", error))? {
-        if members.insert(id, address).is_some() {
-            return Err(format!("--peers names {id} twice"));
-        }
-    }
-    args::check_distinct(&members)?;
+    let members =
+        if given.is_empty() { in_table().collect() } else { Ok(given) }.map_err(|error| in_file("peers", error))?;
     if members.is_empty() {
         return Err("no members given: use --peers, PAXOS_PEERS, or a table [peers] in the --config file".into());
     }

@@ -1,0 +1,40 @@
+//! The way from a client to one node: a connection, or a call if the node runs in the same process.
+
+use std::{boxed::Box, string::ToString, sync::Arc};
+
+use paxos_node::{AskError, ClientError, Connection};
+use paxos_process::NodeId;
+use tokio::sync::oneshot;
+
+use crate::{Ask, Reply};
+
+/// Sends a request to a node of this process.
+#[doc(hidden)]
+pub type AskOwn = Arc<dyn Fn(Ask) -> Result<oneshot::Receiver<Reply>, AskError> + Send + Sync>;
+
+/// A node of this process, and a function that returns the way to it while it runs.
+pub(super) type Own = (NodeId, Box<dyn Fn() -> Option<AskOwn> + Send + Sync>);
+
+/// A link ends when its node stops. So the state behind it only becomes newer, while a node that has restarted can have
+/// an older state than before.
+pub(super) enum Link {
+    Remote(Connection<Ask, Reply>),
+    Own(AskOwn),
+}
+
+impl Link {
+    pub(super) async fn ask(&self, ask: &Ask) -> Result<Reply, ClientError> {
+        match self {
+            Self::Remote(connection) => connection.ask(ask).await,
+            Self::Own(send) => match send(ask.clone()) {
+                Ok(reply) => reply.await.map_err(|_| ClientError::Dismissed("it has stopped, or is overloaded".into())),
+                Err(AskError::Busy) => Err(ClientError::Busy),
+                Err(error) => Err(ClientError::Unsent(error.to_string())),
+            },
+        }
+    }
+
+    pub(super) const fn connection(&self) -> Option<&Connection<Ask, Reply>> {
+        if let Self::Remote(connection) = self { Some(connection) } else { None }
+    }
+}

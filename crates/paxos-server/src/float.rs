@@ -1,0 +1,73 @@
+//! A floating-point number that can be a part of a replicated state.
+
+use std::{
+    cmp::Ordering,
+    fmt,
+    hash::{Hash, Hasher},
+};
+
+use serde::{Deserialize, Serialize, Serializer};
+
+/// An `f64` with `Eq`, `Ord` and `Hash`, which a [`StateMachine`](crate::StateMachine) needs.
+///
+/// The order is that of [`f64::total_cmp`], so −0.0 is less than 0.0. All NaNs are one value, the greatest, and are saved
+/// with the same bits, because processors produce different ones.
+///
+/// `+`, `-`, `*`, `/` and `sqrt` give the same result on all nodes. Functions such as `sin`, `exp` and `powi` do not: call
+/// them in the client, and put the result into the command.
+///
+/// ```
+/// use paxos_server::Float;
+///
+/// let mut price = Float(2.5);
+/// price.0 *= 2.0;
+/// assert!(Float(4.0) < price);
+/// assert_eq!(Float(f64::NAN), Float(-f64::NAN));
+/// ```
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(transparent)]
+pub struct Float(pub f64);
+
+impl Float {
+    const fn canonical(self) -> f64 {
+        if self.0.is_nan() { f64::from_bits(0x7ff8 << 48) } else { self.0 }
+    }
+}
+
+impl Ord for Float {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.canonical().total_cmp(&other.canonical())
+    }
+}
+
+impl PartialOrd for Float {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Float {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Float {}
+
+impl Hash for Float {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.canonical().to_bits().hash(state);
+    }
+}
+
+impl Serialize for Float {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_f64(self.canonical())
+    }
+}
+
+impl fmt::Display for Float {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}

@@ -1,0 +1,65 @@
+//! Why a call of the handle has no result.
+
+use std::{error, fmt};
+
+use paxos_kv::{
+    Failure,
+    client::{self, ChangeError},
+    members::Objection,
+};
+
+use crate::NodeError;
+
+/// Why a call of [`Replicated`](crate::Replicated) has no result. Only after [`Unknown`](Self::Unknown) can a command have
+/// an effect.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Error {
+    /// No quorum has answered before the deadline, or the node is overloaded. You can try again. The text is the last
+    /// problem.
+    NotDone(String),
+    /// The command was executed once, or will be executed once, or never. To apply it again can execute it twice.
+    Unknown(String),
+    /// The cluster does not accept the command, for example because it is too long.
+    Failed(Failure),
+    /// The members cannot change in this way. A new node may already be a learner.
+    Refused(Objection),
+    /// The function of a read has panicked with this message. The node continues.
+    Panicked(String),
+    /// This node no longer runs.
+    Ended(NodeError),
+}
+
+impl From<client::Error> for Error {
+    fn from(error: client::Error) -> Self {
+        match error {
+            client::Error::NotDone(why) => Self::NotDone(why),
+            client::Error::Unknown(why) => Self::Unknown(why),
+            client::Error::Failed(failure) => Self::Failed(failure),
+        }
+    }
+}
+
+impl From<ChangeError> for Error {
+    fn from(error: ChangeError) -> Self {
+        match error {
+            ChangeError::Refused(objection) => Self::Refused(objection),
+            ChangeError::Unanswered(error) => error.into(),
+        }
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NotDone(why) => write!(f, "not done: {why}"),
+            Self::Unknown(why) => write!(f, "outcome unknown: {why}"),
+            Self::Failed(failure) => failure.fmt(f),
+            Self::Refused(objection) => write!(f, "refused: {objection}"),
+            Self::Panicked(message) => write!(f, "the read has panicked: {message}"),
+            Self::Ended(why) => why.fmt(f),
+        }
+    }
+}
+
+impl error::Error for Error {}

@@ -1,0 +1,207 @@
+//! The life of a node with a store: it joins, opens its data, runs, and recovers from a lost disk.
+//!
+//! [`Host::run`] is the only function that starts such a node. `paxos node`, the coordination service and
+//! [`Replicated`](crate::Replicated) all call it.
+
+use std::{
+    hash::{BuildHasher, RandomState},
+    net::SocketAddr,
+    sync::Arc,
+};
+
+use paxos_catalogue::{Make, StoreNode, Visitor, enter, enter_with};
+use paxos_kv::{Custom, NodePart, Reply, StateMachine};
+use paxos_messages::{Timed as _, Timeouts};
+use paxos_node::{AskError, Beginning, Durations, Handle, Identity, Leases, NodeData, Origin, known_nodes};
+use tokio::sync::oneshot;
+use tracing::warn;
+
+use crate::{
+    NodeError, Protocol, Start,
+    advice::{advised, forgotten, if_old_copy, remembered, without_data},
+    answering::Answering,
+    cluster, comparing,
+    event_log::{EventLog, Recovery},
+    following::Following,
+    handover,
+    host::{Host, Hosted},
+    identity::{identity, words_with},
+    metrics,
+    owner::{Access, Visit},
+    record::{self, Recording},
+    settings::Settings,
+    wire::WireAsk,
+};
+
+impl Host {
+    /// Runs the key-value store on the protocol of the settings.
+    pub(super) fn run_store(self) -> Result<(), NodeError> {
+        let ended = enter(self.settings.protocol.world(), &self.settings.options(), self);
+        ended.expect("the catalogue has a store on each protocol")
+    }
+
+    /// Runs the state machine `M` on the protocol of the settings.
+    pub(super) fn run_custom<M: StateMachine, P: NodePart<M>>(self) -> Result<(), NodeError> {
+        let ended = enter_with::<Custom<M, P>, _, _>(self.settings.protocol.world(), &self.settings.options(), self);
+        ended.expect("the settings are valid only if the protocol has a log")
+    }
+
+    /// Runs a node until it ends. `make` creates the initial state of a founding member. If a peer shows that the node has
+    /// lost its data, starts the node again with the recovery rule of its protocol. If the protocol has no such rule, this
+    /// is an error.
+    pub(super) fn run<R: StoreNode>(mut self, make: impl Make<R>) -> Result<(), NodeError> {
+        self.join()?;
+        let Settings { ref config, ref data, protocol, id, quorums, .. } = self.settings;
+        // All this is checked before anything is written, so that a refused command leaves nothing behind.
+        if config.start != Start::NewCluster && !protocol.recalls() && cluster::is_empty(data) {
+            return Err(NodeError::LostData(forgotten(protocol, id, data)));
+        }
+        let can_record = config.record.iter().try_for_each(|file| record::check(file, data, &quorums));
+        can_record.map_err(|error| NodeError::Config(error.to_string()))?;
+        let (listen, mut is_lost) = (self.address()?, false);
+        let explained = |error| if_old_copy(error, &without_data(protocol, Some(id), data));
+        while let Some(why) = self.run_once(make(id, quorums), listen, is_lost).map_err(explained)? {
+            if !protocol.recalls() {
+                return Err(NodeError::LostData(format!("{}: {why}", remembered(protocol, id))));
+            }
+            warn!(
+                target: "paxos::node",
+                node = %id, %why,
+                "starting again as a node that has lost its data. If the cluster is new, start all nodes without data"
+            );
+            is_lost = true;
+        }
+        Ok(())
+    }
+
+    /// Runs the node until it is stopped, or until a peer shows that the node has lost its data. In the second case,
+    /// returns the explanation. With `is_lost`, an earlier call has already returned this. Then the node first removes
+    /// the data that it has stored since the loss.
+    fn run_once<R: StoreNode>(
+        &self,
+        service: R,
+        listen: SocketAddr,
+        is_lost: bool,
+    ) -> Result<Option<String>, NodeError> {
+        let (Self { settings, stopping, owner }, id) = (self, self.settings.id);
+        let words = words_with(settings.protocol, settings.machine.as_deref());
+        let identity = identity(&words, id, &settings.cluster, &settings.quorums);
+        let NodeData { store, records, origin, .. } = settings.open::<R>(identity.clone(), is_lost)?;
+        let members = service.configuration().map(|first| Following::new(settings, first, Arc::clone(owner)));
+        let roster = members.as_ref().map(|members| members.roster.clone());
+        let mut process = if origin == Origin::Lost { settings.without_memory(service)? } else { service };
+        let recovery = Recovery::default();
+        records.iter().for_each(|record| recovery.see::<R>(record));
+        if recovery.goes_on() {
+            warn!(target: "paxos::node", node = %id, "still without votes, until all other nodes have answered");
+        }
+        let mut answers = Answering::of(settings.protocol, recovery.clone());
+        answers.members.clone_from(&members);
+        process.after_slot(answers.sampler.after_slot());
+        let leases = settings.leases()?;
+        // Peers may know a learner with an earlier disk. And a new learner cannot know which of its peers are new.
+        let known = known_nodes(&settings.data, id, if settings.is_new_learner { Origin::Lost } else { origin });
+        let (known, durations) = (known.map_err(NodeError::of_known_nodes)?, settings.durations::<R>(leases.clone()));
+        let event_log = EventLog::new(id, recovery.clone(), members, Arc::clone(owner));
+        let observer = settings.recording(records.len(), event_log)?;
+        let (answering, mut attached, mut compares) = (answers.clone(), None, None);
+        let hosted = Hosted { identity, process, records, store, known, leases, roster, durations, answers, observer };
+        self.drive(listen, hosted, |handle| {
+            answering.counts_of(handle.stats());
+            let (election, stopped) = (*settings.config.election.end(), handle.clone());
+            stopping.stops(move |haste| handover::stop(id, &stopped, election, haste));
+            attached = Some(owner.attach(settings, Arc::new(handle.clone()))?); // until the node has stopped
+            let comparing = comparing::start(settings, &answering, handle.clone()).map_err(NodeError::system)?;
+            let findings = Arc::clone(&compares.insert(comparing).0);
+            let metrics =
+                settings.config.metrics.map(|address| metrics::serve_at(address, settings, handle, recovery, findings));
+            metrics.transpose().map_err(NodeError::of_server)
+        })
+    }
+}
+
+/// The catalogue passes the store on the chosen protocol to this visitor.
+impl Visitor<String> for Host {
+    type Output = Result<(), NodeError>;
+
+    fn wants_receipts(&self) -> bool {
+        true
+    }
+
+    fn store<R: StoreNode>(self, make: impl Make<R>) -> Self::Output {
+        self.run(make)
+    }
+}
+
+impl<R: StoreNode> Access for Handle<R, Answering> {
+    fn ask(&self, ask: WireAsk) -> Result<oneshot::Receiver<Reply>, AskError> {
+        self.ask(ask)
+    }
+
+    fn visit(&self, visit: Visit) -> Result<(), AskError> {
+        self.visit(|process| visit(process.state().unwrap_or(&())))
+    }
+}
+
+impl Settings {
+    fn durations<R: StoreNode>(&self, leases: Leases) -> Durations<R::Timer> {
+        // `retry` is for CASPaxos. If another node interrupts the change of a register, the node waits for a random
+        // time from one heartbeat to three before it tries again.
+        let (heartbeat, election) = (self.config.heartbeat, self.config.election.clone());
+        let timeouts = Timeouts { heartbeat, election, retry: heartbeat..=3 * heartbeat };
+        Box::new(move |timer: R::Timer| {
+            if !timer.is_lease() {
+                return timer.length(&timeouts);
+            }
+            let wait = leases.wait(); // a follower can have a shorter election timeout, or no leases
+            timer.length(&Timeouts { election: wait..=wait, ..timeouts.clone() })
+        })
+    }
+
+    /// Records the run if the user has asked for this. The node has recovered this many `records`.
+    fn recording(&self, records: usize, then: EventLog) -> Result<Recording<EventLog>, NodeError> {
+        let Some(file) = &self.config.record else { return Ok(Recording::off(self.id, then)) };
+        let options = [
+            ("thrifty", self.config.thrifty),
+            ("leases", self.config.leases),
+            ("receipts", self.protocol.has_leader()),
+        ];
+        let options = options.into_iter().filter(|(_, set)| *set).map(|(name, _)| (name.to_owned(), 1));
+        let pipeline = ("pipeline".to_owned(), self.options().store.pipeline as u64);
+        let is_named = self.protocol == Protocol::Epaxos || self.protocol.has_log() && self.config.pipeline.is_some();
+        let options = options.chain(is_named.then_some(pipeline));
+        let header = (self.protocol.world(), self.quorums, options.collect());
+        Recording::to(file, header, self.id, records, then).map_err(NodeError::disk)
+    }
+
+    /// Returns a service that does not vote before all other nodes have answered. The data directory of this node has no
+    /// records, and no mark of a founding member. So the node may have lost promises and votes that it has sent.
+    fn without_memory<R: StoreNode>(&self, service: R) -> Result<R, NodeError> {
+        let start = RandomState::new().hash_one(self.id);
+        let service = service.without_memory(start);
+        let service = service.ok_or_else(|| NodeError::LostData(forgotten(self.protocol, self.id, &self.data)))?;
+        warn!(
+            target: "paxos::node",
+            node = %self.id,
+            "the data is lost: this node does not vote until all other nodes have answered. If this is the first start of a \
+             new cluster, stop all nodes, and start them with --new-cluster"
+        );
+        Ok(service)
+    }
+
+    /// Opens the data of the node, and decides whether it is complete. [`run_once`](Host::run_once) explains `is_lost`.
+    fn open<R: StoreNode>(&self, identity: Identity, is_lost: bool) -> Result<NodeData<R::Record>, NodeError> {
+        self.expect_data()?;
+        let may_be_new =
+            if self.members_file.is_some() { self.is_new_learner } else { self.config.start == Start::NewCluster };
+        let beginning = match (is_lost, may_be_new) {
+            (true, _) => Beginning::Lost,
+            (false, true) => Beginning::NewCluster,
+            (false, false) => Beginning::Member,
+        };
+        let opened = NodeData::open_with(&self.data, identity, beginning, |record| R::recovers(record) == Some(true));
+        let mut data = opened.map_err(|error| advised(error, self.protocol, &self.data))?;
+        data.store = data.store.long_past(self.config.checkpoint_past);
+        Ok(data)
+    }
+}

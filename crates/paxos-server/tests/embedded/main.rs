@@ -1,0 +1,64 @@
+//! Nodes inside this process, used through their handles.
+
+mod handle;
+
+use std::time::Duration;
+
+use paxos_server::{Config, Replicated, StateMachine};
+use serde::{Deserialize, Serialize};
+use tokio::time::{sleep, timeout};
+
+/// Adds numbers. An overflow is a panic in `apply`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct Sum(u64);
+
+impl StateMachine for Sum {
+    const NAME: &'static str = "sum/1";
+    type Command = u64;
+    type Query = ();
+    type Answer = u64;
+
+    fn apply(&mut self, number: u64) -> u64 {
+        self.0 = self.0.checked_add(number).expect("the sum is too large");
+        self.0
+    }
+
+    fn read(&self, (): ()) -> u64 {
+        self.0
+    }
+}
+
+async fn start_all<M: StateMachine>(configs: &[Config]) -> Vec<Replicated<M>> {
+    let mut nodes = Vec::new();
+    for config in configs {
+        nodes.push(Replicated::start(config.clone().deadline(PATIENCE)).await.unwrap());
+    }
+    nodes
+}
+
+/// Waits until one of the nodes leads, and returns its position.
+async fn leader_of<M: StateMachine>(nodes: &[Replicated<M>]) -> usize {
+    let mut leader = None;
+    until(async || {
+        leader = nodes.iter().position(|node| *node.leader().borrow() == Some(node.id()));
+        leader.is_some()
+    })
+    .await;
+    leader.unwrap()
+}
+
+async fn until(mut condition: impl AsyncFnMut() -> bool) {
+    soon(async {
+        while !condition().await {
+            sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
+}
+
+async fn soon<T>(future: impl Future<Output = T>) -> T {
+    timeout(PATIENCE, future).await.expect("the test hangs")
+}
+
+/// Ends a test that hangs.
+const PATIENCE: Duration = Duration::from_secs(60);
