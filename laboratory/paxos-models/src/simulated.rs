@@ -39,7 +39,7 @@ pub use cas::{Cas, CasLoad, cas};
 pub use cluster::{Clocked, Cluster, Mix};
 #[cfg(feature = "coordination")]
 pub use coordination::{CoordinationLoad, Coordinator, coordination, coordination_of};
-pub use custom::{CustomLoad, Example, custom, custom_of, custom_with_part};
+pub use custom::{CustomLoad, Example, OwnNode, custom, custom_of, custom_with_part};
 pub use graph::{GraphLoad, graph, graph_bounds};
 pub use kv::{Kv, KvLoad, STORE, Tally, kv, service};
 pub use multi::{Multi, MultiLoad, OPTIONS, multi};

@@ -26,15 +26,15 @@
 
 use std::{
     collections::BTreeMap,
-    hash::{DefaultHasher, Hash as _, Hasher as _},
+    hash::{DefaultHasher, Hash, Hasher as _},
     marker::PhantomData,
     time::Duration,
 };
 
 use paxos_kv::{
-    Ask, Batch, Command, Custom, Machine, NodePart, Outcome, Output, Reply, Request, Service, SessionId, StateMachine,
+    Ask, Batch, Command, Custom, NodePart, Outcome, Output, Reply, Request, Service, SessionId, StateMachine,
 };
-use paxos_messages::Slot;
+use paxos_messages::{Observed, Slot};
 use paxos_multi::Replica;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
@@ -56,6 +56,33 @@ pub trait Example: StateMachine {
 }
 
 type Node<M, P> = Service<Replica<Batch>, Custom<M, P>>;
+
+/// A simulated node with a state machine of your own.
+pub trait OwnNode: Observed<Request = Request, Output = Output> + Clone + Hash {
+    /// The state machine of the clients.
+    type Machine: Example;
+
+    /// The first slot that this node has not applied.
+    fn applied(&self) -> Slot;
+
+    /// A number that is equal for equal states.
+    fn fingerprint(&self) -> u64;
+}
+
+impl<M: Example, P: NodePart<M>> OwnNode for Node<M, P> {
+    type Machine = M;
+
+    fn applied(&self) -> Slot {
+        self.machine().applied()
+    }
+
+    fn fingerprint(&self) -> u64 {
+        // The digest of the machine covers only commands and answers.
+        let mut hasher = DefaultHasher::new();
+        self.machine().hash(&mut hasher);
+        hasher.finish()
+    }
+}
 
 /// A cluster of `nodes` nodes with Multi-Paxos and the state machine `M`. Its clients send random commands, some of them
 /// twice. Nodes crash, lose messages, and install snapshots. A run fails if a node has another state than the others after
@@ -84,9 +111,9 @@ pub fn custom_with_part<M: Example, P: NodePart<M>>(
 /// # Panics
 ///
 /// If `nodes` is 0.
-pub fn custom_of<M: Example, P: NodePart<M>, F>(nodes: u8, make: F) -> Cluster<F, CustomLoad<M>>
+pub fn custom_of<M: Example, N: OwnNode<Machine = M>, F>(nodes: u8, make: F) -> Cluster<F, CustomLoad<M>>
 where
-    F: Fn(NodeId, Quorums) -> Node<M, P>,
+    F: Fn(NodeId, Quorums) -> N,
 {
     let quorums = Quorums::majority(NodeSet::first(nodes)).expect("a cluster has nodes");
     let mut cluster = Cluster::new(quorums, make, CustomLoad::new);
@@ -161,11 +188,8 @@ impl<M: Example> CustomLoad<M> {
     }
 
     /// Checks that nodes with the same applied slots have the same state.
-    fn check<P: NodePart<M>>(&mut self, id: NodeId, machine: &Machine<Custom<M, P>>) {
-        // The digest of the machine covers only commands and answers.
-        let (applied, mut hasher) = (machine.applied(), DefaultHasher::new());
-        machine.hash(&mut hasher);
-        let state = hasher.finish();
+    fn check(&mut self, id: NodeId, node: &impl OwnNode) {
+        let (applied, state) = (node.applied(), node.fingerprint());
         if *self.states.entry(applied).or_insert(state) != state {
             self.wrong.get_or_insert_with(|| {
                 format!(
@@ -178,15 +202,10 @@ impl<M: Example> CustomLoad<M> {
     }
 }
 
-impl<M: Example, P: NodePart<M>> Load<Node<M, P>> for CustomLoad<M> {
-    fn ask(
-        &mut self,
-        now: Duration,
-        world: &World<Node<M, P>>,
-        requests: &mut Vec<(NodeId, Request)>,
-    ) -> Option<Duration> {
+impl<M: Example, N: OwnNode<Machine = M>> Load<N> for CustomLoad<M> {
+    fn ask(&mut self, now: Duration, world: &World<N>, requests: &mut Vec<(NodeId, Request)>) -> Option<Duration> {
         for id in self.members.iter().filter(|id| world.is_up(*id)) {
-            self.check(id, world.process(id).machine());
+            self.check(id, world.process(id));
         }
         self.operator.follow(world);
         let command = self.command();
@@ -214,7 +233,7 @@ impl<M: Example, P: NodePart<M>> Load<Node<M, P>> for CustomLoad<M> {
         Some(now + Duration::from_millis(self.rng.random_range(1..=40)))
     }
 
-    fn see(&mut self, _: Duration, happening: &Happening<'_, Node<M, P>>) {
+    fn see(&mut self, _: Duration, happening: &Happening<'_, N>) {
         match happening {
             Happening::Told(id, Output::Leads { .. }) => _ = self.leads.insert(*id),
             Happening::Told(id, Output::Follows { .. }) | Happening::Crashed(id, _) => {
@@ -248,12 +267,12 @@ impl<M: Example, P: NodePart<M>> Load<Node<M, P>> for CustomLoad<M> {
         self.operator.may_stop()
     }
 
-    fn has_recovered(&self, nodes: NodeSet, world: &World<Node<M, P>>) -> bool {
+    fn has_recovered(&self, nodes: NodeSet, world: &World<N>) -> bool {
         let Some((goal, nodes)) = self.goal.zip(self.operator.members(nodes)) else { return false };
-        nodes.iter().all(|id| goal <= world.process(id).machine().applied())
+        nodes.iter().all(|id| goal <= world.process(id).applied())
     }
 
-    fn complaint(&mut self, _: &World<Node<M, P>>) -> Option<String> {
+    fn complaint(&mut self, _: &World<N>) -> Option<String> {
         self.wrong.take()
     }
 }
