@@ -77,6 +77,7 @@ fn as_typed((variable, arguments): &Step) -> String {
 const FIRST: &[Step] = &[
     (None, "fmt --all --check"),
     (None, "fmt --manifest-path laboratory/rivals/Cargo.toml --check"),
+    (None, "fmt --manifest-path examples/seats/Cargo.toml --check"),
     (None, "clippy --workspace --all-targets --all-features -- -D warnings"),
 ];
 

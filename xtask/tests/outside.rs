@@ -5,7 +5,7 @@
 //! example of every published crate, with the lines in front of the example.
 //!
 //! The test uses the last commit, not the files of the work tree. Cargo must already have downloaded the packages of
-//! other projects that the workspace needs.
+//! other projects that the workspace needs. It downloads those of the web service itself.
 
 use std::{
     env,
@@ -34,7 +34,7 @@ fn others_can_import_these_crates() {
     let git = format!("git = \"file://{}\", rev = \"{}\"", repository.display(), commit.trim());
     let from_git = Outside { folder: place.path().join("git"), repository: &repository, source: git, options: &[] };
     from_git.create_programs();
-    for name in ["role", "bank", "client"] {
+    for name in ["role", "seats", "client"] {
         run(&mut from_git.cargo(name, "check"));
     }
 
@@ -95,6 +95,14 @@ impl Outside<'_> {
         let (bank, test) = (read("examples/bank/src/main.rs"), read("examples/bank/tests/cluster.rs"));
         self.create("bank", &dependencies, &[("src/main.rs", &bank), ("tests/cluster.rs", &test)]);
 
+        // A web service with a node inside, and the test of its life.
+        let manifest = read("examples/seats/Cargo.toml").replace("path = \"../../crates/paxos-server\"", &self.source);
+        self.create("seats", &manifest[manifest.find("[dependencies]").unwrap()..], &[]);
+        for file in ["src/main.rs", "src/service.rs", "src/v1.rs", "src/v2.rs", "src/bin/seats-v1.rs", "tests/life.rs"]
+        {
+            write(&self.folder.join("seats").join(file), &read(&format!("examples/seats/{file}")));
+        }
+
         // The client of the README, and a node for it: the first example of `paxos-server`.
         let client = format!("{}{MAIN}", block(&readme, "async fn paint"));
         self.create("client", block(&readme, "paxos-kv ="), &[("src/main.rs", &client)]);
@@ -105,6 +113,7 @@ impl Outside<'_> {
     fn run_programs(&self) {
         run(&mut self.cargo("role", "run"));
         run(self.cargo("bank", "test").args(["--test", "cluster"]));
+        run(self.cargo("seats", "test").args(["--test", "life"]));
         run(&mut self.cargo("store", "build"));
         let _node = Node::start(&self.folder.join("client/here"));
         run(&mut self.cargo("client", "run"));

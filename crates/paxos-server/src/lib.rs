@@ -1,7 +1,9 @@
 //! A complete node: a protocol, the store, the driver and the disk. This crate implements the command `paxos node`.
 //! Its code is generic over the protocol, and is compiled once for each.
 //!
-//! You can use the same node, with the same options, in your own program:
+//! - **To replicate a state inside your own program**, implement [`StateMachine`], and start with [`Replicated`]. The
+//!   feature `simulation` adds `Simulation`, which tests your state machine with faults.
+//! - **For a program that is only a node**, [`Node`] adds the flags, the log, the signals and the exit codes of `paxos node`:
 //!
 //! ```toml
 //! [dependencies]
@@ -28,7 +30,8 @@
 //!
 //! To read the source, take the files in this order:
 //!
-//! 1. `settings.rs` reads the options of the node.
+//! 1. `config.rs` has the options of a node, and `settings.rs` checks them. `running.rs` is the life of the node. It has one
+//!    of two owners (`owner.rs`): the handle in `replicated.rs`, or `program.rs` with `flags.rs`.
 //! 2. `paxos-catalogue`, a crate of its own, has the protocols of the store.
 //! 3. `host.rs` runs a process as a node, and `listening.rs` decides at which address it listens. `advice.rs` says what to
 //!    do if the node cannot start with its data. `paxos-node` finds out whether the node has lost them.
@@ -53,6 +56,8 @@ pub use paxos_messages::{Ballot, Slot};
 pub use paxos_node::Key;
 pub use paxos_process::{NodeId, NodeSet};
 pub use paxos_quorums::Rule;
+#[cfg(feature = "simulation")]
+pub use paxos_workload::Simulation;
 
 mod advice;
 mod answering;
@@ -184,6 +189,8 @@ impl Node {
     }
 
     /// Runs the node like [`run`](Self::run), with a state machine of your own instead of the key-value store.
+    ///
+    /// Both take over the signals and the panic hook of the process. If your program does anything else, use [`Replicated`].
     ///
     /// # Errors
     ///

@@ -94,26 +94,21 @@ fn main() -> anyhow::Result<ExitCode> {
 }
 
 #[cfg(test)]
-mod tests {
-    use paxos_models::simulated::{Example, custom};
-    use paxos_sim::conformance::every_run_holds_and_recovers;
+mod latency;
 
+#[cfg(test)]
+mod tests {
     use super::*;
 
     // ANCHOR: test
-    impl Example for Bank {
-        fn example(number: u64) -> Command {
-            let account = |number| format!("account {}", number % 5);
-            match number % 3 {
-                0 => Command::Deposit { to: account(number / 3), amount: number % 100 },
-                _ => Command::Transfer { from: account(number / 3), to: account(number / 7), amount: number % 100 },
-            }
-        }
-    }
-
     #[test]
     fn all_nodes_have_the_same_accounts() {
-        every_run_holds_and_recovers(&custom::<Bank>(3), 0..20);
+        let account = |number| format!("account {}", number % 5);
+        let simulation = paxos_server::Simulation::<Bank>::new(move |number| match number % 3 {
+            0 => Command::Deposit { to: account(number / 3), amount: number % 100 },
+            _ => Command::Transfer { from: account(number / 3), to: account(number / 7), amount: number % 100 },
+        });
+        simulation.queries(account).run(0..20);
     }
     // ANCHOR_END: test
 }

@@ -14,8 +14,6 @@
 //! assert_eq!(run.violation, None);
 //! ```
 
-mod cluster;
-mod operator;
 mod schedule;
 
 mod basic;
@@ -30,19 +28,17 @@ mod multi;
 use std::time::Duration;
 
 use paxos_judge::{Call, MisuseError, Verdict, judge_within};
-use paxos_process::{NodeId, NodeSet};
-use rand::RngExt;
-use rand_chacha::ChaCha8Rng;
+use paxos_workload::parts::{Operator, random_node};
 
 pub use basic::{Basic, BasicLoad, basic, fast};
 pub use cas::{Cas, CasLoad, cas};
-pub use cluster::{Clocked, Cluster, Mix};
 #[cfg(feature = "coordination")]
 pub use coordination::{CoordinationLoad, Coordinator, coordination, coordination_of};
-pub use custom::{CustomLoad, Example, OwnNode, custom, custom_of, custom_with_part};
+pub use custom::{Example, custom, custom_of, custom_with_part};
 pub use graph::{GraphLoad, graph, graph_bounds};
-pub use kv::{Kv, KvLoad, STORE, Tally, kv, service};
-pub use multi::{Multi, MultiLoad, OPTIONS, multi};
+pub use kv::{Kv, KvLoad, Tally, kv, service};
+pub use multi::{Multi, MultiLoad, multi, without_leader};
+pub use paxos_workload::parts::{Clocked, Cluster, CustomLoad, Mix, OPTIONS, OwnNode, STORE};
 pub use schedule::{Requests, Schedule};
 
 /// Checks the client history of a run. The checker gives up when it reaches its memory limit, because a sweep has many
@@ -57,11 +53,6 @@ pub fn judged(history: &[Call]) -> Result<Verdict, MisuseError> {
 
 /// The memory limit for the check of each key, in bytes. The checker reaches it in less than a second.
 const MOST_BYTES: usize = 4 << 20;
-
-fn random_node(members: NodeSet, rng: &mut ChaCha8Rng) -> NodeId {
-    let position = rng.random_range(0..members.len());
-    members.iter().nth(position).expect("one of the members")
-}
 
 /// The history of the clients in a run, and the check of this history.
 #[derive(Clone, Debug, Default)]

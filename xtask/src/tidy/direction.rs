@@ -58,6 +58,8 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Both, "paxos-catalogue", "protocols kv registers run"),
     // paxos-judge checks client histories. It does not depend on the stores that produced them.
     (Both, "paxos-judge", "text"),
+    // paxos-workload simulates the state machine of a user, so it is on the ground floor.
+    (Both, "paxos-workload", "process messages quorums members multi kv sim"),
     // paxos-mistakes contains only texts.
     (Both, "paxos-mistakes", ""),
     // paxos-plot draws numbers and does not know what they measure.
@@ -66,7 +68,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
         Both,
         "paxos-models",
         "process quorums messages acceptor proposer learner basic fast multi raft cas instances protocols kv \
-         registers coordination catalogue judge sim check",
+         registers coordination catalogue judge sim check workload",
     ),
     (
         Both,
@@ -81,7 +83,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // paxos-fuzz sends generated input to code that reads external data.
     (Both, "paxos-fuzz", ANYTHING),
     // A node contains every protocol, the driver, and the code that records a run.
-    (Both, "paxos-server", "process messages quorums multi raft catalogue codec kv node run text"),
+    (Both, "paxos-server", "process messages quorums multi raft catalogue codec kv node run text workload"),
     (Both, "paxos-quick", ANYTHING),
     // paxos-etcd is built at its first use, so it needs few crates besides the gRPC server.
     (Both, "paxos-etcd", "process multi kv node server coordination"),

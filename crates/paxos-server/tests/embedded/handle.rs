@@ -27,6 +27,20 @@ async fn start(config: Config) -> Result<Replicated<Sum>, NodeError> {
     soon(Replicated::start(config)).await
 }
 
+// ANCHOR: three
+#[tokio::test]
+async fn two_nodes_continue_without_the_third() -> anyhow::Result<()> {
+    let (directory, mut nodes) = (tempdir()?, Vec::new());
+    for config in Config::on_loopback(&directory, 3)? {
+        nodes.push(Replicated::<Sum>::start(config.deadline(Duration::from_secs(60))).await?);
+    }
+    nodes[0].apply(7).await?;
+    nodes[0].shutdown().await?;
+    assert_eq!(nodes[1].read(|sum| sum.0).await?, 7);
+    Ok(())
+}
+// ANCHOR_END: three
+
 #[tokio::test]
 async fn each_node_of_four_clusters_reads_what_another_one_has_applied() {
     let mut clusters = JoinSet::new();
@@ -218,4 +232,19 @@ async fn blocking_clients_and_monitoring_reach_an_embedded_node() {
         assert!(text.contains("paxos_syncs_total"), "{text}");
     });
     soon(outside).await.unwrap();
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_node_leaves_the_signals_and_the_limits_of_its_process_alone() {
+    use nix::sys::resource::{Resource::RLIMIT_NOFILE, getrlimit, setrlimit};
+    let (_, hard) = getrlimit(RLIMIT_NOFILE).unwrap();
+    setrlimit(RLIMIT_NOFILE, hard.min(4_000), hard).unwrap(); // a little less than `paxos node` wants
+    let (_place, configs) = configs(1, Protocol::Multi);
+    let node = start(configs[0].clone()).await.unwrap();
+    node.apply(1).await.unwrap();
+    assert_eq!(getrlimit(RLIMIT_NOFILE), Ok((hard.min(4_000), hard)));
+    let status = fs::read_to_string("/proc/self/status").unwrap();
+    let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:")).unwrap();
+    assert_eq!(u64::from_str_radix(caught.trim(), 16).unwrap() & 0x4003, 0, "SIGHUP, SIGINT and SIGTERM");
 }

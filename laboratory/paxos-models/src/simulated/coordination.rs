@@ -25,7 +25,7 @@ use rand::{RngExt, seq::IteratorRandom as _};
 use rand_chacha::ChaCha8Rng;
 
 use self::{record::Record, watcher::Watcher};
-use super::{Cluster, Mix, OPTIONS, STORE, operator::Operator, random_node};
+use super::{Cluster, Mix, OPTIONS, Operator, STORE, random_node};
 use crate::changed::{Change, Changed};
 
 /// A [`Member`], or a process around one.

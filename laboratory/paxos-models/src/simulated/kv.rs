@@ -26,15 +26,11 @@ use self::{
     client::{Client, Doing, Task, answered},
     record::{LIST, Record},
 };
-use super::{Cluster, OPTIONS, operator::Operator, random_node};
+use super::{Cluster, OPTIONS, Operator, random_node};
 pub use record::Tally;
 
 /// A cluster that keeps a store.
 pub type Kv<F> = Cluster<F, KvLoad>;
-
-/// Small batches, a short queue and many snapshots, so that few runs are enough to test the limits.
-pub const STORE: Options =
-    Options { pipeline: 2, batch_bytes: 1 << 10, batch_commands: 4, queue_bytes: 1 << 9, compact_after: 200 };
 
 /// A cluster of `nodes` nodes that keep a store. `make` creates each node, with `options`.
 ///

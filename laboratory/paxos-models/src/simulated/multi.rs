@@ -1,7 +1,7 @@
 //! A cluster that keeps a log. All leaders get commands and reads. From time to time, a random node makes a snapshot,
 //! campaigns, or becomes the target of a leadership transfer.
 
-use std::{collections::BTreeMap, hash::Hash, time::Duration};
+use std::{collections::BTreeMap, hash::Hash, sync::Arc, time::Duration};
 
 use paxos_messages::{
     Fact, Observed, Slot,
@@ -14,21 +14,16 @@ use paxos_sim::{Happening, World, timed::Load};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use super::{Cluster, Mix, operator::Operator, random_node};
+use super::{Cluster, Mix, OPTIONS, Operator, random_node};
 
 /// A cluster that keeps a log.
 pub type Multi<F> = Cluster<F, MultiLoad>;
 
-impl<F> Multi<F> {
-    /// Lets every node accept commands as soon as it starts. This is for logs without a leader.
-    #[must_use]
-    pub fn without_leader(self) -> Self {
-        Self { load: |rng, members| MultiLoad { leads: members, ..MultiLoad::new(rng, members) }, ..self }
-    }
+/// Lets every node accept commands as soon as it starts. This is for logs without a leader.
+#[must_use]
+pub fn without_leader<F>(cluster: Multi<F>) -> Multi<F> {
+    Cluster { load: Arc::new(|rng, members| MultiLoad { leads: members, ..MultiLoad::new(rng, members) }), ..cluster }
 }
-
-/// Small limits for the slots in flight and for the slots that are kept, so that few runs are enough to reach them.
-pub const OPTIONS: Options = Options { window: 8, retain: 8 };
 
 /// A cluster of `nodes` nodes that keep a log. `make` creates each node, with [`OPTIONS`].
 ///

@@ -70,10 +70,14 @@ conformance!(
     }),
     0..few()
 );
-conformance!(log_of_basic, simulated::multi(3, paxos_instances::OfBasic::<String>::new).without_leader(), 0..few());
+conformance!(
+    log_of_basic,
+    simulated::without_leader(simulated::multi(3, paxos_instances::OfBasic::<String>::new)),
+    0..few()
+);
 conformance!(
     log_of_fast,
-    simulated::multi(3, paxos_instances::OfFast::<String>::new).with(fast_quorums()).without_leader(),
+    simulated::without_leader(simulated::multi(3, paxos_instances::OfFast::<String>::new).with(fast_quorums())),
     0..few()
 );
 conformance!(kv, store(paxos_multi::Replica::new), 0..few());

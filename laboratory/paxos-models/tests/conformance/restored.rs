@@ -52,8 +52,10 @@ fn replicas_of_one_decision() {
 
 #[test]
 fn replicas_without_a_leader() {
-    restarts(&simulated::multi(3, paxos_instances::OfBasic::<String>::new).without_leader());
-    restarts(&simulated::multi(3, paxos_instances::OfFast::<String>::new).with(fast_quorums()).without_leader());
+    restarts(&simulated::without_leader(simulated::multi(3, paxos_instances::OfBasic::<String>::new)));
+    restarts(&simulated::without_leader(
+        simulated::multi(3, paxos_instances::OfFast::<String>::new).with(fast_quorums()),
+    ));
     restarts(&simulated::cas(3, Registers::new));
     restarts(&simulated::graph(3, |id, quorums| Epaxos::new(id, quorums).retaining(0)));
 }

@@ -71,9 +71,12 @@ fn sweep_instances(system: &impl System<Process: Observed<Decree = Entry<String>
 
 #[test]
 fn a_log_of_single_decisions_holds_and_recovers() {
-    sweep_instances(&simulated::multi(3, paxos_instances::OfBasic::<String>::new).without_leader(), part_of(150));
+    sweep_instances(
+        &simulated::without_leader(simulated::multi(3, paxos_instances::OfBasic::<String>::new)),
+        part_of(150),
+    );
     let fast = simulated::multi(3, paxos_instances::OfFast::<String>::new).with(fast_quorums());
-    sweep_instances(&fast.without_leader(), part_of(150));
+    sweep_instances(&simulated::without_leader(fast), part_of(150));
 }
 
 #[test]

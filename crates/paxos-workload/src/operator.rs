@@ -1,9 +1,9 @@
 //! An operator who adds, replaces and removes members during the faults, and changes their quorums. It acts only in a
-//! cluster with [spare](super::Cluster::spare) nodes.
+//! cluster with [spare](crate::parts::Cluster::spare) nodes.
 
 use std::hash::Hash;
 
-use paxos::members::{Change, Configuration, Goal, Members};
+use paxos_members::{Change, Configuration, Goal, Members};
 use paxos_messages::Observed;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
@@ -11,10 +11,11 @@ use paxos_sim::World;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use super::random_node;
+use crate::random_node;
 
+/// Plans the changes of the members in one run.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Operator {
+pub struct Operator {
     /// The configuration after the first `read` slots. `None` if there are no spare nodes.
     now: Option<Configuration>,
     read: u64,
@@ -23,7 +24,7 @@ pub(super) struct Operator {
     /// Whether a voter is down or a link is cut.
     misses_voter: bool,
     /// The number of settled changes of the voters.
-    pub(super) settled: u64,
+    pub settled: u64,
 }
 
 /// How an operator acts in one run.
@@ -39,12 +40,12 @@ struct Habits {
 
 impl Operator {
     /// Draws the habits of this operator, for a run with aimed faults.
-    pub(super) fn aim(&mut self, rng: &mut ChaCha8Rng) {
+    pub fn aim(&mut self, rng: &mut ChaCha8Rng) {
         self.habits = Habits { grows: rng.random_bool(0.6), waits: rng.random_bool(0.7), has_all_rules: true };
     }
 
     /// Applies the changes that any node has learned since the last call.
-    pub(super) fn follow<P: Observed + Clone + Hash>(&mut self, world: &World<P>) {
+    pub fn follow<P: Observed + Clone + Hash>(&mut self, world: &World<P>) {
         let process = world.process(NodeId(1));
         if let (None, Some(first)) = (&self.now, world.history().first_members()) {
             self.now = Some(Configuration::first(first.quorums, first.window));
@@ -64,7 +65,7 @@ impl Operator {
     }
 
     /// Sometimes returns the next change. `all` are the members and the spare nodes.
-    pub(super) fn next(&mut self, all: NodeSet, rng: &mut ChaCha8Rng) -> Option<Members> {
+    pub fn next(&mut self, all: NodeSet, rng: &mut ChaCha8Rng) -> Option<Members> {
         let Habits { grows, waits, has_all_rules } = self.habits;
         let now = self.now.as_ref().filter(|_| rng.random_bool(0.5) && (!waits || self.misses_voter))?;
         let (voters, unused) = (now.members.voters(), all.difference(now.removed));
@@ -94,12 +95,12 @@ impl Operator {
     }
 
     /// The removed nodes that the log no longer needs. The simulation stops them permanently.
-    pub(super) fn may_stop(&self) -> NodeSet {
+    pub fn may_stop(&self) -> NodeSet {
         self.now.as_ref().map_or(NodeSet::EMPTY, Configuration::may_stop)
     }
 
     /// The members among `nodes`. `None` while a change is not settled, because the cluster has not recovered then.
-    pub(super) fn members(&self, nodes: NodeSet) -> Option<NodeSet> {
+    pub fn members(&self, nodes: NodeSet) -> Option<NodeSet> {
         self.now.as_ref().map_or(Some(nodes), |now| now.old.is_none().then(|| now.nodes().intersection(nodes)))
     }
 }

@@ -1,6 +1,6 @@
 //! A simulated cluster: the processes on its nodes, and the requests that they get.
 
-use std::{collections::BTreeMap, hash::Hash, ops::RangeInclusive, time::Duration};
+use std::{collections::BTreeMap, hash::Hash, ops::RangeInclusive, panic::RefUnwindSafe, sync::Arc, time::Duration};
 
 use paxos_messages::{Observed, Timed, Timeouts};
 use paxos_process::{NodeId, NodeSet};
@@ -14,20 +14,26 @@ use rand_chacha::ChaCha8Rng;
 use serde::{Serialize, de::DeserializeOwned};
 
 /// A cluster whose nodes get the requests of the load `L`. `F` creates each node.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Cluster<F, L> {
-    pub(super) quorums: Quorums,
+    /// The first members.
+    pub quorums: Quorums,
     /// The number of further nodes, which can become members.
-    pub(super) spare: u8,
-    pub(super) make: F,
+    pub spare: u8,
+    /// Creates a node.
+    pub make: F,
     /// Creates the load for the members, with random numbers from the seed of a run.
-    pub(super) load: fn(ChaCha8Rng, NodeSet) -> L,
+    pub load: Arc<dyn Fn(ChaCha8Rng, NodeSet) -> L + Send + Sync + RefUnwindSafe>,
     /// Adapts a new load to `mix`.
-    pub(super) adapt: fn(&mut L, &Mix),
-    pub(super) mix: Mix,
-    pub(super) limits: Limits,
-    pub(super) storage: Storage,
-    pub(super) invariants: Vec<Invariant>,
+    pub adapt: fn(&mut L, &Mix),
+    /// See [`mixed`](Self::mixed).
+    pub mix: Mix,
+    /// The length of a run.
+    pub limits: Limits,
+    /// See [`on`](Self::on).
+    pub storage: Storage,
+    /// What is checked after each step.
+    pub invariants: Vec<Invariant>,
 }
 
 /// What a run has besides its processes and its random faults. By default, it has none of this.
@@ -44,10 +50,15 @@ pub struct Mix {
 }
 
 impl<F, L> Cluster<F, L> {
-    pub(super) fn new(quorums: Quorums, make: F, load: fn(ChaCha8Rng, NodeSet) -> L) -> Self {
+    /// A cluster with all invariants, and with disks that keep what they have synced.
+    pub fn new(
+        quorums: Quorums,
+        make: F,
+        load: impl Fn(ChaCha8Rng, NodeSet) -> L + Send + Sync + RefUnwindSafe + 'static,
+    ) -> Self {
         let limits = Limits { faults: Duration::from_secs(4), healing: Duration::from_secs(20), choices: 4_000 };
         let (mix, storage, invariants) = (Mix::default(), Storage::SOUND, Invariant::ALL.to_vec());
-        Self { quorums, spare: 0, make, load, adapt: |_, _| {}, mix, limits, storage, invariants }
+        Self { quorums, spare: 0, make, load: Arc::new(load), adapt: |_, _| {}, mix, limits, storage, invariants }
     }
 
     /// Adds `mix` to all runs. With aimed faults, a run can have more choices, because these faults wait for their moments.

@@ -1,0 +1,67 @@
+//! The flags, the log, the routes and the signals of the service.
+
+// ANCHOR: service
+use std::path::PathBuf;
+
+use axum::extract::{Path, State};
+use axum::{Json, Router, http::StatusCode, routing::get, routing::post};
+use paxos_server::{Config, Error, NodeId, Replicated, Start, args::Member};
+
+type Node = State<Replicated<crate::Seats>>;
+
+/// Reserves seats
+#[derive(clap::Parser)]
+struct Flags {
+    id: u8,
+    data: PathBuf,
+    /// HOST:PORT for HTTP
+    http: String,
+    /// ID=HOST:PORT of the first members, and of this node
+    peers: Vec<Member>,
+    #[arg(long, default_value = "paxos")]
+    cluster: String,
+    #[arg(long, group = "start")]
+    new_cluster: bool,
+    #[arg(long, group = "start")]
+    join: bool,
+    #[arg(long, group = "start")]
+    from_backup: Option<PathBuf>,
+}
+
+#[tokio::main(flavor = "current_thread")]
+pub async fn main() -> anyhow::Result<()> {
+    tracing_subscriber::fmt().init();
+    let flags: Flags = clap::Parser::parse();
+    let start = match flags.from_backup {
+        Some(file) => Start::FromBackup(file),
+        None if flags.new_cluster => Start::NewCluster,
+        None if flags.join => Start::Join,
+        None => Start::Member,
+    };
+    let peers = flags.peers.into_iter().map(|peer| (peer.id, peer.address));
+    let config = Config::new(NodeId(flags.id), flags.data, peers).cluster(flags.cluster).start(start);
+    let node = Replicated::start(config).await?;
+
+    let take = async |node: Node, Path((seat, guest))| json(node.apply((seat, guest)).await);
+    let replace = async |node: Node, Path((old, new)), at: String| json(node.replace_member(old, new, at).await);
+    let routes = Router::new()
+        .route("/seats", get(async |node: Node| json(node.read(|seats| seats.clone()).await)))
+        .route("/seats/{seat}/{guest}", post(take))
+        .route("/leader", get(async |node: Node| Json(*node.leader().borrow())))
+        .route("/replace/{old}/{new}", post(replace));
+    let listener = tokio::net::TcpListener::bind(flags.http).await?;
+    tokio::select! {
+        served = axum::serve(listener, routes.with_state(node.clone())) => Ok(served?),
+        why = node.ended() => Err(why.into()),
+        _ = tokio::signal::ctrl_c() => Ok(node.shutdown().await?),
+    }
+}
+
+fn json<T>(result: Result<T, Error>) -> Result<Json<T>, (StatusCode, String)> {
+    result.map(Json).map_err(|error| match error {
+        Error::Unknown(_) => (StatusCode::GATEWAY_TIMEOUT, error.to_string()), // it may have been executed
+        Error::Failed(_) | Error::Refused(_) => (StatusCode::BAD_REQUEST, error.to_string()),
+        _ => (StatusCode::SERVICE_UNAVAILABLE, error.to_string()),
+    })
+}
+// ANCHOR_END: service
