@@ -159,6 +159,12 @@ impl Request {
     pub const fn client(token: u64, ask: Ask) -> Self {
         Self::Client { token, ask }
     }
+
+    /// The request that carries a `Survey`. This enum is released, so a token that no client has marks the request.
+    #[cfg(feature = "custom")]
+    pub(crate) const fn survey(query: paxos_messages::Bytes) -> Self {
+        Self::client(OWN, Ask::ReadStale(Query::Custom { query }))
+    }
 }
 
 impl Output {
@@ -193,3 +199,6 @@ impl From<Refusal> for Reply {
         }
     }
 }
+
+/// Instead of the token of a client: the request comes from this node itself.
+pub(crate) const OWN: u64 = u64::MAX;

@@ -10,23 +10,38 @@ mod node_part;
 mod panics;
 mod saving;
 
-use alloc::{boxed::Box, string::String, vec::Vec};
-use core::{any::type_name, marker::PhantomData, ops::Range};
+mod versioned;
 
+mod erased;
+mod survey;
+mod switching;
+
+mod layout;
+mod program;
+
+use alloc::{borrow::Cow, boxed::Box, string::String, vec::Vec};
+use core::{any::TypeId, marker::PhantomData, ops::Range};
+
+use paxos_codec::decode;
 use paxos_messages::{Ballot, Bytes};
 
-use encoding::{asked, decoded, encoded, name};
+pub(crate) use encoding::Refused;
+use encoding::{Switch, asked, chosen, decoded, encoded, name};
+use erased::AnySaving;
+pub use erased::Upgrade;
 pub use node_part::{NodePart, PartEffects};
 pub use panics::{catch_panic, is_panic_caught};
-use saving::{Saving, join_parts};
+pub use program::Program;
+pub use survey::{Outdated, Survey};
+use versioned::Versioned;
 pub use state_machine::StateMachine;
 
-use crate::{Actions, Failure, Found, Operation, Outcome, Query, State, Timer, hash::Fold, wire::Reader};
+use crate::{Actions, Failure, Found, Operation, Outcome, Query, Reply, State, Timer, hash::Fold, wire::Reader};
 
 /// The state of a service with a [`StateMachine`], whose nodes have the [`NodePart`] `P`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Custom<M, P = ()> {
-    machine: M,
+    state: Versioned<M>,
     /// A hash of all commands and answers. Nodes compare it, so it shows when a command had another answer on another
     /// node.
     history: u64,
@@ -35,7 +50,7 @@ pub struct Custom<M, P = ()> {
 
 impl<M: Default, P> Default for Custom<M, P> {
     fn default() -> Self {
-        Self { machine: M::default(), history: 0, part: PhantomData }
+        Self { state: Versioned::default(), history: 0, part: PhantomData }
     }
 }
 
@@ -60,9 +75,20 @@ impl<M: StateMachine> Custom<M> {
 }
 
 impl<M: StateMachine, P> Custom<M, P> {
-    /// The state machine.
+    /// The state machine. While an earlier [`version`](Self::version) is in effect, this is only the default of its type:
+    /// use [`view`](Self::view).
     pub const fn machine(&self) -> &M {
-        &self.machine
+        &self.state.newest
+    }
+
+    /// The state machine. While an earlier version is in effect, this is an upgraded clone of its state.
+    pub fn view(&self) -> Cow<'_, M> {
+        self.state.view()
+    }
+
+    /// The version that is in effect. It is the same on all nodes that have applied the same slots.
+    pub const fn version(&self) -> u32 {
+        self.state.version
     }
 
     /// Executes an operation. Also returns the answer of the state machine, if it has executed a command.
@@ -76,26 +102,45 @@ impl<M: StateMachine, P> Custom<M, P> {
             Operation::Read(query) => return (self.read(query).map_or_else(Outcome::Failed, Outcome::Found), None),
             _ => return (Outcome::Failed(Failure::Unreadable), None),
         };
-        let request = decoded::<M, _>(command).unwrap_or_else(|error| {
-            panic!("cannot read a command of {}: {error}. Start this node with the newest program", type_name::<M>())
-        });
-        let answer = self.machine.apply(request);
-        let bytes = encoded(&answer).ok();
+        if let Some(switch) = Switch::read(command) {
+            self.switch(switch);
+            return (Outcome::Found(Found::Value(None)), None);
+        }
+        let (bytes, answer) = if self.version() == M::VERSION {
+            let answer = self.state.newest.apply(chosen::<M>(command));
+            (encoded(&answer).ok(), Some(answer))
+        } else {
+            let bytes = self.execute_earlier(command);
+            let answer = bytes.as_ref().and_then(|bytes| decode(bytes.as_slice()).ok());
+            (bytes, answer)
+        };
         let fold = Fold::new().word(self.history).bytes(command);
         self.history = fold.bytes(bytes.as_ref().map_or(&[], Bytes::as_slice)).finish();
-        (Outcome::Found(Found::Value(bytes)), Some(answer))
+        (Outcome::Found(Found::Value(bytes)), answer)
     }
 
     fn read(&self, query: &Query<&[u8]>) -> Result<Found, Failure> {
-        let read = || Ok(Found::Value(encoded(&self.machine.read(asked::<M>(query)?)).ok()));
-        catch_panic(read).unwrap_or(Err(Failure::Unreadable))
+        catch_panic(|| self.state.current().answer(query)).unwrap_or(Err(Failure::Unreadable))
+    }
+}
+
+impl<M: StateMachine, P: NodePart<M>> Custom<M, P> {
+    /// Calls the part with the [`view`](Self::view). A node without a part saves this clone.
+    fn tell_part(&self, out: &mut Actions<Timer>, call: impl FnOnce(&M, &mut PartEffects<'_, M>)) {
+        if Self::has_part() {
+            call(&self.view(), &mut PartEffects::new(out));
+        }
+    }
+
+    fn has_part() -> bool {
+        TypeId::of::<P>() != TypeId::of::<()>()
     }
 }
 
 /// A snapshot contains the history in a `u64`, and then the parts of the state machine, or all of it as one part. Before
-/// each part is its length in a `u64`.
+/// each part is its length in a `u64`. From version 2 on, `u64::MAX` and the version in a `u32` follow the history.
 impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
-    type Saving = Saving<M>;
+    type Saving = Box<dyn AnySaving>;
     type Part = P;
     type Timer = Timer;
 
@@ -112,6 +157,18 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         if is_valid { Ok(()) } else { Err(Failure::Unreadable) }
     }
 
+    fn intercept(&self, operation: &Operation<&[u8]>, survey: &[u8]) -> Option<Reply> {
+        match operation {
+            Operation::Custom { command } => self.refusal(command, survey),
+            Operation::Read(Query::Custom { query }) => Some(self.explain(&Refused::read::<M>(query)?, survey)),
+            _ => None,
+        }
+    }
+
+    fn next_version(&self, survey: &[u8]) -> Option<Operation> {
+        self.due_switch(survey)?.operation()
+    }
+
     fn run(&mut self, operation: &Operation<&[u8]>) -> Outcome {
         self.execute(operation).0
     }
@@ -125,8 +182,8 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
     }
 
     fn content(&self) -> Option<Box<dyn FnOnce() -> Option<u64> + Send>> {
-        let machine = self.machine.clone();
-        Some(Box::new(move || saving::hash(&machine)))
+        let state = self.decided().into_owned();
+        Some(Box::new(move || state.in_effect()?.content()))
     }
 
     fn bytes(&self) -> usize {
@@ -136,11 +193,15 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
     /// # Panics
     ///
     /// Here or in `write`, if the snapshot would not restore the state.
-    fn save(&self) -> (Saving<M>, usize) {
-        Saving::new(self.history.to_le_bytes().to_vec(), &self.machine)
+    fn save(&self) -> (Self::Saving, usize) {
+        let mut head = self.history.to_le_bytes().to_vec();
+        if 1 < self.version() {
+            head.extend(HAS_VERSION.to_le_bytes().into_iter().chain(self.version().to_le_bytes()));
+        }
+        self.decided().current().save(head)
     }
 
-    fn write(saving: &mut Saving<M>, out: &mut Vec<u8>, end: usize) -> bool {
+    fn write(saving: &mut Self::Saving, out: &mut Vec<u8>, end: usize) -> bool {
         saving.write(out, end)
     }
 
@@ -151,15 +212,25 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
     fn restore_or_explain(_: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Result<Self, Option<String>> {
         let mut reader = Reader::new(&snapshot.as_slice()[unread.clone()]);
         let history = reader.u64().ok_or(None)?;
-        let machine = join_parts(&mut reader)?;
+        let has_version = reader.clone().u64() == Some(HAS_VERSION);
+        let version = if has_version { reader.u64().and_then(|_| reader.u32()).ok_or(None)? } else { 1 };
+        let mut restored = Self { state: Versioned::begin(version), history, part: PhantomData };
+        if restored.is_undecided() {
+            restored = Self::default();
+        } else {
+            restored.state.in_effect_mut()?.restore(&mut reader)?;
+        }
         unread.start = unread.end;
-        Ok(Self { machine, history, part: PhantomData })
+        Ok(restored)
     }
 
     fn run_on_node(&mut self, operation: &Operation<&[u8]>, part: &mut P, out: &mut Actions<Timer>) -> Outcome {
+        let before = self.version();
         let (outcome, answer) = self.execute(operation);
         if let Some(answer) = answer {
-            part.applied(&answer, &self.machine, &mut PartEffects::new(out));
+            self.tell_part(out, |machine, out| part.applied(&answer, machine, out));
+        } else if before < self.version() {
+            self.restored(part, out);
         }
         outcome
     }
@@ -172,7 +243,10 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         part: &mut P,
         out: &mut Actions<Timer>,
     ) -> Option<Result<Found, Failure>> {
-        let ask = |query| part.asked(token, query, is_confirmed, &self.machine, &mut PartEffects::new(out));
+        if self.version() < M::VERSION && !(Self::has_part() && self.knows_query(query)) {
+            return Some(self.read(query));
+        }
+        let ask = |query| part.asked(token, query, is_confirmed, &self.view(), &mut PartEffects::new(out));
         let failure = catch_panic(|| asked::<M>(query).map(ask)).unwrap_or(Err(Failure::Unreadable)).err()?;
         // The other actions stay, because the part may have noted them as done before its panic.
         out.answers.retain(|(answered, _)| *answered != token);
@@ -180,16 +254,19 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
     }
 
     fn leads(&self, ballot: Option<Ballot>, part: &mut P, out: &mut Actions<Timer>) {
-        part.leads(ballot, &self.machine, &mut PartEffects::new(out));
+        self.tell_part(out, |machine, out| part.leads(ballot, machine, out));
     }
 
     fn timeout(&self, timer: Timer, part: &mut P, out: &mut Actions<Timer>) {
         if let Timer::Own(length) = timer {
-            part.timeout(length, &self.machine, &mut PartEffects::new(out));
+            self.tell_part(out, |machine, out| part.timeout(length, machine, out));
         }
     }
 
     fn restored(&self, part: &mut P, out: &mut Actions<Timer>) {
-        part.restored(&self.machine, &mut PartEffects::new(out));
+        self.tell_part(out, |machine, out| part.restored(machine, out));
     }
 }
+
+/// No part has this length, so a program without versions refuses the snapshot.
+const HAS_VERSION: u64 = u64::MAX;

@@ -18,19 +18,21 @@ mod receive;
 mod snapshots;
 mod status;
 mod together;
+mod versions;
 
 use alloc::vec::Vec;
 
 use paxos_members::{Function, Report};
 use paxos_messages::{
-    Ballot, Slot,
+    Ballot, Bytes, Slot,
     multi::{self, Entry, Heartbeat, Timer},
 };
 use paxos_process::{Awaited, BulkId, Effects, EffectsOf, Event, EventOf, MissingPast, NodeId, Past, Process};
 
 use crate::{
-    Actions, AfterSlot, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Reply, Request, SessionId,
+    Actions, AfterSlot, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Query, Reply, Request, SessionId,
     State, Store,
+    ask::OWN,
     queue::Queue,
     reads::Reads,
     snapshot::{Sharing, Writing},
@@ -77,6 +79,8 @@ pub struct Service<R, S: State = Store> {
     writing: Option<Writing<S>>,
     /// The last snapshot, until all unchanged values in the store share its memory.
     sharing: Option<Sharing>,
+    /// What the driver has last reported about the programs of the members.
+    survey: Option<Bytes>,
     after_slot: Option<AfterSlot>,
     options: Options,
 }
@@ -123,6 +127,7 @@ impl<R: Log, S: State> Service<R, S> {
             may_write: 0,
             writing: None,
             sharing: None,
+            survey: None,
             after_slot: None,
             options,
         }
@@ -159,6 +164,9 @@ impl<R: Log, S: State> Service<R, S> {
 
     /// Handles a client request. If it cannot be answered yet, it waits in the queue or among the reads.
     fn ask(&mut self, token: u64, ask: Ask, out: &mut EffectsOf<Self>) {
+        if let Some(reply) = self.intercept(&ask) {
+            return out.emit(Output::Answer { token, reply });
+        }
         let reply = match ask {
             Ask::Execute(command) => {
                 let command = command.borrowed();
@@ -176,6 +184,7 @@ impl<R: Log, S: State> Service<R, S> {
                 let check = S::check(&Operation::Read(query.borrowed()));
                 self.push(check, |service| service.reads.push(token, query))
             }
+            Ask::ReadStale(Query::Custom { query }) if token == OWN => return self.on_survey(query),
             Ask::ReadStale(query) => return self.read(token, &query, false, out),
             // The program around the service completes the answers to `Inspect` and `Recovery`.
             Ask::Status | Ask::Inspect | Ask::Recovery | Ask::Progress | Ask::Founding => {
@@ -379,8 +388,6 @@ fn answer_all<M, R, T>(tokens: impl IntoIterator<Item = u64>, reply: &Reply, out
     out.outputs.extend(clients.map(|token| Output::Answer { token, reply: reply.clone() }));
 }
 
-/// Instead of the token of a client: the part of this node has proposed the command.
-const OWN: u64 = u64::MAX;
 /// The minimum number of bytes of a snapshot that are written for each applied batch. This takes less than a
 /// millisecond.
 const PIECE: usize = 256 << 10;

@@ -6,7 +6,7 @@ use core::{fmt::Display, ops::Range};
 use paxos_messages::{Ballot, Bytes, Timed, multi};
 use paxos_process::Value;
 
-use crate::{Actions, Failure, Found, MAX_VALUE, Operation, Outcome, Query};
+use crate::{Actions, Failure, Found, MAX_VALUE, Operation, Outcome, Query, Reply};
 
 /// The state of a [`Machine`](crate::Machine), without its sessions. It is the same on all nodes that have applied the
 /// same slots, so it must not depend on a clock, on random numbers or on the node.
@@ -31,6 +31,17 @@ pub trait State: Value + Default + Send + Sync + 'static {
     ///
     /// If this state has no such operation, or if a part of it is too long.
     fn check(operation: &Operation<&[u8]>) -> Result<(), Failure>;
+
+    /// The reply to an operation that a leader must not pass on, because of the programs of the members. `survey` has the
+    /// bytes of the last `Survey`, or none.
+    fn intercept(&self, _operation: &Operation<&[u8]>, _survey: &[u8]) -> Option<Reply> {
+        None
+    }
+
+    /// The operation that raises the version of this state, if the programs of the members allow it.
+    fn next_version(&self, _survey: &[u8]) -> Option<Operation> {
+        None
+    }
 
     /// Executes an operation whose lengths are valid.
     fn run(&mut self, operation: &Operation<&[u8]>) -> Outcome;

@@ -1,13 +1,14 @@
 //! Commands, queries and answers as bytes.
 
 use alloc::vec::Vec;
+use core::any::type_name;
 
 use paxos_codec::{DecodeError, EncodeError, decode, encode};
 use paxos_messages::Bytes;
-use serde::{Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::StateMachine;
-use crate::{Failure, MAX_VALUE, Query, hash::Fold};
+use crate::{Failure, MAX_VALUE, Operation, Query, hash::Fold};
 
 pub(super) fn asked<M: StateMachine>(query: &Query<&[u8]>) -> Result<M::Query, Failure> {
     let Query::Custom { query } = query else { return Err(Failure::Unreadable) };
@@ -35,5 +36,65 @@ pub(super) fn encoded(value: &impl Serialize) -> Result<Bytes, Failure> {
         Ok(()) if bytes.len() <= MAX_VALUE => Ok(bytes.into()),
         Ok(()) | Err(EncodeError::TooLong) => Err(Failure::ValueTooLong),
         Err(_) => Err(Failure::Unreadable),
+    }
+}
+
+/// Decodes a command of the log.
+///
+/// # Panics
+///
+/// If this node cannot read the command. The node that has proposed it could, so it has a newer program.
+pub(super) fn chosen<M: StateMachine>(command: &[u8]) -> M::Command {
+    decoded::<M, _>(command).unwrap_or_else(|error| {
+        panic!("cannot read a command of {}: {error}. Start this node with the newest program", type_name::<M>())
+    })
+}
+
+/// The bytes of a command after the [`name`].
+pub(super) fn without_name(command: &[u8]) -> &[u8] {
+    command.get(size_of::<u64>()..).unwrap_or_default()
+}
+
+/// The command that raises the version in effect. It has a mark in the place of the [`name`]. So no client can send it, and
+/// a program without versions stops at it.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Switch {
+    pub(super) version: u32,
+    /// The switch has no effect if the log has had a command or a switch before it.
+    pub(super) only_if_empty: bool,
+}
+
+impl Switch {
+    const MARK: &[u8; 8] = b"version:";
+
+    pub(super) fn operation(self) -> Option<Operation> {
+        Some(Operation::Custom { command: encoded(&(Self::MARK, self)).ok()? })
+    }
+
+    pub(super) fn read(command: &[u8]) -> Option<Self> {
+        decode(command.strip_prefix(Self::MARK)?).ok()
+    }
+}
+
+/// The query why a leader has refused an operation. The refusal itself cannot say it, because all clients must be able to
+/// read it.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Refused {
+    /// The version of the client.
+    pub(super) version: u32,
+    pub(super) operation: Operation,
+}
+
+impl Refused {
+    const MARK: &[u8; 8] = b"refused:";
+
+    #[cfg(feature = "client")]
+    pub(crate) fn query<M: StateMachine>(operation: Operation) -> Option<Query> {
+        let query = encoded(&(Self::MARK, name::<M>(), Self { version: M::VERSION, operation })).ok()?;
+        Some(Query::Custom { query })
+    }
+
+    pub(super) fn read<M: StateMachine>(query: &[u8]) -> Option<Self> {
+        decoded::<M, _>(query.strip_prefix(Self::MARK)?).ok()
     }
 }

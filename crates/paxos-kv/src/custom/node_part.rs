@@ -28,7 +28,7 @@ pub trait NodePart<M: StateMachine>: Value + Default + Send + Sync + 'static {
     /// whether a request on this node has waited for the command.
     fn applied(&mut self, _answer: &M::Answer, _machine: &M, _out: &mut PartEffects<'_, M>) {}
 
-    /// A snapshot has replaced the state machine, so this node has missed some commands.
+    /// A snapshot or an upgrade has replaced the state machine. After a snapshot, this node has missed some commands.
     fn restored(&mut self, _machine: &M, _out: &mut PartEffects<'_, M>) {}
 
     /// A client asks. Answer the request now, or keep its token and answer later. Let no request wait for long, because a

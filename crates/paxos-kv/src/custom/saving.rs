@@ -8,7 +8,7 @@ use core::{any::type_name, fmt::Display};
 
 use paxos_codec::{decode_long, encode_in_pieces, encode_long};
 
-use super::StateMachine;
+use super::{StateMachine, program::RAISE};
 use crate::{
     hash::Fold,
     wire::{Reader, put_u64},
@@ -16,7 +16,7 @@ use crate::{
 
 /// A state that is being saved.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Saving<M> {
+pub(super) struct Saving<M> {
     /// Bytes that are not written yet.
     bytes: Vec<u8>,
     /// `None` if the state has only one part.
@@ -100,7 +100,7 @@ pub(super) fn join_parts<M: StateMachine>(reader: &mut Reader<'_>) -> Result<M, 
     let next = |reader: &mut Reader<'_>| {
         decode_long::<M>(reader.part().ok_or("a part is incomplete")?).map_err(|error| {
             format!(
-                "{} cannot be decoded: {error}. Start the node with the types that have written the snapshot",
+                "{} cannot be decoded: {error}. Start the node with the types that have written the snapshot. {RAISE}",
                 type_name::<M>()
             )
         })

@@ -5,6 +5,8 @@ use core::any::type_name;
 use paxos_process::Value;
 use serde::{Serialize, de::DeserializeOwned};
 
+use super::erased::Upgrade;
+
 /// A state that all nodes of a cluster change in the same way, such as a bank or a queue.
 ///
 /// Every node applies the same commands in the same order, each of them once (Schneider, *Implementing Fault-Tolerant
@@ -54,16 +56,16 @@ use serde::{Serialize, de::DeserializeOwned};
 ///
 /// The types are stored in the log and in snapshots, in the format of `paxos-codec`. It contains no names of fields.
 ///
-/// - To add a command, a query or an answer, add a variant at the end of its enum. Update all nodes, one after the other,
-///   and only then send the new variant. A node that cannot read a chosen command stops, because its state would
-///   otherwise be wrong. It continues when you start it with the new program.
-/// - An existing command must always have the same effect and the same answer, also the same text of an error. Otherwise,
-///   old and new nodes have different states. For another effect, add a new command.
-/// - Any other change, also of the state itself, needs a new [`NAME`](Self::NAME) and a new cluster.
+/// - To change the state or the effect of a command, keep the old type, raise [`VERSION`](Self::VERSION) in the new one, and
+///   implement [`upgrade`](Self::upgrade). Then update the nodes, one after the other.
+/// - Commands, queries and answers can only get new variants, at the end of their enums.
+/// - Within one version, a command must always have the same effect and the same answer, also the same text of an error.
 pub trait StateMachine: Value + Default + Serialize + DeserializeOwned + Send + Sync + 'static {
-    /// The name and the version of these types, such as `bank/1`. A node refuses data, nodes and requests with another
-    /// name.
+    /// The name of this application, such as `bank`. A node refuses data, nodes and requests with another name, so the name
+    /// stays the same in all versions.
     const NAME: &'static str;
+    /// The version of these types and of `apply`. It takes effect at one slot of the log, when all members have it.
+    const VERSION: u32 = 1;
     /// Changes the state.
     type Command: Serialize + DeserializeOwned;
     /// Asks for a part of the state.
@@ -76,6 +78,39 @@ pub trait StateMachine: Value + Default + Serialize + DeserializeOwned + Send + 
 
     /// Answers a query.
     fn read(&self, query: Self::Query) -> Self::Answer;
+
+    /// Names the type of the previous [`VERSION`](Self::VERSION), and converts its state. A node runs that type until all
+    /// members are updated, and needs it for older logs, snapshots and backups.
+    ///
+    /// ```
+    /// # use paxos_kv::{StateMachine, Upgrade};
+    /// # #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+    /// # struct OldSum(u64);
+    /// # impl StateMachine for OldSum {
+    /// #     const NAME: &'static str = "sum";
+    /// #     type Command = (); type Query = (); type Answer = ();
+    /// #     fn apply(&mut self, _: ()) {}
+    /// #     fn read(&self, _: ()) {}
+    /// # }
+    /// # #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+    /// # struct Sum { total: u64, limit: u64 }
+    /// impl StateMachine for Sum {
+    ///     const NAME: &'static str = OldSum::NAME;
+    ///     const VERSION: u32 = 2;
+    ///
+    ///     fn upgrade() -> Upgrade<Self> {
+    ///         Upgrade::with(|old: OldSum| Self { total: old.0, limit: 1_000 })
+    ///     }
+    ///     // …
+    /// #   type Command = (); type Query = (); type Answer = ();
+    /// #   fn apply(&mut self, _: ()) {}
+    /// #   fn read(&self, _: ()) {}
+    /// }
+    /// ```
+    #[must_use]
+    fn upgrade() -> Upgrade<Self> {
+        Upgrade(None)
+    }
 
     /// For a state of more than about 20 MB: returns the part that follows after the part `after`, or the first one. So a
     /// snapshot is written in many steps, and clients do not wait for it. A part has at most a few hundred kilobytes. It may

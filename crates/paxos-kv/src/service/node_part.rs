@@ -2,8 +2,8 @@
 
 use paxos_process::{EffectsOf, TimerOp};
 
-use super::{Log, OWN, Service};
-use crate::{Actions, Command, Output, Query, Reply, SessionId, State};
+use super::{Log, Service};
+use crate::{Actions, Output, Query, Reply, State};
 
 impl<R: Log, S: State> Service<R, S> {
     /// Answers a query, unless the part of this node does so later.
@@ -41,8 +41,9 @@ impl<R: Log, S: State> Service<R, S> {
         if self.leads.is_some() {
             for operation in &operations {
                 let operation = operation.borrowed();
-                let command = Command::Do { session: SessionId::NONE, sequence: 0, acknowledged: 0, operation };
-                self.queue.push(&self.options, OWN, &command); // if there is no room, the part proposes it again later
+                if self.machine.state.intercept(&operation, self.survey()).is_none() {
+                    self.propose_own(operation);
+                }
             }
         }
     }
