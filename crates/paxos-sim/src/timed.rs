@@ -187,6 +187,11 @@ pub trait Load<P: Observed> {
         NodeSet::EMPTY
     }
 
+    /// Called after [`ask`](Self::ask). Returns a node that an operator restarts now, for example to update it.
+    fn restarts(&mut self) -> Option<NodeId> {
+        None
+    }
+
     /// Whether the cluster has made progress since the faults ended. This means that a new decision has reached all of
     /// `nodes`, the nodes that run until the end.
     fn has_recovered(&self, nodes: NodeSet, world: &World<P>) -> bool;

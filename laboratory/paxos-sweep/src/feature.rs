@@ -19,12 +19,22 @@ pub enum Feature {
     Snapshots,
     /// The nodes have different election timeouts.
     Uneven,
+    /// The nodes get a new version of their state machine, one by one.
+    Updates,
 }
 
 impl Feature {
     /// All features.
-    pub const ALL: [Self; 7] =
-        [Self::Leases, Self::Members, Self::Quorums, Self::Thrifty, Self::Joined, Self::Snapshots, Self::Uneven];
+    pub const ALL: [Self; 8] = [
+        Self::Leases,
+        Self::Members,
+        Self::Quorums,
+        Self::Thrifty,
+        Self::Joined,
+        Self::Snapshots,
+        Self::Uneven,
+        Self::Updates,
+    ];
 
     /// The name on the command line.
     #[must_use]
@@ -47,6 +57,7 @@ impl Feature {
             Self::Joined => ["joined", "runs with joined messages"],
             Self::Snapshots => ["snapshots", "runs with snapshots"],
             Self::Uneven => ["uneven", "runs with uneven timeouts"],
+            Self::Updates => ["updates", "runs with updates"],
         }
     }
 
@@ -55,7 +66,8 @@ impl Feature {
     pub fn of(protocol: &str) -> &'static [Self] {
         use Feature::{Joined, Leases, Members, Quorums, Snapshots, Thrifty, Uneven};
         match protocol {
-            "multi" | "kv" | "own" => &Self::ALL,
+            "own" => &Self::ALL,
+            "multi" | "kv" => &[Leases, Members, Quorums, Thrifty, Joined, Snapshots, Uneven],
             "etcd" => &[Leases, Members, Quorums, Thrifty, Snapshots, Uneven],
             "raft" | "kv-raft" => &[Leases, Members, Quorums, Joined, Snapshots, Uneven],
             "kv-basic" => &[Quorums, Joined, Snapshots, Uneven],

@@ -21,6 +21,7 @@
 
 mod combination;
 mod feature;
+mod own;
 mod plan;
 mod run;
 mod simulated;

@@ -76,13 +76,17 @@ impl Plan {
             let possible = SERVICES.iter().filter(|(name, _)| self.may_draw(name)).collect::<Vec<_>>();
             possible
                 .choose_weighted(&mut stream(seed, 0), |(_, share)| *share)
-                .expect("multi has all features")
+                .expect("own has all features")
                 .0
                 .to_owned()
         });
         let mut rng = stream(seed, 1);
         let focus = FOCUS.choose(&mut rng).copied().flatten().filter(|_| !self.is_plain());
-        let drawn = Feature::ALL.map(|feature| rng.random_bool(share(feature, focus)));
+        // Only one service has updates. With random numbers of their own, they do not affect the runs of the others.
+        let drawn = Feature::ALL.map(|feature| match feature {
+            Feature::Updates => stream(seed, 6).random_bool(0.7),
+            _ => rng.random_bool(share(feature, focus)),
+        });
         let (size, spare) = ([3, 3, 4, 5, 5][rng.random_range(0..5)], rng.random_range(2..=3));
         let is_free = self.features.is_none() && !self.is_plain() && !self.is_traced;
         let mut features: Vec<_> = Feature::of(&protocol).to_vec();

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use paxos_catalogue::{Decision, Graph, Log, Make, Options, Registered, StoreNode, Visitor, enter};
 use paxos_coordination::Member;
-use paxos_kv::{Batch, Custom, Service, StateMachine};
+use paxos_kv::Batch;
 use paxos_models::{
     changed::Changed,
-    simulated::{self, Cluster, Example, Mix},
+    simulated::{self, Cluster, Mix},
 };
 use paxos_multi::Replica;
 use paxos_mutants::{Mutant, Subject as _, WrongService, visit};
@@ -15,11 +15,11 @@ use paxos_process::{NodeId, Value};
 use paxos_quorums::Quorums;
 use paxos_registers::Egalitarian;
 use paxos_small::{Changing, Commands, Reads};
-use serde::{Deserialize, Serialize};
 
 use crate::{
     Combination, Feature, Undone,
     combination::uneven_elections,
+    own::{self, Updating},
     simulated::{Simulated, scripted, unscripted},
     undone::{LastLeader, NoPast, PassedLease},
 };
@@ -80,11 +80,12 @@ impl Creating<'_> {
                 (self.task)(&unscripted(mixed(self.combination, simulated::coordination_of(nodes, member))));
             }
             ("own", ..) => {
+                let updates = self.combination.has(Feature::Updates);
                 let make = |id, quorums| {
                     let replica = replica(id, quorums, &options).with_receipts(true).changeable(Batch::CHANGES);
-                    Service::<_, Custom<Digits>>::of(replica, options.store).changeable()
+                    own::Node::new(replica, options.store, !updates || nodes < id.0)
                 };
-                (self.task)(&unscripted(mixed(self.combination, simulated::custom_of(nodes, make))));
+                (self.task)(&unscripted(Updating(mixed(self.combination, simulated::custom_of(nodes, make)))));
             }
             ("small", ..) if self.combination.has(Feature::Members) => {
                 let make = |id, quorums, _| {
@@ -151,36 +152,6 @@ fn mixed<F, L>(combination: &Combination, cluster: Cluster<F, L>) -> Cluster<F, 
     };
     let mix = Mix { joined, elections, without_snapshots: !snapshots, aims: combination.faults.aims.clone() };
     cluster.with(combination.quorums()).spare(combination.spare).mixed(mix)
-}
-
-/// The state machine of the service `own`. Its state depends on the order of the commands.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Digits(u64);
-
-impl StateMachine for Digits {
-    const NAME: &'static str = "digits/1";
-    type Command = u64;
-    type Query = ();
-    type Answer = u64;
-
-    fn apply(&mut self, digit: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(11).wrapping_add(digit);
-        self.0
-    }
-
-    fn read(&self, (): ()) -> u64 {
-        self.0
-    }
-}
-
-impl Example for Digits {
-    fn example(number: u64) -> u64 {
-        number % 11
-    }
-
-    fn query(_: u64) -> Option<()> {
-        Some(())
-    }
 }
 
 /// No run applies this many bytes.

@@ -17,6 +17,7 @@ fn seeds(protocol: Option<&str>) -> Range<u64> {
     0..match protocol {
         Some("multi") | None => 800,
         Some("etcd") => 300,
+        Some("own") => 100,
         Some(_) => 40,
     }
 }
@@ -50,6 +51,12 @@ fn all_services_hold() {
 #[test]
 fn the_services_of_the_mutants_hold() {
     Undone::ALL.into_iter().for_each(|mutant| drop(holds(Some(mutant.protocol()))));
+}
+
+#[test]
+fn updates_hold_during_faults() {
+    let happened = holds(Some("own"));
+    assert!(0 < happened["programs replaced"] && 0 < happened["commands refused as too new"], "{happened:?}");
 }
 
 /// The first seed of CI in which `mutant` fails.

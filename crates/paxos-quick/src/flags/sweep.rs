@@ -65,7 +65,8 @@ pub struct Sweep {
     #[arg(long, value_name = "NODES", value_parser = clap::value_parser!(u8).range(0..=26))]
     pub spare: Option<u8>,
     /// Use exactly these features, separated by commas, or `none`: leases, members, quorums (other than majorities), thrifty,
-    /// joined (messages), snapshots, uneven (election timeouts) [default: each seed draws some]
+    /// joined (messages), snapshots, uneven (election timeouts), updates (of a state machine)
+    /// [default: each seed draws some]
     #[arg(long, value_name = "FEATURES")]
     pub with: Option<Features>,
     /// Number of runs at the same time [default: one on each core]

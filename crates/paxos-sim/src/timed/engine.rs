@@ -292,6 +292,9 @@ impl<'a, S: System> Engine<'a, S> {
     fn ask(&mut self) {
         let mut requests = Vec::new();
         let next = self.load.ask(Duration::from_nanos(self.now), &self.world, &mut requests);
+        if let Some(id) = self.load.restarts() {
+            self.fail(self.position(id));
+        }
         for id in self.load.stopped() {
             self.crash(self.position(id));
         }
