@@ -21,6 +21,8 @@ pub trait Comparable {
     fn applied(&self) -> Slot;
     /// See [`Machine::digest`].
     fn digest(&self) -> u64;
+    /// See [`State::version`].
+    fn version(&self) -> u32;
     /// See [`State::content`].
     fn content(&self) -> Option<Box<dyn FnOnce() -> Option<u64> + Send>>;
 }
@@ -32,6 +34,10 @@ impl<S: State> Comparable for Machine<S> {
 
     fn digest(&self) -> u64 {
         self.digest()
+    }
+
+    fn version(&self) -> u32 {
+        self.state.version()
     }
 
     fn content(&self) -> Option<Box<dyn FnOnce() -> Option<u64> + Send>> {

@@ -32,9 +32,9 @@ pub use erased::Upgrade;
 pub use node_part::{NodePart, PartEffects};
 pub use panics::{catch_panic, is_panic_caught};
 pub use program::Program;
+pub use state_machine::StateMachine;
 pub use survey::{Outdated, Survey};
 use versioned::Versioned;
-pub use state_machine::StateMachine;
 
 use crate::{Actions, Failure, Found, Operation, Outcome, Query, Reply, State, Timer, hash::Fold, wire::Reader};
 
@@ -163,6 +163,10 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
             Operation::Read(Query::Custom { query }) => Some(self.explain(&Refused::read::<M>(query)?, survey)),
             _ => None,
         }
+    }
+
+    fn version(&self) -> u32 {
+        self.state.version
     }
 
     fn next_version(&self, survey: &[u8]) -> Option<Operation> {

@@ -127,7 +127,9 @@ pub use command::{
 };
 pub use comparable::{AfterSlot, Comparable};
 #[cfg(feature = "custom")]
-pub use custom::{Custom, NodePart, Outdated, PartEffects, Program, StateMachine, Survey, Upgrade, catch_panic, is_panic_caught};
+pub use custom::{
+    Custom, NodePart, Outdated, PartEffects, Program, StateMachine, Survey, Upgrade, catch_panic, is_panic_caught,
+};
 pub use hash::Fold;
 pub use machine::Machine;
 pub use map::Map;

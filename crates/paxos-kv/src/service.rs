@@ -30,8 +30,8 @@ use paxos_messages::{
 use paxos_process::{Awaited, BulkId, Effects, EffectsOf, Event, EventOf, MissingPast, NodeId, Past, Process};
 
 use crate::{
-    Actions, AfterSlot, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Query, Reply, Request, SessionId,
-    State, Store,
+    Actions, AfterSlot, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Query, Reply, Request,
+    SessionId, State, Store,
     ask::OWN,
     queue::Queue,
     reads::Reads,

@@ -38,6 +38,11 @@ pub trait State: Value + Default + Send + Sync + 'static {
         None
     }
 
+    /// The version that is in effect.
+    fn version(&self) -> u32 {
+        1
+    }
+
     /// The operation that raises the version of this state, if the programs of the members allow it.
     fn next_version(&self, _survey: &[u8]) -> Option<Operation> {
         None

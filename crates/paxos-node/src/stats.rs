@@ -61,6 +61,8 @@ pub struct PeerCounts {
     pub queued_bytes: usize,
     /// Whether the outgoing connection to this peer is open.
     pub connected: bool,
+    /// How often this connection was opened.
+    pub connections: u64,
 }
 
 impl Stats {

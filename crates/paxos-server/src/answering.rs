@@ -6,7 +6,10 @@ use std::{
 };
 
 use paxos_catalogue::StoreNode;
-use paxos_kv::{Ask, Inspection, Output, PeerConnection, Reply, Request, Status, members::Objection};
+use paxos_kv::{
+    Ask, Inspection, Output, PeerConnection, Program, Reply, Request, Status,
+    members::{Configuration, Objection},
+};
 use paxos_node::{Answers, Counts, Stats};
 
 use crate::{
@@ -15,7 +18,7 @@ use crate::{
     event_log::Recovery,
     following::Following,
     samples::Sampler,
-    wire::{Question, WireAsk, pack},
+    wire::{Question, Versions, WireAsk, pack},
 };
 
 /// Translates client requests into requests of the service, and outputs of the service into answers.
@@ -27,6 +30,8 @@ pub(super) struct Answering {
     leaderless: bool,
     recovery: Recovery,
     pub(super) sampler: Sampler,
+    /// `None` without a state machine of your own.
+    pub(super) program: Option<Program>,
     /// `None` if the members cannot change.
     pub(super) members: Option<Following>,
     /// The open requests that only this node can answer, by their tokens. The store answers them with its status.
@@ -75,6 +80,11 @@ impl<P: StoreNode> Answers<P> for Answering {
         Some(match question {
             Question::Backup => pack(&self.downloads.begin(process)),
             Question::BackupPage(id) => pack(&self.downloads.page(*id)),
+            Question::Program => pack(&self.program),
+            Question::Versions => pack(&self.program.as_ref().zip(process.comparable()).map(|(program, state)| {
+                let members = process.configuration().map(Configuration::nodes);
+                Versions { program: program.version(), in_effect: state.version(), members }
+            })),
             Question::Samples { wanted } => {
                 pack(&process.comparable().map(|state| self.sampler.answer(state, *wanted)))
             }
@@ -82,7 +92,11 @@ impl<P: StoreNode> Answers<P> for Answering {
     }
 
     fn ask(&mut self, token: u64, ask: WireAsk) -> Request {
-        let WireAsk::Ask(ask) = ask else { unreachable!("`at_once` answers all questions") };
+        let ask = match ask {
+            WireAsk::Ask(ask) => ask,
+            WireAsk::Survey(survey) => return survey.request(),
+            WireAsk::Question(_) => unreachable!("`at_once` answers all questions"),
+        };
         if let Ask::Change(next) = &ask
             && let Some(objection) = self.members.as_ref().and_then(|members| members.objection(next, &self.counts()))
         {

@@ -49,7 +49,7 @@ use std::process::ExitCode;
 
 pub use paxos_catalogue::Protocol;
 pub use paxos_kv::{
-    Failure, Found, Map, NodePart, PartEffects, Query, StateMachine, Status, client,
+    Failure, Found, Map, NodePart, Outdated, PartEffects, Query, StateMachine, Status, Upgrade, client,
     members::{self, Goal},
 };
 pub use paxos_messages::{Ballot, Slot};
@@ -95,6 +95,8 @@ mod samples;
 mod serving;
 mod settings;
 pub mod states;
+mod surveying;
+pub mod versions;
 mod wire;
 
 pub use config::{Config, Start};

@@ -80,10 +80,7 @@ impl<M: StateMachine> Replicated<M> {
     /// [`client`](Self::client).
     pub async fn start_with_part<P: NodePart<M>>(config: Config) -> Result<Self, NodeError> {
         let node = Embedded::start(Settings::of(config, Some(M::NAME))?, Host::run_custom::<M, P>).await?;
-        Ok(Self {
-            node: Arc::new(node),
-            machine: |state| Some(Cow::Borrowed(state.downcast_ref::<Custom<M, P>>()?.machine())),
-        })
+        Ok(Self { node: Arc::new(node), machine: |state| Some(state.downcast_ref::<Custom<M, P>>()?.view()) })
     }
 
     /// Executes a command once, and returns its answer. A follower passes the command to the leader, and repeats it if the
@@ -93,13 +90,13 @@ impl<M: StateMachine> Replicated<M> {
     ///
     /// After [`Error::Unknown`], the command may have been executed, or may still be. After any other error, it never is.
     pub async fn apply(&self, command: M::Command) -> Result<M::Answer, Error> {
-        self.node.writing(self.client().apply::<M>(&command)).await
+        self.node.writing(self.client().try_apply::<M>(&command)).await?.map_err(Error::Outdated)
     }
 
     /// The same as [`apply`](Self::apply), but also returns a slot that comes after the command, for
     /// [`read_after`](Self::read_after).
     pub async fn apply_with_slot(&self, command: M::Command) -> Result<(M::Answer, Slot), Error> {
-        self.node.writing(self.client().apply_with_slot::<M>(&command)).await
+        self.node.writing(self.client().try_apply_with_slot::<M>(&command)).await?.map_err(Error::Outdated)
     }
 
     /// Reads linearizably: the state includes every command that was answered before this call, at any node.

@@ -10,7 +10,7 @@ use std::{
 };
 
 use paxos_catalogue::{Make, StoreNode, Visitor, enter, enter_with};
-use paxos_kv::{Custom, NodePart, Reply, StateMachine};
+use paxos_kv::{Custom, NodePart, Program, Reply, StateMachine};
 use paxos_messages::{Timed as _, Timeouts};
 use paxos_node::{AskError, Beginning, Durations, Handle, Identity, Leases, NodeData, Origin, known_nodes};
 use tokio::sync::oneshot;
@@ -30,6 +30,7 @@ use crate::{
     owner::{Access, Visit},
     record::{self, Recording},
     settings::Settings,
+    surveying::Surveying,
     wire::WireAsk,
 };
 
@@ -41,7 +42,10 @@ impl Host {
     }
 
     /// Runs the state machine `M` on the protocol of the settings.
-    pub(super) fn run_custom<M: StateMachine, P: NodePart<M>>(self) -> Result<(), NodeError> {
+    pub(super) fn run_custom<M: StateMachine, P: NodePart<M>>(mut self) -> Result<(), NodeError> {
+        if let Some(mistake) = self.settings.program.insert(Program::of::<M>()).mistake() {
+            return Err(NodeError::Config(mistake));
+        }
         let ended = enter_with::<Custom<M, P>, _, _>(self.settings.protocol.world(), &self.settings.options(), self);
         ended.expect("the settings are valid only if the protocol has a log")
     }
@@ -89,6 +93,7 @@ impl Host {
         let NodeData { store, records, origin, .. } = settings.open::<R>(identity.clone(), is_lost)?;
         let members = service.configuration().map(|first| Following::new(settings, first, Arc::clone(owner)));
         let roster = members.as_ref().map(|members| members.roster.clone());
+        let (surveying, mut surveyor) = (Surveying::new(settings, roster.clone(), !records.is_empty())?, None);
         let mut process = if origin == Origin::Lost { settings.without_memory(service)? } else { service };
         let recovery = Recovery::default();
         records.iter().for_each(|record| recovery.see::<R>(record));
@@ -97,6 +102,7 @@ impl Host {
         }
         let mut answers = Answering::of(settings.protocol, recovery.clone());
         answers.members.clone_from(&members);
+        answers.program.clone_from(&settings.program);
         process.after_slot(answers.sampler.after_slot());
         let leases = settings.leases()?;
         // Peers may know a learner with an earlier disk. And a new learner cannot know which of its peers are new.
@@ -108,6 +114,8 @@ impl Host {
         let hosted = Hosted { identity, process, records, store, known, leases, roster, durations, answers, observer };
         self.drive(listen, hosted, |handle| {
             answering.counts_of(handle.stats());
+            let started = surveying.map(|it| it.start(handle.stats().clone(), Arc::new(handle.clone())));
+            surveyor = started.transpose().map_err(NodeError::system)?;
             let (election, stopped) = (*settings.config.election.end(), handle.clone());
             stopping.stops(move |haste| handover::stop(id, &stopped, election, haste));
             attached = Some(owner.attach(settings, Arc::new(handle.clone()))?); // until the node has stopped

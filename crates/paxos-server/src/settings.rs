@@ -20,6 +20,8 @@ pub(super) struct Settings {
     pub(super) protocol: Protocol,
     /// The name of the state machine, if it is not the key-value store.
     pub(super) machine: Option<String>,
+    /// The versions of this state machine.
+    pub(super) program: Option<paxos_kv::Program>,
     pub(super) id: NodeId,
     pub(super) data: PathBuf,
     pub(super) cluster: String,
@@ -61,6 +63,7 @@ impl Settings {
             config,
             protocol,
             machine,
+            program: None,
             id,
             data,
             cluster,

@@ -6,8 +6,9 @@
 use std::fmt;
 
 use paxos_codec::{decode, encode};
-use paxos_kv::{Ask, Found, Reply};
+use paxos_kv::{Ask, Found, Reply, Survey};
 use paxos_node::ClientError;
+use paxos_process::NodeSet;
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
     de::{
@@ -26,6 +27,22 @@ pub(crate) enum Question {
     BackupPage(u64),
     /// Return the digests of the state. If it is still at the slot `wanted`, begin one more.
     Samples { wanted: Option<paxos_messages::Slot> },
+    /// Return an `Option<Versions>`. Only a state machine of your own has some.
+    Versions,
+    /// Return an `Option<Program>`.
+    Program,
+}
+
+/// The versions of the state machine on one node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Versions {
+    /// The newest version that the program of the node has.
+    pub program: u32,
+    /// The version after the slots that the node has applied.
+    pub in_effect: u32,
+    /// The voters and learners, if they can change.
+    pub(crate) members: Option<NodeSet>,
 }
 
 /// A request to a node.
@@ -34,6 +51,8 @@ pub(crate) enum WireAsk {
     /// This has the same bytes as the `Ask` alone.
     Ask(Ask),
     Question(Question),
+    /// Only the node itself sends this, so it has no bytes.
+    Survey(Box<Survey>),
 }
 
 /// The reply that carries the answer to a question. The answer must fit into a frame of 1 MiB.
@@ -63,6 +82,7 @@ impl From<Question> for WireAsk {
 impl Serialize for WireAsk {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
+            Self::Survey(_) => serializer.serialize_unit(), // the handle measures each request
             Self::Ask(ask) => ask.serialize(serializer),
             Self::Question(question) => serializer.serialize_newtype_variant("Ask", QUESTION, "Question", question),
         }

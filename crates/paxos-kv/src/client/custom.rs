@@ -7,7 +7,7 @@ use paxos_process::NodeId;
 use serde::de::DeserializeOwned;
 
 use super::{Client, Error, Slot, link::Link};
-use crate::{Ask, Custom, Found, Outcome, Reply, StateMachine};
+use crate::{Ask, Custom, Failure, Found, Operation, Outcome, Outdated, Reply, StateMachine, custom::Refused};
 
 impl Client {
     /// Lets the state machine `M` execute a command once, and returns its answer.
@@ -15,9 +15,21 @@ impl Client {
     /// # Errors
     ///
     /// The same as for [`execute`](Self::execute). If the command was executed and its answer is longer than 256 KiB, the
-    /// error is [`Error::Unknown`].
+    /// error is [`Error::Unknown`]. If nodes need an update first, [`Error::NotDone`] names them.
     pub async fn apply<M: StateMachine>(&self, command: &M::Command) -> Result<M::Answer, Error> {
-        decoded(self.apply_at_leader::<M>(command).await?.0)
+        self.try_apply::<M>(command).await?.map_err(not_done)
+    }
+
+    /// The same as [`apply`](Self::apply), with a type for the refusal of a command that not all members know yet.
+    ///
+    /// # Errors
+    ///
+    /// All other errors of [`apply`](Self::apply).
+    pub async fn try_apply<M: StateMachine>(&self, command: &M::Command) -> Result<Result<M::Answer, Outdated>, Error> {
+        match self.apply_at_leader::<M>(command).await? {
+            Ok((found, ..)) => decoded(found).map(Ok),
+            Err(outdated) => Ok(Err(outdated)),
+        }
     }
 
     /// The same as [`apply`](Self::apply), but also returns a slot that comes after the command. With it,
@@ -27,15 +39,56 @@ impl Client {
     ///
     /// The same as for [`apply`](Self::apply).
     pub async fn apply_with_slot<M: StateMachine>(&self, command: &M::Command) -> Result<(M::Answer, Slot), Error> {
-        let (found, node, link) = self.apply_at_leader::<M>(command).await?;
-        let slot = self.slot_after(node, &link).await?;
-        Ok((decoded(found)?, slot))
+        self.try_apply_with_slot::<M>(command).await?.map_err(not_done)
     }
 
-    async fn apply_at_leader<M: StateMachine>(&self, command: &M::Command) -> Result<(Found, NodeId, Link), Error> {
-        match self.execute_at_leader(Custom::<M>::operation(command).map_err(Error::Failed)?).await? {
-            (Outcome::Found(found), node, link) => Ok((found, node, link)),
-            _ => Err(Error::mismatch()),
+    /// The same as [`apply_with_slot`](Self::apply_with_slot), with the refusal of [`try_apply`](Self::try_apply).
+    ///
+    /// # Errors
+    ///
+    /// All other errors of [`apply`](Self::apply).
+    pub async fn try_apply_with_slot<M: StateMachine>(
+        &self,
+        command: &M::Command,
+    ) -> Result<Result<(M::Answer, Slot), Outdated>, Error> {
+        match self.apply_at_leader::<M>(command).await? {
+            Ok((found, node, link)) => {
+                let slot = self.slot_after(node, &link).await?;
+                Ok(Ok((decoded(found)?, slot)))
+            }
+            Err(outdated) => Ok(Err(outdated)),
+        }
+    }
+
+    async fn apply_at_leader<M: StateMachine>(
+        &self,
+        command: &M::Command,
+    ) -> Result<Result<(Found, NodeId, Link), Outdated>, Error> {
+        let operation = Custom::<M>::operation(command).map_err(Error::Failed)?;
+        match self.explained::<M, _, _>(&operation, || self.execute_at_leader(operation.clone())).await? {
+            Ok((Outcome::Found(found), node, link)) => Ok(Ok((found, node, link))),
+            Ok(_) => Err(Error::mismatch()),
+            Err(outdated) => Ok(Err(outdated)),
+        }
+    }
+
+    /// Sends a request. If it is refused, asks the leader whether nodes need an update.
+    async fn explained<M: StateMachine, T, F: Future<Output = Result<T, Error>>>(
+        &self,
+        operation: &Operation,
+        send: impl Fn() -> F,
+    ) -> Result<Result<T, Outdated>, Error> {
+        const REFUSED: Error = Error::Failed(Failure::Unreadable);
+        match send().await {
+            Err(error) if error == REFUSED => {}
+            result => return result.map(Ok),
+        }
+        let why = Ask::Read(Refused::query::<M>(operation.clone()).ok_or(REFUSED)?);
+        match self.read(why).await.and_then(decoded) {
+            Ok(Some(outdated)) => Ok(Err(outdated)),
+            // The new version may have taken effect since the refusal.
+            Ok(None) if 1 < M::VERSION => send().await.map(Ok),
+            Ok(None) | Err(_) => Err(REFUSED),
         }
     }
 
@@ -45,7 +98,9 @@ impl Client {
     ///
     /// If there is no answer in time, or if the query or its answer is longer than 256 KiB.
     pub async fn ask<M: StateMachine>(&self, query: &M::Query) -> Result<M::Answer, Error> {
-        decoded(self.read(Ask::Read(Custom::<M>::query(query).map_err(Error::Failed)?)).await?)
+        let query = Custom::<M>::query(query).map_err(Error::Failed)?;
+        let (operation, send) = (Operation::Read(query.clone()), || self.read(Ask::Read(query.clone())));
+        decoded(self.explained::<M, _, _>(&operation, send).await?.map_err(not_done)?)
     }
 
     /// Asks the state machine `M` on this node. Its state can be old.
@@ -75,6 +130,10 @@ impl Client {
             _ => Err(Error::mismatch()),
         }
     }
+}
+
+fn not_done(outdated: Outdated) -> Error {
+    Error::NotDone(outdated.to_string())
 }
 
 fn decoded<A: DeserializeOwned>(found: Found) -> Result<A, Error> {

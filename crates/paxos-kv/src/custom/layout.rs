@@ -54,7 +54,9 @@ impl Layout {
                 let name = &variant.name;
                 match new.get(index) {
                     None => must_grow.then(|| format!("`{name}` was removed")),
-                    Some(other) if has_moved(old, new, index) => Some(format!("`{}` is in the place of `{name}`", other.name)),
+                    Some(other) if has_moved(old, new, index) => {
+                        Some(format!("`{}` is in the place of `{name}`", other.name))
+                    }
                     Some(new) => variant.layout.conflict(&new.layout, must_grow).map(|it| format!("in `{name}`, {it}")),
                 }
             }),

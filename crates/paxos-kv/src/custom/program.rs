@@ -34,7 +34,10 @@ impl Program {
     pub fn mistake(&self) -> Option<String> {
         self.types.values().zip(self.types.iter().skip(1)).find_map(|(old, (version, new))| {
             let (what, how) = old.conflict(new, true)?;
-            Some(format!("the {what} of version {version} do not extend those of version {}: {how}. {APPEND}", version - 1))
+            Some(format!(
+                "the {what} of version {version} do not extend those of version {}: {how}. {APPEND}",
+                version - 1
+            ))
         })
     }
 

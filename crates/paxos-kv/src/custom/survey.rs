@@ -95,7 +95,10 @@ impl fmt::Display for Outdated {
             write!(f, "version {in_effect} is in effect, and does not know this request: ")?;
             write!(f, "run version {wanted} on {nodes}, or remove them from the cluster")
         } else {
-            write!(f, "{nodes} cannot read this command, because the commands have changed within version {in_effect}: ")?;
+            write!(
+                f,
+                "{nodes} cannot read this command, because the commands have changed within version {in_effect}: "
+            )?;
             f.write_str("update these nodes first, and raise VERSION when you change the commands")
         }
     }

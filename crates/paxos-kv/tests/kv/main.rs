@@ -7,6 +7,7 @@ mod machine;
 mod nodes;
 mod scripted;
 mod service;
+mod versions;
 
 use paxos_kv::{Batch, Command, Machine, Operation, Outcome, Query, SessionId, State};
 use paxos_messages::multi::Entry;

@@ -99,7 +99,10 @@ impl Link {
                     logged = Logged::default();
                     info!(target: "paxos::link", node = %id, to = %peer, "connected");
                     queue.knows_joined.store(knows_joined, Relaxed);
-                    self.own.stats.peer(peer, |counts| counts.connected = true);
+                    self.own.stats.peer(peer, |counts| {
+                        counts.connected = true;
+                        counts.connections += 1;
+                    });
                     queue.connected(true);
                     let Err(error) = self.send(channel, &queue).await;
                     queue.connected(false);

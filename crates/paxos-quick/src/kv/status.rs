@@ -9,6 +9,7 @@ use paxos_server::{
     args,
     inspect::{Inspected, TransferError, inspect_members, is_leaderless, leader, transfer},
     states::{Comparison, compare},
+    versions::versions,
 };
 use serde_json::{Value, json};
 
@@ -22,6 +23,7 @@ mod behind;
 
 mod table;
 
+mod versions;
 mod warnings;
 
 use behind::{Behind, behind};
@@ -48,7 +50,8 @@ With epaxos, chosen and applied count the executed commands, and a node has a di
 
 The last lines name nodes that are catching up, and how long they still need. They also name nodes that have lost their \
 data, and say what to do. Nodes with different states at the same slot are an alarm. While writes go on, the \
-states are compared at a recent slot.
+states are compared at a recent slot. With a state machine of your own, a line names the version in effect, and the nodes \
+that still need an update.
 
 Exit code: 0 a leader serves clients, or the store needs no leader and most nodes answer; 1 neither of these, or nodes \
 have different states; 2 invalid arguments; 4 the command failed: it does not know the nodes of the cluster.")]
@@ -84,9 +87,17 @@ impl StatusCommand {
         let mut warnings = warnings(&named, &inspected, deadline);
         let states = compare(config, &inspected, deadline);
         warnings.splice(..0, alarm(&inspected, &states));
+        let running = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node);
+        let versions = versions(config, running.collect(), deadline);
         if self.target.json() {
             let silent = |(address, why)| json!({ "node": null, "address": address, "error": why });
-            let known = inspected.iter().map(|(node, found)| to_json(*node, config, found, &states));
+            let known = inspected.iter().map(|(node, found)| {
+                let mut fields = to_json(*node, config, found, &states);
+                if let Some(it) = versions.get(node) {
+                    fields["version"] = json!({ "program": it.program, "in_effect": it.in_effect });
+                }
+                fields
+            });
             let nodes: Vec<_> = known.chain(named.silent.iter().map(silent)).collect();
             say(json!({
                 "cluster": config.cluster, "leader": leader.map(|leader| leader.to_string()), "nodes": nodes,
@@ -97,6 +108,7 @@ impl StatusCommand {
         } else {
             show(&named, &inspected, &states, leader, &warnings);
             members.iter().filter(|now| 0 < now.members.number).for_each(|now| say(voters::summary(now)));
+            versions::summary(inspected.keys().copied().collect(), &versions).into_iter().for_each(say);
             behind.iter().for_each(|behind| say(format_args!("{behind}.")));
         }
         let serves = leader.is_some() || is_leaderless(&inspected);

@@ -3,7 +3,7 @@
 use std::{error, fmt};
 
 use paxos_kv::{
-    Failure,
+    Failure, Outdated,
     client::{self, ChangeError},
     members::Objection,
 };
@@ -22,6 +22,8 @@ pub enum Error {
     Unknown(String),
     /// The cluster does not accept the command, for example because it is too long.
     Failed(Failure),
+    /// The command was not executed, because these nodes need an update first.
+    Outdated(Outdated),
     /// The members cannot change in this way. A new node may already be a learner.
     Refused(Objection),
     /// The function of a read has panicked with this message. The node continues.
@@ -55,6 +57,7 @@ impl fmt::Display for Error {
             Self::NotDone(why) => write!(f, "not done: {why}"),
             Self::Unknown(why) => write!(f, "outcome unknown: {why}"),
             Self::Failed(failure) => failure.fmt(f),
+            Self::Outdated(outdated) => write!(f, "refused: {outdated}"),
             Self::Refused(objection) => write!(f, "refused: {objection}"),
             Self::Panicked(message) => write!(f, "the read has panicked: {message}"),
             Self::Ended(why) => why.fmt(f),

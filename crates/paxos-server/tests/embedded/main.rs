@@ -1,6 +1,7 @@
 //! Nodes inside this process, used through their handles.
 
 mod handle;
+mod versions;
 
 use std::time::Duration;
 

@@ -172,11 +172,16 @@ impl<'de> Deserializer<'de> for &mut Probe<'_> {
         let Some(index) = unprobed(variants).or_else(passable) else { return unknown() };
         variants[index].is_probed = true;
         let mut exists = true;
-        let value = variants[index].layout.probe(&outer?, |probe| visitor.visit_enum(Selected { probe, index, exists: &mut exists }));
+        let value = variants[index]
+            .layout
+            .probe(&outer?, |probe| visitor.visit_enum(Selected { probe, index, exists: &mut exists }));
         if !exists {
             // The names include those of `#[serde(alias)]`, so they do not belong to their places.
             variants.truncate(index);
-            variants.iter_mut().enumerate().for_each(|(index, variant)| variant.name = alloc::format!("variant {index}"));
+            variants
+                .iter_mut()
+                .enumerate()
+                .for_each(|(index, variant)| variant.name = alloc::format!("variant {index}"));
         }
         value
     }
