@@ -67,6 +67,10 @@ pub enum Start {
     /// The node waits until it is added to a running cluster (`--join`). Its peers must include one member. This value can
     /// stay after the first start: a node that loses its disk later is recognised.
     Join,
+    /// The node is one of the first members of a new cluster that begins with this [backup](crate::backup). All of them need
+    /// the same file, and a [name](Config::cluster) that no earlier cluster has had. A restart keeps the data. Like
+    /// `NewCluster`, use this only until all nodes have run.
+    FromBackup(PathBuf),
 }
 
 impl Config {

@@ -44,6 +44,7 @@
 //! 7. `args.rs` parses command-line arguments, also for other programs of a cluster.
 //! 8. `cluster.rs` runs the nodes of a cluster as processes, and `inspect.rs` asks running nodes for their state.
 //! 9. `etcd.rs` has the options of a node of `paxos-etcd`, and starts it. `serving.rs` has what its server gets.
+//! 10. `backup.rs` takes and restores backups. `downloads.rs` and `restoring.rs` are its parts inside a node.
 
 use std::process::ExitCode;
 
@@ -90,6 +91,7 @@ mod owner;
 mod program;
 mod record;
 mod replicated;
+mod restoring;
 mod running;
 mod samples;
 mod serving;

@@ -3,8 +3,9 @@
 mod embedded;
 mod error;
 mod reports;
+mod saving;
 
-use std::{any::Any, borrow::Cow, fmt, net::SocketAddr, sync::Arc, time::Duration};
+use std::{any::Any, borrow::Cow, fmt, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
 use paxos_kv::{
     Ask, Custom, NodePart, Reply, StateMachine, Status,
@@ -17,7 +18,13 @@ use tokio::sync::watch;
 
 pub use self::error::Error;
 use self::{embedded::Embedded, reports::Phase};
-use crate::{Config, NodeError, ending::Haste, host::Host, settings::Settings};
+use crate::{
+    Config, NodeError,
+    backup::{BackupError, Summary},
+    ending::Haste,
+    host::Host,
+    settings::Settings,
+};
 
 /// A running node with the state machine `M`. Clones are handles of the same node.
 ///
@@ -195,6 +202,17 @@ impl<M: StateMachine> Replicated<M> {
             return Err(Error::Refused(Objection::Unknown(id)));
         }
         self.node.writing(self.client().change_members(&goal, CHANGE, |_, _| {})).await.map(drop)
+    }
+
+    /// Saves a [backup](crate::backup) in a new file, while the node goes on working. It has every command that was answered
+    /// before this call. But if no quorum confirms this within the [deadline](Config::deadline), the backup has only what
+    /// this node knows: check [`Summary::is_complete`].
+    ///
+    /// # Errors
+    ///
+    /// If the file exists or cannot be written, if the node has ended, or if its protocol is not Multi-Paxos or Raft.
+    pub async fn backup(&self, path: impl AsRef<Path>) -> Result<Summary, BackupError> {
+        self.node.backup(path.as_ref().to_owned()).await
     }
 
     /// The client behind this handle, for all else: queries, the status of other nodes, learners and other quorums.

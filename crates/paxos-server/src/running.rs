@@ -54,6 +54,7 @@ impl Host {
     /// lost its data, starts the node again with the recovery rule of its protocol. If the protocol has no such rule, this
     /// is an error.
     pub(super) fn run<R: StoreNode>(mut self, make: impl Make<R>) -> Result<(), NodeError> {
+        self.settings.restore()?;
         self.join()?;
         let Settings { ref config, ref data, protocol, id, quorums, .. } = self.settings;
         // All this is checked before anything is written, so that a refused command leaves nothing behind.

@@ -114,7 +114,7 @@ impl Backup {
         Self::parse(file.into()).ok_or(BackupError::Damaged)
     }
 
-    pub(super) fn seed(&self) -> Seed {
+    pub(crate) fn seed(&self) -> Seed {
         Seed::new(*self.hash().first_chunk().expect("a checksum is longer than a seed"))
     }
 

@@ -41,6 +41,7 @@ use crate::{
 /// A node on threads of its own. It stops when this value is dropped.
 pub(super) struct Embedded {
     pub(super) id: NodeId,
+    pub(super) cluster: String,
     pub(super) client: Client,
     pub(super) leader: watch::Receiver<Option<NodeId>>,
     pub(super) phase: watch::Receiver<Phase>,
@@ -98,6 +99,7 @@ impl Embedded {
         });
         Ok(Self {
             id,
+            cluster: config.cluster,
             client,
             leader: leader.1,
             phase: phase.1,

@@ -1,5 +1,7 @@
 //! Nodes inside this process, used through their handles.
 
+mod backup_files;
+mod backups;
 mod handle;
 mod versions;
 

@@ -1,0 +1,40 @@
+//! Saves a backup of a node in this process.
+
+use std::{panic::resume_unwind, path::PathBuf};
+
+use paxos_kv::Ask;
+use paxos_messages::Slot;
+use paxos_node::ClientError;
+use tokio::{
+    sync::{mpsc, oneshot},
+    task::spawn_blocking,
+};
+
+use super::embedded::Embedded;
+use crate::backup::{Backup, BackupError, Summary};
+
+impl Embedded {
+    pub(super) async fn backup(&self, path: PathBuf) -> Result<Summary, BackupError> {
+        let caught_up = self.reading(async { self.ask(self.current_slot().await?, Ask::Status.into()).await });
+        let (is_complete, cluster, id) = (caught_up.await.is_ok(), self.cluster.clone(), self.id);
+        // Another thread does the long work. Its requests pass through this future, so they end when it is dropped.
+        let (requests, mut requested) = mpsc::channel(1);
+        let mut ask = move |ask| {
+            let (reply, replied) = oneshot::channel();
+            let _ = requests.blocking_send((ask, reply)); // if this fails, so does the next line
+            replied.blocking_recv().unwrap_or(Err(ClientError::TimedOut))
+        };
+        let saving = spawn_blocking(move || {
+            let backup = Backup::download(&cluster, id, is_complete, &mut ask)?;
+            backup.save(path).map(|()| backup.summary().clone())
+        });
+        while let Some((ask, reply)) = requested.recv().await {
+            let answer = self.reading(self.ask(Slot(0), ask)).await;
+            let _ = reply.send(answer.map_err(|error| ClientError::Unsent(error.to_string()))); // the thread waits
+        }
+        saving.await.unwrap_or_else(|error| match error.try_into_panic() {
+            Ok(panic) => resume_unwind(panic),
+            Err(cancelled) => Err(BackupError::Unanswered(id, ClientError::Unsent(cancelled.to_string()))),
+        })
+    }
+}

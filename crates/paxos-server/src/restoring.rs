@@ -1,0 +1,41 @@
+//! The start of a node with [`Start::FromBackup`].
+
+use crate::{
+    NodeError, Start,
+    backup::{Backup, BackupError},
+    settings::Settings,
+};
+
+impl Settings {
+    /// Creates the data of this node from its backup, unless an earlier start has done so.
+    pub(super) fn restore(&self) -> Result<(), NodeError> {
+        let Start::FromBackup(file) = &self.config.start else { return Ok(()) };
+        self.expect_data()?;
+        let (backup, name) = (Backup::read(file), file.display());
+        if self.data.join("wal").exists() {
+            // The operator may have removed the file since the first start.
+            if backup.is_ok_and(|backup| backup.seed().contradicts(&self.data)) {
+                return Err(NodeError::ForeignData(format!(
+                    "the data in {} do not come from {name}. To restore this backup, use an empty directory. To continue \
+                     with the data, start the node as a member",
+                    self.data.display()
+                )));
+            }
+            return Ok(());
+        }
+        let restored = backup.and_then(|backup| match &backup.summary().machine {
+            other if *other != self.machine => Err(BackupError::Machine(other.clone())),
+            _ => backup.restore(&self.data, self.id, &self.cluster, self.protocol, &self.quorums),
+        });
+        restored.map_err(|error| {
+            let variant = match error {
+                BackupError::Damaged => NodeError::DamagedData,
+                BackupError::Format | BackupError::Machine(_) | BackupError::Exists(_) => NodeError::ForeignData,
+                BackupError::InUse(_) => NodeError::Locked,
+                BackupError::Write(..) | BackupError::Log(_) => NodeError::Disk,
+                _ => NodeError::Config,
+            };
+            variant(format!("cannot restore {name}: {error}"))
+        })
+    }
+}
