@@ -8,7 +8,7 @@ use paxos_kv::{
     members::{Configuration, Members, Objection, Report},
 };
 use paxos_messages::Slot;
-use paxos_node::{Address, Counts, Roster};
+use paxos_node::{Address, Counts, KnownNodes, Roster};
 use paxos_process::{NodeId, NodeSet};
 use tracing::{info, warn};
 
@@ -23,6 +23,7 @@ use crate::{
 #[derive(Clone)]
 pub(super) struct Following {
     pub(super) roster: Roster,
+    pub(super) known: Option<KnownNodes>,
     node: NodeId,
     first: Members,
     protocol: String,
@@ -46,7 +47,7 @@ impl Following {
         settings.members_file.iter().for_each(|file| roster.change(file.peers.clone(), file.removed));
         roster.call_first(settings.alive);
         let (protocol, used) = (words_with(settings.protocol, settings.machine.as_deref()), version(first));
-        Self { roster, node, first: first.members.clone(), protocol, file, owner, used, chosen: used }
+        Self { roster, known: None, node, first: first.members.clone(), protocol, file, owner, used, chosen: used }
     }
 
     /// Call this after each batch of the process. Returns whether the members have ever changed.
@@ -54,6 +55,7 @@ impl Following {
         let Some(used) = process.configuration() else { return false };
         if version(used) != self.used {
             self.used = version(used);
+            self.known.iter().for_each(KnownNodes::members_have_changed);
             let members = used.members.addresses.iter().filter(|(node, _)| used.nodes().contains(**node));
             self.roster.change(members.filter_map(|(node, at)| Some((*node, at.parse().ok()?))), NodeSet::EMPTY);
         }

@@ -92,7 +92,7 @@ impl Host {
         let words = words_with(settings.protocol, settings.machine.as_deref());
         let identity = identity(&words, id, &settings.cluster, &settings.quorums);
         let NodeData { store, records, origin, .. } = settings.open::<R>(identity.clone(), is_lost)?;
-        let members = service.configuration().map(|first| Following::new(settings, first, Arc::clone(owner)));
+        let mut members = service.configuration().map(|first| Following::new(settings, first, Arc::clone(owner)));
         let roster = members.as_ref().map(|members| members.roster.clone());
         let (surveying, mut surveyor) = (Surveying::new(settings, roster.clone(), !records.is_empty())?, None);
         let mut process = if origin == Origin::Lost { settings.without_memory(service)? } else { service };
@@ -109,6 +109,7 @@ impl Host {
         // Peers may know a learner with an earlier disk. And a new learner cannot know which of its peers are new.
         let known = known_nodes(&settings.data, id, if settings.is_new_learner { Origin::Lost } else { origin });
         let (known, durations) = (known.map_err(NodeError::of_known_nodes)?, settings.durations::<R>(leases.clone()));
+        members.iter_mut().for_each(|members| members.known.clone_from(&known));
         let event_log = EventLog::new(id, recovery.clone(), members, Arc::clone(owner));
         let observer = settings.recording(records.len(), event_log)?;
         let (answering, mut attached, mut compares) = (answers.clone(), None, None);

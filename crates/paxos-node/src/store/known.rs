@@ -179,6 +179,17 @@ impl KnownNodes {
         self.0.lost.get().cloned()
     }
 
+    /// Call this when the log of the node has a change of members. The only member of a cluster then no longer waits for a
+    /// peer to confirm that it is new, because no node that joins can know this.
+    pub fn members_have_changed(&self) {
+        let mut known = self.known();
+        if known.is_new() {
+            let before = known.clone();
+            known.origin = Origin::Earlier;
+            self.store_if_changed(&before, &known);
+        }
+    }
+
     /// Waits until [`lost`](Self::lost) has an explanation.
     pub(crate) async fn found_lost(&self) {
         self.0.lost.wait().await;
