@@ -194,6 +194,7 @@ mod tests {
         if let Some(format) = env::var_os(INNER) {
             lines::set_json(format == "json");
             at_a_panic();
+            assert!(paxos_kv::catch_panic(|| panic!("a query fails alone")).is_err());
             let _ = thread::Builder::new().name("n1 net".into()).spawn(|| panic!("on purpose")).unwrap().join();
             process::exit(0);
         }

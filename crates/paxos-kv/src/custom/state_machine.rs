@@ -112,7 +112,7 @@ pub trait StateMachine: Value + Default + Serialize + DeserializeOwned + Send + 
         Upgrade(None)
     }
 
-    /// For a state of more than about 20 MB: returns the part that follows after the part `after`, or the first one. So a
+    /// For a state of more than about 5 MB: returns the part that follows after the part `after`, or the first one. So a
     /// snapshot is written in many steps, and clients do not wait for it. A part has at most a few hundred kilobytes. It may
     /// depend only on the state, because all nodes must write the same parts. Returns `None` after the last part.
     /// The first part also contains all fields that are not divided.

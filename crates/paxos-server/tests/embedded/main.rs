@@ -2,6 +2,7 @@
 
 mod backup_files;
 mod backups;
+mod guards;
 mod handle;
 mod versions;
 

@@ -170,6 +170,17 @@ mod tests {
     }
 
     #[test]
+    fn a_comparison_raises_the_alarm_without_the_digests_in_the_status() {
+        let text = |states: &Comparison| alarm(&Inspected::new(), states).filter(|it| it.is_alarm).map(|it| it.text);
+        let mut states = Comparison::default();
+        assert_eq!(text(&states), None);
+        states.ahead.insert(NodeId(3));
+        assert!(text(&states).unwrap().starts_with("ALARM: n3 and the leader have different states"));
+        states.different = Some((Slot(8), [(NodeId(1), 1), (NodeId(2), 2)].into()));
+        assert!(text(&states).unwrap().starts_with("ALARM: n1, and n2 have different states"));
+    }
+
+    #[test]
     fn several_nodes_without_data_cannot_recover() {
         let warning = wait_for_each_other(&[1, 2, 3].map(NodeId).into());
         assert!(warning.text.starts_with("n1 and n2 and n3 have no data") && warning.text.contains("--new-cluster"));
