@@ -43,6 +43,8 @@ pub(super) struct Surveying {
     cluster: String,
     key: Option<Key>,
     peers: BTreeMap<NodeId, Address>,
+    /// The members in the data directory. After a restart, the log can need a moment to know them again.
+    stored_members: NodeSet,
     roster: Option<Roster>,
     file: PathBuf,
     /// The last known program of each node.
@@ -89,16 +91,18 @@ impl Surveying {
             programs.extend(peers.keys().map(|peer| (*peer, Program::default())));
         }
         programs.insert(node, program.clone());
+        let stored_members = settings.members_file.iter().flat_map(|file| file.peers.keys().copied()).collect();
         let (cluster, key) = (settings.cluster.clone(), settings.config.key.clone());
-        Ok(Some(Self { node, cluster, key, peers, roster, file, programs, asked: BTreeMap::new() }))
+        Ok(Some(Self { node, cluster, key, peers, stored_members, roster, file, programs, asked: BTreeMap::new() }))
     }
 
     /// Starts a thread for the survey.
     pub(super) fn start(mut self, stats: Stats, node: Arc<dyn Access>) -> io::Result<Surveyor> {
         let ask = move |request| node.ask(request).ok();
         let first: NodeSet = self.peers.keys().copied().chain([self.node]).collect();
-        // Until its first survey, the service assumes that all members have its own program.
-        ask(WireAsk::Survey(Box::new(self.survey(first, &stats))));
+        // Until its first survey, the service assumes that all members have its own program. These may not be
+        // all members, so this survey has no answers, and allows no switch.
+        ask(WireAsk::Survey(Box::new(self.survey(first.union(self.stored_members), NodeSet::EMPTY))));
         let ((stop, stopped), file) = (mpsc::channel(), SharedFile::new(Some(self.file.clone()).into()));
         let surveyor = Surveyor { _stop: stop, file: file.clone() };
         let own = |answer: Option<oneshot::Receiver<Reply>>| {
@@ -115,7 +119,8 @@ impl Surveying {
                     logged = in_effect;
                     info!(target: "paxos::node", node = %self.node, "version {in_effect} is in effect");
                 }
-                let survey = self.survey(members.unwrap_or(first), &stats);
+                let not_removed = self.stored_members.intersection(stats.counts().peers.into_keys().collect());
+                let survey = self.survey(members.unwrap_or(first).union(not_removed), self.answered(&stats));
                 // A proposal of the next version can get lost, and each survey repeats it.
                 if sent.as_ref() != Some(&survey) || in_effect < survey.oldest() {
                     sent = ask(WireAsk::Survey(Box::new(survey.clone()))).map(|_| survey);
@@ -129,12 +134,17 @@ impl Surveying {
         Ok(surveyor)
     }
 
-    fn survey(&mut self, members: NodeSet, stats: &Stats) -> Survey {
+    fn survey(&mut self, members: NodeSet, answered: NodeSet) -> Survey {
         let own = self.programs[&self.node].clone();
         let program = |node| (node, self.programs.entry(node).or_insert_with(|| own.clone()).clone());
         let programs = members.with(self.node).iter().map(program).collect();
+        Survey::new(self.node, programs, answered)
+    }
+
+    /// This node, and the peers that have reported their program during their current connection.
+    fn answered(&self, stats: &Stats) -> NodeSet {
         let answered = connections(stats).filter(|(peer, number)| self.asked.get(peer) == Some(number));
-        Survey::new(self.node, programs, answered.map(|(peer, _)| peer).chain([self.node]).collect())
+        answered.map(|(peer, _)| peer).chain([self.node]).collect()
     }
 
     fn ask_peers(&mut self, stats: &Stats) {

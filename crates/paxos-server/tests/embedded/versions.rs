@@ -186,6 +186,17 @@ async fn a_change_without_a_new_version_stops_no_running_node() {
     until(async || first.apply(Command::Refund(5)).await == Ok(105)).await;
 }
 
+#[tokio::test]
+async fn a_new_program_restores_an_old_backup() {
+    let ((place, old), (_other, new)) = (configs(1, Protocol::Raft), configs(1, Protocol::Raft));
+    let (old, file) = (start_all::<v1::Account>(&old).await.remove(0), place.path().join("backup"));
+    old.apply(v1::Command::Pay(100)).await.unwrap();
+    old.backup(&file).await.unwrap();
+    let new =
+        start_all::<Account>(&[new[0].clone().cluster("restored").start(Start::FromBackup(file))]).await.remove(0);
+    until(async || new.apply(Command::Refund(5)).await == Ok(95)).await;
+}
+
 fn configs(nodes: u8, protocol: Protocol) -> (TempDir, Vec<Config>) {
     let place = TempDir::new().unwrap();
     let configs = Config::on_loopback(place.path(), nodes).unwrap();
