@@ -133,6 +133,9 @@ impl Question {
         if !differ.iter().any(|field| field == "timing.election") {
             changed.timing = changed.fitting_timing(usual);
         }
+        if usual.patience_for_link() < changed.patience_for_link() {
+            changed.timing.patience = changed.timing.patience.max(changed.patience_for_link());
+        }
         changed = apply(changed, &|key| key.starts_with("timing"))?;
         if !self.has("timing.heartbeat") && !self.has("timing") {
             changed.timing.heartbeat =

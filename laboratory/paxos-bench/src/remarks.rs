@@ -49,6 +49,9 @@ impl Results {
             "A limit of ours may have decided: more operations were in progress than pipeline and batch allow",
             format!("{:.0}, with room for {room}", point.in_progress()),
         );
+        for (is_so, sentence, numbers) in surprises(&point.cell, &changed) {
+            remark(is_so, sentence, numbers);
+        }
         for handicap in handicaps(point, &self.backend) {
             remark(true, &handicap, String::new());
         }
@@ -58,6 +61,35 @@ impl Results {
         remark(!nodes.is_empty(), "The result depends on the nodes that clients ask", nodes.join(", "));
         all
     }
+}
+
+/// The effects of the `changed` settings that their names do not suggest, and whether this point has them.
+fn surprises(Cell { contender, setting, .. }: &Cell, changed: &[&str]) -> [(bool, &'static str, String); 4] {
+    let Setting { network, nodes, workload, .. } = setting;
+    let places: Vec<&str> = nodes.iter().filter_map(|node| network.regions.get(*node)).map(String::as_str).collect();
+    let has_one_key = workload.private && workload.keys_of_a_client() == 1;
+    [
+        (
+            changed.contains(&"network") && !changed.contains(&"nodes") && nodes.len() < network.regions.len(),
+            "There are fewer nodes than places (set nodes)",
+            format!("nodes in {}", places.join(", ")),
+        ),
+        (
+            ["thrifty", "flexible"].contains(&contender.name) && setting.flaws().any(|flaw| flaw.link.is_some()),
+            "A thrifty leader keeps the followers that answer, so the result depends on which link is bad",
+            String::new(),
+        ),
+        (
+            contender.protocol == Protocol::Epaxos && !workload.private && setting.flaws().any(|it| 0.0 < it.loss()),
+            "With loss, even keys that clients seldom share can stop them (compare with workload.private=true)",
+            String::new(),
+        ),
+        (
+            contender.orders_by_key() && changed.contains(&"workload.keys") && has_one_key,
+            "With workload.private, each client has one key of its own, even if workload.keys is lower",
+            String::new(),
+        ),
+    ]
 }
 
 /// What slows down this point, although the paper of Egalitarian Paxos does not need it. `docs/src/epaxos.md` has the reasons.

@@ -39,6 +39,14 @@ impl Setting {
         Timing { heartbeat: times(heartbeat), election: both(election), retry: both(retry), patience: times(patience) }
     }
 
+    /// Eight times the time in which one link carries a write of each client to all nodes. A client that gave up while its
+    /// write waits for the link would send it again, and the copies would fill the link.
+    pub(crate) fn patience_for_link(&self) -> Time {
+        let waiting = if self.is_open() { 1.0 } else { self.workload.clients as f64 };
+        let kilobytes = waiting * self.workload.payload as f64 / 1_000.0 * self.nodes.len() as f64;
+        rounded(((8.0 * kilobytes * self.costs.wire as f64) as Time).clamp(1, 600 * SECOND))
+    }
+
     /// The setting with a warm-up, faults and a length that fit it. Its times were made for the setting `usual`.
     pub(crate) fn with_fitting_window(self, usual: &Self, given: Given) -> Self {
         let slower = self.fail_over() as f64 / usual.fail_over() as f64;

@@ -41,6 +41,7 @@ impl RoundTrips {
         let rows = rows(text)?;
         let Some((_, first)) = rows.first() else { return Err(format!("it has no round trips. {EXAMPLE}")) };
         check_commas(&rows)?;
+        check_unit(first)?;
         let mut trips = Self::default();
         if let Some(pairs) = pairs(&rows) {
             trips.has_similar_names = pairs.iter().any(|(_, fields)| are_similar(&fields[..2]));
@@ -137,10 +138,12 @@ impl RoundTrips {
 
 /// Whether this is the name of a row or a column that a spreadsheet has computed from the others.
 pub(super) fn is_summary(name: &str) -> bool {
-    let words = ["total", "totals", "sum", "subtotal", "mean", "average", "avg", "median", "min", "max"];
-    let (name, fillers) = (name.to_lowercase(), ["", "grand", "overall", "row", "column", "latency", "rtt", "ms"]);
+    let words = "total totals sum subtotal all mean average avg median min max minimum maximum std stdev stddev count \
+                 summe gesamt gesamtergebnis mittelwert moyenne";
+    let (name, fillers) =
+        (name.to_lowercase(), ["", "grand", "général", "overall", "row", "column", "latency", "rtt", "ms"]);
     let rest: Vec<_> = name.split([' ', ':', '.', '(', ')']).filter(|word| !fillers.contains(word)).collect();
-    matches!(rest[..], [word] if words.contains(&word))
+    matches!(rest[..], [word] if words.split(' ').any(|it| it == word))
 }
 
 /// The rows without their header and their sum, if each has two places and at most one time.
@@ -154,6 +157,18 @@ fn pairs(rows: &[Row]) -> Option<Vec<&Row>> {
         matches!(&fields[..], [one, other] | [one, other, _] if can_be_name(one) && can_be_name(other) && !is_of_table)
     };
     pairs.iter().all(is_pair).then_some(pairs)
+}
+
+/// Refuses a header that names another unit than milliseconds. `us` and `s` can also be parts of the name of a place.
+fn check_unit(header: &[String]) -> Result<(), String> {
+    let names_unit = |field: &&String| {
+        let field = field.to_lowercase();
+        let has = |words: &[&str]| field.split(|it: char| !it.is_alphanumeric()).any(|word| words.contains(&word));
+        has(&["\u{b5}s", "\u{3bc}s", "microseconds", "nanoseconds", "seconds"])
+            || has(&["rtt", "latency", "ping", "time"]) && has(&["us", "ns", "s", "sec"]) && !has(&["ms"])
+    };
+    let Some(field) = header.iter().find(names_unit) else { return Ok(()) };
+    Err(format!("the header has another unit in {field:?}: convert the times to milliseconds"))
 }
 
 /// Refuses a file in which each comma of a number can also separate thousands.

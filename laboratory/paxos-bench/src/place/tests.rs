@@ -22,6 +22,7 @@ fn all_forms_give_the_same_network() {
         ",Oslo,New York,Rome\nOslo,,90.5,42\nNew York,,,110",
         ",Oslo,New York,Rome\nÓslo,NA,90.5,42\nnew-york,90.5,NA,110\nRo\u{302}me,42,110,NA\nMeasured in May",
         ",Oslo,New York,Rome,Mean\nOslo,0,90.5,42,44\nNew York,,0,110,67\nRome,,,0,51\nGrand Total,0,90.5,152,162",
+        ",Oslo,New York,Rome,All\nOslo,0,90.5,42,44\nNew York,90.5,0,110,67\nRome,42,110,0,51\nAll,44,67,51,54",
         "from,to,ms\nOslo,New York,90.5\nOslo,Rome,42\nRome,Oslo,\nRome,New York,110\nTotal,,242.5",
         "Text, and more.\n\n| From | **Oslo** | `New York` |\n|-|-|-|\n| **Oslo** | | **90.5** |\n| [Rome](r) | 42 | 110 |\n\n\
          More text.\n\n| From | Rome |\n|-|-|\n| __New York__ | 110 |\n{: caption}",
@@ -35,6 +36,8 @@ fn all_forms_give_the_same_network() {
 fn mistakes_are_named() {
     for (text, why) in [
         ("# nothing\n", "it has no round trips"),
+        ("RTT (µs),a,b\na,0,400\nb,400,0", "the header has another unit"),
+        ("from,to,rtt_us\na,b,400", "the header has another unit"),
         ("0,1\n1,0", "the places have no names"),
         ("a,b,1\na,c,2", "the round trip from b to c is missing"),
         ("a,b,1\na,b,2", "line 2: the round trip from a to b takes 2 ms, but 1 ms in line 1"),

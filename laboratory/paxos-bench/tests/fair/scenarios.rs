@@ -70,3 +70,24 @@ fn a_handicap_stands_only_beside_the_rows_that_it_affects() {
     let has = |name, protocol| row(name, protocol, "clients=5").table(false).contains("three syncs in a row");
     assert!(has("custom", "epaxos") && !has("custom", "multi") && !has("regions", "epaxos"));
 }
+
+/// A write waits for 1.3 s, which is longer than the usual patience of a client. With their headers, the link carries about 71
+/// writes in a second.
+#[test]
+fn clients_wait_for_a_full_link() {
+    let changes = "value=800 costs.wire=8ms clients=100 batch=4 timing.election=4s..6s";
+    assert!(67.0 < number(&row("custom", "multi", changes), "answered"));
+}
+
+#[test]
+fn a_row_names_the_effects_that_its_settings_do_not_suggest() {
+    for (protocol, changes, remark) in [
+        ("multi", "network=../../examples/rtt.csv", "fewer nodes than places"),
+        ("thrifty", "network=5ms delay=1-2:20ms", "which link is bad"),
+        ("epaxos", "network=5ms loss=1", "seldom share"),
+        ("epaxos", "workload.private=true workload.keys=1", "one key of its own"),
+    ] {
+        let has = |changes| row("custom", protocol, &format!("clients=3 {changes}")).table(false).contains(remark);
+        assert!(has(changes) && !has("network=5ms"), "{remark}");
+    }
+}
