@@ -40,10 +40,12 @@ impl Backup {
             if inspected.values().flatten().any(|found| found.status.leaderless) {
                 return Err(BackupError::Protocol);
             }
+            // The connection comes before the confirmation: a node that restarts after it can have applied fewer slots.
             if let Some(leader) = inspect::leader(&inspected)
+                && let Ok(operator) = connect(&config, leader, deadline)
                 && confirms(&config, leader, deadline)
             {
-                match Self::over_network(&config, leader, true) {
+                match Self::over_network(&config, operator, true) {
                     Err(BackupError::Unanswered(..)) if Instant::now() + PAUSE < deadline => {} // try the next leader
                     result => return result,
                 }
@@ -67,7 +69,7 @@ impl Backup {
     ///
     /// If the store has no backups, or if the node has no data or does not send them.
     pub fn of_node(config: &Config, node: NodeId) -> Result<Self, BackupError> {
-        Self::over_network(config, node, false)
+        Self::over_network(config, connect(config, node, Instant::now() + config.deadline)?, false)
     }
 
     /// Takes a backup of what a stopped node knows, so writes may be missing. The directory is only read.
@@ -91,11 +93,12 @@ impl Backup {
         Self::of_knowledge(source, known)
     }
 
-    fn over_network(config: &Config, node: NodeId, is_complete: bool) -> Result<Self, BackupError> {
-        let address = *config.nodes.get(&node).ok_or(BackupError::NoMember(node))?;
+    fn over_network(
+        config: &Config,
+        mut operator: Client<WireAsk, Reply>,
+        is_complete: bool,
+    ) -> Result<Self, BackupError> {
         let deadline = || Instant::now() + config.deadline;
-        let mut operator = Client::operate(address, &config.cluster, config.key.as_ref(), deadline())
-            .map_err(|error| BackupError::Unanswered(node, error))?;
         Self::download(&config.cluster, operator.node(), is_complete, &mut |ask| operator.ask(&ask, deadline()))
     }
 
@@ -142,6 +145,12 @@ impl Backup {
 
 /// Sends a request to one node, and waits for the answer.
 type Asking<'a> = &'a mut dyn FnMut(WireAsk) -> Result<Reply, ClientError>;
+
+fn connect(config: &Config, node: NodeId, deadline: Instant) -> Result<Client<WireAsk, Reply>, BackupError> {
+    let address = *config.nodes.get(&node).ok_or(BackupError::NoMember(node))?;
+    Client::operate(address, &config.cluster, config.key.as_ref(), deadline)
+        .map_err(|error| BackupError::Unanswered(node, error))
+}
 
 /// Whether `leader` answers a linearizable read. An own state machine refuses this query, but only after the confirmation.
 fn confirms(config: &Config, leader: NodeId, deadline: Instant) -> bool {

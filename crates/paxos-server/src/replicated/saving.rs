@@ -15,8 +15,13 @@ use crate::backup::{Backup, BackupError, Summary};
 
 impl Embedded {
     pub(super) async fn backup(&self, path: PathBuf) -> Result<Summary, BackupError> {
-        let caught_up = self.reading(async { self.ask(self.current_slot().await?, Ask::Status.into()).await });
-        let (is_complete, cluster, id) = (caught_up.await.is_ok(), self.cluster.clone(), self.id);
+        let caught_up = self.reading(async {
+            let slot = self.current_slot().await?;
+            self.ask(slot, Ask::Status.into()).await.map(|_| slot)
+        });
+        // Each request waits for this slot, because a node that finds out that it has lost its data starts again at slot 0.
+        let confirmed = caught_up.await.ok();
+        let (is_complete, cluster, id) = (confirmed.is_some(), self.cluster.clone(), self.id);
         // Another thread does the long work. Its requests pass through this future, so they end when it is dropped.
         let (requests, mut requested) = mpsc::channel(1);
         let mut ask = move |ask| {
@@ -29,7 +34,7 @@ impl Embedded {
             backup.save(path).map(|()| backup.summary().clone())
         });
         while let Some((ask, reply)) = requested.recv().await {
-            let answer = self.reading(self.ask(Slot(0), ask)).await;
+            let answer = self.reading(self.ask(confirmed.unwrap_or(Slot(0)), ask)).await;
             let _ = reply.send(answer.map_err(|error| ClientError::Unsent(error.to_string()))); // the thread waits
         }
         saving.await.unwrap_or_else(|error| match error.try_into_panic() {
