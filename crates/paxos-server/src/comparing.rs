@@ -19,7 +19,7 @@ use paxos_catalogue::StoreNode;
 use paxos_kv::{Ask, Reply, client::Config};
 use paxos_messages::Slot;
 use paxos_node::{ClientError, Handle, Roster};
-use paxos_process::{NodeId, NodeSet};
+use paxos_process::NodeId;
 use tracing::{error, info};
 
 use crate::{
@@ -71,6 +71,8 @@ struct Comparing {
 /// What this node knows about a connected peer.
 #[derive(Default)]
 struct Peer {
+    /// The number of the connection. A peer can restart with another program or other data between two rounds.
+    connection: u64,
     /// The slot of the last comparison, and whether the states were equal.
     compared: Option<(Slot, bool)>,
     /// The number of rounds since the peer was asked.
@@ -89,14 +91,14 @@ impl Comparing {
             let Ok(Some(own)) = unpack::<Option<Samples>>(&answer) else { return }; // this store has no log
             applied = Some(own.applied);
             let connected = handle.stats().counts().peers.into_iter().filter(|(_, peer)| peer.connected);
-            self.round(&own, connected.map(|(node, _)| node).collect(), &mut peers);
+            self.round(&own, connected.map(|(node, peer)| (node, peer.connections)).collect(), &mut peers);
         }
     }
 
-    fn round(&self, own: &Samples, connected: NodeSet, peers: &mut BTreeMap<NodeId, Peer>) {
-        peers.retain(|node, _| connected.contains(*node));
-        for node in connected {
-            let peer = peers.entry(node).or_default();
+    fn round(&self, own: &Samples, connected: BTreeMap<NodeId, u64>, peers: &mut BTreeMap<NodeId, Peer>) {
+        peers.retain(|node, peer| connected.get(node) == Some(&peer.connection));
+        for (node, connection) in connected {
+            let peer = peers.entry(node).or_insert(Peer { connection, ..Peer::default() });
             peer.rounds += 1;
             let is_settled = peer.compared == own.digests.keys().next_back().map(|slot| (*slot, true));
             if (peer.is_old && peer.rounds < OLD_ROUNDS) || (is_settled && peer.rounds < IDLE_ROUNDS) {

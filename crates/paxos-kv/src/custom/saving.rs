@@ -141,13 +141,15 @@ fn read_back<M: StateMachine>(part: &[u8]) -> M {
 
 fn refuse<M>(problem: impl Display, remedy: impl Display) -> ! {
     panic!(
-        "{} {problem}. {remedy}. This snapshot has not replaced the log: start the corrected program with the same data",
+        "{} {problem}. {remedy}. This snapshot has not replaced the log: start the corrected program with the same data. \
+         If you have changed a type, first delete the file `programs` in the data directory",
         type_name::<M>()
     )
 }
 
 const DIFFERS: &str = "is not the same after it was saved and restored";
-const ALL_FIELDS: &str = "Save all its fields: do not use #[serde(skip)]";
+const ALL_FIELDS: &str = "Save all its fields: do not use #[serde(skip)]. If an earlier snapshot exists, a skipped field \
+                          must stay skipped: leave it out of `==`, or rebuild it when the state is decoded";
 const ALL_PARTS: &str = "Put each field that is not divided into the first `part`, and let `join` add all later parts";
 const NO_NAMES: &str = "Snapshots contain no names of fields, so remove the serde attributes `tag`, `untagged`, `flatten` \
                         and `skip_serializing_if`, and types such as `serde_json::Value`";

@@ -56,12 +56,14 @@ impl Survey {
     pub(super) fn switch(&self, is_empty: bool) -> Option<Switch> {
         let silent = self.nodes(|node, _| !self.answered.contains(node)).len();
         let may_begin = is_empty && 2 * silent < self.programs.len();
-        (silent == 0 || may_begin).then(|| Switch { version: self.oldest(), only_if_empty: 0 < silent })
+        let are_ready = self.below(self.oldest()).is_empty();
+        (are_ready || may_begin).then(|| Switch { version: self.oldest(), only_if_empty: !are_ready })
     }
 
-    /// The nodes that keep this version from taking effect.
+    /// The nodes that keep this version from taking effect. A node with other types would upgrade to another state.
     pub(super) fn below(&self, version: u32) -> NodeSet {
-        self.nodes(|node, program| program.version() < version || !self.answered.contains(node))
+        let differs = |program: &Program| self.programs.get(&self.node).and_then(|own| own.conflict(program)).is_some();
+        self.nodes(|node, program| program.version() < version || !self.answered.contains(node) || differs(program))
     }
 
     /// The nodes that have this version, but would not read a command like this node, or not at all.
@@ -80,7 +82,7 @@ impl Survey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Outdated {
-    /// The nodes that run an older program, or do not answer.
+    /// The nodes that run an older program or one with other types than the leader, or do not answer.
     pub nodes: NodeSet,
     /// The version that is in effect.
     pub in_effect: u32,

@@ -62,6 +62,7 @@ machine!(First, 1, Old);
 machine!(Second, 2, New, First);
 machine!(Third, 3, New, Second);
 machine!(OnlyThird, 3, New);
+machine!(OtherThird, 3, u8);
 machine!(Shrunk, 3, Old, Second);
 
 fn leader<S: State>() -> TestNode<S> {
@@ -125,6 +126,14 @@ fn the_oldest_program_decides_when_all_have_answered() {
     switch(&mut node, Program::of::<Second>());
     add(&mut node);
     assert_eq!(notes(&node), "by 1, to 2, by 2, to 3");
+}
+
+#[test]
+fn a_version_waits_until_all_members_have_the_same_types_for_it() {
+    let mut node = leader::<Custom<Third>>();
+    add(&mut node);
+    assert_eq!(survey(&mut node, Program::of::<OtherThird>(), 3), []);
+    switch(&mut node, Program::of::<Third>());
 }
 
 #[test]

@@ -14,7 +14,9 @@ pub(super) fn summary(nodes: NodeSet, versions: &BTreeMap<NodeId, Versions>) -> 
     Some(if newest <= in_effect {
         now
     } else if rest.is_empty() {
-        format!("{now} Version {newest} takes effect when the leader has reached all members.")
+        format!(
+            "{now} Version {newest} takes effect when the leader has reached all members, and they have the same types."
+        )
     } else {
         format!("{now} Version {newest} runs on {updated}, and takes effect when it also runs on {rest}.")
     })
