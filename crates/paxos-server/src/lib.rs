@@ -45,6 +45,7 @@
 //! 8. `cluster.rs` runs the nodes of a cluster as processes, and `inspect.rs` asks running nodes for their state.
 //! 9. `etcd.rs` has the options of a node of `paxos-etcd`, and starts it. `serving.rs` has what its server gets.
 //! 10. `backup.rs` takes and restores backups. `downloads.rs` and `restoring.rs` are its parts inside a node.
+//! 11. `samples.rs`, `comparing.rs` and `states.rs` compare the states of the nodes, and `surveying.rs` their programs.
 
 use std::process::ExitCode;
 

@@ -83,7 +83,7 @@ impl Surveying {
         if let Some(conflict) = programs.get(&node).and_then(|last| program.conflict(last)) {
             return Err(NodeError::ForeignData(format!(
                 "this program does not fit the data of {node}: {conflict}. If it corrects a program that could not run or \
-                 could not save its state, delete {} and start it again",
+                 could not save its state, or a version that has never taken effect, delete {} and start it again",
                 file.display()
             )));
         }

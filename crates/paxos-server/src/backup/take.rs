@@ -47,6 +47,8 @@ impl Backup {
             {
                 match Self::over_network(&config, operator, true) {
                     Err(BackupError::Unanswered(..)) if Instant::now() + PAUSE < deadline => {} // try the next leader
+                    // A leader that stops closes its connections, as an old one does after an unknown request.
+                    Err(BackupError::Outdated(_)) if !confirms(&config, leader, deadline) => {}
                     result => return result,
                 }
             }
