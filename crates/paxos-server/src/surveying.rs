@@ -5,7 +5,7 @@
 
 use std::{
     collections::BTreeMap,
-    fs::{self, File},
+    fs,
     io::{self, Write as _},
     path::{Path, PathBuf},
     sync::{
@@ -35,6 +35,24 @@ type Programs = BTreeMap<NodeId, Program>;
 /// Without a valid file, the node only knows less until its peers have answered.
 fn stored(file: &Path) -> Programs {
     fs::read(file).ok().and_then(|bytes| decode_long(&bytes).ok()).unwrap_or_default()
+}
+
+fn store(file: &Path, programs: &Programs) -> io::Result<()> {
+    let new = file.with_extension("new");
+    let mut written = paxos_node::private_file().write(true).create(true).truncate(true).open(&new)?;
+    written.write_all(&encode_long(programs).map_err(io::Error::other)?)?;
+    written.sync_all()?;
+    fs::rename(&new, file)
+}
+
+/// The last program that `node` has run with this data directory.
+pub(super) fn program_in(directory: &Path, node: NodeId) -> Option<Program> {
+    stored(&directory.join(PROGRAMS)).remove(&node)
+}
+
+/// Notes that the restored data of `node` come from this program.
+pub(super) fn note_program(directory: &Path, node: NodeId, program: &Program) -> io::Result<()> {
+    store(&directory.join(PROGRAMS), &[(node, program.clone())].into())
 }
 
 /// What one node knows about the programs.
@@ -173,13 +191,7 @@ impl Surveying {
     }
 
     fn save(&self, file: &Path) {
-        let new = file.with_extension("new");
-        let saved = File::create(&new).and_then(|mut written| {
-            written.write_all(&encode_long(&self.programs).map_err(io::Error::other)?)?;
-            written.sync_all()?;
-            fs::rename(&new, file)
-        });
-        if let Err(error) = saved {
+        if let Err(error) = store(file, &self.programs) {
             warn!(target: "paxos::node", node = %self.node, "cannot write {}: {error}", file.display());
         }
     }

@@ -23,6 +23,8 @@ pub(super) struct Content {
     pub(super) upto: u64,
     pub(super) snapshot: Bytes,
     pub(super) entries: Vec<Entry<Batch>>,
+    /// The types of an own state machine, so that a restored node refuses a program that would misread them.
+    pub(super) program: Option<paxos_kv::Program>,
 }
 
 impl Content {
@@ -71,7 +73,7 @@ impl Knowledge {
         if self.incoming.take(part)
             && let Some((Slot(upto), snapshot)) = self.incoming.complete()
         {
-            (self.content, self.chosen) = (Content { upto, snapshot, entries: Vec::new() }, upto);
+            (self.content, self.chosen) = (Content { upto, snapshot, ..Content::default() }, upto);
         }
     }
 

@@ -5,6 +5,7 @@
 //! the summary, the first slot after the snapshot u64, the length of the snapshot u64
 //! the snapshot
 //! an entry for each further slot
+//! the program of an own state machine, if it is known
 //! SHA-256 of everything above
 //! ```
 
@@ -97,7 +98,7 @@ impl Backup {
         if self.summary.machine.is_some() {
             return Ok(None);
         }
-        let Content { upto, snapshot, entries } = &self.content;
+        let Content { upto, snapshot, entries, .. } = &self.content;
         let machine = if *upto == 0 { Some(Machine::new()) } else { Machine::restore(snapshot).ok() };
         let mut machine = machine.filter(|machine| machine.applied().0 == *upto).ok_or(BackupError::Damaged)?;
         entries.iter().for_each(|entry| machine.apply(machine.applied(), entry, drop));
@@ -110,6 +111,7 @@ impl Backup {
         encode(&(summary, content.upto, content.snapshot.len()), &mut file).map_err(StoreError::from)?;
         file.extend_from_slice(content.snapshot.as_slice());
         content.entries.into_iter().try_for_each(|entry| encode(&entry, &mut file)).map_err(StoreError::from)?;
+        content.program.iter().try_for_each(|program| encode(program, &mut file)).map_err(StoreError::from)?;
         file.extend(Sha256::digest(&file));
         Self::parse(file.into()).ok_or(BackupError::Damaged)
     }
@@ -130,10 +132,11 @@ impl Backup {
         unread = unread.get(length..)?;
         let snapshot = file.slice(start..start + length);
         let entries = (upto..summary.slots).map(|_| decode_first(&mut unread).ok()).collect::<Option<_>>()?;
+        let program = if unread.is_empty() { None } else { Some(decode_first(&mut unread).ok()?) };
         let has_valid_slots = upto <= summary.slots && summary.slots < Slot::END.0;
         let has_valid_snapshot = (upto == 0) == snapshot.is_empty() && Incoming::may_travel(&snapshot);
         let is_valid = has_valid_slots && has_valid_snapshot && unread.is_empty();
-        is_valid.then_some(Self { summary, content: Content { upto, snapshot, entries }, file })
+        is_valid.then_some(Self { summary, content: Content { upto, snapshot, entries, program }, file })
     }
 }
 

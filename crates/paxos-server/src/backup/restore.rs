@@ -21,6 +21,7 @@ use crate::{
     Protocol,
     cluster::LocalCluster,
     identity::{identity, words_with},
+    surveying,
 };
 
 impl Backup {
@@ -46,11 +47,13 @@ impl Backup {
             return Err(BackupError::NoMember(node));
         }
         let owner = identity(&words_with(protocol, summary.machine.as_deref()), node, cluster, quorums);
-        Ok(match protocol {
+        match protocol {
             Protocol::Multi => self.seed().create(directory, owner, members, MultiRecord::restored(&self.content)),
             Protocol::Raft => self.seed().create(directory, owner, members, RaftRecord::restored(&self.content)),
             _ => return Err(BackupError::Protocol),
-        }?)
+        }?;
+        let note = |program| surveying::note_program(directory, node, program);
+        self.content.program.iter().try_for_each(note).map_err(|error| BackupError::writing(directory, error))
     }
 
     /// Creates a cluster on this machine like [`LocalCluster::create`], with a new name and a new key, and restores all

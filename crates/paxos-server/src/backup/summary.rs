@@ -38,7 +38,8 @@ pub struct Summary {
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { cluster, node, slots, unconfirmed, left_out, .. } = self;
-        let (machine, protocol) = (self.machine.as_deref().unwrap_or("the key-value store"), self.protocol.title());
+        let own = self.machine.as_ref().map(|name| format!("the state machine {name:?}"));
+        let (machine, protocol) = (own.as_deref().unwrap_or("the key-value store"), self.protocol.title());
         writeln!(f, "The backup has {machine} up to slot {slots}, from {node} of cluster {cluster:?} ({protocol}).")?;
         if self.is_complete {
             return f.write_str("It has every write that was acknowledged before it began.");

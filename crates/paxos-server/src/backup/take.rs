@@ -23,6 +23,7 @@ use crate::{
     Protocol,
     identity::COORDINATION,
     inspect::{self, inspect_members},
+    surveying,
     wire::{Question, WireAsk, unpack},
 };
 
@@ -91,6 +92,7 @@ impl Backup {
         let source = source(&owner.cluster, owner.node, &owner.protocol)?;
         let replay = if source.protocol == Protocol::Raft { replay::<RaftRecord> } else { replay::<MultiRecord> };
         let mut known = replay(directory, owner.node)?;
+        known.content.program = surveying::program_in(directory, owner.node);
         known.is_behind |= OldCopy::check(directory).is_err();
         Self::of_knowledge(source, known)
     }
@@ -127,6 +129,7 @@ impl Backup {
         let id = ask(Question::Backup.into()).and_then(|reply| unpack(&reply)).map_err(unknown)?;
         let receive = if source.protocol == Protocol::Raft { receive::<RaftRecord> } else { receive::<MultiRecord> };
         let mut known = receive(id, ask).map_err(unanswered)?;
+        known.content.program = ask(Question::Program.into()).and_then(|reply| unpack(&reply)).map_err(unanswered)?;
         known.chosen = known.chosen.max(status.applied.0);
         Self::of_knowledge(source, known)
     }

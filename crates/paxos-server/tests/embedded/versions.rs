@@ -192,8 +192,10 @@ async fn a_new_program_restores_an_old_backup() {
     let (old, file) = (start_all::<v1::Account>(&old).await.remove(0), place.path().join("backup"));
     old.apply(v1::Command::Pay(100)).await.unwrap();
     old.backup(&file).await.unwrap();
-    let new =
-        start_all::<Account>(&[new[0].clone().cluster("restored").start(Start::FromBackup(file))]).await.remove(0);
+    let config = new[0].clone().cluster("restored").start(Start::FromBackup(file));
+    let error = soon(Replicated::<Forgotten<u64>>::start(config.clone())).await.unwrap_err();
+    assert!(error.to_string().contains("raise VERSION"), "{error}");
+    let new = start_all::<Account>(&[config]).await.remove(0);
     until(async || new.apply(Command::Refund(5)).await == Ok(95)).await;
 }
 
