@@ -49,7 +49,7 @@ fn mistakes_are_named() {
         ("a,b,4\nb,a,40", "line 1: the round trip from a to b takes 4 ms, but the opposite one 40 ms"),
         ("  a b c\na  42 30\nb 42  35\nc 30 35", "line 2: 42 ms within a is too long"),
         ("a,b,42\na,c,\"1,205\"\nb,c,900", "line 2: 1,205 can mean two numbers: write 1205 or 1.205"),
-        (",a,b\na,0,40\nb,40,0\nSumme,40,40", "\"Summe\" has a row, but no column"),
+        (",a,b\na,0,40\nb,40,0\nSuma,40,40", "\"Suma\" has a row, but no column"),
         (",a,b,Rome\na,0,9,8\nb,9,0,7\nRoma,8,7,0", "\"Rome\" has a column, but no row"),
         (",a,b,c\na,,40,0\nb,40,,0", "\"c\" has a column, but no row"),
         ("a,b,40\na,c,0\nb,c,0", "line 2: the round trip from a to c is missing: 0 ms"),
