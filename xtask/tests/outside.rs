@@ -34,9 +34,10 @@ fn others_can_import_these_crates() {
     let git = format!("git = \"file://{}\", rev = \"{}\"", repository.display(), commit.trim());
     let from_git = Outside { folder: place.path().join("git"), repository: &repository, source: git, options: &[] };
     from_git.create_programs();
-    for name in ["role", "seats", "client"] {
+    for name in ["role", "client"] {
         run(&mut from_git.cargo(name, "check"));
     }
+    run(from_git.cargo("seats", "clippy").args(["--all-targets", "--", "-D", "warnings"]));
 
     let folder = place.path().join("published");
     let crates = publish(&repository, &folder);

@@ -42,6 +42,13 @@ fn the_quick_program_is_built_from_these_crates() {
     assert_eq!(new, ["is-docker", "is-wsl", "open", "paxos-course", "paxos-site"], "the labs need other crates");
 }
 
+/// Without the feature `simulation`, a node does not contain the simulator, not even through another crate.
+#[test]
+fn a_node_does_not_need_the_simulator() {
+    let needed = crates_of("paxos-server");
+    assert!(needed.contains("paxos-node\n") && !needed.contains("paxos-sim\n"), "{needed}");
+}
+
 /// Cargo builds a package again if it gets other features, and then also all packages that use it. With other features of
 /// `syn`, these would be serde, clap and tokio. So `Cargo.lock` has versions of `pin-project` and `tracing-attributes` that
 /// use another major version of `syn`.

@@ -222,18 +222,4 @@ mod tests {
         let pure: Vec<&str> = pure_crates().map(short).filter(|name| *name != "protocols").collect();
         assert_eq!(pure.join(" "), ALL_PURE);
     }
-
-    /// A node in production does not contain the simulator, not even through another crate.
-    #[test]
-    fn a_node_does_not_need_the_simulator() {
-        let (mut needed, mut read) = (vec!["server"], 0);
-        while read < needed.len() {
-            let (_, name, all) = ALLOWED.iter().find(|(_, name, _)| short(name) == needed[read]).unwrap();
-            assert_ne!(*all, ANYTHING, "{name}");
-            let new: Vec<_> = all.split_whitespace().filter(|name| !needed.contains(name)).collect();
-            needed.extend(new);
-            read += 1;
-        }
-        assert!(needed.contains(&"node") && !needed.contains(&"sim"), "{needed:?}");
-    }
 }
