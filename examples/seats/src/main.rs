@@ -4,4 +4,8 @@ mod service;
 mod v1;
 mod v2;
 
-use {service::main, v2::Seats};
+use v2::Seats;
+
+fn main() -> anyhow::Result<()> {
+    service::main()
+}

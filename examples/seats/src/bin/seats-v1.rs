@@ -5,4 +5,8 @@ mod service;
 #[path = "../v1.rs"]
 mod v1;
 
-use {service::main, v1::Seats};
+use v1::Seats;
+
+fn main() -> anyhow::Result<()> {
+    service::main()
+}
