@@ -273,7 +273,7 @@ impl<V: Value> Replica<V> {
     // ANCHOR_END: supply
 }
 
-/// So many entries may be in flight to one follower, also if the window is smaller.
+/// A leader may send a follower this many entries without an answer, even if its window is smaller.
 pub(crate) const PAGE: u64 = 64;
 /// The number of bytes of a snapshot that are sent together.
 const PAGE_BYTES: u64 = (PART * PARTS) as u64;
