@@ -26,6 +26,8 @@ use crate::node::{Node, PAUSE, status};
 messages! {
     /// The request to add the node with this address.
     AddRequest { peer_urls: Vec<String> = [string, repeated], is_learner: bool = [bool] }
+    /// The request to give a member another address.
+    UpdateRequest { id: i64 = [int64], peer_urls: Vec<String> = [string, repeated] }
     /// The new member, and all members.
     AddResponse { header: Header = [message], member: Option<Member> = [message], members: Vec<Member> = [message, repeated] }
 }
@@ -36,17 +38,29 @@ pub(crate) async fn list(node: &Node) -> Result<MemberListResponse, Status> {
 }
 
 pub(crate) async fn add(node: &Node, AddRequest { peer_urls, is_learner }: AddRequest) -> Result<AddResponse, Status> {
-    let [url] = &peer_urls[..] else { return Err(refusal(Objection::InvalidAddress(String::new()).into())) };
-    let address = url.strip_prefix("http://").unwrap_or(url).trim_end_matches('/');
+    let address = address_in(&peer_urls)?;
     let now = node.shared.running.client.members().await.map_err(unanswered)?.configuration;
-    let mut unused = (1..NodeId::LIMIT).map(NodeId).filter(|id| !now.nodes().union(now.removed).contains(*id));
-    let id = unused.next().ok_or_else(|| Status::resource_exhausted("all IDs of members were used"))?;
+    let unused = now.unused().without(NodeId(0)).iter().next(); // in etcd, 0 means "no member"
+    let id = unused.ok_or_else(|| Status::resource_exhausted(NO_ID))?;
     let goal = Goal { joins: Some((id, address.into())), only_learns: true, ..Goal::default() };
-    address.parse::<Address>().map_err(|why| refusal(Some(Objection::InvalidAddress(why))))?;
     goal.next(&now).map_err(|objection| refusal(Some(objection)))?;
     node.call::<Done>(Call::Publish(Member { id: id.0.into(), is_learner, ..Member::default() })).await?;
     let MemberListResponse { header, members } = change(node, &goal).await?;
     Ok(AddResponse { header, member: members.iter().find(|member| member.id == u64::from(id.0)).cloned(), members })
+}
+
+pub(crate) async fn update(node: &Node, request: UpdateRequest) -> Result<MemberListResponse, Status> {
+    let (id, _) = find(node, &Id { id: request.id }).await?;
+    let addresses = [(id, address_in(&request.peer_urls)?.to_owned())].into();
+    let report = node.shared.running.client.move_members(&addresses, LIMIT).await.map_err(unanswered)?;
+    node.catch_up().await?; // so that it lists the new address from now on
+    describe(node, &report.configuration).await
+}
+
+fn address_in(peer_urls: &[String]) -> Result<&str, Status> {
+    let [url] = peer_urls else { return Err(refusal(Objection::InvalidAddress(String::new()).into())) };
+    let address = url.trim_start_matches("http://").trim_start_matches("https://").trim_end_matches('/');
+    address.parse::<Address>().map(|_| address).map_err(|why| refusal(Some(Objection::InvalidAddress(why))))
 }
 
 pub(crate) async fn remove(node: &Node, member: Id) -> Result<MemberListResponse, Status> {
@@ -166,9 +180,17 @@ fn refusal(objection: Option<Objection>) -> Status {
         Some(Objection::NoQuorum(_) | Objection::NoElection(_)) => {
             "etcdserver: re-configuration failed due to not enough started members".into()
         }
+        Some(Objection::Unreachable { from, to, address, why, found }) => format!(
+            "{from} cannot reach {to} at {address}: {why}. If the address is wrong, use `etcdctl member update {:x} \
+             --peer-urls http://{}`",
+            to.0,
+            found.as_deref().unwrap_or("HOST:PORT")
+        ),
         Some(other) => other.to_string(),
     })
 }
 
+const NO_ID: &str = "all IDs of members were used: save the store with `etcdctl snapshot save store.backup`, and restore \
+    it into a new cluster";
 /// How long a change may take. `etcdctl` waits for five seconds.
 const LIMIT: Duration = Duration::from_secs(4);

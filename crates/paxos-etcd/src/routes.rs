@@ -52,6 +52,7 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes) -> Result<Bytes
         "/etcdserverpb.Cluster/MemberList" => signed!(Box::pin(members::list(node))),
         "/etcdserverpb.Cluster/MemberAdd" => signed!(Box::pin(members::add(node, read(bytes)?))),
         "/etcdserverpb.Cluster/MemberRemove" => signed!(Box::pin(members::remove(node, read(bytes)?))),
+        "/etcdserverpb.Cluster/MemberUpdate" => signed!(Box::pin(members::update(node, read(bytes)?))),
         "/etcdserverpb.Cluster/MemberPromote" => signed!(Box::pin(members::promote(node, read(bytes)?))),
 
         "/etcdserverpb.Maintenance/Status" => signed!(node.status()),

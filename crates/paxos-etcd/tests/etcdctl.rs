@@ -138,9 +138,10 @@ fn a_member_replaces_a_dead_one() {
         cluster.until(2, arguments, |output| output.contains(error));
     }
     let (peer, known) = (cluster.address(5), cluster.nodes.cluster.members[&NodeId(2)]);
-    cluster.until(3, &format!("member add n4 --peer-urls http://{peer}"), |output| {
+    cluster.until(3, &format!("member add n4 --peer-urls http://localhost:{}", peer.port()), |output| {
         output.contains(" 4 added") || output.contains("already")
     });
+    cluster.until(3, &format!("member update 4 --peer-urls http://{peer}"), |output| output.contains("updated"));
     assert!(cluster.etcdctl(3, "member list").ends_with(&format!("4, unstarted, , http://{peer}, , true\n")));
     cluster.start(4, &["--join".into(), format!("--peers=2={known},4={peer}")]);
     cluster.until(2, "member list", |members| members.contains("n4") && !members.contains("true"));

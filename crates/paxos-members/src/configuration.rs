@@ -142,6 +142,12 @@ impl Configuration {
         self.all_voters().union(self.members.learners)
     }
 
+    /// The IDs that a new node can have.
+    #[must_use]
+    pub fn unused(&self) -> NodeSet {
+        (0..NodeId::LIMIT).map(NodeId).collect::<NodeSet>().difference(self.nodes().union(self.removed))
+    }
+
     /// The removed nodes that the log no longer needs.
     #[must_use]
     pub fn may_stop(&self) -> NodeSet {

@@ -38,6 +38,28 @@ pub enum Objection {
     Version(NodeSet),
     /// The old voters can choose values, but cannot elect a leader without these nodes, which do not answer.
     NoElection(NodeSet),
+    /// One member does not reach another one. The driver finds this out.
+    Unreachable {
+        /// The node that calls.
+        from: NodeId,
+        /// The node that is called.
+        to: NodeId,
+        /// The address of `to` in the change.
+        address: String,
+        /// What happens at this address.
+        why: String,
+        /// Another address, at which `to` answers.
+        found: Option<String>,
+    },
+    /// The node `new` should replace `old`, but another change has removed `old`.
+    Replaced {
+        /// The node that should leave.
+        old: NodeId,
+        /// The node that should take its place.
+        new: NodeId,
+    },
+    /// Each ID belongs to a member, or to a removed node.
+    NoIdLeft,
 }
 
 impl Objection {
@@ -52,6 +74,7 @@ impl Objection {
                 | Self::NoQuorum(_)
                 | Self::Version(_)
                 | Self::NoElection(_)
+                | Self::Unreachable { .. }
         )
     }
 }
@@ -83,6 +106,28 @@ impl fmt::Display for Objection {
                 f,
                 "a change needs an election, and with these quorums no leader is elected without {nodes}: start these nodes \
                  first"
+            ),
+            Self::Unreachable { from, to, address, why, found } => {
+                write!(f, "{from} cannot reach {to} at {address}: {why}. ")?;
+                match found {
+                    Some(found) => write!(f, "{to} answers at {found}: use `paxos members move {}={found}`", to.0),
+                    None => write!(
+                        f,
+                        "Check the network between them, and their logs. If {to} has another address, use `paxos members \
+                         move {}=HOST:PORT`",
+                        to.0
+                    ),
+                }
+            }
+            Self::Replaced { old, new } => {
+                write!(f, "another change has already replaced or removed {old}, so {new} would be an additional voter")
+            }
+            Self::NoIdLeft => write!(
+                f,
+                "all {} IDs are used up, because an ID is never used again. A new cluster has all IDs: stop the clients, save \
+                 the store with `paxos backup store.backup`, and create the cluster with `paxos restore store.backup --data \
+                 restored`",
+                NodeId::LIMIT
             ),
             Self::Version(nodes) => {
                 write!(f, "{nodes} may run a version that cannot change members: update and start these nodes first")

@@ -77,6 +77,30 @@ impl Report {
     }
 }
 
+impl Configuration {
+    /// The change that gives members these `addresses`. It can name several, so that two members can swap theirs.
+    ///
+    /// # Errors
+    ///
+    /// If a node is no member, or if an address is invalid or would belong to two members.
+    pub fn moved(&self, addresses: &BTreeMap<NodeId, String>) -> Result<Members, Objection> {
+        let mut next = Members { number: self.members.number.saturating_add(1), ..self.members.clone() };
+        next.addresses.extend(addresses.clone());
+        next.addresses.retain(|node, _| self.members.nodes().iter().any(|member| member == *node));
+        for (node, address) in addresses {
+            if !next.addresses.contains_key(node) {
+                return Err(Objection::Unknown(*node));
+            } else if !is_address(address) {
+                return Err(Objection::InvalidAddress(address.clone()));
+            } else if let Some((other, _)) = next.addresses.iter().find(|(other, at)| *other != node && *at == address)
+            {
+                return Err(Objection::Address(*other, address.clone()));
+            }
+        }
+        Ok(next)
+    }
+}
+
 /// What an operator wants. It can take two changes, because a new node is a learner first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Goal {
@@ -126,6 +150,24 @@ impl Goal {
         }
         let is_reached = (next.quorums, next.learners) == (now.members.quorums, now.members.learners);
         Ok((!is_reached).then(|| Members { number: next.number.saturating_add(1), ..next }))
+    }
+
+    /// Checks that other changes have left room for this goal. Call this before each [step](Self::next), with the same
+    /// configuration. A step has no effect after another change, so only one of two operators can replace a node.
+    ///
+    /// # Errors
+    ///
+    /// If the node that should be replaced is gone, or if no ID is left.
+    pub fn check(&self, now: &Configuration) -> Result<(), Objection> {
+        let Some((new, _)) = self.joins else { return Ok(()) };
+        if now.removed.contains(new) {
+            return Err(if now.unused().is_empty() { Objection::NoIdLeft } else { Objection::Used(new) });
+        }
+        let adds_voter = !self.only_learns && !now.members.voters().contains(new);
+        match self.leaves {
+            Some(old) if adds_voter && now.removed.contains(old) => Err(Objection::Replaced { old, new }),
+            _ => Ok(()),
+        }
     }
 
     fn check_joining(&self, node: NodeId, address: &str, now: &Configuration) -> Result<(), Objection> {

@@ -99,6 +99,27 @@ fn a_goal_takes_at_most_two_changes() {
 }
 
 #[test]
+fn members_can_swap_addresses_but_not_share_one() {
+    let now = configuration("members 4: n1 n2, n1 at a, n2 at b, n3 at c; since s5; removed n3");
+    let moved = |to: &[(u8, &str)]| now.moved(&to.iter().map(|(node, at)| (NodeId(*node), (*at).into())).collect());
+    assert_eq!(moved(&[(1, "b"), (2, "a")]).unwrap().to_string(), "members 5: n1 n2, n1 at b, n2 at a");
+    assert_eq!(moved(&[(1, "c")]).unwrap().to_string(), "members 5: n1 n2, n1 at c, n2 at b");
+    assert_eq!(moved(&[(1, "b")]), Err(Objection::Address(NodeId(2), "b".into())));
+    assert_eq!(moved(&[(3, "d")]), Err(Objection::Unknown(NodeId(3))));
+    assert_eq!(moved(&[(1, "d;")]), Err(Objection::InvalidAddress("d;".into())));
+}
+
+#[test]
+fn a_node_is_replaced_once_and_the_ids_can_end() {
+    let mut now = configuration("members 3: n1 n2 n4, learners n5; since s5; removed n3");
+    let by = |new| Goal { joins: Some((NodeId(new), "d".into())), leaves: Some(NodeId(3)), ..Goal::default() };
+    assert_eq!(by(4).check(&now), Ok(()));
+    assert_eq!(by(5).check(&now), Err(Objection::Replaced { old: NodeId(3), new: NodeId(5) }));
+    now.removed = now.removed.union(now.unused());
+    assert_eq!(by(63).check(&now), Err(Objection::NoIdLeft));
+}
+
+#[test]
 fn a_leader_refuses_what_would_stop_the_log() {
     // n3 is dead.
     let check = |next: &str, learned: u64, learner: u64| {

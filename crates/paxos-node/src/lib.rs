@@ -206,8 +206,8 @@ pub use environment::{Disk, Observer, Outbox};
 #[doc(hidden)]
 pub use fuzzing::{Heard, heard_by_client, heard_by_node};
 pub use leases::Leases;
-pub use link::Roster;
 pub use link::{Address, ClientError, Key, KeyError};
+pub use link::{Fingerprint, Roster};
 pub use local::Local;
 pub use metrics::MetricsServer;
 pub use node::{Config, Handle, Node, NodeError, Peers};

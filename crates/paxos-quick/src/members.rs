@@ -11,7 +11,9 @@ use paxos_server::args::{self, Member};
 
 use crate::kv::Target;
 
+mod advice;
 mod change;
+mod moving;
 mod show;
 
 /// Show the members of a replicated store, and add, replace or remove nodes while clients work
@@ -66,6 +68,15 @@ enum What {
         #[command(flatten)]
         how: How,
     },
+    /// Change the address of a member. Start the node at its new address first, or stop it
+    #[command(after_help = EXAMPLES)]
+    Move {
+        /// The member and its new address. Several members move in one change
+        #[arg(value_name = "ID=HOST:PORT", required = true, value_parser = reachable)]
+        members: Vec<Member>,
+        #[command(flatten)]
+        how: How,
+    },
     /// Remove a node. It stops by itself when the log no longer needs it
     #[command(after_help = EXAMPLES)]
     Remove {
@@ -101,6 +112,7 @@ const EXAMPLES: &str = "Examples:
   cargo paxos members add --cluster here 5 --learner
   cargo paxos members promote --cluster here 5
   cargo paxos members remove --cluster here 1
+  cargo paxos members move --cluster here 2=10.0.0.9:7001
   cargo paxos members --cluster here --quorums flexible:3,2
   cargo paxos members replace --to 10.0.0.1:7001,10.0.0.2:7001 3 4=10.0.0.4:7001
                                                       prints the command that starts n4
@@ -118,6 +130,7 @@ impl Members {
             Some(What::Add { new, learner, how }) => (how, Some(new), None, learner),
             Some(What::Promote { node, how }) => return change::run(&how, Goal::default(), Some((node, None)), true),
             Some(What::Replace { old, new, how }) => (how, Some(new), Some(old), false),
+            Some(What::Move { members, how }) => return moving::run(&how, &members),
             Some(What::Remove { node, how }) => (how, None, Some(node), false),
         };
         change::run(&how, Goal { only_learns, leaves, ..Goal::default() }, new, false)
@@ -128,6 +141,10 @@ fn new_node(text: &str) -> Result<New, String> {
     if !text.contains('=') {
         return Ok((args::node_id(text)?, None));
     }
-    let Member { id, address } = text.parse()?;
-    if address.port() == 0 { Err("the other nodes cannot reach port 0".into()) } else { Ok((id, Some(address))) }
+    reachable(text).map(|member| (member.id, Some(member.address)))
+}
+
+fn reachable(text: &str) -> Result<Member, String> {
+    let member: Member = text.parse()?;
+    if member.address.port() == 0 { Err("the other nodes cannot reach port 0".into()) } else { Ok(member) }
 }

@@ -80,6 +80,10 @@ impl<P: StoreNode> Answers<P> for Answering {
         Some(match question {
             Question::Backup => pack(&self.downloads.begin(process)),
             Question::BackupPage(id) => pack(&self.downloads.page(*id)),
+            Question::Reach(calls) => pack(&self.members.as_ref().and_then(|members| members.reaching.answer(calls))),
+            Question::Strays => {
+                pack(&self.members.as_ref().map(|members| members.reaching.strays()).unwrap_or_default())
+            }
             Question::Program => pack(&self.program),
             Question::Versions => pack(&self.program.as_ref().zip(process.comparable()).map(|(program, state)| {
                 let members = process.configuration().map(Configuration::nodes);

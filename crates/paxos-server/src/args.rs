@@ -49,7 +49,8 @@ pub fn node_id(text: &str) -> Result<NodeId, String> {
     let number = text.strip_prefix(['n', 'N']).unwrap_or(text).parse::<u8>();
     let number =
         number.map_err(|_| format!("invalid node {text:?}: expected a number such as 1, or a name such as n1"))?;
-    NodeId::try_from(number).map_err(|error| error.to_string())
+    NodeId::try_from(number)
+        .map_err(|error| format!("{error}. If a store has used up all IDs, restore a backup as a new cluster"))
 }
 
 /// Parses an element of a list that is separated by commas. Spaces around it do not matter. An element without text is

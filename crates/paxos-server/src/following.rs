@@ -1,6 +1,9 @@
 //! What a running node does when the members change: it connects to the new ones, stores them, and reports them.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{
+    path::PathBuf,
+    sync::{Arc, Mutex},
+};
 
 use paxos_catalogue::StoreNode;
 use paxos_kv::{
@@ -16,6 +19,7 @@ use crate::{
     identity::words_with,
     members_file::{MEMBERS, update_members},
     owner::Owner,
+    reaching::Reaching,
     settings::Settings,
 };
 
@@ -24,6 +28,11 @@ use crate::{
 pub(super) struct Following {
     pub(super) roster: Roster,
     pub(super) known: Option<KnownNodes>,
+    pub(super) reaching: Arc<Reaching>,
+    /// The number of the change whose addresses the roster has, and the newest voters. Clones share them.
+    newest: Arc<Mutex<(u64, NodeSet)>>,
+    /// The number of the change in the file at the start. A node that reads its log again must not return to older addresses.
+    stored: u64,
     node: NodeId,
     first: Members,
     protocol: String,
@@ -42,12 +51,20 @@ impl Following {
     /// `first` is the configuration of a node without records.
     pub(super) fn new(settings: &Settings, first: &Configuration, owner: Arc<dyn Owner>) -> Self {
         let (node, file) = (settings.id, settings.data.join(MEMBERS));
-        let roster =
-            Roster::new(node, settings.peers.clone().into_iter().chain([(node, settings.own.clone())]).collect());
-        settings.members_file.iter().for_each(|file| roster.change(file.peers.clone(), file.removed));
+        let (roster, stored) = (settings.roster(), settings.members_file.as_ref().map_or(0, |file| file.changes));
+        if let Some(own) = roster.address(node).filter(|_| roster.is_elsewhere()) {
+            warn!(
+                target: "paxos::node", %node, %own,
+                "the log has other addresses than --peers for all members, as in a copy of a cluster. So this node does not use \
+                 them: name all members in --peers. The next change of members stores the new addresses"
+            );
+        }
+        let (reaching, newest) =
+            (Reaching::new(settings, roster.clone()), Arc::new(Mutex::new((stored, first.members.voters()))));
         roster.call_first(settings.alive);
         let (protocol, used) = (words_with(settings.protocol, settings.machine.as_deref()), version(first));
-        Self { roster, known: None, node, first: first.members.clone(), protocol, file, owner, used, chosen: used }
+        let first = first.members.clone();
+        Self { roster, known: None, reaching, newest, stored, node, first, protocol, file, owner, used, chosen: used }
     }
 
     /// Call this after each batch of the process. Returns whether the members have ever changed.
@@ -56,12 +73,19 @@ impl Following {
         if version(used) != self.used {
             self.used = version(used);
             self.known.iter().for_each(KnownNodes::members_have_changed);
-            let members = used.members.addresses.iter().filter(|(node, _)| used.nodes().contains(**node));
-            self.roster.change(members.filter_map(|(node, at)| Some((*node, at.parse().ok()?))), NodeSet::EMPTY);
+            self.roster.change([], NodeSet::EMPTY);
+            let mut newest = self.newest.lock().expect("the lock is never poisoned");
+            if self.stored < used.members.number.max(newest.0) {
+                // Each change also has the addresses of the nodes that it removes.
+                let members = used.members.addresses.iter().filter_map(|(node, at)| Some((*node, at.parse().ok()?)));
+                self.roster.relocate(&members.collect());
+                newest.0 = used.members.number;
+            }
+            newest.1 = used.members.voters();
         }
         // Raft uses a configuration before it is chosen. Until then, the log may need the removed nodes.
         if self.chosen != self.used
-            && let Some(now) = process.report().map(|report| report.configuration)
+            && let Some(mut now) = process.report().map(|report| report.configuration)
             && version(&now) != self.chosen
         {
             self.chosen = version(&now);
@@ -70,19 +94,39 @@ impl Following {
             if let Err(error) = update_members(&self.file, &self.first.quorums, &now) {
                 warn!(target: "paxos::node", node = %self.node, "{error:#}"); // the log has them too
             }
+            self.locate(&mut now);
             self.owner.members(&now);
         }
         0 < used.members.number
     }
 
-    /// Adds the addresses that the log does not have. So the first change stores the addresses of all nodes. Also corrects
-    /// which nodes run: a closed connection shows the end of a node before the leader misses its answers.
+    /// Corrects the addresses, and which nodes run: a closed connection shows the end of a node before the leader misses its
+    /// answers.
     pub(super) fn complete(&self, report: &mut Report, counts: &Counts) {
         report.alive = report.alive.intersection(connected(counts).with(self.node));
-        let now = &mut report.configuration;
-        for (node, address) in now.nodes().iter().filter_map(|node| Some((node, self.roster.address(node)?))) {
-            now.members.addresses.entry(node).or_insert_with(|| address.to_string());
+        self.locate(&mut report.configuration);
+    }
+
+    /// Gives the members the addresses that a client may follow. Changes are planned with them, so the first change stores the
+    /// addresses of all nodes, and a change in a copy of a cluster replaces those of the original.
+    pub(super) fn locate(&self, now: &mut Configuration) {
+        if self.newest().0 < now.members.number && !self.roster.is_elsewhere() {
+            return; // the roster gets this change at the end of the batch
         }
+        let mut strays = self.reaching.strays();
+        for node in now.nodes() {
+            // A voter can lead, so clients must find it before the operator has corrected its address.
+            let used = self.roster.address(node).filter(|_| now.all_voters().contains(node)).map(|at| at.to_string());
+            let stray = strays.remove(&node).filter(|at| Some(at) == used.as_ref());
+            match stray.or_else(|| Some(self.roster.published(node)?.to_string())) {
+                Some(address) => now.members.addresses.insert(node, address),
+                None => now.members.addresses.remove(&node),
+            };
+        }
+    }
+
+    fn newest(&self) -> (u64, NodeSet) {
+        *self.newest.lock().expect("the lock is never poisoned")
     }
 
     /// The answer to `Ask::Founding`.
@@ -91,15 +135,20 @@ impl Following {
     }
 
     /// The objection to a change that only a real node can have. Nodes must be able to use each address, because they read
-    /// them at each start. And nodes of an older version must neither get the first change nor continue without it.
-    ///
-    /// A node that is down may have any version. It must not prevent the change, because it may be dead. So it is enough
-    /// that the updated nodes are a quorum. They refuse an older node when it returns.
+    /// them at each start.
     pub(super) fn objection(&self, next: &Members, counts: &Counts) -> Option<Objection> {
         let is_invalid = |at: &&String| at.parse::<Address>().ok().is_none_or(|at| at.is_unspecified());
         if let Some(address) = next.addresses.values().find(is_invalid) {
             return Some(Objection::InvalidAddress(address.clone()));
         }
+        self.older_nodes(next, counts).or_else(|| self.reaching.objection(next, self.newest().1))
+    }
+
+    /// Nodes of an older version must neither get the first change nor continue without it.
+    ///
+    /// A node that is down may have any version. It must not prevent the change, because it may be dead. So it is enough
+    /// that the updated nodes are a quorum. They refuse an older node when it returns.
+    fn older_nodes(&self, next: &Members, counts: &Counts) -> Option<Objection> {
         let quorums = (next.number == 1).then_some(self.first.quorums)?;
         let nodes = |understands| {
             quorums

@@ -49,6 +49,7 @@ impl Host {
     /// Returns the address at which the node listens. If it is in use, a new node fails here, before it writes anything.
     pub(super) fn address(&self) -> Result<SocketAddr, NodeError> {
         let Settings { config, id, own, peers, data, .. } = &self.settings;
+        listening::check_own(*id, own);
         let listen = config.listen.or_else(|| listening::at(*id, own, peers, &self.stopping, || self.owner.waits()));
         let listen = listen.ok_or(NodeError::Stopped)?;
         if cluster::is_empty(data) {

@@ -15,6 +15,7 @@ use serde::de::DeserializeOwned;
 
 use crate::{
     Inspection,
+    reaching::{Strays, each},
     wire::{Question, WireAsk, unpack},
 };
 
@@ -36,7 +37,20 @@ pub type Inspected = BTreeMap<NodeId, Result<Inspection, ClientError>>;
 ///
 /// If `config` does not contain the node.
 pub fn ask(config: &Config, node: NodeId, asked: &Ask, deadline: Instant) -> Result<Reply, ClientError> {
-    Operator::operate(config.nodes[&node], &config.cluster, config.key.as_ref(), deadline)?.ask(asked, deadline)
+    connect(config, node, deadline)?.ask(&asked.clone().into(), deadline)
+}
+
+fn connect(
+    config: &Config,
+    node: NodeId,
+    deadline: Instant,
+) -> Result<paxos_node::Client<WireAsk, Reply>, ClientError> {
+    let address = config.nodes[&node];
+    let operator = paxos_node::Client::operate(address, &config.cluster, config.key.as_ref(), deadline)?;
+    if operator.node() != node {
+        return Err(ClientError::Unsent(format!("expected {node} at {address}, but found {}", operator.node())));
+    }
+    Ok(operator)
 }
 
 /// Asks one node a question, like [`ask`]. `T` is the type of its answer. If the program of the node is too old for the
@@ -47,9 +61,7 @@ pub(crate) fn question<T: DeserializeOwned>(
     question: Question,
     deadline: Instant,
 ) -> Result<T, ClientError> {
-    let mut operator =
-        paxos_node::Client::operate(config.nodes[&node], &config.cluster, config.key.as_ref(), deadline)?;
-    unpack(&operator.ask(&WireAsk::from(question), deadline)?)
+    unpack(&connect(config, node, deadline)?.ask(&WireAsk::from(question), deadline)?)
 }
 
 /// Sends the same request to all these nodes at the same time. Waits for the answers until `deadline`, but at most one
@@ -88,13 +100,51 @@ pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Op
         .filter_map(|answer| if let Ok(Reply::Members(report)) = answer { Some(report.configuration) } else { None });
     let newest = all.max_by_key(|now| (now.members.number, now.old.is_none()));
     if let Some(now) = newest.as_ref().filter(|now| 0 < now.members.number) {
-        let new = Config { nodes: resolved(now, config.nodes.keys().copied().collect(), deadline), ..config.clone() };
-        inspected.extend(inspect(&new, deadline));
-        config.nodes.extend(new.nodes);
+        inspect_others(config, &mut inspected, now, deadline);
         config.nodes.retain(|node, _| !now.may_stop().contains(*node));
         inspected.retain(|node, _| config.nodes.contains_key(node));
     }
     (inspected, newest)
+}
+
+/// Asks the members that have not answered yet at their addresses in `now`, and adds them to `config` and `inspected`. An
+/// address that belongs to another cluster is left out.
+pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, now: &Configuration, deadline: Instant) {
+    let running: NodeSet = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
+    let mut new = Config { nodes: resolved(now, running, deadline), ..config.clone() };
+    new.nodes.retain(|node, address| config.nodes.get(node) != Some(address));
+    if new.nodes.is_empty() {
+        return;
+    }
+    let until = deadline.min(Instant::now() + PATIENCE);
+    let mut found = each(running.union(new.nodes.keys().copied().collect()), |node| {
+        connect(if running.contains(node) { config } else { &new }, node, until).map(|it| it.fingerprint().clone())
+    });
+    let own: Vec<_> = running.iter().filter_map(|node| found.remove(&node)?.ok()).collect();
+    for (node, found) in found {
+        match found {
+            Ok(found) if !own.iter().any(|own| own.is_foreign(&found)) => continue,
+            Err(error) if !config.nodes.contains_key(&node) => {
+                config.nodes.insert(node, new.nodes[&node]);
+                inspected.insert(node, Err(error));
+            }
+            _ => {}
+        }
+        new.nodes.remove(&node);
+    }
+    inspected.extend(inspect(&new, deadline));
+    config.nodes.extend(new.nodes);
+}
+
+/// The members that do not answer at their address, each with the address at which an inspected node has found it.
+pub fn strays(config: &Config, inspected: &Inspected, deadline: Instant) -> BTreeMap<NodeId, String> {
+    let running = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
+    let until = deadline.min(Instant::now() + PATIENCE);
+    each(running, |node| question::<Strays>(config, node, Question::Strays, until))
+        .into_values()
+        .flatten()
+        .flatten()
+        .collect()
 }
 
 /// The addresses of the nodes of `now`, except those of the `known` ones. A name that cannot be resolved within a second is

@@ -37,6 +37,7 @@
 //!    do if the node cannot start with its data. `paxos-node` finds out whether the node has lost them.
 //! 4. `answering.rs` answers the requests of clients. `following.rs` connects the node to new members, and
 //!    `members_file.rs` stores them. `joining.rs` finds out whether a node without data is a new member.
+//!    `reaching.rs` checks the addresses of the members.
 //! 5. `event_log.rs` logs what the node does, `record.rs` records the run, and `metrics.rs` serves the counters.
 //!    `handover.rs` makes another node the leader before this one stops.
 //! 6. `basic.rs` is the node of a single decision, and `decree.rs` has the values that it decides. It runs in the same way,
@@ -90,6 +91,7 @@ mod metrics;
 mod node_error;
 mod owner;
 mod program;
+mod reaching;
 mod record;
 mod replicated;
 mod restoring;
@@ -110,7 +112,7 @@ use host::Host;
 pub use identity::identity;
 use identity::words_with;
 use logging::LogFormat;
-pub use members_file::update_members;
+pub use members_file::{update_addresses, update_members};
 pub use node_error::NodeError;
 /// The earlier names of the requests and answers.
 #[doc(hidden)]

@@ -63,6 +63,18 @@ pub(super) fn at(
     }
 }
 
+/// Warns if the address of a node is `0.0.0.0` or `[::]`. A cluster works with it until its members change.
+pub(super) fn check_own(node: NodeId, own: &Address) {
+    if own.is_unspecified() {
+        warn!(
+            target: "paxos::node", %node,
+            "other machines cannot reach {node} at {own}. Give it its real address in --peers, as {}=HOST:{}. To listen at all \
+             addresses, add --listen {own}",
+            node.0, own.port()
+        );
+    }
+}
+
 /// Returns the first of a node's own addresses that belongs to this machine, or else the first one. But if some peers
 /// are on other machines, they cannot reach a loopback address. The installer of Debian gives such an address to the name
 /// of the machine, in `/etc/hosts`. Then the result is the first other address, or the unspecified address.

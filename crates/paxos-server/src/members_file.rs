@@ -3,6 +3,9 @@
 //! The log decides who the members are. A file has only what a node needs before it can read the log: the first members,
 //! which are a part of its identity, and the addresses. Nodes are only added to a file, and then removed permanently. So
 //! the order of updates does not matter, and an outdated one does no harm.
+//!
+//! `members.toml` has the addresses of the log, and the number of their change. The addresses in `cluster.toml` belong to
+//! the operator, so only [`update_addresses`] replaces them.
 
 use std::{
     collections::BTreeMap,
@@ -27,6 +30,8 @@ use crate::args::{Member, node_id};
 pub(crate) struct MembersFile {
     pub(crate) first: Quorums,
     pub(crate) removed: NodeSet,
+    /// The number of the change from which the addresses come. It is 0 if the file does not say.
+    pub(crate) changes: u64,
     pub(crate) peers: BTreeMap<NodeId, Address>,
 }
 
@@ -35,6 +40,8 @@ pub(crate) struct MembersFile {
 struct Written {
     first_members: Option<Vec<NodeId>>,
     quorums: Option<String>,
+    #[serde(default)]
+    changes: u64,
     #[serde(default)]
     removed: Vec<NodeId>,
     #[serde(default)]
@@ -45,13 +52,14 @@ impl MembersFile {
     /// Returns `None` if there is no such file, or if it does not say that the members have changed.
     pub(crate) fn read(file: &Path) -> anyhow::Result<Option<Self>> {
         let read = || {
-            let Written { first_members, quorums, removed, peers } = toml::from_str(&text_of(file)?)?;
+            let Written { first_members, quorums, changes, removed, peers } = toml::from_str(&text_of(file)?)?;
             let Some(first) = first_members else { return Ok(None) };
             let first = quorums.map_or(Ok(Rule::Majority), |rule| rule.parse())?.of(first.into_iter().collect())?;
             let peers = peers.iter().map(|(id, address)| format!("{id}={address}").parse::<Member>());
             let peers = peers.map(|peer| peer.map(|peer| (peer.id, peer.address))).collect::<Result<_, _>>();
             anyhow::Ok(Some(Self {
                 first,
+                changes,
                 removed: removed.into_iter().collect(),
                 peers: peers.map_err(anyhow::Error::msg)?,
             }))
@@ -68,11 +76,46 @@ impl MembersFile {
 ///
 /// If the file cannot be read or written, or if its table `[peers]` does not have one line for each node.
 pub fn update_members(file: &Path, first: &Quorums, now: &Configuration) -> anyhow::Result<()> {
+    edit(file, |text| {
+        if !file.ends_with(MEMBERS) || now.members.number <= toml::from_str::<Written>(text)?.changes {
+            return updated(text, first, now);
+        }
+        let kept =
+            text.lines().filter(|line| !line.starts_with("changes") && *line != "[peers]" && peer_in(line).is_none());
+        let kept: String = kept.flat_map(|line| [line, "\n"]).collect();
+        updated(&format!("changes = {}\n{kept}", now.members.number), first, now)
+    })
+}
+
+/// Replaces the addresses of these members in a file such as `cluster.toml`.
+///
+/// # Errors
+///
+/// If the file cannot be read or written.
+pub fn update_addresses(file: &Path, addresses: &BTreeMap<NodeId, String>) -> anyhow::Result<()> {
+    edit(file, |text| {
+        let old: Written = toml::from_str(text)?;
+        let moved = |line: &str| {
+            let node = peer_in(line)?;
+            let (_, before) = old.peers.iter().find(|(id, _)| node_id(id) == Ok(node))?;
+            Some(line.replacen(before, addresses.get(&node)?, 1))
+        };
+        Ok(Some(text.lines().map(|line| moved(line).unwrap_or_else(|| line.into()) + "\n").collect()))
+    })
+}
+
+/// The node whose address is in this line.
+fn peer_in(line: &str) -> Option<NodeId> {
+    node_id(line.split_once('=')?.0.trim().trim_matches('"')).ok()
+}
+
+/// Replaces the file atomically, if `change` returns a new text.
+fn edit(file: &Path, change: impl FnOnce(&str) -> anyhow::Result<Option<String>>) -> anyhow::Result<()> {
     let update = || {
         let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         // A command and the supervisor can update the file at the same time. Only Unix can lock a directory.
         let _lock = File::open(directory).and_then(|lock| lock.lock().map(|()| lock));
-        let Some(text) = updated(&text_of(file)?, first, now)? else { return Ok(()) };
+        let Some(text) = change(&text_of(file)?)? else { return Ok(()) };
         let new = file.with_extension("toml.new");
         let mut written = File::create(&new)?;
         fs::metadata(file).iter().try_for_each(|old| written.set_permissions(old.permissions()))?;
@@ -109,7 +152,8 @@ fn updated(text: &str, first: &Quorums, now: &Configuration) -> anyhow::Result<O
         }
     }
     let listed: NodeSet = old.peers.keys().filter_map(|id| node_id(id).ok()).collect();
-    for node in now.nodes().difference(listed).difference(removed) {
+    for node in now.nodes().difference(listed).difference(removed).iter().filter(|_| old.changes <= now.members.number)
+    {
         now.members.addresses.get(&node).into_iter().for_each(|at| _ = writeln!(lines, "{} = {at:?}", node.0));
     }
     let new =

@@ -196,6 +196,13 @@ impl<M: StateMachine> Replicated<M> {
         self.change(Goal { joins: Some((new, address.to_string())), leaves: Some(old), ..Goal::default() }).await
     }
 
+    /// Stores another address for a member. Start the node there first, or stop it. The errors are those of
+    /// [`add_member`](Self::add_member).
+    pub async fn move_member(&self, id: NodeId, address: impl fmt::Display) -> Result<(), Error> {
+        let addresses = [(id, address.to_string())].into();
+        self.node.writing(self.client().move_members(&addresses, CHANGE)).await.map(drop)
+    }
+
     async fn change(&self, goal: Goal) -> Result<(), Error> {
         let mut named = goal.joins.iter().map(|(id, _)| *id).chain(goal.leaves);
         if let Some(id) = named.find(|id| NodeId::LIMIT <= id.0) {

@@ -116,6 +116,7 @@ impl Host {
         let hosted = Hosted { identity, process, records, store, known, leases, roster, durations, answers, observer };
         self.drive(listen, hosted, |handle| {
             answering.counts_of(handle.stats());
+            answering.members.iter().try_for_each(|it| it.reaching.start(handle.stats())).map_err(NodeError::system)?;
             let started = surveying.map(|it| it.start(handle.stats().clone(), Arc::new(handle.clone())));
             surveyor = started.transpose().map_err(NodeError::system)?;
             let (election, stopped) = (*settings.config.election.end(), handle.clone());

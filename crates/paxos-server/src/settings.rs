@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 use anyhow::Context as _;
 use paxos_catalogue::Options;
 use paxos_kv::client;
-use paxos_node::{Address, KnownNodes, Leases};
+use paxos_node::{Address, KnownNodes, Leases, Roster};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 
@@ -82,9 +82,18 @@ impl Settings {
         options
     }
 
+    /// The addresses that the node knows before it reads its log.
+    pub(super) fn roster(&self) -> Roster {
+        let roster =
+            Roster::new(self.id, self.peers.clone().into_iter().chain([(self.id, self.own.clone())]).collect());
+        self.members_file.iter().for_each(|file| roster.change(file.peers.clone(), file.removed));
+        roster
+    }
+
     /// What a client of this cluster needs: all known nodes, this one too, and its options.
     pub(super) fn for_client(&self) -> (BTreeMap<NodeId, Address>, client::Config) {
-        let mut nodes = self.members_file.as_ref().map(|file| file.peers.clone()).unwrap_or_default();
+        let (roster, stored) = (self.roster(), self.members_file.iter().flat_map(|file| file.peers.keys()));
+        let mut nodes: BTreeMap<_, _> = stored.filter_map(|node| Some((*node, roster.address(*node)?))).collect();
         nodes.extend(self.peers.clone().into_iter().chain([(self.id, self.own.clone())]));
         let (key, deadline) = (self.config.key.clone(), self.config.deadline);
         (nodes, client::Config { key, deadline, ..client::Config::new([].into(), self.cluster.clone()) })

@@ -3,12 +3,12 @@
 //! `Ask` and `Reply` are released, so they get no more variants. A question is encoded like one more variant of `Ask`.
 //! Each question has its own type of answer, which travels as the bytes of a found value.
 
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 use paxos_codec::{decode, encode};
 use paxos_kv::{Ask, Found, Reply, Survey};
 use paxos_node::ClientError;
-use paxos_process::NodeSet;
+use paxos_process::{NodeId, NodeSet};
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
     de::{
@@ -31,6 +31,21 @@ pub(crate) enum Question {
     Versions,
     /// Return an `Option<Program>`.
     Program,
+    /// Call these members, and return an `Option<Called>`: see `reaching.rs`.
+    Reach(Calls),
+    /// Return the members that answer at another address than their own.
+    Strays,
+}
+
+/// The members that a node should call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Calls {
+    /// A random number, so that the results of earlier calls do not count.
+    pub(crate) id: u64,
+    /// The address of each member, and the run that the leader knows.
+    pub(crate) targets: BTreeMap<NodeId, (String, Option<u64>)>,
+    /// The members whose addresses are new.
+    pub(crate) moved: NodeSet,
 }
 
 /// The versions of the state machine on one node.

@@ -1,6 +1,6 @@
 //! The same client for programs without an async runtime.
 
-use std::{future::Future, io, path::Path, thread, time::Duration};
+use std::{collections::BTreeMap, future::Future, io, path::Path, string::String, thread, time::Duration};
 
 use paxos_members::{Goal, Objection, Report};
 use paxos_messages::{Bytes, Slot};
@@ -143,6 +143,11 @@ impl Client {
     /// See [`members`](super::Client::members).
     pub fn members(&self) -> Result<Report, ChangeError> {
         self.wait(|client| client.members())
+    }
+
+    /// See [`move_members`](super::Client::move_members).
+    pub fn move_members(&self, addresses: &BTreeMap<NodeId, String>, limit: Duration) -> Result<Report, ChangeError> {
+        self.wait(|client| client.move_members(addresses, limit))
     }
 
     /// See [`change_members`](super::Client::change_members).

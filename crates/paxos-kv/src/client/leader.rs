@@ -94,11 +94,14 @@ impl Leader {
         loop {
             let node = *self.asked();
             let failed = match self.attempt(node, ask, deadline).await {
-                Ok((reply, link)) => return Ok(Answered { reply, node, link, may_be_done }),
+                Ok((reply, link)) => {
+                    link.connection().into_iter().for_each(|connection| self.connections.settle(connection));
+                    return Ok(Answered { reply, node, link, may_be_done });
+                }
                 Err(failed) => failed,
             };
             may_be_done |= failed.may_be_done && matches!(ask, Ask::Execute(_));
-            if failed.leader.is_some_and(|leader| !self.connections.nodes().contains(leader)) {
+            if failed.leader.is_some_and(|leader| self.connections.misses(leader)) {
                 let _ = self.attempt(node, &Ask::Members, deadline).await; // without an answer, the next node is asked
             }
             self.leave(node, &failed);
@@ -146,7 +149,12 @@ impl Leader {
             Some((own, find)) if *own == node => {
                 find().map(Link::Own).ok_or_else(|| ClientError::Unsent("the node does not run".into()))
             }
-            _ => self.connections.get(node, deadline).await.map(Link::Remote),
+            own => {
+                if let Some((own, _)) = own {
+                    self.connections.settle_beside(*own, deadline).await;
+                }
+                self.connections.get(node, deadline).await.map(Link::Remote)
+            }
         };
         link.map_err(|error| FailedAttempt::of(&error, false))
     }
@@ -182,7 +190,7 @@ impl Leader {
             }
         };
         if let Reply::Members(report) = &answer {
-            self.connections.follow(&report.configuration);
+            self.connections.follow(report);
         }
         let failed =
             |why: &str, may_be_done| FailedAttempt { why: why.into(), may_be_done, leader: None, is_busy: false };

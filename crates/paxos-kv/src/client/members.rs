@@ -2,13 +2,15 @@
 
 use std::{
     boxed::Box,
+    collections::BTreeMap,
     error, fmt, format,
     string::{String, ToString},
     time::Duration,
 };
 
-use paxos_members::{Goal, Members, Objection, Report};
+use paxos_members::{Configuration, Goal, Members, Objection, Report};
 use paxos_messages::Bytes;
+use paxos_process::NodeId;
 use tokio::time::{Instant, sleep};
 
 use super::{Client, Error};
@@ -61,6 +63,37 @@ impl Client {
         &self,
         goal: &Goal,
         limit: Duration,
+        watch: impl FnMut(&Report, Option<&Objection>),
+    ) -> Result<Report, ChangeError> {
+        self.carry_out(|now| goal.check(now).and_then(|()| goal.next(now)), limit, watch).await
+    }
+
+    /// Stores other `addresses` for some members in one change, but does not try for longer than `limit`. Start the nodes at
+    /// their new addresses first, or stop them. It is harmless to repeat the call.
+    ///
+    /// # Errors
+    ///
+    /// If a node runs, but a voter does not reach it at its new address, if no leader answers, or if the time is over.
+    pub async fn move_members(
+        &self,
+        addresses: &BTreeMap<NodeId, String>,
+        limit: Duration,
+    ) -> Result<Report, ChangeError> {
+        let mut first = None;
+        // A report can have addresses that the log lacks. So there is a change even if the first report has all of them.
+        let plan = |now: &Configuration| {
+            let has_changed = *first.get_or_insert(now.members.number) < now.members.number;
+            let has_all = addresses.iter().all(|(node, at)| now.members.addresses.get(node) == Some(at));
+            now.moved(addresses).map(|next| (!(has_changed && has_all)).then_some(next))
+        };
+        self.carry_out(plan, limit, |_, _| {}).await
+    }
+
+    /// Asks the leader for the changes of `plan`, until it returns `None`.
+    async fn carry_out(
+        &self,
+        mut plan: impl FnMut(&Configuration) -> Result<Option<Members>, Objection>,
+        limit: Duration,
         mut watch: impl FnMut(&Report, Option<&Objection>),
     ) -> Result<Report, ChangeError> {
         let (begin, mut may_be_done, mut doubted) = (Instant::now(), false, None);
@@ -72,7 +105,7 @@ impl Client {
             watch(&report, None);
             // The leader checks the change too. But only its report includes which of its connections are closed.
             let check = |next: Option<Members>| next.iter().try_for_each(|next| report.check(next)).map(|()| next);
-            let objection = match goal.next(&report.configuration).and_then(check) {
+            let objection = match plan(&report.configuration).and_then(check) {
                 Ok(None) => return Ok(report),
                 Ok(Some(next)) => {
                     let (change, deadline) = (Ask::Change(Box::new(next)), Instant::now() + self.0.deadline);
@@ -84,8 +117,15 @@ impl Client {
             };
             may_be_done |= objection.is_none();
             // The leader can miss a running node for a moment, but not for long.
-            let is_doubt =
-                matches!(objection, Some(Objection::NoQuorum(_) | Objection::NoElection(_) | Objection::Version(_)));
+            let is_doubt = matches!(
+                objection,
+                Some(
+                    Objection::NoQuorum(_)
+                        | Objection::NoElection(_)
+                        | Objection::Version(_)
+                        | Objection::Unreachable { .. }
+                )
+            );
             doubted = doubted.or(Some(Instant::now())).filter(|_| is_doubt);
             let is_late = limit <= begin.elapsed();
             let is_certain = doubted.is_some_and(|since| is_late || DOUBT <= since.elapsed());

@@ -15,8 +15,8 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use super::batch::Answer;
 use crate::{
-    ClientError, Key,
-    link::{Admission, Caller, Inbound, Outbound, Role},
+    ClientError, Fingerprint, Key,
+    link::{Admission, Caller, Fields, Inbound, Outbound, Role, is_older},
 };
 
 /// A connection to one node. `Q` is the type of requests, and `O` the type of answers.
@@ -25,6 +25,7 @@ pub struct Client<Q, O> {
     inbound: Inbound,
     out: Outbound,
     node: NodeId,
+    fingerprint: Fingerprint,
     next: u64,
     /// Whether a request was sent only in part. The rest must not follow, because the caller has given up the request.
     is_broken: bool,
@@ -44,7 +45,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
-        Self::connect_as(Role::Client, address, cluster, key, deadline)
+        Self::connect_as(&Role::Client, address, cluster, key, deadline)
     }
 
     /// Connects as an operator. An operator may only send requests that [concern the
@@ -59,36 +60,63 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
-        Self::connect_as(Role::Operator, address, cluster, key, deadline)
+        Self::connect_as(&Role::Operator, address, cluster, key, deadline)
     }
 
     fn connect_as(
-        role: Role,
+        role: &Role,
         address: SocketAddr,
         cluster: &str,
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
+        let call = |fields| Self::call(&Caller::new(cluster, key, role.clone(), fields)?, address, deadline);
+        match call(Some(Fields::default())) {
+            Err(ClientError::Refused(reason)) if is_older(&reason) => call(None),
+            connected => connected,
+        }
+    }
+
+    fn call(caller: &Caller, address: SocketAddr, deadline: Instant) -> Result<Self, ClientError> {
         let mut stream = TcpStream::connect_timeout(&address, left(deadline)?).map_err(ClientError::Unreachable)?;
         stream.set_nodelay(true)?;
         let mut inbound = Inbound::new();
-        let caller = Caller::new(cluster, key, role, None)?;
         write(&mut stream, caller.hello(), deadline)?;
-        let greeting = pull(&mut stream, &mut inbound, deadline)?;
+        let greeting = loop {
+            if let Some(answer) = inbound.payload()? {
+                break caller.greeting(answer)?;
+            }
+            read(&mut stream, &mut inbound, deadline)?;
+        };
         let reached = caller.check(greeting).map_err(ClientError::Refused)?;
         if let Some(proof) = &reached.proof {
             write(&mut stream, proof, deadline)?;
             pull::<Admission>(&mut stream, &mut inbound, deadline)?.map_err(ClientError::Refused)?;
         }
         inbound.admit(reached.incoming);
-        let out = Outbound::new(reached.outgoing);
-        Ok(Self { stream, inbound, out, node: reached.node, next: 0, is_broken: false, kinds: PhantomData })
+        let (out, fingerprint) = (Outbound::new(reached.outgoing), Fingerprint::of(reached.fields.as_ref()));
+        Ok(Self {
+            stream,
+            inbound,
+            out,
+            node: reached.node,
+            fingerprint,
+            next: 0,
+            is_broken: false,
+            kinds: PhantomData,
+        })
     }
 
     /// The node at the other end.
     #[must_use]
     pub const fn node(&self) -> NodeId {
         self.node
+    }
+
+    /// Tells the node from others with the same ID and the same name of the cluster.
+    #[must_use]
+    pub const fn fingerprint(&self) -> &Fingerprint {
+        &self.fingerprint
     }
 
     /// Sends a request, and waits for the answer.
@@ -178,8 +206,16 @@ mod tests {
         let stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         let (mut node, _) = listener.accept().unwrap();
         let (inbound, out, kinds) = (Inbound::new(), Outbound::new(Seal::none()), PhantomData);
-        let mut client =
-            Client::<String, u8> { stream, inbound, out, node: NodeId(1), next: 0, is_broken: false, kinds };
+        let mut client = Client::<String, u8> {
+            stream,
+            inbound,
+            out,
+            node: NodeId(1),
+            fingerprint: Fingerprint::default(),
+            next: 0,
+            is_broken: false,
+            kinds,
+        };
         // The node reads nothing, so the buffers of the operating system are full after some requests.
         let request = "x".repeat(1_000_000);
         while !client.is_broken {

@@ -30,8 +30,8 @@ use tokio::{
 
 use super::{batch::Answer, serve::OPEN_REQUESTS};
 use crate::{
-    Address, ClientError, Key,
-    link::{Caller, Channel, MAX_VALUES, Outbound, Role, more_telling, shares},
+    Address, ClientError, Fingerprint, Key,
+    link::{Caller, Channel, Fields, MAX_VALUES, Outbound, Role, is_older, more_telling, shares},
 };
 
 /// A connection to one node for many requests at the same time. `Q` is the type of requests, and `O` the type of
@@ -46,6 +46,7 @@ pub struct Connection<Q, O> {
 /// What the clones of a connection and its task share.
 struct Shared {
     node: NodeId,
+    fingerprint: Fingerprint,
     /// The ID of the next request.
     next: AtomicU64,
     /// A place for each request that can be open at the same time.
@@ -91,16 +92,21 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
-        let connecting = async {
+        let call = |fields| async move {
             let stream = TcpStream::connect(address).await.map_err(ClientError::Unreachable)?;
             stream.set_nodelay(true)?;
             let mut channel = Channel::new(stream);
-            let caller = Caller::new(cluster, key, Role::Client, None)?;
-            let (node, _) = channel.call(&caller).await.map_err(ClientError::of_handshake)?;
-            Ok::<_, ClientError>((channel, node))
+            let caller = Caller::new(cluster, key, Role::Client, fields)?;
+            let (node, fields) = channel.call(&caller).await.map_err(ClientError::of_handshake)?;
+            Ok(Self::begin(channel, node, Fingerprint::of(fields.as_ref())))
         };
-        let (channel, node) = timeout_at(deadline.into(), connecting).await.map_err(|_| ClientError::TimedOut)??;
-        Ok(Self::begin(channel, node))
+        let connecting = async {
+            match call(Some(Fields::default())).await {
+                Err(ClientError::Refused(reason)) if is_older(&reason) => call(None).await,
+                connected => connected,
+            }
+        };
+        timeout_at(deadline.into(), connecting).await.map_err(|_| ClientError::TimedOut)?
     }
 
     /// Connects like [`connect`](Self::connect) to a node with a host name. The name is resolved, and its addresses are
@@ -126,9 +132,10 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
     }
 
     /// Creates a connection after the handshake, and starts its task.
-    fn begin(channel: Channel<TcpStream>, node: NodeId) -> Self {
+    fn begin(channel: Channel<TcpStream>, node: NodeId, fingerprint: Fingerprint) -> Self {
         let (places, ended) = (Arc::new(Semaphore::new(IN_FLIGHT)), OnceLock::new());
-        let shared = Arc::new(Shared { node, next: AtomicU64::new(0), places, reads: AtomicU64::new(0), ended });
+        let shared =
+            Arc::new(Shared { node, fingerprint, next: AtomicU64::new(0), places, reads: AtomicU64::new(0), ended });
         let (requests, asked) = mpsc::unbounded_channel();
         tokio::spawn(Task { shared: Arc::clone(&shared), asked, open: HashMap::new() }.run(channel));
         Self { shared, requests, kinds: PhantomData }
@@ -138,6 +145,12 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
     #[must_use]
     pub fn node(&self) -> NodeId {
         self.shared.node
+    }
+
+    /// Tells the node from others with the same ID and the same name of the cluster.
+    #[must_use]
+    pub fn fingerprint(&self) -> &Fingerprint {
+        &self.shared.fingerprint
     }
 
     /// Whether the connection is closed, so that no more requests can be sent.

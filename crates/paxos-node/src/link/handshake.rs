@@ -57,7 +57,8 @@ impl Own {
         self.roster.iter().try_for_each(|roster| roster.check(peer, understands)).map_err(ReadError::Wrong)?;
         let testimony = fields.map_or(Ok(None), Fields::testimony).map_err(ReadError::Wrong)?;
         self.pasts.meet(peer, testimony, new_disks).map_err(ReadError::Wrong)?;
-        self.roster.iter().for_each(|roster| roster.met(peer, understands, fields.and_then(Fields::address)));
+        let (address, presence) = (fields.and_then(Fields::address), fields.and_then(Fields::presence));
+        self.roster.iter().for_each(|roster| roster.met(peer, understands, address.clone(), presence));
         self.versions.met(peer, fields.is_some());
         if let Some(known) = self.known.as_ref().filter(|_| has_id && side == Side::Caller) {
             known.introduced(peer);
@@ -131,7 +132,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
     pub(crate) async fn call(&mut self, caller: &Caller) -> Result<(NodeId, Option<Fields>), ReadError> {
         self.stream.write_all(caller.hello()).await?;
         let answer = self.payload().await.map_err(ReadError::in_handshake)?;
-        let greeting = Challenge::read(&answer, caller.has_fields).map_err(ReadError::in_handshake)?;
+        let greeting = caller.greeting(&answer).map_err(ReadError::in_handshake)?;
         if let (Err(reason), None) = (&greeting, &caller.key) {
             return Err(caller.refused(reason.clone(), caller.peer)); // without a key, there is nothing to prove
         }
@@ -165,6 +166,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
             Fields::new(own.known.as_ref(), hello.peer())
                 .testifying(hello.peer().map(|peer| own.pasts.testimony(peer)))
                 .changing(own.roster.as_ref().map(|_| String::new()))
+                .present(own.roster.as_ref().map(Roster::presence))
         });
         let node = own.identity.node;
         let Some(key) = &own.key else {
@@ -262,6 +264,11 @@ impl Caller {
     /// The first frame.
     pub(crate) fn hello(&self) -> &[u8] {
         &self.hello
+    }
+
+    /// Reads the node's answer.
+    pub(crate) fn greeting(&self, answer: &[u8]) -> Result<Greeting, ReadError> {
+        Challenge::read(answer, self.has_fields)
     }
 
     /// Checks the node's answer. An error is the reason why the connection must be closed.

@@ -27,7 +27,7 @@
 //! In every version, a hello begins with the version number, and refusals have the same format. So two nodes with
 //! different versions can still report why they refuse each other.
 //!
-//! The table shows version 7, which clients use. Nodes use version 8. In version 8, a hello and a challenge end with a
+//! The table shows version 7. Nodes and clients use version 8. In version 8, a hello and a challenge end with a
 //! list of *fields*, and the proofs cover them. The list begins with its length (u64). Each field has a number (u8), a
 //! length (u64) and its bytes. A node ignores fields that it does not know, so fields can be added without a new
 //! version. Field 1 has the data IDs of `known.rs`. Field 2 is empty, and means that the node knows messages that join
@@ -37,6 +37,8 @@
 //! caller tries again with version 7: see `versions.rs`.
 //!
 //! Field 5 has the testimony of `pasts.rs`. If the caller sends it, the heartbeats of the node can contain its past.
+//!
+//! Field 9 has the [`Presence`] of a node whose members can change. A client sends no fields.
 //!
 //! If a node has leases, its membership text ends with its shortest election timeout: see `leases.rs`.
 //!
@@ -54,6 +56,7 @@ use super::{
     error::ReadError,
     frames::{HANDSHAKE, framed},
     pasts::Testimony,
+    roster::Presence,
     seal::{Nonce, Proof},
 };
 use crate::{
@@ -81,11 +84,11 @@ pub(crate) struct Hello {
 pub(crate) struct Fields(BTreeMap<u8, Vec<u8>>);
 
 impl Fields {
-    /// The fields for `peer`. They have no IDs if the other end is not a node, or if this node stores none.
+    /// The fields for `peer`. They have no data IDs if the other end is not a node, or if this node stores none.
     pub(crate) fn new(known: Option<&KnownNodes>, peer: Option<NodeId>) -> Self {
         let ids = known.zip(peer);
         let introduction = ids.map(|(known, peer)| (INTRODUCTION, encoded(&known.introduction(peer))));
-        let cluster = ids.map(|(known, _)| known.cluster_id()).unwrap_or_default();
+        let cluster = known.map(KnownNodes::cluster_id).unwrap_or_default();
         Self(introduction.into_iter().chain([(JOINED, Vec::new()), (CLUSTER, encoded(&cluster))]).collect())
     }
 
@@ -105,6 +108,15 @@ impl Fields {
     pub(crate) fn testimony(&self) -> Result<Option<Testimony>, String> {
         let field = self.0.get(&TESTIMONY).map(|bytes| decode(bytes)).transpose();
         field.map_err(|error| format!("invalid past: {error}"))
+    }
+
+    pub(crate) fn present(mut self, presence: Option<Presence>) -> Self {
+        self.0.extend(presence.map(|presence| (PRESENCE, encoded(&presence))));
+        self
+    }
+
+    pub(crate) fn presence(&self) -> Option<Presence> {
+        decode(self.0.get(&PRESENCE)?).ok()
     }
 
     /// Whether the other node understands changes of members.
@@ -291,7 +303,7 @@ fn with_fields<T: DeserializeOwned>(mut payload: &[u8]) -> Result<(T, Fields), R
 }
 
 /// Whether a node refuses a call because it does not understand [`VERSION`]. All earlier versions use these words.
-pub(super) fn is_older(refusal: &str) -> bool {
+pub(crate) fn is_older(refusal: &str) -> bool {
     refusal.contains(&format!("version {VERSION} of the protocol"))
 }
 
@@ -309,6 +321,8 @@ const CHANGES: u8 = 3;
 const CLUSTER: u8 = 4;
 /// The number of the field with the pasts of both nodes.
 const TESTIMONY: u8 = 5;
+/// The number of the field with the presence.
+const PRESENCE: u8 = 9;
 
 #[cfg(test)]
 mod tests {

@@ -8,11 +8,13 @@
 //! 4. `outbox` has a queue of messages for each peer, and `outgoing` the connection that sends them. `backoff` has
 //!    the time between two attempts to connect.
 //!
-//! `roster` has the peers of a node whose cluster can change its members. `error` has the errors of all of them.
+//! `roster` has the peers of a node whose cluster can change its members, and `routes` has their addresses.
+//! `fingerprint` tells a client what it has reached. `error` has the errors of all of them.
 
 mod address;
 mod backoff;
 mod error;
+mod fingerprint;
 mod frames;
 mod handshake;
 mod hello;
@@ -21,11 +23,14 @@ mod outbox;
 mod outgoing;
 mod pasts;
 mod roster;
+mod routes;
 mod seal;
 mod versions;
 
 pub use address::Address;
 pub use error::ClientError;
+pub use fingerprint::Fingerprint;
+pub(crate) use hello::is_older;
 pub use key::{Key, KeyError};
 pub use roster::Roster;
 

@@ -136,8 +136,26 @@ impl Link {
         if !self.own.may_call(self.peer) {
             return Err(io::Error::other("this new node first calls the peers that answer the leader").into());
         }
+        let Some(roster) = self.own.roster.as_ref().filter(|roster| roster.knows(self.peer)) else {
+            return self.connect_at(&self.address).await;
+        };
         let mut failed = None;
-        for address in self.address.resolved((Instant::now() + LOOKUP).into_std()).await? {
+        for address in roster.routes(self.peer) {
+            match self.connect_at(&address).await {
+                Ok(connected) => {
+                    roster.reached(self.peer, address);
+                    return Ok(connected);
+                }
+                Err(ReadError::Io(_)) if failed.is_some() => {}
+                Err(failure) => failed = Some(failure),
+            }
+        }
+        Err(failed.unwrap_or_else(|| io::Error::other("the peer has no known address").into()))
+    }
+
+    async fn connect_at(&self, host: &Address) -> Result<(Channel<TcpStream>, bool), ReadError> {
+        let mut failed = None;
+        for address in host.resolved((Instant::now() + LOOKUP).into_std()).await? {
             match self.introduce(address).await {
                 Ok(connected) => return Ok(connected),
                 // Often no program listens at one of several addresses. An earlier error is more useful, so keep that
@@ -152,10 +170,11 @@ impl Link {
     /// Connects in the newest version that both ends understand, and checks that the peer has the same data as before.
     async fn introduce(&self, address: SocketAddr) -> Result<(Channel<TcpStream>, bool), ReadError> {
         let known = self.own.known.as_ref();
-        let own = self.own.roster.as_ref().and_then(|roster| roster.address(self.own.identity.node));
+        let own = self.own.roster.as_ref().and_then(|roster| roster.claimed(self.own.identity.node));
         let fields = Fields::new(known, Some(self.peer))
             .testifying(Some(self.own.pasts.testimony(self.peer)))
-            .changing(own.map(|own| own.to_string()));
+            .changing(own.map(|own| own.to_string()))
+            .present(self.own.roster.as_ref().map(Roster::presence));
         let (channel, fields) = match self.greet(address, Some(fields)).await {
             Err(ReadError::Wrong(reason)) if is_older(&reason) && self.own.versions.may_be_older(self.peer, known) => {
                 self.greet(address, None).await?

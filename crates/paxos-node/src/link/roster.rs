@@ -4,12 +4,20 @@
 //! during a change can learn about it only from a leader that it may not know. So it accepts every node of its cluster, and
 //! answers at the address in the hello.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::BTreeMap,
+    hash::{BuildHasher, RandomState},
+    time::Duration,
+};
 
 use paxos_process::{NodeId, NodeSet};
+use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::sleep};
 
-use super::address::Address;
+use super::{
+    address::Address,
+    routes::{Route, Routes, update},
+};
 
 /// The peers of a node, which can change while it runs. Clones share them. Pass it to [`Peers::changing`].
 ///
@@ -20,7 +28,9 @@ pub struct Roster(watch::Sender<State>);
 struct State {
     node: NodeId,
     /// The addresses of this node and of its peers.
-    addresses: BTreeMap<NodeId, (Source, Address)>,
+    routes: Routes,
+    /// See [`Roster::run`].
+    runs: BTreeMap<NodeId, u64>,
     removed: NodeSet,
     has_changed: bool,
     /// See [`Roster::call_first`]. Empty if all peers are equal.
@@ -29,30 +39,41 @@ struct State {
     understands: BTreeMap<NodeId, bool>,
 }
 
-/// Where an address comes from. A later source has priority, because a node can move after the log has stored its address.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Source {
-    Log,
-    Hello,
-    Operator,
+/// What a node says about its process and its address in a handshake.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Presence {
+    /// See [`Roster::run`].
+    pub(super) run: u64,
+    /// Whether its log has the address in its hello.
+    is_confirmed: bool,
 }
 
 impl Roster {
     /// Creates the roster of `node`. `addresses` has those that the operator has given, also that of the node itself. They
-    /// have priority over all addresses that the node learns later.
+    /// are tried before all addresses that the node learns later.
     #[must_use]
     pub fn new(node: NodeId, addresses: BTreeMap<NodeId, Address>) -> Self {
-        let addresses = addresses.into_iter().map(|(id, address)| (id, (Source::Operator, address))).collect();
+        let route = |(id, address)| (id, Route { given: Some(address), ..Route::default() });
+        let routes = Routes(addresses.into_iter().map(route).collect());
+        let runs = [(node, RandomState::new().hash_one(node))].into();
         let (removed, first, understands) = (NodeSet::EMPTY, NodeSet::EMPTY, BTreeMap::new());
-        Self(watch::Sender::new(State { node, addresses, removed, has_changed: false, first, understands }))
+        Self(watch::Sender::new(State { node, routes, runs, removed, has_changed: false, first, understands }))
     }
 
     /// The members have changed. The node connects to these `members`, and refuses the `removed` nodes permanently. If it
     /// is removed itself, it stops. From now on, it also refuses nodes of a version that cannot read changes.
     pub fn change(&self, members: impl IntoIterator<Item = (NodeId, Address)>, removed: NodeSet) {
         self.0.send_modify(|state| {
-            members.into_iter().for_each(|(node, address)| state.locate(node, Source::Log, address));
+            members.into_iter().for_each(|(node, address)| update(&mut state.routes.of(node).logged, Some(address)));
             (state.removed, state.has_changed) = (state.removed.union(removed), true);
+        });
+    }
+
+    /// Replaces all addresses from the log in one step. A member that is not named has no such address afterwards.
+    pub fn relocate(&self, members: &BTreeMap<NodeId, Address>) {
+        self.0.send_modify(|state| {
+            members.keys().for_each(|node| _ = state.routes.of(*node));
+            state.routes.0.iter_mut().for_each(|(node, route)| update(&mut route.logged, members.get(node).cloned()));
         });
     }
 
@@ -62,10 +83,62 @@ impl Roster {
         self.0.send_modify(|state| state.first = peers.without(state.node));
     }
 
-    /// The address of a peer, or of this node.
+    /// The address at which this node calls a peer, or its own one.
     #[must_use]
     pub fn address(&self, node: NodeId) -> Option<Address> {
-        self.0.borrow().addresses.get(&node).map(|(_, address)| address.clone())
+        let state = self.0.borrow();
+        state.routes.used(node, state.removed)
+    }
+
+    /// The address of a member for clients: that of the log. If there is none, or if this node
+    /// [is elsewhere](Self::is_elsewhere), it is the one that this node uses.
+    #[must_use]
+    pub fn published(&self, node: NodeId) -> Option<Address> {
+        let State { routes, removed, .. } = &*self.0.borrow();
+        routes.logged(node, *removed).cloned().or_else(|| routes.used(node, *removed))
+    }
+
+    /// The address that a member names as its own in its hello.
+    #[must_use]
+    pub fn claimed(&self, node: NodeId) -> Option<Address> {
+        if node != self.0.borrow().node {
+            return self.0.borrow().routes.0.get(&node)?.claimed.clone();
+        }
+        self.address(node).filter(|own| !own.is_unspecified()).or_else(|| self.published(node))
+    }
+
+    /// Whether all addresses of members that the operator has given differ from those in the log, as in a copy of a cluster.
+    /// The node then neither calls nor reports the addresses in the log.
+    #[must_use]
+    pub fn is_elsewhere(&self) -> bool {
+        let state = self.0.borrow();
+        state.routes.is_elsewhere(state.removed)
+    }
+
+    /// The [run](crate::Fingerprint::run) of this node, or of a peer in its last handshake.
+    #[must_use]
+    pub fn run(&self, node: NodeId) -> Option<u64> {
+        self.0.borrow().runs.get(&node).copied()
+    }
+
+    pub(crate) fn presence(&self) -> Presence {
+        let node = self.0.borrow().node;
+        let (own, state) = (self.claimed(node), self.0.borrow());
+        Presence { run: state.runs[&node], is_confirmed: state.routes.logged(node, state.removed) == own.as_ref() }
+    }
+
+    pub(crate) fn knows(&self, peer: NodeId) -> bool {
+        self.0.borrow().routes.0.contains_key(&peer)
+    }
+
+    /// The addresses at which this node tries to call `peer`, in this order.
+    pub(crate) fn routes(&self, peer: NodeId) -> Vec<Address> {
+        let state = self.0.borrow();
+        state.routes.to(peer, state.removed)
+    }
+
+    pub(crate) fn reached(&self, peer: NodeId, address: Address) {
+        self.0.send_modify(|state| state.routes.of(peer).reached = Some(address));
     }
 
     /// Whether a node has said in its last handshake that it understands changes of members. `None` if there was no
@@ -98,10 +171,16 @@ impl Roster {
     }
 
     /// A handshake with a peer was successful.
-    pub(crate) fn met(&self, peer: NodeId, understands: bool, address: Option<Address>) {
+    pub(crate) fn met(&self, peer: NodeId, understands: bool, address: Option<Address>, presence: Option<Presence>) {
         self.0.send_modify(|state| {
             state.understands.insert(peer, understands);
-            address.into_iter().for_each(|address| state.locate(peer, Source::Hello, address));
+            state.runs.remove(&peer);
+            state.runs.extend(presence.map(|presence| (peer, presence.run)));
+            if address.is_some() {
+                let route = state.routes.of(peer);
+                update(&mut route.claimed, address);
+                route.is_confirmed = presence.is_some_and(|presence| presence.is_confirmed);
+            }
         });
     }
 
@@ -147,16 +226,8 @@ impl Roster {
 
 impl State {
     fn peers(&self) -> NodeSet {
-        self.addresses.keys().copied().collect::<NodeSet>().difference(self.removed).without(self.node)
-    }
-
-    fn locate(&mut self, node: NodeId, source: Source, address: Address) {
-        // An unchanged address is kept, because it remembers its last lookup.
-        match self.addresses.get_mut(&node) {
-            Some((known, at)) if at.to_string() == address.to_string() => *known = source.max(*known),
-            Some((known, _)) if source < *known => {}
-            _ => drop(self.addresses.insert(node, (source, address))),
-        }
+        let nodes = self.routes.0.keys().copied().filter(|node| self.routes.used(*node, self.removed).is_some());
+        nodes.collect::<NodeSet>().difference(self.removed).without(self.node)
     }
 }
 
@@ -176,17 +247,35 @@ mod tests {
     const N2: NodeId = NodeId(2);
     const N3: NodeId = NodeId(3);
 
+    fn at(host: &str) -> Address {
+        format!("{host}:1").parse().unwrap()
+    }
+
+    /// The roster of n1, whose operator has named n1 and n2.
+    fn roster(own: &str, second: &str) -> Roster {
+        let roster = Roster::new(N1, [(N1, at(own)), (N2, at(second))].into());
+        roster.change([(N1, at("a")), (N2, at("b")), (N3, at("c"))], NodeSet::EMPTY);
+        roster
+    }
+
     #[test]
-    fn the_operator_knows_addresses_better_than_a_hello_and_a_hello_better_than_the_log() {
-        let at = |text: &str| text.parse::<Address>().unwrap();
-        let roster = Roster::new(N1, [(N2, at("given:1"))].into());
-        let addresses = || [N2, N3].map(|node| roster.address(node).unwrap().to_string());
-        let follow_log = || roster.change([N2, N3].map(|node| (node, at("log:1"))), NodeSet::EMPTY);
-        follow_log();
-        assert_eq!(addresses(), ["given:1", "log:1"]);
-        [N2, N3].into_iter().for_each(|node| roster.met(node, true, Some(at("hello:1"))));
-        follow_log();
-        assert_eq!(addresses(), ["given:1", "hello:1"]);
+    fn a_node_tries_the_address_of_the_operator_then_that_of_the_hello_and_then_that_of_the_log() {
+        let roster = roster("a", "given");
+        [N2, N3].into_iter().for_each(|node| roster.met(node, true, Some(at("hello")), None));
+        assert_eq!([N2, N3].map(|node| roster.routes(node)), [["given", "b"].map(at), ["hello", "c"].map(at)]);
+        roster.met(N2, true, Some(at("hello")), Some(Presence { run: 1, is_confirmed: true }));
+        assert_eq!(roster.routes(N2), ["given", "hello", "b"].map(at));
+        assert_eq!(roster.published(N2), Some(at("b")));
+    }
+
+    #[test]
+    fn a_copy_neither_calls_nor_reports_the_original() {
+        for own in ["x", "0.0.0.0"] {
+            let copy = roster(own, "y");
+            assert_eq!((copy.routes(N2), copy.published(N2)), (vec![at("y")], Some(at("y"))));
+            assert_eq!((copy.routes(N3), copy.published(N3)), (vec![], None));
+            assert_eq!(roster(own, "b").routes(N3), [at("c")], "only this node has moved");
+        }
     }
 
     #[test]

@@ -13,12 +13,12 @@ use std::{
 
 use clap::{ArgMatches, FromArgMatches, error::ErrorKind, parser::ValueSource};
 use paxos_kv::client::{Client, Config, Error};
-use paxos_node::{Address, Key};
+use paxos_node::{Address, Fingerprint, Key};
 use paxos_process::NodeId;
 use paxos_server::{args, cluster::LocalCluster, inspect::Operator};
 
 use super::Told;
-use crate::output::{self, Reported, invalid};
+use crate::output::{self, Reported, called, invalid, quoted};
 
 /// The options that name a cluster.
 ///
@@ -129,6 +129,30 @@ impl Target {
         self.0.key.as_deref()
     }
 
+    /// The options that name this cluster in a printed command.
+    pub(crate) fn flags(&self) -> String {
+        let path = |path: &Path| quoted(&path.display().to_string());
+        if let Some(directory) = self.directory() {
+            return format!("--cluster {}", path(directory));
+        }
+        let to = self.0.to.iter().flatten().map(Address::to_string).collect::<Vec<_>>().join(",");
+        let name = if self.0.name == "paxos" { String::new() } else { format!(" --name {}", quoted(&self.0.name)) };
+        let key = self.key().map(|key| format!(" --key {}", path(key))).unwrap_or_default();
+        format!("--to {}{name}{key}", if to.contains('[') { quoted(&to) } else { to })
+    }
+
+    /// Completes each command in backquotes that begins with `paxos`, so that it works for this cluster as it is printed.
+    pub(crate) fn advice(&self, text: impl Display) -> String {
+        let complete = |part: &str| match part.strip_prefix("paxos ") {
+            Some(rest) if ["members", "kv", "backup"].iter().any(|tool| rest.starts_with(tool)) => {
+                format!("{} {rest} {}", called(), self.flags())
+            }
+            Some(rest) => format!("{} {rest}", called()),
+            None => part.to_owned(),
+        };
+        text.to_string().split('`').map(complete).collect::<Vec<_>>().join("`")
+    }
+
     /// Finds the cluster. Asks the nodes at --to, and at host names in `cluster.toml`, for their numbers.
     ///
     /// # Errors
@@ -147,7 +171,7 @@ impl Target {
     fn named(&self) -> anyhow::Result<Named> {
         if let Some(directory) = &self.0.cluster {
             let (mut config, names) = LocalCluster::contact(directory)?;
-            let (nodes, silent) = self.numbered(&names, &config);
+            let (nodes, silent) = self.numbered(&names, &config)?;
             config.nodes.extend(nodes);
             // `LocalCluster::open` resolves all host names, which can take longer than the client wants to wait. So it
             // is called only if the cluster has no host names.
@@ -157,7 +181,7 @@ impl Target {
         let key = self.0.key.as_ref().map(Key::read).transpose()?;
         let mut config = Config { key, ..Config::new(BTreeMap::new(), self.0.name.clone()) };
         let to: Vec<_> = self.0.to.iter().flatten().cloned().collect();
-        let (nodes, silent) = self.numbered(&to, &config);
+        let (nodes, silent) = self.numbered(&to, &config)?;
         config.nodes = nodes;
         Ok(Named { config, silent, by_address: true, local: None })
     }
@@ -182,7 +206,11 @@ impl Target {
     }
 
     /// The nodes at these addresses, and for each address without an answer the reason.
-    fn numbered(&self, to: &[Address], cluster: &Config) -> (BTreeMap<NodeId, SocketAddr>, BTreeMap<String, String>) {
+    fn numbered(
+        &self,
+        to: &[Address],
+        cluster: &Config,
+    ) -> anyhow::Result<(BTreeMap<NodeId, SocketAddr>, BTreeMap<String, String>)> {
         // All nodes are asked at the same time, so a silent node does not delay the others. After the first answer, the
         // remaining nodes have only a short time.
         let (answers, answered) = mpsc::channel();
@@ -192,27 +220,27 @@ impl Target {
             thread::spawn(move || {
                 let asked = name.reach(deadline, |address, until| {
                     let client = Operator::operate(address, &cluster.cluster, cluster.key.as_ref(), until)?;
-                    Ok((client.node(), address))
+                    Ok((client.node(), address, client.fingerprint().clone()))
                 });
                 let _ = answers.send((name.to_string(), asked)); // the receiver may be gone
             });
         }
         drop(answers);
-        let mut nodes = BTreeMap::new();
+        let mut nodes = Vec::new();
         let mut silent: BTreeMap<_, _> =
             to.iter().map(|name| (name.to_string(), "it does not answer".into())).collect();
         let mut until = deadline + LATER; // each thread sends its result at the deadline, or before
         while let Ok((name, asked)) = answered.recv_timeout(until.saturating_duration_since(Instant::now())) {
             match asked {
-                Ok((node, address)) => {
+                Ok(found) => {
                     silent.remove(&name);
-                    nodes.insert(node, address);
+                    nodes.push(found);
                     until = until.min(deadline).min(Instant::now() + LATER);
                 }
                 Err(error) => drop(silent.insert(name, error.to_string())),
             }
         }
-        (nodes, silent)
+        Ok((of_one_cluster(&nodes, &mut silent)?, silent))
     }
 
     /// Lets a client send requests, and prints the answer.
@@ -232,6 +260,23 @@ impl Target {
         }
         reported
     }
+}
+
+/// The nodes of the cluster that has more than half of the answers. The others are added to `silent`: the address of a dead
+/// member can have a new owner.
+fn of_one_cluster(
+    found: &[(NodeId, SocketAddr, Fingerprint)],
+    silent: &mut BTreeMap<String, String>,
+) -> anyhow::Result<BTreeMap<NodeId, SocketAddr>> {
+    let mut nodes = BTreeMap::new();
+    for (node, address, own) in found {
+        if found.len() <= 2 * found.iter().filter(|(.., other)| own.is_foreign(other)).count() {
+            silent.insert(address.to_string(), "the addresses belong to different clusters: name only one".into());
+        } else if let Some((other, run)) = nodes.insert(*node, (*address, own.run())) {
+            anyhow::ensure!(run == own.run(), "{node} runs at {other}, and a copy at {address}: name only one cluster");
+        }
+    }
+    Ok(nodes.into_iter().map(|(node, (address, _))| (node, address)).collect())
 }
 
 /// How long to wait for the numbers of the other nodes after the first node has answered.

@@ -7,16 +7,25 @@ use std::{
 };
 
 use paxos_kv::{
-    client::{ChangeError, Client, Error},
+    client::{ChangeError, Client, Config, Error},
     members::{Configuration, Goal, Objection, Report},
 };
 use paxos_node::{Address, free_addresses};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
-use paxos_server::{Protocol, cluster::LocalCluster, inspect::resolved, update_members};
+use paxos_server::{
+    Protocol,
+    cluster::LocalCluster,
+    inspect::{Operator, resolved},
+    update_addresses, update_members,
+};
 use serde_json::json;
 
-use super::{How, New, show::NO_LEADER};
+use super::{
+    How, New,
+    advice::{advise, remedy},
+    show::NO_LEADER,
+};
 use crate::{
     kv::Target,
     output::{self, Reported, called, invalid, on_stderr, quoted, say},
@@ -26,14 +35,14 @@ use crate::{
 /// Reaches `goal`, with the node `new` as a member. With `is_member`, this node must be a member already.
 pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> anyhow::Result<ExitCode> {
     let (target, config, runtime) = (&how.target, how.target.config()?, crate::load::runtime()?);
-    let (name, client) = (config.cluster.clone(), Client::new(config));
+    let (name, client) = (config.cluster.clone(), Client::new(config.clone()));
     let asked = runtime.block_on(async { Ok((client.founding().await?, client.members().await?.configuration)) });
     let ((first, protocol), before) = asked.map_err(|error| failed(&error, target))?;
     if let (Some(old), Some((node, _))) = (goal.leaves, &new)
         && before.members.nodes().contains(old)
         && (old == *node || before.members.voters().contains(*node))
     {
-        let advice = format!("To remove {old} without a new node, use `{} members remove {}`", called(), old.0);
+        let advice = target.advice(format!("To remove {old} without a new node, use `paxos members remove {}`", old.0));
         return Err(invalid(format_args!("{node} cannot replace {old}: the new node needs a new ID. {advice}")).into());
     }
     if let Some((node, Some(address))) = &new
@@ -50,6 +59,16 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
         None => None,
     };
     let goal = Goal { joins, rule: how.quorums, ..goal };
+    // The user repeats the command with the right address. The leader checks that the learner itself answers there.
+    if let Some((node, address)) = &goal.joins
+        && before.members.learners.contains(*node)
+        && before.members.addresses.get(node) != Some(address)
+        && answers_at(*node, address, &config, target)
+    {
+        let addresses = [(*node, address.clone())].into();
+        runtime.block_on(client.move_members(&addresses, how.wait)).map_err(|error| failed(&error, target))?;
+        target.directory().iter().try_for_each(|it| update_addresses(&it.join("cluster.toml"), &addresses))?;
+    }
     let (first, last, told) = (first.quorums, before.clone(), None);
     let mut steps = Steps { target, name, protocol, first, last, told };
     let reached = runtime.block_on(client.change_members(&goal, how.wait, |report, waits| steps.see(report, waits)));
@@ -61,16 +80,9 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
             .is_err()
     });
     if let Err(error) = reached {
-        let reported = failed(&error, target);
-        if let Some((node, _)) = goal.joins.filter(|(node, _)| now.members.learners.contains(*node)) {
-            on_stderr(format_args!(
-                "{node} stays a learner. To give up, use `{} members remove {}`.",
-                called(),
-                node.0
-            ));
-        }
-        return Err(reported.into());
+        return Err(failed_at(&error, &goal, now, target).into());
     }
+    advise(now, &[].into(), true, target);
     let is_changed = *now != before;
     if target.json() {
         let mut fields = to_json(now);
@@ -81,6 +93,11 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
         goal.leaves.iter().for_each(|node| say(format_args!("{node} may be stopped. If it runs, it stops by itself.")));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn answers_at(node: NodeId, address: &str, config: &Config, target: &Target) -> bool {
+    let connect = |at, until| Operator::operate(at, &config.cluster, config.key.as_ref(), until);
+    address.parse::<Address>().is_ok_and(|at| at.reach(target.deadline(), connect).is_ok_and(|it| it.node() == node))
 }
 
 /// The member that has `address`, also under another name. The leader compares only the texts.
@@ -104,15 +121,33 @@ fn address_of(node: NodeId, now: &Configuration, target: &Target) -> anyhow::Res
     free.ok_or_else(|| anyhow::anyhow!("no port is free"))
 }
 
+/// Reports an error on the way to `goal`, and how the user can continue or give up.
+pub(super) fn failed_at(error: &ChangeError, goal: &Goal, now: &Configuration, target: &Target) -> Reported {
+    let reported = failed(error, target);
+    if let ChangeError::Refused(objection) = error {
+        remedy(objection, goal, now).into_iter().for_each(|text| on_stderr(target.advice(text)));
+    }
+    if let Some((node, address)) = goal.joins.as_ref().filter(|(node, _)| now.members.learners.contains(*node)) {
+        let id = node.0;
+        if matches!(error, ChangeError::Unanswered(_)) {
+            on_stderr(
+                target.advice(format!("If {node} is not at {address}, use `paxos members move {id}=HOST:PORT`.")),
+            );
+        }
+        on_stderr(target.advice(format!("{node} stays a learner. To give up, use `paxos members remove {id}`.")));
+    }
+    reported
+}
+
 /// Reports an error, and what the user can do.
-fn failed(error: &ChangeError, target: &Target) -> Reported {
+pub(super) fn failed(error: &ChangeError, target: &Target) -> Reported {
     match error {
         ChangeError::Refused(objection) => {
             let advice =
                 if matches!(objection, Objection::Quorums(_)) { ". Give other ones with --quorums" } else { "" };
-            on_stderr(format_args!("error: {error}{advice}"));
+            on_stderr(format_args!("error: {}{advice}", target.advice(error)));
             if target.json() {
-                say(json!({ "error": objection.to_string(), "outcome": "refused" }));
+                say(json!({ "error": target.advice(objection), "outcome": "refused" }));
             }
             Reported(ExitCode::from(1))
         }
@@ -142,7 +177,7 @@ impl Steps<'_> {
         let now = &report.configuration;
         let before = std::mem::replace(&mut self.last, now.clone());
         if before.members.number == 0 && 0 < now.members.number {
-            self.tell("This is the first change. There is no way back: older versions cannot open the data now.");
+            self.tell(FIRST_CHANGE);
         }
         if let Some(directory) = self.target.directory().filter(|_| *now != before) {
             let _ = update_members(&directory.join("cluster.toml"), &self.first, now); // the last call reports errors
@@ -202,5 +237,7 @@ impl Steps<'_> {
     }
 }
 
+pub(super) const FIRST_CHANGE: &str =
+    "This is the first change. There is no way back: older versions cannot open the data now.";
 /// The time between two lines about a learner that must catch up.
 const AGAIN: Duration = Duration::from_secs(5);

@@ -8,11 +8,12 @@ use paxos_kv::{
 };
 use paxos_process::{NodeId, NodeSet};
 use paxos_server::{
-    inspect::{Inspected, ask, inspect, inspect_members, leader, resolved},
+    inspect::{Inspected, ask, inspect_members, inspect_others, leader, strays},
     update_members,
 };
 use serde_json::json;
 
+use super::advice::advise;
 use crate::{
     kv::Target,
     output::{on_stderr, say},
@@ -34,8 +35,7 @@ pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
     };
     // Before the first change, `inspect_members` asks only the nodes that the user has named.
     if now.members.number == 0 && inspected.len() < now.nodes().len() {
-        config.nodes = resolved(&now, NodeSet::EMPTY, deadline).into_iter().chain(config.nodes).collect();
-        inspected = inspect(&config, deadline);
+        inspect_others(&mut config, &mut inspected, &now, deadline);
     }
     // A command that was interrupted, or that had no --cluster, has not updated the file.
     if let Some(directory) = target.directory().filter(|_| 0 < now.members.number)
@@ -46,6 +46,7 @@ pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
         on_stderr(format_args!("warning: {error:#}"));
     }
     print(&now, &inspected, target.json());
+    advise(&now, &strays(&config, &inspected, deadline), leader(&inspected).is_some(), target);
     Ok(ExitCode::from(u8::from(leader(&inspected).is_none())))
 }
 

@@ -1,5 +1,6 @@
 //! Tests of the program as users run it: processes on loopback ports, with disks, signals and exit codes.
 
+mod addresses;
 mod all_killed;
 mod alone;
 mod asking;

@@ -23,7 +23,7 @@ async fn connected() -> (Connection<u32, u32>, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut channel = Channel::new(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap());
     channel.inbound.admit(Seal::none());
-    (Connection::begin(channel, NodeId(1)), listener.accept().await.unwrap().0)
+    (Connection::begin(channel, NodeId(1), Fingerprint::default()), listener.accept().await.unwrap().0)
 }
 
 async fn answer(node: &mut TcpStream, id: u64, output: u32) {

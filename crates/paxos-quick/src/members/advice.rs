@@ -1,0 +1,58 @@
+//! What the user can do about a refusal, a wrong address, or the end of the IDs.
+
+use std::collections::BTreeMap;
+
+use paxos_kv::members::{Configuration, Goal, Objection};
+use paxos_process::NodeId;
+
+use crate::{kv::Target, output::on_stderr};
+
+/// Warns about members that answer at another address than their own, and if few IDs are left.
+pub(super) fn advise(now: &Configuration, strays: &BTreeMap<NodeId, String>, has_leader: bool, target: &Target) {
+    let warn = |text: String| on_stderr(format_args!("warning: {}.", target.advice(text)));
+    let strays = strays.iter().filter(|(node, _)| now.members.nodes().contains(**node));
+    let moves = strays.map(|(node, address)| format!("{}={address}", node.0)).collect::<Vec<_>>().join(" ");
+    match (moves.is_empty(), has_leader) {
+        (true, _) => {}
+        (false, true) => {
+            warn(format!("members answer at other addresses than their own. Use `paxos members move {moves}`"))
+        }
+        (false, false) => warn(format!("members have moved. Restart the other nodes with {moves} in their --peers")),
+    }
+    match now.unused().len() {
+        0 => warn(Objection::NoIdLeft.to_string()),
+        left @ ..=FEW => {
+            warn(format!("unused IDs: only {left}. After the last one, restore a backup as a new cluster"))
+        }
+        _ => {}
+    }
+}
+
+/// The next step after an objection to `goal`, if the text of the objection cannot name it.
+pub(super) fn remedy(objection: &Objection, goal: &Goal, now: &Configuration) -> Option<String> {
+    Some(match (objection, &goal.joins) {
+        (Objection::Address(member, _), Some((node, address))) if member == node => {
+            format!("If the address of {node} is wrong, use `paxos members move {}={address}`.", node.0)
+        }
+        (Objection::InvalidAddress(address), _) => {
+            let (node, _) = now.members.addresses.iter().find(|(_, at)| *at == address)?;
+            format!(
+                "{address} is the address of {node} in --peers, but belongs into --listen. Store its real address first: \
+                 `paxos members move {}=HOST:PORT`.",
+                node.0
+            )
+        }
+        (Objection::Replaced { .. }, Some((node, address))) if !now.nodes().contains(*node) => {
+            format!("If you want one more voter, use `paxos members add {}={address}`.", node.0)
+        }
+        (Objection::Used(_), _) => {
+            let unused = now.unused().iter().min_by_key(|node| node.0.wrapping_sub(1))?; // 0 comes last
+            format!("The ID {} is unused.", unused.0)
+        }
+        (Objection::Unreachable { .. }, Some(_)) => "Then repeat this command.".into(),
+        _ => return None,
+    })
+}
+
+/// There is a warning if only this many IDs are left.
+const FEW: usize = 5;

@@ -1,0 +1,44 @@
+//! `paxos members move`: stores other addresses for members.
+
+use std::{collections::BTreeMap, process::ExitCode};
+
+use paxos_kv::{client::Client, members::Goal};
+use paxos_server::{args::Member, update_addresses, update_members};
+use serde_json::json;
+
+use super::{
+    How,
+    change::{FIRST_CHANGE, failed, failed_at},
+};
+use crate::output::{invalid, on_stderr, say};
+
+pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
+    let addresses: BTreeMap<_, _> = members.iter().map(|member| (member.id, member.address.to_string())).collect();
+    if addresses.len() < members.len() || how.quorums.is_some() {
+        return Err(invalid("name each member once, and change --quorums with a command of its own").into());
+    }
+    let (target, runtime) = (&how.target, crate::load::runtime()?);
+    let client = Client::new(target.config()?);
+    let asked = runtime.block_on(async { Ok((client.founding().await?.0, client.members().await?.configuration)) });
+    let (first, before) = asked.map_err(|error| failed(&error, target))?;
+    let moved = runtime.block_on(client.move_members(&addresses, how.wait));
+    let now = moved.map_err(|error| failed_at(&error, &Goal::default(), &before, target))?.configuration;
+    let is_stale = target.directory().map(|directory| directory.join("cluster.toml")).is_some_and(|file| {
+        let updated = update_members(&file, &first.quorums, &now).and_then(|()| update_addresses(&file, &addresses));
+        updated.map_err(|error| on_stderr(format_args!("warning: {error:#}. Repeat the command"))).is_err()
+    });
+    let tell = |text: &str| if target.json() { on_stderr(text) } else { say(text) };
+    if before.members.number == 0 {
+        tell(FIRST_CHANGE);
+    }
+    for (node, address) in &addresses {
+        let runs = runtime.block_on(client.status(*node)).is_ok();
+        let start = if runs { "" } else { " It does not answer: start it with this address in its --peers." };
+        tell(&format!("Done. The address of {node} is {address}.{start}"));
+    }
+    if target.json() {
+        let all: BTreeMap<_, _> = now.members.addresses.iter().map(|(node, at)| (node.to_string(), at)).collect();
+        say(json!({ "changes": now.members.number, "addresses": all, "file_is_stale": is_stale }));
+    }
+    Ok(ExitCode::SUCCESS)
+}

@@ -1,0 +1,162 @@
+//! Wrong and changed addresses of members, and copies of a cluster.
+
+use std::{collections::BTreeMap, fs, net::SocketAddr, process::Command};
+
+use paxos_kv::client::{Config, blocking::Client};
+use paxos_node::free_addresses;
+use paxos_process::{NodeId, NodeSet};
+use tempfile::TempDir;
+
+use crate::support::{Guard, ends_with, eventually, executed, paxos, run};
+
+/// Numbered machines, each with an address and a data directory. A list such as `1 2=7` means: n1 on machine 1, n2 on machine 7.
+struct Machines {
+    protocol: &'static str,
+    addresses: BTreeMap<NodeId, SocketAddr>,
+    running: BTreeMap<u8, Guard>,
+    place: TempDir,
+}
+
+impl Machines {
+    /// Creates a cluster on the first three machines.
+    fn new(protocol: &'static str) -> Self {
+        let (addresses, place) = (free_addresses(NodeSet::first(9)).unwrap(), tempfile::tempdir().unwrap());
+        let mut machines = Self { protocol, addresses, running: BTreeMap::new(), place };
+        machines.start("1 2 3", "1 2 3", "--new-cluster");
+        (1..=3).for_each(|machine| machines.done("kv put first 1", machine));
+        machines
+    }
+
+    fn at(&self, machine: u8) -> SocketAddr {
+        self.addresses[&NodeId(machine)]
+    }
+
+    fn start(&mut self, nodes: &str, peers: &str, options: &str) {
+        let pair = |word: &str| (word.as_bytes()[0] - b'0', word.as_bytes()[word.len() - 1] - b'0');
+        let peers: Vec<_> =
+            peers.split(' ').map(pair).map(|(id, machine)| format!("{id}={}", self.at(machine))).collect();
+        for (id, machine) in nodes.split(' ').map(pair) {
+            self.stop(machine);
+            let mut node = paxos(&format!("node --id {id} --data {machine} --peers {} {options}", peers.join(",")));
+            let log = fs::File::create(self.place.path().join(format!("{machine}.log"))).unwrap();
+            node.args(["--protocol", self.protocol]).current_dir(&self.place).stderr(log);
+            self.running.insert(machine, Guard::spawn(&mut node));
+        }
+    }
+
+    fn stop(&mut self, machine: u8) {
+        self.running.remove(&machine);
+    }
+
+    /// Stops a node, and copies its data.
+    fn copy(&mut self, from: u8, to: u8) {
+        self.stop(from);
+        let [from, to] = [from, to].map(|machine| self.place.path().join(machine.to_string()));
+        fs::create_dir(&to).unwrap();
+        for file in fs::read_dir(from).unwrap().map(Result::unwrap) {
+            fs::copy(file.path(), to.join(file.file_name())).unwrap();
+        }
+    }
+
+    fn tool(&self, arguments: &str, machine: u8) -> Command {
+        paxos(&format!("{arguments} --deadline 20s --to {}", self.at(machine)))
+    }
+
+    fn done(&self, arguments: &str, machine: u8) {
+        let (code, stdout, stderr) = executed(&mut self.tool(arguments, machine));
+        assert_eq!(code, 0, "{arguments}: {stdout}{stderr}");
+    }
+
+    /// Runs a command until it advises `expected`, and then follows this advice.
+    fn follow(&self, arguments: &str, machine: u8, expected: &str) {
+        let mut advice = None;
+        eventually(expected, || {
+            let (.., stderr) = run(&mut self.tool(arguments, machine));
+            advice = stderr.split('`').find_map(|part| Some(part[part.find(expected)?..].to_owned()));
+            advice.is_some()
+        });
+        let (code, _, stderr) = executed(&mut paxos(&advice.unwrap()));
+        assert_eq!(code, 0, "{expected}: {stderr}");
+    }
+}
+
+#[test]
+fn a_mistyped_address_gets_no_vote_and_a_dead_node_is_replaced_only_once() {
+    for protocol in ["multi", "raft"] {
+        let mut all = Machines::new(protocol);
+        all.stop(3);
+        all.start("4", "1 4", "--join");
+        all.done(&format!("members add --learner 5={}", all.at(5)), 1);
+        all.follow(
+            &format!("members replace 3 4={} --wait 1s", all.at(9)),
+            1,
+            &format!("members move 4={}", all.at(4)),
+        );
+        (0..2).for_each(|_| all.done(&format!("members replace 3 4={}", all.at(4)), 1));
+        ends_with(&mut all.tool("members replace 3 5", 1), 1, &["already replaced or removed n3"]);
+        all.follow("members replace 3 5", 1, "members remove 5");
+        all.done("kv transfer 4", 1);
+        all.done("kv put second 2", 1);
+    }
+}
+
+#[test]
+fn a_node_moves_while_the_others_keep_their_options() {
+    for protocol in ["multi", "raft"] {
+        let mut all = Machines::new(protocol);
+        let client =
+            Client::new(Config::new((1..=3).map(|id| (NodeId(id), all.at(id))).collect(), "paxos".into())).unwrap();
+        all.copy(3, 6);
+        all.start("3=6", "1 2 3=6", "");
+        all.follow("members", 1, &format!("members move 3={}", all.at(6)));
+        all.done("kv transfer 3", 1);
+        eventually("a client with the old address writes", || client.put("second", "2").is_ok());
+        all.follow(&format!("members move 2={} --wait 500ms", all.at(9)), 1, &format!("members move 2={}", all.at(2)));
+
+        // n1 misses the next move, and then needs the moved node for a quorum.
+        all.stop(1);
+        all.copy(2, 5);
+        all.start("2=5 3=6", "1 2=5 3=6", "");
+        all.done(&format!("members move 2={}", all.at(5)), 6);
+        all.done("kv transfer 2", 6);
+        all.stop(6);
+        all.start("1", "1 2 3", "");
+        all.done("kv put third 3", 5);
+    }
+}
+
+#[test]
+fn a_copy_and_its_clients_leave_the_original_alone() {
+    for protocol in ["multi", "raft"] {
+        let mut all = Machines::new(protocol);
+        all.done(&format!("members move 1={}", all.at(1)), 1);
+        eventually("all nodes know", || (1..=3).all(|id| all.place.path().join(format!("{id}/members.toml")).exists()));
+        (1..=2).for_each(|machine| all.copy(machine, machine + 5));
+        all.start("1 2", "1 2 3", "");
+        // For n3, the copy has only the address of the original.
+        all.start("1=6 2=7", "1=6 2=7", "");
+        all.done("kv transfer 2", 6);
+        all.done("kv put drill x", 6);
+        all.start("4", "1=6 4", "--join");
+        all.done(&format!("members replace 3 4={}", all.at(4)), 6);
+        all.done("kv get drill", 4);
+        all.done("kv transfer 3", 1);
+        assert_eq!(executed(&mut all.tool("kv get drill", 3)).0, 1);
+        let mut both = paxos(&format!("kv get drill --to {},{}", all.at(1), all.at(6)));
+        eventually("the refusal", || run(&mut both).2.contains("name only one cluster"));
+    }
+}
+
+#[test]
+fn a_client_avoids_another_cluster_at_the_address_of_a_dead_member() {
+    let mut all = Machines::new("multi");
+    let config = Config::new((1..=3).map(|id| (NodeId(id), all.at(id))).collect(), "paxos".into());
+    let client = Client::new(Config { deadline: std::time::Duration::from_secs(1), ..config }).unwrap();
+    eventually("the first write", || client.put("second", "2").is_ok());
+    (2..=3).for_each(|machine| all.stop(machine));
+    fs::remove_dir_all(all.place.path().join("3")).unwrap();
+    all.start("3", "3", "--new-cluster");
+    all.done("kv put other 1", 3);
+    eventually("no node leads", || run(&mut all.tool("members", 1)).0 == 1);
+    assert!(client.put("third", "3").is_err());
+}
