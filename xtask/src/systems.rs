@@ -16,8 +16,9 @@ pub(crate) fn run(root: &Path) -> Result<()> {
         let mut check = Command::new(cargo());
         check.args(["check", "--locked", "--keep-going", "--target-dir", "target/systems"]).args(part.split(' '));
         for target in TARGETS {
-            // With this setting, cargo skips the build script that compiles the C code of mimalloc.
-            check.args(["--target", target, "--config", &format!("target.{target}.mimalloc.rustc-link-lib=[]")]);
+            check.args(["--target", target]);
+            // With this setting, cargo skips the build script that compiles the C code of a library.
+            check.args(C_LIBRARIES.map(|library| format!("--config=target.{target}.{library}.rustc-link-lib=[]")));
         }
         check.env("RUSTC", &rustc).env("RUSTFLAGS", "-D warnings").current_dir(root);
         execute(&mut check).context("Windows or macOS has an error or a warning: see the messages above")?;
@@ -65,6 +66,8 @@ fn from_conda_forge(folder: &Path) -> Result<()> {
 /// What `cargo test` compiles, and the other crates without their tests. The benchmarks would need a C compiler for the other
 /// system, because of criterion.
 const PARTS: [&str; 2] = ["--all-targets", "--workspace --exclude benches --lib --bins --examples"];
+/// The values of `links` in the manifests of mimalloc and ring. The second one changes with the version of ring.
+const C_LIBRARIES: [&str; 2] = ["mimalloc", "ring_core_0_17_14_"];
 const TARGETS: [&str; 2] = ["x86_64-pc-windows-msvc", "aarch64-apple-darwin"];
 /// It must be at least the `rust-version` of the workspace. It is fixed, because a new compiler can have new warnings.
 const CONDA_VERSION: &str = "1.96.0";

@@ -17,7 +17,8 @@ fn crates_of(program: &str) -> String {
 fn tree(program: &str, line: &str) -> BTreeSet<String> {
     // One target, so that the list is the same on every system.
     let tree = ["tree", "--package", program, "--edges", "normal,build", "--target", "x86_64-unknown-linux-gnu"];
-    let format = ["--prefix", "none", "--format", line, "--locked"];
+    // `cargo paxos etcd` builds its nodes without default features, and the other programs have none.
+    let format = ["--prefix", "none", "--format", line, "--locked", "--no-default-features"];
     let output = Command::new(env!("CARGO")).args(tree).args(format).output().expect("cargo starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let text = String::from_utf8(output.stdout).expect("names are text");

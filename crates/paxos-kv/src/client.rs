@@ -68,7 +68,7 @@ use std::{
 
 use core::{error, fmt};
 pub use paxos_messages::{Bytes, Slot};
-pub use paxos_node::{Address, Key};
+pub use paxos_node::{Address, Key, Tls, TlsOptions};
 pub use paxos_process::NodeId;
 use tokio::time::Instant;
 
@@ -87,7 +87,7 @@ pub struct Config {
     pub nodes: BTreeMap<NodeId, SocketAddr>,
     /// The name of the cluster.
     pub cluster: String,
-    /// The key of the cluster, if it has one.
+    /// The key of the cluster, if it has one. It also carries the certificates of [`Tls`].
     pub key: Option<Key>,
     /// The time limit for an operation, including all repeated requests.
     pub deadline: Duration,

@@ -111,6 +111,7 @@
 //! | for | what | limit | how many |
 //! |---|---|---|---|
 //! | a connection before the end of its handshake | a buffer and a frame | 2 × `HANDSHAKE` = 2 KiB | 64 |
+//! | each connection with TLS | in addition: records, and the handshake of TLS | about 200 KiB | |
 //! | a client | received data: a buffer and a frame | `BUFFER` + `MAX_FRAME` = 1.25 MiB | 4096 |
 //! | | unread answers, the last answer, and refusals for the requests of one read | `UNREAD` + 1.75 MiB | |
 //! | | long answers that wait until the client has read the earlier ones | `CLIENT` = 16 MiB | |
@@ -147,12 +148,12 @@
 //!
 //! # What it does not do
 //!
-//! - **No encryption.** An attacker on the network between two nodes can read all data.
+//! - **No encryption without [`Tls`].** An attacker on the network between two nodes can then read all data.
 //! - **No authentication without a key.** With a [`Key`], only programs that have it can be peers or clients, and an
 //!   attacker cannot change, repeat or insert messages. Without a key, a node accepts every program that reaches its
 //!   port and knows the name of the cluster. So use a node without a key only on a network that you trust.
-//! - **No different rights.** All programs with the key are trusted equally: a client could pretend to be a peer. To
-//!   change the key, restart all nodes with the new one.
+//! - **No different rights without [`Tls`].** All programs with the key are trusted equally: a client could pretend to be
+//!   a peer. To change the key, restart all nodes with the new one.
 //! - **No changes to the identity.** The first members, their quorums and the protocol are part of the [`Identity`] of
 //!   each node. A node rejects stores and peers with other values. Only the process can change the members: the
 //!   application then tells the [`Roster`] of the node.
@@ -206,7 +207,7 @@ pub use environment::{Disk, Observer, Outbox};
 #[doc(hidden)]
 pub use fuzzing::{Heard, heard_by_client, heard_by_node};
 pub use leases::Leases;
-pub use link::{Address, ClientError, Key, KeyError};
+pub use link::{Address, ClientError, Key, KeyError, Tls, TlsOptions};
 pub use link::{Fingerprint, Roster};
 pub use local::Local;
 pub use metrics::MetricsServer;

@@ -4,8 +4,8 @@
 //! limits still apply. A frame has a maximum length, and the node stores at most one incoming frame and one buffer for
 //! each connection. A message that cannot be decoded closes its connection. A refused caller gets the reason.
 //!
-//! A connection that has not finished its handshake costs about 2 KiB, and is closed after a few seconds. The number of
-//! such connections is limited: at the limit, each new connection closes the oldest one. So a caller that finishes its
+//! A connection that has not finished its handshake costs about 2 KiB, or more with TLS, and is closed after a few seconds.
+//! The number of such connections is limited: at the limit, each new connection closes the oldest one. So a caller that finishes its
 //! handshake at once can still connect. Refusals are logged only a few times a minute.
 
 use std::{
@@ -22,18 +22,20 @@ use std::{
 use paxos_process::{NodeId, NodeSet, Past, Process};
 use serde::de::DeserializeOwned;
 use tokio::{
-    net::{TcpListener, TcpStream, tcp::WriteHalf},
+    net::{TcpListener, TcpStream},
     select,
     sync::{OwnedSemaphorePermit, Semaphore, oneshot},
     task::yield_now,
-    time::{MissedTickBehavior, interval, sleep, sleep_until, timeout},
+    time::{MissedTickBehavior, interval, sleep, sleep_until, timeout_at},
 };
 use tracing::{debug, info, warn};
 
 use crate::{
-    Answers, Postbox,
+    Answers, Key, Postbox,
     clients::{Input, TimeLimits, serve},
-    link::{Channel, Fields, HEARTBEAT, Hello, Outbound, Own, PAST_HEARTBEAT, ReadError, Role, Side},
+    link::{
+        Channel, Fields, HEARTBEAT, Hello, Outbound, Own, PAST_HEARTBEAT, ReadError, Role, Side, Stream, is_about_tls,
+    },
 };
 
 mod log_limit;
@@ -125,6 +127,10 @@ where
         };
         self.unfinished.lock().expect("the lock is never poisoned").retain(|(other, _)| *other != connection);
         let is_admitted = accepted.is_ok();
+        let is_plaintext = accepted.as_ref().is_ok_and(|(_, channel)| !channel.stream.is_encrypted);
+        if is_plaintext {
+            self.count_plaintext(from);
+        }
         let ended = match accepted {
             Ok(((Role::Peer { id, membership, .. }, _), channel)) => {
                 let (_limits_leases, longer_leases_end) = self.own.leases.connected(connection, &membership);
@@ -135,16 +141,34 @@ where
             }
             Err(error) => Err(error),
         };
+        stats.lock().plaintext_open -= u64::from(is_plaintext);
         match ended {
             Ok(()) | Err(ReadError::Closed) => debug!(%node, %from, "a connection has ended"),
             Err(error @ ReadError::Io(_)) => debug!(%node, %from, %error, "a connection has ended"),
             Err(error @ (ReadError::Wrong(_) | ReadError::RefusedByPeer(_))) => {
                 stats.lock().strangers_refused += u64::from(!is_admitted);
-                match self.log_limit.next(Instant::now()) {
+                let (reason, now) = (error.to_string(), Instant::now());
+                let untold = if is_about_tls(&reason) {
+                    self.log_limit.once(from.ip(), reason, now)
+                } else {
+                    self.log_limit.next(now)
+                };
+                match untold {
                     Some(untold) => warn!(%node, %from, %error, untold, "a connection is closed"),
                     None => debug!(%node, %from, %error, "a connection is closed"),
                 }
             }
+        }
+    }
+
+    /// While a cluster turns TLS on, its operator must find the callers that still lack it.
+    fn count_plaintext(&self, from: SocketAddr) {
+        self.own.stats.lock().plaintext_open += 1;
+        self.own.stats.lock().plaintext_accepted += 1;
+        if self.own.key.as_ref().and_then(Key::tls).is_some()
+            && self.log_limit.once(from.ip(), String::new(), Instant::now()).is_some()
+        {
+            info!(target: "paxos::link", node = %self.own.identity.node, %from, "a caller without TLS is accepted");
         }
     }
 
@@ -161,12 +185,22 @@ where
     }
 
     /// Carries out the handshake with a caller. A refused caller gets the reason.
-    async fn accept(&self, stream: TcpStream) -> Result<(Admitted, Channel<TcpStream>), ReadError> {
+    async fn accept(&self, stream: TcpStream) -> Result<(Admitted, Channel<Stream>), ReadError> {
         stream.set_nodelay(true)?;
-        let mut channel = Channel::new(stream);
+        let deadline = (Instant::now() + HANDSHAKE).into();
         let late = |_| ReadError::Wrong(format!("the handshake was not finished within {HANDSHAKE:?}"));
-        let accepting = channel.accept(&self.own, |hello| self.admit(hello));
-        let accepted = timeout(HANDSHAKE, accepting).await.map_err(late)?;
+        let (stream, rights) =
+            timeout_at(deadline, Stream::accept(stream, self.own.key.as_ref())).await.map_err(late)??;
+        let mut channel = Channel::new(stream);
+        let admit = |hello: &Hello| {
+            rights.check_role(hello)?;
+            self.admit(hello)
+        };
+        let accepting = async {
+            rights.check_stream()?;
+            channel.accept(&self.own, admit).await
+        };
+        let accepted = timeout_at(deadline, accepting).await.map_err(late)?;
         if let Err(ReadError::Wrong(reason)) = &accepted {
             channel.refuse(reason).await;
         }
@@ -206,7 +240,7 @@ where
     async fn receive_messages(
         &self,
         peer: NodeId,
-        channel: Channel<TcpStream>,
+        channel: Channel<Stream>,
         begin: Option<Instant>,
     ) -> Result<(), ReadError> {
         let (current, replaced) = oneshot::channel();
@@ -253,12 +287,7 @@ where
     }
 
     /// Sends heartbeats until the connection breaks. When the past of this node grows, a heartbeat reports it soon.
-    async fn send_heartbeats(
-        &self,
-        peer: NodeId,
-        writer: &mut WriteHalf<'_>,
-        mut out: Outbound,
-    ) -> Result<(), ReadError> {
+    async fn send_heartbeats(&self, peer: NodeId, writer: &mut &Stream, mut out: Outbound) -> Result<(), ReadError> {
         let (mut next, mut reported, is_read) = (interval(self.heartbeat), Past::NONE, self.own.pasts.is_read_by(peer));
         next.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {

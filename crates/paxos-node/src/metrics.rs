@@ -58,6 +58,24 @@ impl Counts {
             head(text, name, what);
             let _ = writeln!(text, "{name} {value}");
         }
+        self.write_tls(text);
+    }
+
+    fn write_tls(&self, text: &mut String) {
+        let Some(expiry) = self.certificate_expiry else { return };
+        for (name, what, value) in [
+            ("paxos_certificate_expiry_timestamp_seconds", "When the first certificate of this node ends.", expiry),
+            ("paxos_plaintext_connections", "Open incoming connections without TLS.", self.plaintext_open),
+            ("paxos_plaintext_connections_total", "Accepted connections without TLS.", self.plaintext_accepted),
+        ] {
+            head(text, name, what);
+            let _ = writeln!(text, "{name} {value}");
+        }
+        head(text, "paxos_peer_encrypted", "Whether a peer is connected with TLS.");
+        for (peer, counts) in &self.peers {
+            let value = u8::from(counts.connected && counts.encrypted);
+            let _ = writeln!(text, "paxos_peer_encrypted{{peer=\"{peer}\"}} {value}");
+        }
     }
 }
 

@@ -165,11 +165,8 @@ where
         // The first messages to a new member can wait in its queue before the roster has its address.
         let receivers = if changing.is_some() { (0..NodeId::LIMIT).map(NodeId).collect() } else { peers };
         let ((net, queues), pasts) = (Queues::new(receivers, stats.clone()), Pasts::new(id, known.clone()));
-        if config.key.is_none() && address.ip().is_loopback() {
-            debug!(node = %id, "no cluster key: connections are not authenticated");
-        } else if config.key.is_none() {
-            warn!(node = %id, %address, "no cluster key: connections are not authenticated");
-        }
+        warn_if_open(id, address, config.key.as_ref());
+        let watching = config.key.as_ref().and_then(Key::tls).map(|tls| tls.clone().watch(id, stats.clone()));
 
         let leases = leases.unwrap_or_default();
         let own = Own {
@@ -192,6 +189,7 @@ where
             tokio::spawn(stop_if_lost(known, stopping.clone()));
             tokio::spawn(stop_if_old_copy(watched.clone(), stopping.clone()));
             tokio::spawn(stop_if_removed(roster, id, stopping));
+            watching.map(tokio::spawn);
             leases.earlier_have_ended().await;
             watched.until_replayed().await;
             tokio::spawn(links);
@@ -323,6 +321,16 @@ impl fmt::Display for NodeError {
 }
 
 impl Error for NodeError {}
+
+fn warn_if_open(node: NodeId, address: SocketAddr, key: Option<&Key>) {
+    let needs_certificate = key.and_then(Key::tls).is_some_and(|tls| !tls.options().allow_plaintext);
+    let is_open = !needs_certificate && key.and_then(Key::if_secret).is_none();
+    if is_open && address.ip().is_loopback() {
+        debug!(%node, "no cluster key: connections are not authenticated");
+    } else if is_open {
+        warn!(%node, %address, "no cluster key: connections are not authenticated");
+    }
+}
 
 /// Stops a node when a peer shows that the node has lost its data.
 async fn stop_if_lost<P: Process, A: Answers<P>>(known: Option<KnownNodes>, node: Postbox<P, A>) {

@@ -43,6 +43,12 @@ pub struct Counts {
     pub clients: usize,
     /// Connections that this node refused or closed before their handshake was finished.
     pub strangers_refused: u64,
+    /// Incoming connections without TLS that this node has accepted.
+    pub plaintext_accepted: u64,
+    /// How many of them are open.
+    pub plaintext_open: u64,
+    /// With TLS: when the first certificate of this node ends, in seconds since 1970.
+    pub certificate_expiry: Option<u64>,
 }
 
 /// The traffic with one peer.
@@ -63,6 +69,8 @@ pub struct PeerCounts {
     pub connected: bool,
     /// How often this connection was opened.
     pub connections: u64,
+    /// Whether it used TLS when it was last opened.
+    pub encrypted: bool,
 }
 
 impl Stats {

@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Context, bail};
 use paxos_messages::single::{Output, Request};
 use paxos_node::{Address, ClientError};
-use paxos_server::{Decree, args};
+use paxos_server::{Decree, args, tls::ClientFlags};
 use paxos_text::{MAX_TEXT, read};
 use serde_json::json;
 
@@ -59,6 +59,8 @@ struct Asking {
     /// Print the answer as one JSON object
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    tls: ClientFlags,
 }
 
 const PROPOSE_EXAMPLES: &str = "Examples:
@@ -127,9 +129,10 @@ impl Asking {
     /// If there is no answer.
     fn ask(&self, node: &Address, request: &Request<Decree>, unknown: &str) -> Result<Output<Decree>, Reported> {
         let failed = |why: String, is_unknown| output::failed(why, is_unknown, self.json);
+        let key = self.tls.added_to(None).map_err(|error| failed(error.to_string(), false))?;
         let deadline = Instant::now() + self.timeout;
         let mut client = node
-            .reach(deadline, |address, until| Asker::connect(address, &self.cluster, None, until))
+            .reach(deadline, |address, until| Asker::connect(address, &self.cluster, key.as_ref(), until))
             .map_err(|error| failed(format!("the request was not sent to {node}: {error}"), false))?;
         client.ask(request, deadline).map_err(|error| match error {
             ClientError::TimedOut => {

@@ -6,9 +6,10 @@ use anyhow::Context as _;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 use paxos_server::{
-    Protocol,
+    Key, Protocol, Tls,
     cluster::{Events, LocalCluster, MAX_NODES, NodeEvent, Restarter, Supervisor, has_old_copy, is_port_taken},
     lines::on_stdout,
+    tls::NodeFlags,
 };
 use serde_json::{Value, json};
 
@@ -23,8 +24,11 @@ pub(crate) mod etcd;
 ///
 /// A node that fails is restarted, also after SIGKILL. A node that you stop with SIGTERM stays down. Ctrl-C stops all
 /// nodes, and no data is lost. `paxos members` adds and removes nodes while the cluster runs.
+///
+/// With TLS, all nodes use the same certificate, which must name 127.0.0.1. These options are stored in cluster.toml.
 #[derive(Default, clap::Args)]
-#[command(after_help = EXAMPLES)]
+// The environment usually has the certificate of a client.
+#[command(after_help = EXAMPLES, mut_args(|option| option.env(None::<&str>)))]
 pub(crate) struct Cluster {
     /// Number of nodes of a new cluster [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_NODES)))]
@@ -61,6 +65,8 @@ pub(crate) struct Cluster {
     /// Stop when stdin is closed, so that the cluster ends together with the program that started it
     #[arg(long)]
     pub(crate) stop_with_stdin: bool,
+    #[command(flatten)]
+    tls: NodeFlags,
     /// For the command `etcd`.
     #[arg(skip)]
     pub(crate) etcd: Option<etcd::Nodes>,
@@ -98,6 +104,7 @@ impl Cluster {
             rule.of(NodeSet::first(nodes)).map_err(|problem| invalid(format_args!("--quorums {rule}: {problem}")))?;
             self.port.map_or(Ok(()), |port| LocalCluster::check_ports(nodes, port))?;
         }
+        let tls = self.certificates(existing.as_ref()).map_err(invalid)?;
         let program = self.etcd.as_ref().map(|etcd| etcd.prepare(existing.as_ref(), nodes)).transpose()?;
         let events = Events::with_signals(self.stop_with_stdin)?;
         let _lock = LocalCluster::lock(&self.data)?;
@@ -109,6 +116,7 @@ impl Cluster {
         cluster.options = options.into_iter().filter(|(set, _)| *set).map(|(_, option)| option.to_owned()).collect();
         cluster.options.extend(self.etcd.iter().flat_map(etcd::Nodes::options));
         cluster.store_options()?;
+        tls.map_or(Ok(()), |tls| cluster.store_tls(tls))?;
         if let Some(directory) = &self.record {
             std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
         }
@@ -131,6 +139,12 @@ impl Cluster {
         };
         self.tell("stopped", json!({ "killed": killed }), text);
         Ok(ExitCode::SUCCESS)
+    }
+
+    /// The certificates of the flags and of `cluster.toml`. The nodes of `etcd` are another program, and check their own.
+    fn certificates(&self, existing: Option<&LocalCluster>) -> std::io::Result<Option<Tls>> {
+        let key = existing.filter(|_| self.etcd.is_none()).and_then(|cluster| cluster.config().key);
+        self.tls.read(key.as_ref().and_then(Key::tls).map(Tls::options))
     }
 
     /// The name of the state machine, if it is not the key-value store.

@@ -10,7 +10,7 @@ use std::{
 };
 
 use paxos_messages::Timeouts;
-use paxos_node::{DiskFaults, Key, free_addresses};
+use paxos_node::{DiskFaults, Key, Tls, free_addresses};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 
@@ -137,7 +137,14 @@ impl Config {
 
     /// Refuses nodes and clients without this key. By default, every program that reaches the port is accepted.
     pub fn key(self, key: Key) -> Self {
-        Self { key: Some(key), ..self }
+        let tls = key.tls().or(self.key.as_ref().and_then(Key::tls)).cloned();
+        Self { key: Key::combine(Some(key), tls), ..self }
+    }
+
+    /// Encrypts all connections of the node and its handle, and refuses nodes and clients without a trusted certificate.
+    /// This needs the feature `tls`.
+    pub fn tls(self, tls: Tls) -> Self {
+        Self { key: Key::combine(self.key, Some(tls)), ..self }
     }
 
     /// The protocol of the log, by default Multi-Paxos. It is the same on all nodes, and never changes.

@@ -19,6 +19,7 @@ use crate::{
     Config, LogFormat, Protocol, Start,
     args::{self, Member},
     lines,
+    tls::NodeFlags,
 };
 
 pub(super) mod file;
@@ -131,6 +132,8 @@ pub(super) struct Common {
     /// Stop when stdin is closed, so that the node ends together with the program that started it
     #[arg(long)]
     pub(super) stop_with_stdin: bool,
+    #[command(flatten)]
+    tls: NodeFlags,
 }
 
 /// What the flags, the environment and the file say together.
@@ -162,6 +165,14 @@ impl Flags {
         }
         let log_format = common.log_format()?.or(written.log_format).unwrap_or(LogFormat::Text);
         lines::set_json(log_format == LogFormat::Json); // also for errors in the other options
+        // In etcd, these options protect the port of gRPC. An operator must not believe that they do so here.
+        if machine == Some("etcd/1") && (common.tls.concern_clients() || written.has_tls_for_clients()) {
+            return Err(
+                "the port for the clients of etcd has no TLS: use a proxy for it. For the links between nodes, use \
+                        only --peer-cert-file, --peer-key-file and --peer-trusted-ca-file"
+                    .into(),
+            );
+        }
         let config = self.with_file(&written)?;
         let Written { clients, advertise, keep_history, .. } = written;
         Ok(Given { config, log_format, clients, advertise, keep_history })
@@ -182,6 +193,7 @@ impl Flags {
         let default_data = self.config.is_some().then(|| PathBuf::from(id.to_string()));
         let data = common.data.or_else(|| written.data.clone().or(default_data).map(|data| beside.join(data)));
         let key = self.key.or_else(|| written.key.as_ref().map(|key| beside.join(key)));
+        let tls = common.tls.read(written.tls.as_ref()).map_err(|error| error.to_string())?;
         let heartbeat = or_written(self.heartbeat, "heartbeat", written.heartbeat.as_deref(), args::duration)?;
         let election = or_written(self.election, "election", written.election.as_deref(), args::milliseconds)?;
         let default = Config::new(id, data.unwrap_or_default(), peers.into_iter().map(|peer| (peer.id, peer.address)));
@@ -198,7 +210,7 @@ impl Flags {
             protocol: self.protocol.or(written.protocol).unwrap_or_default(),
             quorums: or_written(common.quorums, "quorums", written.quorums.as_deref(), str::parse)?,
             listen: or_written(common.listen, "listen", written.listen.as_deref(), args::address)?,
-            key: key.map(Key::read).transpose().map_err(|error| error.to_string())?,
+            key: Key::combine(key.map(Key::read).transpose().map_err(|error| error.to_string())?, tls),
             metrics: or_written(self.metrics, "metrics", written.metrics.as_deref(), args::address)?,
             heartbeat: heartbeat.unwrap_or(default.heartbeat),
             election: election.unwrap_or(default.election),

@@ -42,7 +42,7 @@
 //!    `handover.rs` makes another node the leader before this one stops.
 //! 6. `basic.rs` is the node of a single decision, and `decree.rs` has the values that it decides. It runs in the same way,
 //!    with the same options.
-//! 7. `args.rs` parses command-line arguments, also for other programs of a cluster.
+//! 7. `args.rs` parses command-line arguments, also for other programs of a cluster. `tls.rs` has the flags for certificates.
 //! 8. `cluster.rs` runs the nodes of a cluster as processes, and `inspect.rs` asks running nodes for their state.
 //! 9. `etcd.rs` has the options of a node of `paxos-etcd`, and starts it. `serving.rs` has what its server gets.
 //! 10. `backup.rs` takes and restores backups. `downloads.rs` and `restoring.rs` are its parts inside a node.
@@ -56,7 +56,7 @@ pub use paxos_kv::{
     members::{self, Goal},
 };
 pub use paxos_messages::{Ballot, Slot};
-pub use paxos_node::Key;
+pub use paxos_node::{Key, Tls, TlsOptions};
 pub use paxos_process::{NodeId, NodeSet};
 pub use paxos_quorums::Rule;
 #[cfg(feature = "simulation")]
@@ -101,6 +101,7 @@ mod serving;
 mod settings;
 pub mod states;
 mod surveying;
+pub mod tls;
 pub mod versions;
 mod wire;
 

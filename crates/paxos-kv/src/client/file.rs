@@ -8,7 +8,7 @@ use std::{
     string::String,
 };
 
-use paxos_node::{Address, Key};
+use paxos_node::{Address, Key, Tls, TlsOptions};
 use paxos_process::NodeId;
 use paxos_text::{MAX_TEXT, read_file};
 use serde::Deserialize;
@@ -52,7 +52,19 @@ pub fn read(file: &Path) -> io::Result<(BTreeMap<NodeId, Address>, Config)> {
         return Err(wrong("it names no nodes in [peers]".into()));
     }
     let key = key.map(|key| Key::read(file.with_file_name(key))).transpose().map_err(io::Error::other)?;
+    // A client can replace these certificates by its own, and may have no permission to read them.
+    let key = Key::combine(key, Some(tls_options(file, &text)?).filter(|tls| !tls.is_empty()).map(Tls::unread));
     Ok((nodes, Config { key, ..Config::new(resolved, cluster) }))
+}
+
+/// The options of TLS in `text`, which is the content of `file`.
+///
+/// # Errors
+///
+/// If they are not valid.
+pub fn tls_options(file: &Path, text: &str) -> io::Result<TlsOptions> {
+    let wrong = |why| io::Error::new(ErrorKind::InvalidData, format!("{}: {why}", file.display()));
+    Ok(TlsOptions::default().or(toml::from_str(text).map_err(wrong)?, file.parent().unwrap_or(Path::new(""))))
 }
 
 impl Client {
@@ -61,10 +73,11 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// If the file, or the key file that it names, cannot be read or is not valid.
+    /// If the file, or a file that it names, cannot be read or is not valid.
     pub fn open(path: impl AsRef<Path>) -> io::Result<Self> {
         let path = path.as_ref();
         let (nodes, config) = read(&if path.is_dir() { path.join("cluster.toml") } else { PathBuf::from(path) })?;
+        config.key.as_ref().and_then(Key::tls).map_or(Ok(()), Tls::check)?;
         Ok(Self::at(nodes, config))
     }
 }

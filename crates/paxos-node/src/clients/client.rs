@@ -16,12 +16,12 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::batch::Answer;
 use crate::{
     ClientError, Fingerprint, Key,
-    link::{Admission, Caller, Fields, Inbound, Outbound, Role, is_older},
+    link::{Admission, Blocking, Caller, Fields, Inbound, Outbound, Role, host_at, is_about_tls, is_older},
 };
 
 /// A connection to one node. `Q` is the type of requests, and `O` the type of answers.
 pub struct Client<Q, O> {
-    stream: TcpStream,
+    stream: Blocking,
     inbound: Inbound,
     out: Outbound,
     node: NodeId,
@@ -70,16 +70,26 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
-        let call = |fields| Self::call(&Caller::new(cluster, key, role.clone(), fields)?, address, deadline);
-        match call(Some(Fields::default())) {
-            Err(ClientError::Refused(reason)) if is_older(&reason) => call(None),
-            connected => connected,
+        let attempt = |key| {
+            let call = |fields| Self::call(&Caller::new(cluster, key, role.clone(), fields)?, address, key, deadline);
+            match call(Some(Fields::default())) {
+                Err(ClientError::Refused(reason)) if is_older(&reason) => call(None),
+                connected => connected,
+            }
+        };
+        let first = attempt(key).map_err(ClientError::while_connecting);
+        let Err(ClientError::Refused(reason)) = &first else { return first };
+        let Some(plain) = Key::fallback(key, reason) else { return first };
+        match attempt(Some(&plain)) {
+            Err(ClientError::Refused(second)) if is_about_tls(&second) => first,
+            second => second,
         }
     }
 
-    fn call(caller: &Caller, address: SocketAddr, deadline: Instant) -> Result<Self, ClientError> {
-        let mut stream = TcpStream::connect_timeout(&address, left(deadline)?).map_err(ClientError::Unreachable)?;
+    fn call(caller: &Caller, address: SocketAddr, key: Option<&Key>, deadline: Instant) -> Result<Self, ClientError> {
+        let stream = TcpStream::connect_timeout(&address, left(deadline)?).map_err(ClientError::Unreachable)?;
         stream.set_nodelay(true)?;
+        let mut stream = Blocking::call(stream, &host_at(address), key, deadline)?;
         let mut inbound = Inbound::new();
         write(&mut stream, caller.hello(), deadline)?;
         let greeting = loop {
@@ -141,7 +151,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         let length = self.out.unwritten().len();
         if let Err(error) = write(&mut self.stream, self.out.unwritten(), deadline) {
             self.is_broken = true;
-            let _ = self.stream.shutdown(Shutdown::Both); // it may be closed already
+            let _ = self.stream.socket.shutdown(Shutdown::Both); // it may be closed already
             return Err(error);
         }
         self.out.written(length);
@@ -160,13 +170,13 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
     }
 }
 
-fn write(stream: &mut TcpStream, bytes: &[u8], deadline: Instant) -> Result<(), ClientError> {
-    stream.set_write_timeout(Some(left(deadline)?))?;
+fn write(stream: &mut Blocking, bytes: &[u8], deadline: Instant) -> Result<(), ClientError> {
+    stream.socket.set_write_timeout(Some(left(deadline)?))?;
     Ok(stream.write_all(bytes)?)
 }
 
 fn pull<T: DeserializeOwned>(
-    stream: &mut TcpStream,
+    stream: &mut Blocking,
     inbound: &mut Inbound,
     deadline: Instant,
 ) -> Result<T, ClientError> {
@@ -178,8 +188,8 @@ fn pull<T: DeserializeOwned>(
     }
 }
 
-fn read(stream: &mut TcpStream, inbound: &mut Inbound, deadline: Instant) -> Result<(), ClientError> {
-    stream.set_read_timeout(Some(left(deadline)?))?;
+fn read(stream: &mut Blocking, inbound: &mut Inbound, deadline: Instant) -> Result<(), ClientError> {
+    stream.socket.set_read_timeout(Some(left(deadline)?))?;
     match stream.read(inbound.room()) {
         // This happens when a stopped process continues, for example after Ctrl-Z and `fg`. The caller reads again.
         Err(error) if error.kind() == ErrorKind::Interrupted => Ok(()),
@@ -204,6 +214,7 @@ mod tests {
     fn a_client_never_sends_the_rest_of_a_request_after_its_deadline() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        let stream = Blocking::call(stream, "", None, Instant::now()).unwrap();
         let (mut node, _) = listener.accept().unwrap();
         let (inbound, out, kinds) = (Inbound::new(), Outbound::new(Seal::none()), PhantomData);
         let mut client = Client::<String, u8> {

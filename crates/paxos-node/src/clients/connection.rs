@@ -31,7 +31,10 @@ use tokio::{
 use super::{batch::Answer, serve::OPEN_REQUESTS};
 use crate::{
     Address, ClientError, Fingerprint, Key,
-    link::{Caller, Channel, Fields, MAX_VALUES, Outbound, Role, is_older, more_telling, shares},
+    link::{
+        Caller, Channel, Fields, MAX_VALUES, Outbound, Role, Stream, host, host_at, is_about_tls, is_older,
+        more_telling, shares,
+    },
 };
 
 /// A connection to one node for many requests at the same time. `Q` is the type of requests, and `O` the type of
@@ -92,10 +95,38 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
+        Self::connect_to(address, &host_at(address), cluster, key, deadline).await
+    }
+
+    /// With TLS, the certificate of the node must name `host`.
+    async fn connect_to(
+        address: SocketAddr,
+        host: &str,
+        cluster: &str,
+        key: Option<&Key>,
+        deadline: Instant,
+    ) -> Result<Self, ClientError> {
+        let first = Self::attempt(address, host, cluster, key, deadline).await;
+        let Err(ClientError::Refused(reason)) = &first else { return first };
+        let Some(plain) = Key::fallback(key, reason) else { return first };
+        match Self::attempt(address, host, cluster, Some(&plain), deadline).await {
+            Err(ClientError::Refused(second)) if is_about_tls(&second) => first,
+            second => second,
+        }
+    }
+
+    async fn attempt(
+        address: SocketAddr,
+        host: &str,
+        cluster: &str,
+        key: Option<&Key>,
+        deadline: Instant,
+    ) -> Result<Self, ClientError> {
         let call = |fields| async move {
             let stream = TcpStream::connect(address).await.map_err(ClientError::Unreachable)?;
             stream.set_nodelay(true)?;
-            let mut channel = Channel::new(stream);
+            let stream = Stream::call(stream, host, key, false).await;
+            let mut channel = Channel::new(stream.map_err(|error| ClientError::of_handshake(error.into()))?);
             let caller = Caller::new(cluster, key, Role::Client, fields)?;
             let (node, fields) = channel.call(&caller).await.map_err(ClientError::of_handshake)?;
             Ok(Self::begin(channel, node, Fingerprint::of(fields.as_ref())))
@@ -121,9 +152,10 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
-        let mut failed = None;
+        let (mut failed, text) = (None, address.to_string());
+        let host = text.parse().map_or_else(|_| host(&text), host_at);
         for (address, until) in shares(address.resolved(deadline).await.map_err(ClientError::Unreachable)?, deadline) {
-            match Self::connect(address, cluster, key, until).await {
+            match Self::connect_to(address, &host, cluster, key, until).await {
                 Ok(connection) => return Ok(connection),
                 Err(error) => failed = Some(more_telling(failed, error)),
             }
@@ -132,7 +164,7 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
     }
 
     /// Creates a connection after the handshake, and starts its task.
-    fn begin(channel: Channel<TcpStream>, node: NodeId, fingerprint: Fingerprint) -> Self {
+    fn begin(channel: Channel<Stream>, node: NodeId, fingerprint: Fingerprint) -> Self {
         let (places, ended) = (Arc::new(Semaphore::new(IN_FLIGHT)), OnceLock::new());
         let shared =
             Arc::new(Shared { node, fingerprint, next: AtomicU64::new(0), places, reads: AtomicU64::new(0), ended });
@@ -231,7 +263,7 @@ struct Task<O> {
 
 impl<O: DeserializeOwned> Task<O> {
     /// Sends requests and receives answers until the connection ends. All open requests fail then.
-    async fn run(mut self, channel: Channel<TcpStream>) {
+    async fn run(mut self, channel: Channel<Stream>) {
         let Err(error) = self.serve(channel).await;
         let _ = self.shared.ended.set(error.to_string()); // no other place sets it
         self.asked.close();
@@ -243,7 +275,7 @@ impl<O: DeserializeOwned> Task<O> {
         }
     }
 
-    async fn serve(&mut self, channel: Channel<TcpStream>) -> Result<Infallible, ClientError> {
+    async fn serve(&mut self, channel: Channel<Stream>) -> Result<Infallible, ClientError> {
         let Channel { mut stream, mut inbound, seal, .. } = channel;
         let (mut reader, mut writer) = stream.split();
         let (mut out, mut batch) = (Outbound::new(seal), Vec::new());

@@ -21,7 +21,6 @@ use paxos_process::Process;
 use serde::Serialize;
 use tokio::{
     io::AsyncWriteExt,
-    net::TcpStream,
     select,
     sync::{OwnedSemaphorePermit, mpsc},
     time::{MissedTickBehavior, interval},
@@ -36,7 +35,7 @@ use super::{
 };
 use crate::{
     Stats,
-    link::{Channel, Outbound, ReadError, Seal},
+    link::{Channel, Outbound, ReadError, Seal, Stream},
 };
 
 /// The time limits after which a client is disconnected.
@@ -61,7 +60,7 @@ pub(crate) async fn serve<P: Process, A: Answers<P>>(
     stats: &Stats,
     connection: u64,
     is_operator: bool,
-    mut channel: Channel<TcpStream>,
+    mut channel: Channel<Stream>,
     mut limits: TimeLimits,
 ) -> Result<(), ReadError> {
     let (sender, answers) = mpsc::unbounded_channel();
@@ -86,7 +85,7 @@ pub(crate) async fn serve<P: Process, A: Answers<P>>(
 struct Serving<'a, P: Process, A: Answers<P>> {
     connection: u64,
     postbox: &'a Postbox<P, A>,
-    channel: Channel<TcpStream>,
+    channel: Channel<Stream>,
     is_operator: bool,
     writer: AnswerWriter<A::Reply>,
     /// The requests of the current read.

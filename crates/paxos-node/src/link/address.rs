@@ -15,7 +15,7 @@ use std::{
 
 use tokio::{sync::oneshot, time::timeout_at};
 
-use super::error::ClientError;
+use super::{error::ClientError, hosts};
 
 /// The address of a node, as `HOST:PORT`. A host name is resolved again for each new connection, and its addresses are
 /// tried in turn until one of them works. So if a node moves to another machine and keeps its name, other nodes and
@@ -52,6 +52,10 @@ impl Address {
     ///
     /// If this lookup fails or takes too long, and no earlier one was successful.
     pub fn resolve(&self, deadline: Instant) -> io::Result<Vec<SocketAddr>> {
+        self.find(deadline).inspect(|found| hosts::note(&self.text, found))
+    }
+
+    fn find(&self, deadline: Instant) -> io::Result<Vec<SocketAddr>> {
         if let Ok(address) = self.text.parse() {
             return Ok(vec![address]);
         }

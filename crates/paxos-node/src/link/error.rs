@@ -4,6 +4,8 @@ use std::{error::Error, fmt, io};
 
 use paxos_codec::{DecodeError, FrameError};
 
+use super::tls::is_about_tls;
+
 /// Why a connection was not opened, or returns no more values.
 #[derive(Debug)]
 pub(crate) enum ReadError {
@@ -35,6 +37,7 @@ impl ReadError {
         match self {
             Self::Closed => Self::Io(io::ErrorKind::ConnectionAborted.into()),
             Self::Io(_) | Self::RefusedByPeer(_) => self,
+            Self::Wrong(ref what) if is_about_tls(what) => self,
             Self::Wrong(what) => Self::Wrong(format!("invalid answer to the handshake: {what}")),
         }
     }
@@ -52,7 +55,8 @@ impl fmt::Display for ReadError {
 
 impl From<io::Error> for ReadError {
     fn from(error: io::Error) -> Self {
-        Self::Io(error)
+        let reason = error.to_string();
+        if is_about_tls(&reason) { Self::Wrong(reason) } else { Self::Io(error) }
     }
 }
 
@@ -111,6 +115,11 @@ impl ClientError {
             ReadError::Wrong(reason) => Self::Refused(reason),
             error => error.into(),
         }
+    }
+
+    /// The same error while a client connects. Only then does an error of TLS mean that no request was executed.
+    pub(crate) fn while_connecting(self) -> Self {
+        if let Self::Lost(error) = self { Self::of_handshake(error.into()) } else { self }
     }
 
     /// The same reason for another request, after a connection has ended. An [`io::Error`] cannot be cloned.

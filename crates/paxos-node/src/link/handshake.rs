@@ -160,7 +160,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
     ) -> Result<T, ReadError> {
         let payload = self.payload().await?;
         let hello = Hello::read(&payload)?;
-        hello.check_key(own.key.is_some())?;
+        let key = own.key.as_ref().and_then(Key::if_secret);
+        hello.check_key(key.is_some())?;
         // For a peer, the fields contain the data ID of this node, and the one that this node has stored for the peer.
         let fields = hello.fields.as_ref().map(|_| {
             Fields::new(own.known.as_ref(), hello.peer())
@@ -169,7 +170,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
                 .present(own.roster.as_ref().map(Roster::presence))
         });
         let node = own.identity.node;
-        let Some(key) = &own.key else {
+        let Some(key) = key else {
             let admitted = admit(&hello)?;
             self.write(Challenge { node, keyed: None, fields }.framed()).await?;
             self.inbound.admit(Seal::none());
@@ -254,7 +255,7 @@ pub(crate) struct Reached {
 impl Caller {
     /// Creates the first frame. It has version 8 if there are fields, and otherwise version 7.
     pub(crate) fn new(cluster: &str, key: Option<&Key>, role: Role, fields: Option<Fields>) -> io::Result<Self> {
-        let has_fields = fields.is_some();
+        let (key, has_fields) = (key.and_then(Key::if_secret), fields.is_some());
         let knows_admission_proof = fields.as_ref().is_some_and(Fields::knows_admission_proof);
         let peer = if let Role::Peer { to, .. } = role { Some(to) } else { None };
         let hello = Hello::new(cluster, key.is_some(), random()?, role, fields).framed().map_err(io::Error::other)?;

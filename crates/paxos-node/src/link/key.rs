@@ -1,9 +1,8 @@
 //! The key of a cluster. All programs that have it are trusted, and no others.
 //!
-//! All nodes and clients share one secret, instead of one certificate each. Paxos assumes that all members are correct,
-//! so a separate key for each member would not make it safer. Certificates would also need an authority, a clock and
-//! renewals. Two hashes for each frame cost less than a TLS record. The key does not hide the data: see the
-//! documentation of the crate.
+//! One shared secret needs no authority, no clock and no renewals. But it does not hide the data, and it does not tell
+//! clients from nodes. Certificates do both: see `tls.rs`. A key can carry them, so that one value has everything that a
+//! program needs to connect.
 
 use std::{
     error::Error,
@@ -15,19 +14,25 @@ use std::{
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
 
+use super::tls::{Tls, is_about_tls};
 use crate::hex::{from_hex, to_hex};
 
 /// A secret of 32 bytes that all nodes and clients of a cluster share. `Debug` does not show it, and there is no
 /// `Display`, so it cannot be written to a log by accident.
+///
+/// A key can also have [certificates](Tls), beside the secret or instead of it. Its connections then use TLS.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Key([u8; LENGTH]);
+pub struct Key {
+    secret: Option<[u8; LENGTH]>,
+    tls: Option<Tls>,
+}
 
 impl Key {
     /// Creates a key from these bytes. They must be random and impossible to guess, like those of [`Key::generate`]. Do
     /// not use a password.
     #[must_use]
     pub const fn from_bytes(bytes: [u8; LENGTH]) -> Self {
-        Self(bytes)
+        Self { secret: Some(bytes), tls: None }
     }
 
     /// Creates a new key from the random numbers of the operating system.
@@ -36,7 +41,7 @@ impl Key {
     ///
     /// If the operating system has no random numbers.
     pub fn generate() -> io::Result<Self> {
-        Ok(Self(random()?))
+        Ok(Self::from_bytes(random()?))
     }
 
     /// Reads a key from a file. The file contains 64 hexadecimal digits, and can have spaces, newlines or commas around
@@ -49,20 +54,62 @@ impl Key {
         let file = file.as_ref();
         // The path may be wrong, and name a very large file.
         let read = paxos_text::read_file(file, LONGEST_FILE);
-        let key = read.and_then(|text| text.parse().map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error)));
+        let key = read.and_then(|text| {
+            if text.contains("-----BEGIN") {
+                let advice = "it is a PEM file. --key is the cluster key, and the private key of TLS is --key-file";
+                return Err(io::Error::new(io::ErrorKind::InvalidData, advice));
+            }
+            text.parse().map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+        });
         key.map_err(|error| KeyError::Unreadable(file.to_owned(), error))
     }
 
     /// The key as 64 hexadecimal digits, which [`Key::read`] can read. Use them to write a key file, and make sure that
-    /// only the cluster can read it.
+    /// only the cluster can read it. The text is empty if the key has only certificates.
     #[must_use]
     pub fn to_hex(&self) -> String {
-        to_hex(&self.0)
+        self.secret.map(|secret| to_hex(&secret)).unwrap_or_default()
+    }
+
+    /// The same secret with these certificates.
+    #[must_use]
+    pub fn with_tls(self, tls: Tls) -> Self {
+        Self { tls: Some(tls), ..self }
+    }
+
+    /// The key with the secret of `key` and these certificates, each if there is one.
+    #[must_use]
+    pub fn combine(key: Option<Self>, tls: Option<Tls>) -> Option<Self> {
+        if tls.is_some() { Some(Self { secret: key.and_then(|key| key.secret), tls }) } else { key }
+    }
+
+    /// The certificates, if there are any.
+    #[must_use]
+    pub const fn tls(&self) -> Option<&Tls> {
+        self.tls.as_ref()
+    }
+
+    /// This key, if it has a secret that a handshake must prove.
+    pub(crate) fn if_secret(&self) -> Option<&Self> {
+        self.secret.map(|_| self)
+    }
+
+    /// The key for a second attempt without TLS, if one is allowed after a refusal for this reason.
+    pub(crate) fn fallback(key: Option<&Self>, reason: &str) -> Option<Self> {
+        let Self { secret, tls } = key?;
+        (tls.as_ref()?.options().allow_plaintext && is_about_tls(reason)).then_some(Self { secret: *secret, tls: None })
     }
 
     /// HMAC-SHA256 with this key.
     pub(crate) fn mac(&self) -> Hmac<Sha256> {
-        Hmac::new_from_slice(&self.0).expect("HMAC takes a key of any length")
+        Hmac::new_from_slice(&self.secret.expect("only a secret is proved")).expect("HMAC takes a key of any length")
+    }
+}
+
+/// A key with only certificates, for a cluster without a shared secret.
+impl From<Tls> for Key {
+    fn from(tls: Tls) -> Self {
+        Self { secret: None, tls: Some(tls) }
     }
 }
 
@@ -78,7 +125,7 @@ impl FromStr for Key {
 
     fn from_str(text: &str) -> Result<Self, KeyError> {
         let digits = text.trim_matches(|letter: char| letter.is_whitespace() || letter == ',');
-        from_hex(digits).map(Self).ok_or(KeyError::Malformed)
+        from_hex(digits).map(Self::from_bytes).ok_or(KeyError::Malformed)
     }
 }
 
@@ -111,8 +158,8 @@ impl Error for KeyError {}
 
 /// The length of a key and of a nonce, in bytes.
 pub(crate) const LENGTH: usize = 32;
-/// The longest file that is read, in bytes. This is far more than a key needs.
-const LONGEST_FILE: u64 = 1024;
+/// The longest file that is read, in bytes. It is enough to recognise the private key of a certificate.
+const LONGEST_FILE: u64 = 8192;
 
 #[cfg(test)]
 mod tests {

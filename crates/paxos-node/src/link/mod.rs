@@ -1,6 +1,7 @@
 //! Connections between two programs: from the address of a node to the values that arrive there.
 //!
-//! 1. `address` resolves the host name of a node.
+//! 1. `address` resolves the host name of a node, and `hosts` remembers it. `stream` carries the bytes, and `tls` can
+//!    encrypt them.
 //! 2. `handshake` begins a connection, on both sides. `hello` has its messages. With `key` and `seal`, both sides prove
 //!    that they have the cluster key. `versions` decides whether a caller may use an earlier version.
 //!    `pasts` stops a node whose peer knows that it has an old copy of its data.
@@ -18,6 +19,7 @@ mod fingerprint;
 mod frames;
 mod handshake;
 mod hello;
+mod hosts;
 mod key;
 mod outbox;
 mod outgoing;
@@ -25,6 +27,8 @@ mod pasts;
 mod roster;
 mod routes;
 mod seal;
+mod stream;
+mod tls;
 mod versions;
 
 pub use address::Address;
@@ -33,6 +37,7 @@ pub use fingerprint::Fingerprint;
 pub(crate) use hello::is_older;
 pub use key::{Key, KeyError};
 pub use roster::Roster;
+pub use tls::{Tls, TlsOptions};
 
 pub(crate) use address::{more_telling, shares};
 pub(crate) use error::ReadError;
@@ -41,8 +46,11 @@ pub(crate) use frames::framed;
 pub(crate) use frames::{Inbound, MAX_VALUES, Outbound};
 pub(crate) use handshake::{Caller, Channel, Own};
 pub(crate) use hello::{Admission, Fields, Hello, Role};
+pub(crate) use hosts::{host, host_at};
 pub(crate) use outbox::Queues;
 pub(crate) use outgoing::{HEARTBEAT, Link, SILENCE};
 pub(crate) use pasts::{PAST_HEARTBEAT, Pasts};
 pub(crate) use seal::{Seal, Side};
+pub(crate) use stream::{Blocking, Stream};
+pub(crate) use tls::is_about_tls;
 pub(crate) use versions::Versions;

@@ -27,7 +27,7 @@ use paxos_process::{NodeId, NodeSet};
 #[cfg(any(target_os = "android", target_os = "linux"))]
 use socket2::SockRef;
 use tokio::{
-    net::{TcpStream, tcp::OwnedReadHalf},
+    net::TcpStream,
     select,
     time::{Instant, sleep, sleep_until, timeout},
 };
@@ -40,9 +40,13 @@ use super::{
     frames::{Inbound, Outbound},
     handshake::{Caller, Channel, Own},
     hello::{Fields, Role, is_older},
+    hosts::host,
+    key::Key,
     outbox::Queue,
     roster::Roster,
     seal::Side,
+    stream::Stream,
+    tls::is_about_tls,
 };
 use crate::store::Identity;
 
@@ -97,10 +101,10 @@ impl Link {
                 Ok((channel, knows_joined)) => {
                     let since = Instant::now();
                     logged = Logged::default();
-                    info!(target: "paxos::link", node = %id, to = %peer, "connected");
+                    info!(target: "paxos::link", node = %id, to = %peer, tls = channel.stream.is_encrypted.then_some(true), "connected");
                     queue.knows_joined.store(knows_joined, Relaxed);
                     self.own.stats.peer(peer, |counts| {
-                        counts.connected = true;
+                        (counts.connected, counts.encrypted) = (true, channel.stream.is_encrypted);
                         counts.connections += 1;
                     });
                     queue.connected(true);
@@ -132,16 +136,40 @@ impl Link {
     }
 
     /// Opens a connection that the peer accepts. Also returns whether the peer knows joined messages.
-    pub(crate) async fn connect(&self) -> Result<(Channel<TcpStream>, bool), ReadError> {
+    pub(crate) async fn connect(&self) -> Result<(Channel<Stream>, bool), ReadError> {
+        let key = self.own.key.as_ref();
+        let reason = match self.connect_with(key).await {
+            Err(ReadError::Wrong(reason)) => reason,
+            other => return other,
+        };
+        let Some(plain) = Key::fallback(key, &reason) else { return Err(ReadError::Wrong(reason)) };
+        match self.connect_with(Some(&plain)).await {
+            Err(ReadError::Wrong(second)) if is_about_tls(&second) => Err(ReadError::Wrong(reason)),
+            other => other.inspect(|_| {
+                let (node, to) = (self.own.identity.node, self.peer);
+                warn!(target: "paxos::link", %node, %to, ?reason, "this link is not encrypted");
+            }),
+        }
+    }
+
+    /// Waits until a link without TLS can have it, because a certificate was repaired without a restart.
+    async fn until_tls_works(&self) {
+        sleep(TLS_AGAIN).await;
+        while self.connect_with(self.own.key.as_ref()).await.is_err() {
+            sleep(TLS_AGAIN).await;
+        }
+    }
+
+    async fn connect_with(&self, key: Option<&Key>) -> Result<(Channel<Stream>, bool), ReadError> {
         if !self.own.may_call(self.peer) {
             return Err(io::Error::other("this new node first calls the peers that answer the leader").into());
         }
         let Some(roster) = self.own.roster.as_ref().filter(|roster| roster.knows(self.peer)) else {
-            return self.connect_at(&self.address).await;
+            return self.connect_at(&self.address, key).await;
         };
         let mut failed = None;
         for address in roster.routes(self.peer) {
-            match self.connect_at(&address).await {
+            match self.connect_at(&address, key).await {
                 Ok(connected) => {
                     roster.reached(self.peer, address);
                     return Ok(connected);
@@ -153,10 +181,10 @@ impl Link {
         Err(failed.unwrap_or_else(|| io::Error::other("the peer has no known address").into()))
     }
 
-    async fn connect_at(&self, host: &Address) -> Result<(Channel<TcpStream>, bool), ReadError> {
+    async fn connect_at(&self, name: &Address, key: Option<&Key>) -> Result<(Channel<Stream>, bool), ReadError> {
         let mut failed = None;
-        for address in host.resolved((Instant::now() + LOOKUP).into_std()).await? {
-            match self.introduce(address).await {
+        for address in name.resolved((Instant::now() + LOOKUP).into_std()).await? {
+            match self.introduce(address, &host(&name.to_string()), key).await {
                 Ok(connected) => return Ok(connected),
                 // Often no program listens at one of several addresses. An earlier error is more useful, so keep that
                 // one.
@@ -168,16 +196,21 @@ impl Link {
     }
 
     /// Connects in the newest version that both ends understand, and checks that the peer has the same data as before.
-    async fn introduce(&self, address: SocketAddr) -> Result<(Channel<TcpStream>, bool), ReadError> {
+    async fn introduce(
+        &self,
+        address: SocketAddr,
+        host: &str,
+        key: Option<&Key>,
+    ) -> Result<(Channel<Stream>, bool), ReadError> {
         let known = self.own.known.as_ref();
         let own = self.own.roster.as_ref().and_then(|roster| roster.claimed(self.own.identity.node));
         let fields = Fields::new(known, Some(self.peer))
             .testifying(Some(self.own.pasts.testimony(self.peer)))
             .changing(own.map(|own| own.to_string()))
             .present(self.own.roster.as_ref().map(Roster::presence));
-        let (channel, fields) = match self.greet(address, Some(fields)).await {
+        let (channel, fields) = match self.greet(address, host, key, Some(fields)).await {
             Err(ReadError::Wrong(reason)) if is_older(&reason) && self.own.versions.may_be_older(self.peer, known) => {
-                self.greet(address, None).await?
+                self.greet(address, host, key, None).await?
             }
             other => other?,
         };
@@ -189,8 +222,10 @@ impl Link {
     async fn greet(
         &self,
         address: SocketAddr,
+        host: &str,
+        key: Option<&Key>,
         fields: Option<Fields>,
-    ) -> Result<(Channel<TcpStream>, Option<Fields>), ReadError> {
+    ) -> Result<(Channel<Stream>, Option<Fields>), ReadError> {
         let stream = timeout(CONNECT, TcpStream::connect(address)).await.map_err(io::Error::from)??;
         // A connection to a free port of the same machine can connect to itself, if the system selects this port for
         // the caller too (TCP simultaneous open). That is not a peer.
@@ -202,7 +237,8 @@ impl Link {
         let _ = SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT); // without it, heartbeats are only later
         let Identity { node: id, cluster, membership, protocol } = self.own.identity.clone();
         let role = Role::Peer { id, to: self.peer, membership, protocol };
-        let caller = Caller::new(&cluster, self.own.key.as_ref(), role, fields)?;
+        let caller = Caller::new(&cluster, key, role, fields)?;
+        let stream = timeout(HANDSHAKE, Stream::call(stream, host, key, true)).await.map_err(io::Error::from)??;
         let mut channel = Channel::new(stream);
         let (node, fields) = match timeout(HANDSHAKE, channel.call(&caller)).await.map_err(io::Error::from)? {
             Err(ReadError::RefusedByPeer(reason)) => {
@@ -218,9 +254,10 @@ impl Link {
     }
 
     /// Writes the messages of the queue, until the connection breaks or the peer sends nothing for too long.
-    async fn send(&self, channel: Channel<TcpStream>, queue: &Queue) -> Result<Infallible, ReadError> {
-        let Channel { stream, inbound, seal, .. } = channel;
-        let (mut reader, mut writer) = stream.into_split();
+    async fn send(&self, channel: Channel<Stream>, queue: &Queue) -> Result<Infallible, ReadError> {
+        let Channel { mut stream, inbound, seal, .. } = channel;
+        let lacks_tls = !stream.is_encrypted && self.own.key.as_ref().and_then(Key::tls).is_some();
+        let (mut reader, mut writer) = stream.split();
         let writing = async {
             let mut out = Outbound::new(seal);
             // With a delay, each message is sent at its own time.
@@ -239,6 +276,7 @@ impl Link {
         };
         select! {
             end = writing => end,
+            () = self.until_tls_works(), if lacks_tls => Err(ReadError::Wrong("the link can use TLS now".into())),
             end = self.receive_heartbeats(&mut reader, inbound) => end,
             () = self.own.parted(self.peer) => Err(ReadError::Wrong("the members have changed".into())),
         }
@@ -246,11 +284,7 @@ impl Link {
 
     /// Reads the heartbeats of the peer until they stop. If the peer closes the connection, this detects it at once. A
     /// write would detect it only after one message is lost.
-    async fn receive_heartbeats(
-        &self,
-        reader: &mut OwnedReadHalf,
-        mut inbound: Inbound,
-    ) -> Result<Infallible, ReadError> {
+    async fn receive_heartbeats(&self, reader: &mut &Stream, mut inbound: Inbound) -> Result<Infallible, ReadError> {
         loop {
             while let Some(payload) = inbound.payload()? {
                 if !payload.is_empty() {
@@ -300,6 +334,8 @@ const LOOKUP: Duration = Duration::from_secs(10);
 const CONNECT: Duration = Duration::from_secs(2);
 /// Time limit for the handshake. It is longer than the time limit of the peer, so that the peer can report a timeout.
 const HANDSHAKE: Duration = Duration::from_secs(10);
+/// The time between two attempts to replace a link without TLS.
+const TLS_AGAIN: Duration = Duration::from_secs(2);
 /// Maximum number of different reasons that are logged.
 const REASONS: usize = 16;
 /// If a connection has lasted longer than this, the next attempt to connect begins with the shortest delay.

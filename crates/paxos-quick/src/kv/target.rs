@@ -15,7 +15,7 @@ use clap::{ArgMatches, FromArgMatches, error::ErrorKind, parser::ValueSource};
 use paxos_kv::client::{Client, Config, Error};
 use paxos_node::{Address, Fingerprint, Key};
 use paxos_process::NodeId;
-use paxos_server::{args, cluster::LocalCluster, inspect::Operator};
+use paxos_server::{args, cluster::LocalCluster, inspect::Operator, tls::ClientFlags};
 
 use super::Told;
 use crate::output::{self, Reported, called, invalid, quoted};
@@ -49,6 +49,8 @@ pub(super) struct Options {
     /// Print JSON
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    tls: ClientFlags,
 }
 
 impl FromArgMatches for Target {
@@ -133,11 +135,11 @@ impl Target {
     pub(crate) fn flags(&self) -> String {
         let path = |path: &Path| quoted(&path.display().to_string());
         if let Some(directory) = self.directory() {
-            return format!("--cluster {}", path(directory));
+            return format!("--cluster {}{}", path(directory), self.tls_flags());
         }
         let to = self.0.to.iter().flatten().map(Address::to_string).collect::<Vec<_>>().join(",");
         let name = if self.0.name == "paxos" { String::new() } else { format!(" --name {}", quoted(&self.0.name)) };
-        let key = self.key().map(|key| format!(" --key {}", path(key))).unwrap_or_default();
+        let key = self.key().map(|key| format!(" --key {}", path(key))).unwrap_or_default() + &self.tls_flags();
         format!("--to {}{name}{key}", if to.contains('[') { quoted(&to) } else { to })
     }
 
@@ -151,6 +153,12 @@ impl Target {
             None => part.to_owned(),
         };
         text.to_string().split('`').map(complete).collect::<Vec<_>>().join("`")
+    }
+
+    /// The flags for TLS, each after a space, for a printed command of a client.
+    pub(crate) fn tls_flags(&self) -> String {
+        let flag = |(name, file): (_, &Path)| format!(" --{name} {}", quoted(&file.display().to_string()));
+        self.0.tls.options().files().map(flag).collect()
     }
 
     /// Finds the cluster. Asks the nodes at --to, and at host names in `cluster.toml`, for their numbers.
@@ -171,6 +179,7 @@ impl Target {
     fn named(&self) -> anyhow::Result<Named> {
         if let Some(directory) = &self.0.cluster {
             let (mut config, names) = LocalCluster::contact(directory)?;
+            config.key = self.0.tls.added_to(config.key)?;
             let (nodes, silent) = self.numbered(&names, &config)?;
             config.nodes.extend(nodes);
             // `LocalCluster::open` resolves all host names, which can take longer than the client wants to wait. So it
@@ -178,7 +187,7 @@ impl Target {
             let local = names.is_empty().then(|| LocalCluster::open(directory)).transpose()?;
             return Ok(Named { config, silent, by_address: false, local });
         }
-        let key = self.0.key.as_ref().map(Key::read).transpose()?;
+        let key = self.0.tls.added_to(self.0.key.as_ref().map(Key::read).transpose()?)?;
         let mut config = Config { key, ..Config::new(BTreeMap::new(), self.0.name.clone()) };
         let to: Vec<_> = self.0.to.iter().flatten().cloned().collect();
         let (nodes, silent) = self.numbered(&to, &config)?;

@@ -229,6 +229,9 @@ impl Steps<'_> {
         let protocol = Protocol::ALL.into_iter().find(|protocol| protocol.words() == words);
         protocol.iter().for_each(|protocol| _ = write!(command, " --protocol {}", protocol.name()));
         self.target.key().iter().for_each(|key| _ = write!(command, " --key {}", quoted(&key.display().to_string())));
+        if !self.target.tls_flags().is_empty() {
+            command += &format!(" --cert-file {node}.pem --key-file {node}-key.pem --trusted-ca-file ca.pem");
+        }
         format!("Start it on its machine, and add options of the other nodes such as --leases:\n  {command}")
     }
 

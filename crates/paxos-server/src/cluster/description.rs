@@ -16,13 +16,16 @@ use std::{
     fs::{self, File},
     io::{self, Write},
     net::{SocketAddr, UdpSocket},
-    path::{Path, PathBuf},
+    path::{self, Path, PathBuf},
     process::{Command, Stdio},
 };
 
 use anyhow::{Context, anyhow, bail};
-use paxos_kv::{client::Config, members::Configuration};
-use paxos_node::{Address, Identity, Key, private_file, sync_directory};
+use paxos_kv::{
+    client::{Config, file::tls_options},
+    members::Configuration,
+};
+use paxos_node::{Address, Identity, Key, Tls, private_file, sync_directory};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
 use paxos_text::{MAX_TEXT, read_file};
@@ -96,7 +99,8 @@ impl LocalCluster {
         let members = peers.map(|peer| peer.map(|peer| (peer.id, peer.address))).collect::<Result<BTreeMap<_, _>, _>>();
         let members = members.and_then(|members| args::check_distinct(&members).map(|()| members));
         let members = members.map_err(|error| wrong(&file, error))?;
-        let key = Key::read(directory.join(key))?;
+        let (key, tls) = (Key::read(directory.join(key))?, tls_options(&file, &read_file(&file, MAX_TEXT)?)?);
+        let key = if tls.is_empty() { key } else { key.with_tls(Tls::unread(tls)) };
         let rule = quorums.map(|rule| rule.parse()).transpose();
         let rule = rule.with_context(|| format!("{}: invalid quorums", file.display()))?.unwrap_or(protocol.quorums());
         let (directory, options, record) = (directory.to_owned(), Vec::new(), None);
@@ -145,6 +149,32 @@ impl LocalCluster {
         for (id, address) in &self.members {
             _ = writeln!(text, "{} = \"{address}\"", id.0);
         }
+        self.replace_description(&text)
+    }
+
+    /// Writes the options of `tls` into `cluster.toml`. So nodes, clients and later starts use them too, and a version without
+    /// TLS refuses the cluster.
+    ///
+    /// # Errors
+    ///
+    /// If the file cannot be written, or a path is not UTF-8.
+    pub fn store_tls(&mut self, tls: Tls) -> anyhow::Result<()> {
+        let (options, mut values) = (tls.options(), BTreeMap::new());
+        let stored: Vec<_> = self.key.tls().into_iter().flat_map(|tls| tls.options().files()).collect();
+        for (name, file) in options.files().filter(|file| !stored.contains(file)) {
+            values.insert(name, serde_json::to_value(path::absolute(file)?)?); // a string of JSON is also one of TOML
+        }
+        values.extend(options.peer_cert_allowed_cn.as_deref().map(|names| ("peer-cert-allowed-cn", names.into())));
+        values.extend(options.allow_plaintext.then_some(("allow-plaintext", true.into())));
+        let (old, mut text) = (read_file(self.description(), MAX_TEXT)?, String::new());
+        values.iter().for_each(|(name, value)| _ = writeln!(text, "{name} = {value}"));
+        let stays = |line: &&str| !line.split_once('=').is_some_and(|(name, _)| values.contains_key(name.trim()));
+        text.extend(old.split_inclusive('\n').filter(stays));
+        self.key = self.key.clone().with_tls(tls);
+        self.replace_description(&text)
+    }
+
+    fn replace_description(&self, text: &str) -> anyhow::Result<()> {
         let (whole, written) = (self.description(), self.directory.join(NEW_DESCRIPTION));
         let mut file = File::create(&written).with_context(|| format!("cannot write {}", written.display()))?;
         file.write_all(text.as_bytes())?;

@@ -5,6 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use paxos_kv::client::file::tls_options;
+use paxos_node::TlsOptions;
 use paxos_text::{MAX_TEXT, read_file};
 use serde::{Deserialize, de::IgnoredAny};
 
@@ -47,6 +49,30 @@ pub(crate) struct Written {
     _first_members: Option<IgnoredAny>,
     #[serde(rename = "removed")]
     _removed: Option<IgnoredAny>,
+    /// Has the values of the following options, if there are any. With `flatten`, errors would lose their line numbers.
+    #[serde(skip)]
+    pub(crate) tls: Option<TlsOptions>,
+    cert_file: Option<IgnoredAny>,
+    key_file: Option<IgnoredAny>,
+    trusted_ca_file: Option<IgnoredAny>,
+    #[serde(rename = "peer-cert-file")]
+    _peer_cert_file: Option<IgnoredAny>,
+    #[serde(rename = "peer-key-file")]
+    _peer_key_file: Option<IgnoredAny>,
+    #[serde(rename = "peer-trusted-ca-file")]
+    _peer_trusted_ca_file: Option<IgnoredAny>,
+    #[serde(rename = "peer-cert-allowed-cn")]
+    _peer_cert_allowed_cn: Option<IgnoredAny>,
+    #[serde(rename = "allow-plaintext")]
+    _allow_plaintext: Option<IgnoredAny>,
+    client_cert_auth: Option<bool>,
+    peer_client_cert_auth: Option<bool>,
+}
+
+impl Written {
+    pub(super) fn has_tls_for_clients(&self) -> bool {
+        self.cert_file.or(self.key_file).or(self.trusted_ca_file).is_some() || self.client_cert_auth == Some(true)
+    }
 }
 
 /// `1` or `"n1"`.
@@ -88,8 +114,11 @@ pub(super) fn members(given: Vec<Member>, written: &BTreeMap<String, String>) ->
 /// Reads a configuration file. If it describes a local cluster, the options of `paxos cluster` are in a second file.
 pub(crate) fn read(file: &Path) -> Result<Written, String> {
     let text = read_file(file, MAX_TEXT).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
-    let written: Written = toml::from_str(&text)
+    let mut written: Written = toml::from_str(&text)
         .map_err(|error| format!("{} is not a valid configuration file: {error}", file.display()))?;
+    let needs_certificates = [written.client_cert_auth, written.peer_client_cert_auth].contains(&Some(true));
+    let tls = tls_options(file, &text).map_err(|error| error.to_string())?;
+    written.tls = (needs_certificates || !tls.is_empty()).then_some(tls);
     let options = file.with_file_name(OPTIONS);
     if file.file_name() != Some(DESCRIPTION.as_ref()) || !options.exists() {
         return Ok(written);

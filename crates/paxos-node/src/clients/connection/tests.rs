@@ -21,7 +21,7 @@ fn runtime() -> Runtime {
 /// A connection without a key, and the node's end of it.
 async fn connected() -> (Connection<u32, u32>, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut channel = Channel::new(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap());
+    let mut channel = Channel::new(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap().into());
     channel.inbound.admit(Seal::none());
     (Connection::begin(channel, NodeId(1), Fingerprint::default()), listener.accept().await.unwrap().0)
 }

@@ -1,0 +1,50 @@
+//! The types of `sessions.rs` and `records.rs` for a program without the feature `tls`. No value of them can exist.
+
+use std::{io, net, time::Instant};
+
+use tokio::net::TcpStream;
+
+use super::{Io, TlsOptions};
+
+pub(crate) struct Sessions(Session);
+
+pub(crate) enum Session {}
+
+impl Sessions {
+    pub(crate) fn read(_: &TlsOptions) -> Result<Self, String> {
+        Err("this program was built without TLS, which would make the first build of `cargo paxos` longer. Use the \
+             program `paxos` of `cargo install --locked --path crates/paxos-cli`. In a program of your own, turn on the \
+             feature `tls` of paxos-server, paxos-kv or paxos-node"
+            .into())
+    }
+
+    pub(crate) async fn call(&self, _: TcpStream, _: &str, _: bool) -> io::Result<Box<dyn Io>> {
+        match self.0 {}
+    }
+
+    pub(crate) fn call_blocking(&self, _: &net::TcpStream, _: &str, _: Instant) -> io::Result<Session> {
+        match self.0 {}
+    }
+
+    pub(crate) async fn accept(&self, _: TcpStream) -> io::Result<(Box<dyn Io>, Result<(), String>)> {
+        match self.0 {}
+    }
+
+    pub(crate) fn expiry(&self) -> u64 {
+        match self.0 {}
+    }
+
+    pub(crate) fn warning(&self) -> Option<String> {
+        match self.0 {}
+    }
+}
+
+impl Session {
+    pub(crate) fn read(&mut self, _: &net::TcpStream, _: &mut [u8]) -> io::Result<usize> {
+        match *self {}
+    }
+
+    pub(crate) fn write(&mut self, _: &net::TcpStream, _: &[u8]) -> io::Result<usize> {
+        match *self {}
+    }
+}

@@ -1,0 +1,120 @@
+//! The dates and names in a certificate (RFC 5280, section 4.1). rustls checks certificates, but does not return these fields.
+
+use std::{iter, net::IpAddr};
+
+/// Times are seconds since 1970.
+pub(super) struct Certificate {
+    pub(super) begin: u64,
+    pub(super) end: u64,
+    pub(super) common_name: Option<String>,
+    /// The host names and IP addresses in its `subjectAltName`.
+    pub(super) hosts: Vec<String>,
+}
+
+impl Certificate {
+    /// Returns `None` unless `der` is a certificate of version 3.
+    pub(super) fn read(der: &[u8]) -> Option<Self> {
+        let fields: Vec<_> = elements(first(first(der)?)?).collect();
+        let [(VERSION, _), _serial, _algorithm, _issuer, (_, validity), (_, subject), rest @ ..] = &fields[..] else {
+            return None;
+        };
+        let mut times = elements(validity).map(|(_, text)| seconds(text));
+        let attributes = elements(subject).flat_map(|(_, set)| elements(set));
+        let common_name = value_of(COMMON_NAME, attributes).and_then(|name| String::from_utf8(name.into()).ok());
+        let extensions = rest.iter().find(|(tag, _)| *tag == EXTENSIONS).and_then(|(_, list)| first(list));
+        let names = value_of(ALTERNATIVE_NAMES, elements(extensions.unwrap_or_default())).and_then(first);
+        let hosts = elements(names.unwrap_or_default()).filter_map(host).collect();
+        Some(Self { begin: times.next()??, end: times.next()??, common_name, hosts })
+    }
+}
+
+/// A time such as `2031-05-17 08:30:00 UTC`.
+pub(super) fn date(seconds: u64) -> String {
+    let (days, time) = (seconds / DAY, seconds % DAY);
+    let months = (1970 + days / 366..).flat_map(|year| (1..=12).map(move |month| (year, month)));
+    let (year, month) =
+        months.take_while(|&(year, month)| days_before(year, month) <= days).last().unwrap_or((1970, 1));
+    let day = days - days_before(year, month) + 1;
+    format!("{year}-{month:02}-{day:02} {:02}:{:02}:{:02} UTC", time / 3600, time / 60 % 60, time % 60)
+}
+
+/// The tag and the content of each element in `der`, up to the first one that is invalid.
+fn elements(mut der: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
+    iter::from_fn(move || {
+        let (&[tag, length], rest) = der.split_first_chunk()?;
+        let (length, rest) = match length {
+            0..=0x7f => (length.into(), rest),
+            0x81..=0x83 => {
+                let (digits, rest) = rest.split_at_checked((length - 0x80).into())?;
+                (digits.iter().fold(0, |length, digit| length << 8 | usize::from(*digit)), rest)
+            }
+            _ => return None,
+        };
+        let (content, rest) = rest.split_at_checked(length)?;
+        der = rest;
+        Some((tag, content))
+    })
+}
+
+fn first(der: &[u8]) -> Option<&[u8]> {
+    elements(der).next().map(|(_, content)| content)
+}
+
+/// An attribute or an extension begins with its identifier, and ends with its value.
+fn value_of<'a>(identifier: &[u8], list: impl Iterator<Item = (u8, &'a [u8])>) -> Option<&'a [u8]> {
+    let (_, entry) = list.filter(|(_, entry)| first(entry) == Some(identifier)).last()?;
+    elements(entry).last().map(|(_, value)| value)
+}
+
+fn host((tag, name): (u8, &[u8])) -> Option<String> {
+    let short = <[u8; 4]>::try_from(name).map(IpAddr::from);
+    match tag {
+        DNS_NAME => Some(name.escape_ascii().to_string()),
+        IP_ADDRESS => Some(short.or(<[u8; 16]>::try_from(name).map(IpAddr::from)).ok()?.to_string()),
+        _ => None,
+    }
+}
+
+/// Reads `YYMMDDhhmmssZ` or `YYYYMMDDhhmmssZ`.
+fn seconds(text: &[u8]) -> Option<u64> {
+    let number: u64 = str::from_utf8(text).ok()?.strip_suffix('Z')?.parse().ok()?;
+    let [month, day, hour, minute, second] = [8, 6, 4, 2, 0].map(|digits| number / 10_u64.pow(digits) % 100);
+    let year = match (text.len(), number / 10_u64.pow(10)) {
+        (13, year @ ..50) => 2000 + year,
+        (13, year) => 1900 + year,
+        (_, year) => year.clamp(1, 9999),
+    };
+    Some((days_before(year, month) + day.checked_sub(1)?) * DAY + hour * 3600 + minute * 60 + second)
+}
+
+/// The days from 1970 until this month begins. The calculation lets a year begin in March, so that a leap day is its last day.
+fn days_before(year: u64, month: u64) -> u64 {
+    let (year, month) = if month < 3 { (year - 1, month + 9) } else { (year, month - 3) };
+    (365 * year + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5).saturating_sub(719_468)
+}
+
+const DAY: u64 = 24 * 3600;
+const VERSION: u8 = 0xa0;
+const EXTENSIONS: u8 = 0xa3;
+const DNS_NAME: u8 = 0x82;
+const IP_ADDRESS: u8 = 0x87;
+/// The identifier 2.5.4.3.
+const COMMON_NAME: &[u8] = &[0x55, 4, 3];
+/// The identifier 2.5.29.17.
+const ALTERNATIVE_NAMES: &[u8] = &[0x55, 29, 17];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_read_and_printed() {
+        for (text, expected, printed) in [
+            ("700101000000Z", 0, "1970-01-01 00:00:00 UTC"),
+            ("240229235959Z", 1_709_251_199, "2024-02-29 23:59:59 UTC"),
+            ("99991231235959Z", 253_402_300_799, "9999-12-31 23:59:59 UTC"),
+        ] {
+            assert_eq!((seconds(text.as_bytes()), date(expected).as_str()), (Some(expected), printed));
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Tells the operator of a node when its certificate ends, and when all its connections use TLS.
+
+use std::time::Duration;
+
+use paxos_process::NodeId;
+use tokio::{join, time::sleep};
+use tracing::{info, warn};
+
+use super::Tls;
+use crate::Stats;
+
+impl Tls {
+    /// Runs until the node ends.
+    pub(crate) async fn watch(self, node: NodeId, stats: Stats) {
+        join!(self.watch_files(node, &stats), self.watch_connections(node, &stats));
+    }
+
+    /// Open connections outlive their certificates, so an expiry would otherwise be noticed only at the next restart.
+    async fn watch_files(&self, node: NodeId, stats: &Stats) {
+        let mut logged = None;
+        loop {
+            let sessions = self.sessions();
+            stats.lock().certificate_expiry = sessions.as_ref().ok().map(|sessions| sessions.expiry());
+            let warning = sessions.map_or_else(|error| Some(error.to_string()), |sessions| sessions.warning());
+            if let Some(warning) = warning.as_ref().filter(|_| warning != logged) {
+                warn!(target: "paxos::node", %node, "new connections with TLS will fail, because {warning}");
+            }
+            logged = warning;
+            sleep(FILES).await;
+        }
+    }
+
+    async fn watch_connections(&self, node: NodeId, stats: &Stats) {
+        let (mut logged, mut total) = (None, 0);
+        while self.options().allow_plaintext {
+            let counts = stats.counts();
+            let peers = counts.peers.iter().filter(|(_, peer)| !(peer.connected && peer.encrypted));
+            let mut missing: Vec<_> = peers.map(|(peer, _)| format!("the link to {peer}")).collect();
+            let has_callers = 0 < counts.plaintext_open || total < counts.plaintext_accepted;
+            missing.extend(has_callers.then(|| "some callers".into()));
+            match missing.join(", ") {
+                _ if logged.as_ref() == Some(&missing) => {}
+                missing if missing.is_empty() => info!(
+                    target: "paxos::node",
+                    %node, "all connections use TLS. When every node reports this, restart each without --allow-plaintext"
+                ),
+                missing => warn!(target: "paxos::node", %node, "keep --allow-plaintext. Not yet with TLS: {missing}"),
+            }
+            (logged, total) = (Some(missing), counts.plaintext_accepted);
+            sleep(CONNECTIONS).await;
+        }
+    }
+}
+
+/// The time between two looks at the files.
+const FILES: Duration = Duration::from_secs(5);
+/// The time between two looks at the connections.
+const CONNECTIONS: Duration = Duration::from_secs(1);

@@ -1,0 +1,103 @@
+//! The flags for TLS, of nodes and of clients. They have the same names as in etcd.
+
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+
+use clap::builder::BoolishValueParser;
+use paxos_node::{Key, Tls, TlsOptions};
+
+/// The certificates of a client.
+#[derive(Clone, Default, clap::Args)]
+pub struct ClientFlags {
+    /// Use TLS with this certificate, in the PEM format. Intermediate certificates can follow it
+    #[arg(long, env = "PAXOS_CERT_FILE", value_name = "FILE", alias = "cert", help_heading = "TLS")]
+    cert_file: Option<PathBuf>,
+    /// Private key of the certificate
+    #[arg(id = "private_key", long = "key-file", env = "PAXOS_KEY_FILE", value_name = "FILE", help_heading = "TLS")]
+    key_file: Option<PathBuf>,
+    /// Authorities that may sign the certificate of the other side
+    #[arg(long, env = "PAXOS_TRUSTED_CA_FILE", value_name = "FILE", alias = "cacert", help_heading = "TLS")]
+    trusted_ca_file: Option<PathBuf>,
+}
+
+/// The certificates of a node.
+#[derive(Clone, Default, clap::Args)]
+pub struct NodeFlags {
+    #[command(flatten)]
+    clients: ClientFlags,
+    /// Certificate for links between nodes [default: --cert-file]
+    #[arg(long, env = "PAXOS_PEER_CERT_FILE", value_name = "FILE", help_heading = "TLS")]
+    peer_cert_file: Option<PathBuf>,
+    /// Private key of this certificate [default: --key-file]
+    #[arg(long, env = "PAXOS_PEER_KEY_FILE", value_name = "FILE", help_heading = "TLS")]
+    peer_key_file: Option<PathBuf>,
+    /// Authorities that may sign the certificates of other nodes [default: --trusted-ca-file]
+    #[arg(long, env = "PAXOS_PEER_TRUSTED_CA_FILE", value_name = "FILE", help_heading = "TLS")]
+    peer_trusted_ca_file: Option<PathBuf>,
+    /// Accept another node only if its certificate has one of these common names
+    #[arg(long, env = "PAXOS_PEER_CERT_ALLOWED_CN", value_name = "NAME,NAME", help_heading = "TLS")]
+    peer_cert_allowed_cn: Option<String>,
+    /// Require certificates of clients. With TLS, a node always does this
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_parser = ["true"])]
+    #[arg(value_name = "true", hide_possible_values = true, help_heading = "TLS")]
+    client_cert_auth: Option<String>,
+    /// Require certificates of other nodes. With TLS, a node always does this
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_parser = ["true"])]
+    #[arg(value_name = "true", hide_possible_values = true, help_heading = "TLS")]
+    peer_client_cert_auth: Option<String>,
+    /// Also use connections without TLS. To turn TLS on in a running cluster, restart each node with certificates and this
+    /// option. When all nodes log that all connections use TLS, restart each node without this option
+    #[arg(long, env = "PAXOS_ALLOW_PLAINTEXT", value_parser = BoolishValueParser::new(), help_heading = "TLS")]
+    allow_plaintext: bool,
+}
+
+impl ClientFlags {
+    /// The values of the flags.
+    #[must_use]
+    pub fn options(&self) -> TlsOptions {
+        let (mut options, Self { cert_file, key_file, trusted_ca_file }) = (TlsOptions::default(), self.clone());
+        (options.cert_file, options.key_file, options.trusted_ca_file) = (cert_file, key_file, trusted_ca_file);
+        options
+    }
+
+    /// Adds the certificates to `key`. They replace those that it has from the file of a cluster.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`Tls::check`].
+    pub fn added_to(&self, key: Option<Key>) -> io::Result<Option<Key>> {
+        let (mut options, written) = (self.options(), key.as_ref().and_then(Key::tls));
+        if options.is_empty() {
+            return written.map_or(Ok(()), Tls::check).map(|()| key);
+        }
+        if let Some(written) = written.map(Tls::options) {
+            let authorities = written.trusted_ca_file.as_ref().or(written.peer_trusted_ca_file.as_ref());
+            options.trusted_ca_file = options.trusted_ca_file.or(authorities.cloned());
+        }
+        Ok(Key::combine(key, Some(Tls::read(options)?)))
+    }
+}
+
+impl NodeFlags {
+    /// Reads the certificates, if a flag or an option in `written` asks for TLS. Flags have priority.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`Tls::check`].
+    pub fn read(&self, written: Option<&TlsOptions>) -> io::Result<Option<Tls>> {
+        let (mut options, flags) = (self.clients.options(), self.clone());
+        (options.peer_cert_file, options.peer_key_file) = (flags.peer_cert_file, flags.peer_key_file);
+        options.peer_trusted_ca_file = flags.peer_trusted_ca_file;
+        (options.peer_cert_allowed_cn, options.allow_plaintext) = (flags.peer_cert_allowed_cn, flags.allow_plaintext);
+        let needs_certificates = flags.client_cert_auth.or(flags.peer_client_cert_auth).is_some();
+        let is_wanted = needs_certificates || written.is_some() || !options.is_empty();
+        is_wanted.then(|| Tls::read(options.or(written.cloned().unwrap_or_default(), Path::new("")))).transpose()
+    }
+
+    /// Whether a flag is about the connections of clients.
+    pub(crate) fn concern_clients(&self) -> bool {
+        self.client_cert_auth.is_some() || !self.clients.options().is_empty()
+    }
+}
