@@ -14,7 +14,7 @@ use paxos::{
     },
     multi, raft, small,
 };
-use paxos_kv::{Batch, Service, State};
+use paxos_kv::{Batch, Service, State, Status};
 use paxos_registers::{Egalitarian, Registers};
 
 use crate::{Decision, Graph, Log, Registered, StoreNode, Subject, Word};
@@ -69,6 +69,28 @@ impl Graph for epaxos::Replica<epaxos::Note> {}
 
 impl<S: State> Subject for Service<multi::Replica<Batch>, S> {}
 impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
+    fn counters(&self) -> Option<Status> {
+        Some(self.counters())
+    }
+
+    fn chosen_in(message: &Message<Batch>) -> Option<Slot> {
+        use Message::{Accept, AcceptAll, Heartbeat};
+        if let Heartbeat { chosen, .. } | Accept { chosen, .. } | AcceptAll { chosen, .. } = message {
+            Some(*chosen)
+        } else {
+            None
+        }
+    }
+
+    fn progress_in(message: &Message<Batch>) -> Option<Slot> {
+        if let Message::Alive { learned, .. } = message { Some(*learned) } else { None }
+    }
+
+    fn unconfirmed(&self) -> u64 {
+        let slots = self.replica().learner().learned().and_later();
+        slots.map_while(|slot| self.replica().acceptor().accepted(slot)).count() as u64
+    }
+
     fn state(&self) -> Option<&dyn Any> {
         Some(self.machine().state())
     }
@@ -127,6 +149,31 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
 
 impl<S: State> Subject for Service<raft::Replica<Batch>, S> {}
 impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
+    fn counters(&self) -> Option<Status> {
+        Some(self.counters())
+    }
+
+    fn chosen_in(message: &raft::Message<Batch>) -> Option<Slot> {
+        use raft::Message::{AppendAll, AppendEntries};
+        if let AppendEntries { chosen, .. } | AppendAll { chosen, .. } = message { Some(*chosen) } else { None }
+    }
+
+    fn progress_in(message: &raft::Message<Batch>) -> Option<Slot> {
+        if let raft::Message::Appended { matched, .. } = message { Some(*matched) } else { None }
+    }
+
+    fn unconfirmed(&self) -> u64 {
+        self.replica().log().end().0 - self.replica().chosen().0
+    }
+
+    fn bookmark(&self) -> Option<raft::Position> {
+        self.replica().bookmark()
+    }
+
+    fn with_bookmark(self, bookmark: raft::Position) -> Self {
+        self.map_replica(|replica| replica.with_bookmark(bookmark))
+    }
+
     fn state(&self) -> Option<&dyn Any> {
         Some(self.machine().state())
     }
@@ -174,6 +221,14 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
 
 impl<S: State> Subject for Service<OfBasic<Batch>, S> {}
 impl<S: State> StoreNode for Service<OfBasic<Batch>, S> {
+    fn counters(&self) -> Option<Status> {
+        Some(self.counters())
+    }
+
+    fn chosen_in(message: &instances::Message<Batch>) -> Option<Slot> {
+        if let instances::Message::Learned { upto } = message { Some(*upto) } else { None }
+    }
+
     fn state(&self) -> Option<&dyn Any> {
         Some(self.machine().state())
     }
@@ -197,6 +252,14 @@ impl<S: State> StoreNode for Service<OfBasic<Batch>, S> {
 
 impl<S: State> Subject for Service<OfFast<Batch>, S> {}
 impl<S: State> StoreNode for Service<OfFast<Batch>, S> {
+    fn counters(&self) -> Option<Status> {
+        Some(self.counters())
+    }
+
+    fn chosen_in(message: &instances::Message<Batch>) -> Option<Slot> {
+        if let instances::Message::Learned { upto } = message { Some(*upto) } else { None }
+    }
+
     fn state(&self) -> Option<&dyn Any> {
         Some(self.machine().state())
     }
@@ -241,6 +304,10 @@ fn about_instance(message: &instances::Message<Batch>) -> (Option<String>, Optio
 
 impl Subject for Registers {}
 impl StoreNode for Registers {
+    fn counters(&self) -> Option<Status> {
+        Some(self.status())
+    }
+
     /// Returns no slot, because registers have none. The text of a message contains the key of its register.
     fn about(message: &Self::Message) -> (Option<String>, Option<Slot>) {
         use paxos::cas::Message;
@@ -260,6 +327,10 @@ impl StoreNode for Registers {
 
 impl Subject for Egalitarian {}
 impl StoreNode for Egalitarian {
+    fn counters(&self) -> Option<Status> {
+        Some(self.counters())
+    }
+
     /// Returns no slot. The text of a message contains the ID of its command.
     fn about(message: &Self::Message) -> (Option<String>, Option<Slot>) {
         (message.ballot().map(|ballot| ballot.to_string()), None)

@@ -13,6 +13,7 @@ use paxos::{
     },
     process::{NodeId, Value},
     quorums::Quorums,
+    raft::Position,
 };
 use paxos_kv::Batch;
 use paxos_run::Scriptable;
@@ -193,6 +194,37 @@ pub trait StoreNode:
     /// What this node knows about the members, as far as their changes are chosen. `None` if they cannot change.
     fn report(&self) -> Option<Report> {
         None
+    }
+
+    /// The status without its digest. This takes the same time with any size of the store.
+    fn counters(&self) -> Option<paxos_kv::Status> {
+        None
+    }
+
+    /// If this message reports how far the log is chosen: the first slot that its sender does not know to be chosen.
+    fn chosen_in(_message: &Self::Message) -> Option<Slot> {
+        None
+    }
+
+    /// If this message answers a leader, and its sender may vote: the first slot that the sender may lack.
+    fn progress_in(_message: &Self::Message) -> Option<Slot> {
+        None
+    }
+
+    /// The number of entries that follow the applied ones, and that this node does not know to be chosen.
+    fn unconfirmed(&self) -> u64 {
+        0
+    }
+
+    /// How far the log is chosen, if the records do not show this.
+    fn bookmark(&self) -> Option<Position> {
+        None
+    }
+
+    /// Gives a restarted node the [`bookmark`](Self::bookmark) of its earlier run.
+    #[must_use]
+    fn with_bookmark(self, _bookmark: Position) -> Self {
+        self
     }
 
     /// The part of a snapshot in this record, if there is one.

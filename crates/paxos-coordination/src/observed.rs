@@ -82,6 +82,26 @@ mod catalogue {
             }
         }
 
+        fn counters(&self) -> Option<paxos_kv::Status> {
+            Some(self.service.counters())
+        }
+
+        fn chosen_in(message: &Message) -> Option<Slot> {
+            if let Message::Log(message) | Message::News(message) = message {
+                Inner::<S>::chosen_in(message)
+            } else {
+                None
+            }
+        }
+
+        fn progress_in(message: &Message) -> Option<Slot> {
+            if let Message::Log(message) = message { Inner::<S>::progress_in(message) } else { None }
+        }
+
+        fn unconfirmed(&self) -> u64 {
+            self.service.unconfirmed()
+        }
+
         fn comparable(&self) -> Option<&dyn paxos_kv::Comparable> {
             Some(self.service.machine())
         }

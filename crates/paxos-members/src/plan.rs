@@ -28,7 +28,7 @@ pub struct Report {
     /// The first slot that each node lacks, as it has last reported to this leader.
     pub progress: BTreeMap<NodeId, Slot>,
     /// This node, and the nodes that have answered it since its last check. Right after a check, running nodes are missing
-    /// until their next answer.
+    /// until their next answer. A leader in `paxos-server` has a clock, and reports the nodes that can vote now.
     pub alive: NodeSet,
 }
 
@@ -40,7 +40,7 @@ impl Report {
         self.learned.0.saturating_sub(progress.map_or(0, |slot| slot.0))
     }
 
-    /// The nodes that answer, and are not far behind.
+    /// The nodes that answer, and lack few slots. This is a guess for drivers without a clock, because slots can be large.
     #[must_use]
     pub fn ready(&self) -> NodeSet {
         self.alive.iter().filter(|node| self.lag(*node) <= NEAR).collect()
@@ -52,13 +52,22 @@ impl Report {
     ///
     /// If the change would have no effect, or could stop the log.
     pub fn check(&self, members: &Members) -> Result<(), Objection> {
+        self.check_with(members, self.ready())
+    }
+
+    /// The same as [`check`](Self::check), for a driver that has measured which nodes are `ready` to vote.
+    ///
+    /// # Errors
+    ///
+    /// If the change would have no effect, or could stop the log.
+    pub fn check_with(&self, members: &Members, ready: NodeSet) -> Result<(), Objection> {
         let now = &self.configuration;
         now.allows(members)?;
         if members.window != now.members.window {
             return Err(Objection::Window(now.members.window));
         }
         // In a short log, a node without any slot is near too. So a new voter must also have the last change.
-        let (ready, since) = (self.ready(), self.learned.0.saturating_sub(now.since.0));
+        let since = self.learned.0.saturating_sub(now.since.0);
         let mut new = members.voters().difference(now.members.voters()).iter();
         if let Some(node) = new.find(|node| !ready.contains(*node) || since <= self.lag(*node)) {
             return Err(Objection::Behind(node));

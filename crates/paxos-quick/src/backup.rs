@@ -13,10 +13,13 @@ use paxos_server::{
     args::{self, Member},
     backup::{Backup, BackupError},
     cluster::MAX_NODES,
+    overview::readiness,
+    readiness::{last_write, roughly},
 };
 use serde_json::{Value, json};
 
 use crate::{
+    knowledge,
     kv::Target,
     output::{self, Reported, called, failed, grouped, invalid, quoted, tell},
 };
@@ -115,7 +118,10 @@ impl Save {
             (None, None) => Backup::of_cluster(&self.target.config()?),
         };
         let backup = backup.map_err(refused)?;
-        let (fields, text) = describe(&backup).map_err(refused)?;
+        let (mut fields, mut text) = describe(&backup).map_err(refused)?;
+        if let Some((knows, age)) = self.age() {
+            (fields["knows"], text) = (knows, format!("{text}\n{age}"));
+        }
         if !self.check {
             finish_despite_ctrl_c()?;
             backup.save(&self.file).map_err(refused)?;
@@ -123,6 +129,21 @@ impl Save {
         let verdict = if self.check { "valid" } else { "saved" };
         tell(self.target.json(), &fields, format_args!("{} is {verdict}.\n{text}", self.file.display()));
         Ok(ExitCode::SUCCESS)
+    }
+
+    /// How old the data of a single node may be, as JSON and as text.
+    fn age(&self) -> Option<(Value, String)> {
+        if let Some(directory) = &self.data {
+            let age = last_write(directory)?.elapsed().ok()?;
+            let text = format!("The log was last written {} ago. Its content may be older.", roughly(age));
+            return Some((
+                json!({ "current": false, "age_seconds": null, "last_write_seconds": age.as_secs_f64() }),
+                text,
+            ));
+        }
+        let (node, config) = (self.node?, self.target.find().ok()?.config);
+        let knows = config.nodes.contains_key(&node).then(|| readiness(&config, node, self.target.deadline()))?.ok()?;
+        Some((knowledge::to_json(&knows), knows.to_string()))
     }
 
     fn refused(&self, error: &BackupError) -> Reported {

@@ -22,7 +22,7 @@ use paxos_messages::Bytes;
 use serde_json::{Value, json};
 
 use crate::{
-    judge,
+    judge, knowledge,
     output::{self, say},
 };
 
@@ -59,7 +59,7 @@ Exit code: 0 the key has a value; 1 it has none; 2 invalid arguments; 4 the comm
     Get {
         /// The key
         key: String,
-        /// Read from one node, without asking the leader. The value can be old
+        /// Read from one node, without asking the leader. The value can be old: a warning and --json say how old
         #[arg(long)]
         stale: bool,
         /// Print exactly the bytes of the value. Without this option, a newline follows
@@ -160,17 +160,10 @@ impl Kv {
             What::Transfer(command) => command.run(),
             What::Load(command) => command.run(),
             What::Judge(command) => command.run(),
-            What::Get { key, stale, raw, target } => target.ask(async |client: Client| {
-                let found = if stale {
-                    match client.read_stale(Query::Get { key: bytes(&key) }).await? {
-                        Found::Value(value) => value,
-                        Found::Page(_) => None,
-                    }
-                } else {
-                    client.get(bytes(&key)).await?
-                };
-                Ok(Told { raw, ..Told::value(&key, found) })
-            }),
+            What::Get { key, stale: true, raw, target } => read_stale(&key, raw, &target),
+            What::Get { key, stale: false, raw, target } => {
+                target.ask(async |client: Client| Ok(Told { raw, ..Told::value(&key, client.get(bytes(&key)).await?) }))
+            }
             What::Put { key, value, target } => {
                 let value = argument(value)?;
                 target.ask(async |client: Client| {
@@ -200,6 +193,16 @@ impl Kv {
             }),
         }
     }
+}
+
+fn read_stale(key: &str, raw: bool, target: &Target) -> anyhow::Result<ExitCode> {
+    let (config, knows) = knowledge::one_node(target)?;
+    let found = crate::load::runtime()?.block_on(Client::new(config).read_stale(Query::Get { key: bytes(key) }));
+    let value = if let Found::Value(value) = found.map_err(|error| target.unanswered(&error))? { value } else { None };
+    let mut told = Told { raw, ..Told::value(key, value) };
+    told.json["knows"] = knowledge::to_json(&knows);
+    knowledge::warning(&knows, target).into_iter().for_each(output::on_stderr);
+    told.print(target.json())
 }
 
 /// An answer as it is printed, and the exit code.

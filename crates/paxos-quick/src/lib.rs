@@ -39,6 +39,7 @@ mod etcd;
 pub mod flags;
 mod help;
 mod judge;
+mod knowledge;
 mod kv;
 pub mod load;
 mod members;

@@ -1,21 +1,79 @@
 //! The members of a store as text and as JSON, and how many of them may fail. For `members` and `kv status`.
 
-use std::fmt::Write as _;
+use std::{
+    fmt::Write as _,
+    thread,
+    time::{Duration, Instant},
+};
 
-use paxos_kv::members::Configuration;
-use paxos_process::NodeSet;
-use paxos_quorums::{Quorums, Rule};
+use paxos_kv::{client::Config, members::Configuration};
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Rule;
+use paxos_server::{
+    inspect::{Inspected, inspect_members, inspect_others, resolved},
+    overview::Overview,
+    readiness::tolerated,
+};
 use serde_json::{Value, json};
 
+use crate::knowledge;
+
+/// Asks all members that the nodes of `config` know, and those that these know. So a node that has missed changes still
+/// leads to the present members. Returns the newest chosen ones.
+pub(crate) fn find(config: &mut Config) -> (Inspected, Option<Configuration>, Overview) {
+    let mut asked = NodeSet::EMPTY;
+    loop {
+        asked = asked.union(config.nodes.keys().copied().collect());
+        let (mut inspected, chosen) = inspect_members(config, Instant::now() + config.deadline);
+        let overview = Overview::of(config, &inspected);
+        if let Some(now) = chosen.clone().map(|chosen| in_use(chosen, &overview)) {
+            inspect_others(config, &mut inspected, &now, Instant::now() + config.deadline);
+        }
+        if inspected.iter().all(|(node, found)| found.is_err() || asked.contains(*node)) {
+            return (inspected, chosen, overview);
+        }
+    }
+}
+
+/// Which nodes can vote after a change to the members `now`. A removed leader may still be handing over.
+pub(crate) fn after_change(mut config: Config, now: &Configuration) -> Overview {
+    let deadline = Instant::now() + config.deadline;
+    config.nodes.retain(|node, _| now.nodes().contains(*node));
+    if config.nodes.is_empty() {
+        config.nodes = resolved(now, NodeSet::EMPTY, deadline);
+    }
+    loop {
+        let (.., overview) = find(&mut config);
+        if overview.leader.is_some() || deadline <= Instant::now() {
+            return overview;
+        }
+        thread::sleep(Duration::from_millis(50));
+    }
+}
+
+/// The members whose votes the nodes ask for. Without a leader, the log of a Raft node can have newer ones than `chosen`.
+/// Their change can still be undone, so it allows no further node to stop.
+pub(crate) fn in_use(chosen: Configuration, overview: &Overview) -> Configuration {
+    let version = |it: &Configuration| (it.members.number, it.old.is_none());
+    let in_logs = overview.nodes.values().filter_map(|node| node.members.as_ref()).max_by_key(|it| version(it));
+    match in_logs.filter(|newest| overview.leader.is_none() && version(&chosen) < version(newest)) {
+        Some(newest) => Configuration { removed: chosen.may_stop(), ..newest.clone() },
+        None => chosen,
+    }
+}
+
 /// The members in a few sentences.
-pub(crate) fn summary(now: &Configuration) -> String {
-    let (quorums, voters) = (now.members.quorums, now.members.voters());
-    let failures = match tolerated(&quorums) {
+pub(crate) fn summary(now: &Configuration, overview: &Overview) -> String {
+    let (quorums, voters, [count, at_best]) = (now.members.quorums, now.members.voters(), failures(now, overview));
+    let failures = match count {
         0 => "no failure".into(),
         1 => "1 failure".into(),
         count => format!("{count} failures"),
     };
     let mut text = format!("Voters: {}. They tolerate {failures}", names(voters));
+    if count < at_best {
+        _ = write!(text, " now, and {at_best} when all can vote");
+    }
     match quorums.rule() {
         Rule::Majority if voters.len() % 2 == 0 => {
             _ = write!(text, ": an even number tolerates no more than one voter less.");
@@ -29,56 +87,40 @@ pub(crate) fn summary(now: &Configuration) -> String {
     if let Some(old) = now.old {
         _ = write!(text, " A change is in progress: the old voters {} are still needed.", names(old.members()));
     }
+    if overview.leader.is_none() {
+        text.push_str(" No leader has confirmed these members, so there may be newer ones.");
+    }
     text
 }
 
 /// The members as a JSON object.
-pub(crate) fn to_json(now: &Configuration) -> Value {
+pub(crate) fn to_json(now: &Configuration, overview: &Overview) -> Value {
+    let [count, at_best] = failures(now, overview);
     let list = |nodes: NodeSet| nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>();
     let addresses = now.members.addresses.iter().filter(|(node, _)| now.nodes().contains(**node));
     json!({
         "changes": now.members.number, "voters": list(now.members.voters()), "learners": list(now.members.learners),
         "leaving": list(now.nodes().difference(now.members.nodes())), "may_stop": list(now.may_stop()),
-        "quorums": now.members.quorums.rule().to_string(), "tolerates": tolerated(&now.members.quorums),
+        "quorums": now.members.quorums.rule().to_string(), "tolerates": count, "tolerates_at_best": at_best,
+        "can_vote": list(overview.can_vote(now.all_voters())), "confirmed": overview.leader.is_some(),
         "addresses": addresses.map(|(node, address)| (node.to_string(), json!(address))).collect::<Value>(),
     })
 }
 
-/// How many voters may fail, whichever they are, so that the others can still elect a leader and choose values.
-fn tolerated(quorums: &Quorums) -> usize {
-    let voters = quorums.members();
-    let stops = |failed: &NodeSet| {
-        let running = voters.difference(*failed);
-        !(quorums.is_phase1(running) && quorums.is_phase2(running))
-    };
-    let fewest = match quorums.rule() {
-        Rule::Grid(columns) => Some(usize::from(columns).min(voters.len() / usize::from(columns))),
-        Rule::Weighted(..) => voters.subsets().filter(stops).map(NodeSet::len).min(),
-        _ => (1..=voters.len()).find(|count| stops(&voters.iter().take(*count).collect())),
-    };
-    fewest.map_or(0, |fewest| fewest - 1)
+/// Adds to the `fields` of a node whether it can vote, and what it knows.
+pub(crate) fn with_vote(mut fields: Value, node: NodeId, overview: &Overview) -> Value {
+    let why = overview.obstacle(node).map(|obstacle| format!("{node} {obstacle}"));
+    (fields["can_vote"], fields["why"]) = (why.is_none().into(), why.into());
+    fields["knows"] = overview.nodes.get(&node).map(knowledge::to_json).into();
+    fields
+}
+
+/// How many voters may fail now, and how many if all could vote.
+fn failures(now: &Configuration, overview: &Overview) -> [usize; 2] {
+    let able = overview.leader.map_or(NodeSet::EMPTY, |_| overview.can_vote(now.nodes()));
+    [able, now.nodes()].map(|nodes| tolerated(now, nodes).unwrap_or(0))
 }
 
 pub(crate) fn names(nodes: NodeSet) -> String {
     nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>().join(" ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_worst_failures_count() {
-        for (rule, voters, expected) in [
-            ("majority", 1, 0),
-            ("majority", 4, 1),
-            ("majority", 5, 2),
-            ("flexible:4,2", 5, 1),
-            ("grid:3", 6, 1),
-            ("weighted:3,3:1,1,3", 3, 0),
-        ] {
-            let quorums = rule.parse::<Rule>().unwrap().of(NodeSet::first(voters)).unwrap();
-            assert_eq!(tolerated(&quorums), expected, "{rule} of {voters}");
-        }
-    }
 }

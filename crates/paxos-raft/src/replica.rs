@@ -1,6 +1,7 @@
 //! A node of Raft, and the handler for each of its events. Read `phases.rs` next: it has the handlers of the paper.
 
 // The extensions that have fields in a node.
+pub(crate) mod bookmark;
 pub(crate) mod change;
 pub(crate) mod leases;
 mod repeats;
@@ -44,6 +45,8 @@ pub struct Replica<V> {
     pub(crate) unanswered: leases::Unanswered,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) receipts: Receipts,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) bookmark: bookmark::Bookmark,
 }
 
 /// The role of a node in its term (Figure 4).
@@ -79,6 +82,7 @@ impl<V: Value> Replica<V> {
             reads: Reads::new(),
             unanswered: leases::Unanswered::NONE,
             receipts: Receipts::OFF,
+            bookmark: bookmark::Bookmark::NONE,
         }
     }
 

@@ -10,6 +10,7 @@ impl<V: Value> Replica<V> {
     /// Starts the node, also after a restart. The application gets the stored snapshot.
     pub(crate) fn on_start(&mut self, out: &mut Effects<V>) {
         self.log.tell(out);
+        self.learn_from_bookmark(out);
         self.detector.start(out);
     }
 

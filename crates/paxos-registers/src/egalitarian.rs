@@ -66,6 +66,10 @@ impl epaxos::Command for Operations {
         self.batch.len() + self.access.key().map_or(0, length)
     }
 
+    fn counts_of(key: &Key, state: &State) -> [u64; 2] {
+        state.counts(key)
+    }
+
     fn bytes_of(key: &Key, state: &State) -> usize {
         length(key) + state.value.as_ref().map_or(0, |value| value.len()) + state.answers.bytes()
     }
@@ -150,14 +154,21 @@ impl Egalitarian {
     /// rest](Replica::is_at_rest), because only then can two states be compared.
     #[must_use]
     pub fn status(&self) -> Status {
-        let (states, applied) = (|| self.replica.keys().range(..), Slot(self.replica.executed()));
+        let states = self.replica.keys().range(..);
         let add = |fold: Fold, (key, state): (&Key, &State)| match (key, &state.value) {
             (Key::Of(key), Some(value)) => fold.bytes(key.as_slice()).bytes(value.as_slice()),
             _ => fold.word(state.opened),
         };
-        let digest = if self.replica.is_at_rest() { states().fold(Fold::new(), add).finish() } else { 0 };
-        let under_way = self.pipeline.len() as u64;
-        Status { chosen: applied, applied, digest, under_way, ..self.waiting.status(states()) }
+        let digest = if self.replica.is_at_rest() { states.fold(Fold::new(), add).finish() } else { 0 };
+        Status { digest, ..self.counters() }
+    }
+
+    /// The status with the digest 0. This takes the same time with any number of keys.
+    #[must_use]
+    pub fn counters(&self) -> Status {
+        let (keys, applied, under_way) =
+            (self.replica.keys(), Slot(self.replica.executed()), self.pipeline.len() as u64);
+        Status { chosen: applied, applied, under_way, ..self.waiting.status(keys.totals(), keys.get(&Key::Sessions)) }
     }
 
     /// Handles a client request. Returns the answer if there is one at once.

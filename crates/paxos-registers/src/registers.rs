@@ -30,13 +30,15 @@ pub struct Registers {
     waiting: Waiting,
     /// The maximum number of answers that a register keeps after a change by this node.
     room: usize,
+    /// The number and the size of the values for which this node has voted.
+    totals: [u64; 2],
 }
 
 impl Registers {
     /// Creates node `id` of a cluster, without data. After a restart, replay its records before you use it.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums) -> Self {
-        Self { replica: Replica::new(id, quorums), waiting: Waiting::new(), room: ROOM }
+        Self { replica: Replica::new(id, quorums), waiting: Waiting::new(), room: ROOM, totals: [0; 2] }
     }
 
     /// Limits the answers that a register stores to `room`, for changes that this node makes. The nodes may have
@@ -62,10 +64,20 @@ impl Registers {
     /// empty.
     #[must_use]
     pub fn status(&self) -> Status {
-        let acceptors = self.replica.acceptors();
-        self.waiting.status(
-            acceptors.keys().filter_map(|key| Some((key, acceptors.of(key)?.accepted()?.value.value.as_ref()?))),
-        )
+        self.waiting.status(self.totals, self.voted(&Key::Sessions))
+    }
+
+    fn voted(&self, key: &Key) -> Option<&State> {
+        self.replica.acceptors().of(key)?.accepted()?.value.value.as_ref()
+    }
+
+    /// Runs a step that can change the vote for `key`, and corrects the totals.
+    fn counting(&mut self, key: Option<Key>, step: impl FnOnce(&mut Self)) {
+        let counts = |node: &Self| key.as_ref().and_then(|key| Some(node.voted(key)?.counts(key))).unwrap_or_default();
+        let before = counts(self);
+        step(self);
+        let after = counts(self);
+        self.totals = [0, 1].map(|index| self.totals[index] + after[index] - before[index]);
     }
 
     /// Handles a client request. Every operation on a register is a change, even a read, because no single node knows
@@ -124,13 +136,26 @@ impl Process for Registers {
             }
             Event::Request(Request::Campaign | Request::Transfer(_) | Request::Snapshot) => {} // no leader, no log
             Event::Start => self.drive(Event::Start, out),
-            Event::Receive { from, message } => self.drive(Event::Receive { from, message }, out),
+            Event::Receive { from, message } => {
+                let key = match &message {
+                    Message::Accept { key, .. } | Message::AcceptEmpty { key, .. } | Message::Forget { key, .. } => {
+                        Some(key.clone())
+                    }
+                    Message::Prepare { .. }
+                    | Message::Promise { .. }
+                    | Message::Accepted { .. }
+                    | Message::Refused { .. }
+                    | Message::Settled { .. } => None,
+                };
+                self.counting(key, |node| node.drive(Event::Receive { from, message }, out));
+            }
             Event::Timeout(timer) => self.drive(Event::Timeout(timer), out),
         }
     }
 
     fn replay(&mut self, record: Self::Record) {
-        self.replica.replay(record);
+        let key = if let Record::Of(key, _) | Record::Removed(key) = &record { Some(key.clone()) } else { None };
+        self.counting(key, |node| node.replica.replay(record));
     }
 
     fn checkpoint(&self) -> Vec<Self::Record> {

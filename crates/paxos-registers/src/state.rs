@@ -92,6 +92,14 @@ impl Change for Wishes {
 }
 
 impl State {
+    /// What this register adds to the keys and to the bytes in the status.
+    pub(crate) fn counts(&self, key: &Key) -> [u64; 2] {
+        match (key, &self.value) {
+            (Key::Of(key), Some(value)) => [1, (key.len() + value.len()) as u64],
+            _ => [0; 2],
+        }
+    }
+
     pub(crate) fn execute(&mut self, command: &Command<&[u8]>, room: &mut Room) -> Outcome {
         let (session, sequence, acknowledged, operation) = match command {
             Command::Do { session, sequence, acknowledged, operation } => (session, sequence, acknowledged, operation),

@@ -84,16 +84,10 @@ impl Waiting {
         self.bytes -= group.iter().map(|(_, wish)| wish.bytes()).sum::<usize>();
     }
 
-    /// The status of a node with these states. There is no leader and no log, so the fields for them are empty.
-    pub(crate) fn status<'a>(&self, states: impl Iterator<Item = (&'a Key, &'a crate::State)>) -> Status {
-        let (mut keys, mut bytes, mut sessions) = (0, 0, 0);
-        for (key, state) in states {
-            sessions += state.opened;
-            if let (Key::Of(key), Some(value)) = (key, &state.value) {
-                keys += 1;
-                bytes += (key.len() + value.len()) as u64;
-            }
-        }
+    /// The status of a node with these totals and this register of sessions. There is no leader and no log, so the fields for
+    /// them are empty.
+    pub(crate) fn status(&self, [keys, bytes]: [u64; 2], sessions: Option<&crate::State>) -> Status {
+        let sessions = sessions.map_or(0, |state| state.opened);
         Status {
             leaderless: true,
             leader: None,

@@ -17,6 +17,7 @@ use crate::{
     downloads::Downloads,
     event_log::Recovery,
     following::Following,
+    readiness::{Monitor, Readiness},
     samples::Sampler,
     wire::{Question, Versions, WireAsk, pack},
 };
@@ -25,10 +26,11 @@ use crate::{
 #[derive(Clone, Default)]
 pub(super) struct Answering {
     counts: Arc<OnceLock<Stats>>,
-    /// Whether the protocol has no leader. Each node then reports itself as the leader, and `answered` removes this
+    /// Whether the protocol has no leader. Each node then reports itself as the leader, and `corrected` removes this
     /// from the status.
     leaderless: bool,
     recovery: Recovery,
+    pub(super) monitor: Monitor,
     pub(super) sampler: Sampler,
     /// `None` without a state machine of your own.
     pub(super) program: Option<Program>,
@@ -50,6 +52,15 @@ impl Answering {
     /// Sets the counters of the node.
     pub(super) fn counts_of(&self, stats: &Stats) {
         let _ = self.counts.set(stats.clone()); // a node has only one set of counters
+        self.monitor.counts_of(stats);
+    }
+
+    const fn corrected(&self, status: Status) -> Status {
+        if self.leaderless {
+            Status { leaderless: true, leader: None, leads: false, ballot: None, ..status }
+        } else {
+            status
+        }
     }
 
     fn counts(&self) -> Counts {
@@ -76,8 +87,23 @@ impl<P: StoreNode> Answers<P> for Answering {
     }
 
     fn at_once(&mut self, ask: &WireAsk, process: &P) -> Option<Reply> {
-        let WireAsk::Question(question) = ask else { return None };
+        let question = match ask {
+            WireAsk::Question(question) => question,
+            WireAsk::Ask(Ask::Change(next)) => return self.monitor.refusal(process.report()?, next),
+            WireAsk::Ask(Ask::Transfer(node)) => {
+                let verdict = self.monitor.readiness().followers.remove(node)?;
+                return verdict.is_err().then_some(Reply::Objection(Objection::Behind(*node)));
+            }
+            WireAsk::Ask(_) | WireAsk::Survey(_) => return None,
+        };
         Some(match question {
+            Question::Readiness => {
+                let mut own = self.monitor.readiness();
+                self.members.iter().zip(&mut own.members).for_each(|(members, now)| members.locate(now));
+                let applied = process.counters().map_or(own.applied, |status| status.applied);
+                pack(&Readiness { applied, unconfirmed: process.unconfirmed(), ..own })
+            }
+            Question::Counters => pack(&process.counters().map(|status| self.corrected(status))),
             Question::Backup => pack(&self.downloads.begin(process)),
             Question::BackupPage(id) => pack(&self.downloads.page(*id)),
             Question::Reach(calls) => pack(&self.members.as_ref().and_then(|members| members.reaching.answer(calls))),
@@ -126,14 +152,13 @@ impl<P: StoreNode> Answers<P> for Answering {
         let Output::Answer { token, mut reply } = output else { return };
         if let (Reply::Members(report), Some(members)) = (&mut reply, &self.members) {
             members.complete(report, &self.counts());
+            self.monitor.correct(report);
         }
         if let (Reply::Status(status), Some(objection)) = (&reply, self.refused.remove(&token)) {
             reply = if status.leads { Reply::Objection(objection) } else { Reply::NotLeader { leader: status.leader } };
         }
         if let Reply::Status(status) = &mut reply {
-            if self.leaderless {
-                *status = Status { leaderless: true, leader: None, leads: false, ballot: None, ..*status };
-            }
+            *status = self.corrected(*status);
             match self.about_node.remove(&token) {
                 Some(Ask::Recovery) => reply = Reply::Recovery { goes_on: self.recovery.goes_on() },
                 Some(Ask::Progress) => {
@@ -206,7 +231,8 @@ pub(crate) mod tests {
         let election = election..=election;
         let timeouts = Timeouts { heartbeat: Duration::from_millis(10), retry: election.clone(), election };
         let durations = Box::new(move |timer: R::Timer| timer.length(&timeouts));
-        let answers = Answering::default();
+        let answers =
+            Answering { monitor: Monitor::new(identity.node, None, Duration::ZERO, None), ..Answering::default() };
         Config { identity, listen, peers, durations, answers, key: None, seed: 1, delay: Duration::ZERO }
     }
 

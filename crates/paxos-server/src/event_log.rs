@@ -24,7 +24,7 @@ use paxos_node::Observer;
 use paxos_process::{Event, NodeId, NodeSet};
 use tracing::{Level, Span, debug, debug_span, enabled, field::display, info, info_span, trace};
 
-use crate::{following::Following, owner::Owner};
+use crate::{bookmark::BookmarkFile, following::Following, owner::Owner, readiness::Monitor};
 
 /// What a node still needs: its votes, if it has lost its data, and the rest of a snapshot. All clones of this value
 /// share one state.
@@ -70,6 +70,8 @@ pub(super) struct EventLog {
     /// `None` if the members cannot change.
     members: Option<Following>,
     owner: Arc<dyn Owner>,
+    monitor: Monitor,
+    bookmark: BookmarkFile,
 }
 
 impl EventLog {
@@ -78,8 +80,10 @@ impl EventLog {
         recovery: Recovery,
         members: Option<Following>,
         owner: Arc<dyn Owner>,
+        monitor: Monitor,
+        bookmark: BookmarkFile,
     ) -> Self {
-        Self { node, recovery, members, owner }
+        Self { node, recovery, members, owner, monitor, bookmark }
     }
 
     /// The span of a message: its phase, its ballot and its slot.
@@ -92,6 +96,7 @@ impl EventLog {
 
 impl<R: StoreNode> Observer<R> for EventLog {
     fn stepping(&mut self, event: &Event<R::Message, R::Timer, Request>) {
+        Observer::<R>::stepping(&mut self.monitor, event);
         match event {
             Event::Receive { from, message } if enabled!(target: "paxos::received", Level::DEBUG) => {
                 self.span::<R>(message).in_scope(|| debug!(target: "paxos::received", %from, "{message}"));
@@ -108,6 +113,8 @@ impl<R: StoreNode> Observer<R> for EventLog {
     }
 
     fn stepped(&mut self, process: &R) -> bool {
+        self.monitor.stepped(process);
+        process.bookmark().into_iter().for_each(|bookmark| self.bookmark.note(bookmark));
         self.members.as_mut().is_some_and(|members| members.follow(process))
     }
 
@@ -119,6 +126,7 @@ impl<R: StoreNode> Observer<R> for EventLog {
 
     fn appended(&mut self, record: &R::Record) {
         self.recovery.see::<R>(record);
+        Observer::<R>::appended(&mut self.monitor, record);
         if R::recovers(record) == Some(false) {
             info!(
                 target: "paxos::output",
@@ -134,6 +142,7 @@ impl<R: StoreNode> Observer<R> for EventLog {
     }
 
     fn telling(&mut self, output: &Output) {
+        Observer::<R>::telling(&mut self.monitor, output);
         self.owner.told(output);
         let node = self.node;
         let span = |ballot: Option<Ballot>, slot: Option<Slot>, phase: &'static str| {

@@ -6,9 +6,8 @@
 use std::{thread, time::Duration};
 
 use paxos_catalogue::StoreNode;
-use paxos_kv::{Ask, Reply, Status};
+use paxos_kv::{Ask, Status};
 use paxos_node::Handle;
-use paxos_process::NodeId;
 use tokio::{
     runtime::Builder,
     time::{Instant, sleep, timeout},
@@ -18,18 +17,19 @@ use tracing::info;
 use crate::{
     answering::Answering,
     ending::Haste,
-    metrics::{answer, status},
+    metrics::status,
+    readiness::{Monitor, Obstacle, is_settled},
 };
 
-/// Stops `node`. If it may take its time, it first [hands over](hand_over) its leadership. It never waits longer than
+/// Stops a node. If it may take its time, it first [hands over](hand_over) its leadership. It never waits longer than
 /// two `election` timeouts for this.
-pub(super) fn stop<R: StoreNode>(node: NodeId, handle: &Handle<R, Answering>, election: Duration, haste: Haste) {
+pub(super) fn stop<R: StoreNode>(monitor: &Monitor, handle: &Handle<R, Answering>, election: Duration, haste: Haste) {
     if haste == Haste::HandOver {
-        let handle = handle.clone();
+        let (monitor, handle) = (monitor.clone(), handle.clone());
         // This has its own thread, so that the user can still stop the node at once.
         let stop = move || {
             if let Ok(waiting) = Builder::new_current_thread().enable_time().build() {
-                let _ = waiting.block_on(async { timeout(2 * election, hand_over(node, &handle, election)).await });
+                let _ = waiting.block_on(async { timeout(2 * election, hand_over(&monitor, &handle, election)).await });
             }
             handle.stop();
         };
@@ -40,27 +40,27 @@ pub(super) fn stop<R: StoreNode>(node: NodeId, handle: &Handle<R, Answering>, el
     handle.stop();
 }
 
-/// If `node` leads, makes another node the leader. Returns when this node knows the new leader and has answered the
+/// If this node leads, makes another node the leader. Returns when this node knows the new leader and has answered the
 /// clients whose commands it has proposed, or when no other node can lead.
-async fn hand_over<R: StoreNode>(node: NodeId, handle: &Handle<R, Answering>, election: Duration) {
-    let (mut asked, mut next) = (Vec::new(), Instant::now());
-    let voters = match answer(handle, Ask::Members).await {
-        Some(Reply::Members(report)) => Some(report.configuration.members.voters()),
-        _ => None,
-    };
+async fn hand_over<R: StoreNode>(monitor: &Monitor, handle: &Handle<R, Answering>, election: Duration) {
+    let (mut asked, begin, mut next) = (Vec::new(), Instant::now(), Instant::now());
     loop {
-        let mut peers = handle.stats().counts().peers;
-        peers.retain(|id, peer| peer.connected && voters.is_none_or(|voters| voters.contains(*id)));
-        let status = status(handle).await;
-        let leads = status.is_some_and(|status| status.leads);
+        let (status, own) = (status(handle).await, monitor.readiness());
+        let (node, leads) = (own.node, status.is_some_and(|status| status.leads));
+        let voters = own.members.map_or(own.connected, |now| now.members.voters().intersection(own.connected));
         let is_over = |status: Status| asked.is_empty() || (status.leader.is_some() && status.under_way == 0);
-        if peers.is_empty() || (!leads && status.is_some_and(is_over)) {
+        if voters.is_empty() || (!leads && status.is_some_and(is_over)) {
             return;
         }
-        if leads && next <= Instant::now() {
-            peers.retain(|peer, _| !asked.contains(peer));
-            // The peer with the fewest waiting bytes is most likely not behind.
-            let Some((&to, _)) = peers.iter().min_by_key(|(_, peer)| peer.queued_bytes) else { return };
+        let mut peers = own.followers;
+        peers.retain(|peer, verdict| voters.contains(*peer) && matches!(verdict, Ok(_) | Err(Obstacle::Unmeasured)));
+        if leads && peers.is_empty() && asked.is_empty() {
+            return;
+        }
+        // A follower that has just fallen behind would stop the writes for longer than an election does.
+        let settled = peers.into_iter().filter(|(_, verdict)| is_settled(*verdict, begin.elapsed()));
+        let best = settled.min_by_key(|(peer, verdict)| (asked.contains(peer), verdict.ok()));
+        if let Some((to, _)) = best.filter(|_| leads && next <= Instant::now()) {
             info!(target: "paxos::node", %node, %to, "hands over its leadership before it stops");
             let _ = handle.ask(Ask::Transfer(to).into()); // there is no answer
             asked.push(to);
@@ -79,7 +79,7 @@ mod tests {
 
     use paxos_catalogue::{Make, Options, Visitor, enter};
     use paxos_node::{Node, Store, free_addresses};
-    use paxos_process::NodeSet;
+    use paxos_process::{NodeId, NodeSet};
     use paxos_quorums::Quorums;
 
     use super::*;
@@ -95,11 +95,17 @@ mod tests {
             let members = NodeSet::first(3);
             let (quorums, addresses) = (Quorums::majority(members).unwrap(), free_addresses(members).unwrap());
             let data = tempfile::tempdir().unwrap();
+            let mut monitors = BTreeMap::new();
             let start = |id: NodeId| {
                 let identity = crate::identity(self.0.words(), id, "three", &quorums);
                 let (store, _) = Store::open(data.path().join(id.to_string()), identity.clone()).unwrap();
                 let election = if id == NodeId(1) { Duration::from_millis(100) } else { PATIENCE };
-                (id, Node::start(config(identity, &addresses, election), make(id, quorums), vec![], store, ()).unwrap())
+                let config = config(identity, &addresses, election);
+                let monitor = config.answers.monitor.clone();
+                let node = Node::start(config, make(id, quorums), vec![], store, monitor.clone()).unwrap();
+                monitor.counts_of(node.handle().stats());
+                monitors.insert(id, monitor);
+                (id, node)
             };
             let mut nodes: BTreeMap<_, _> = members.iter().map(start).collect();
             let waiting = Builder::new_current_thread().enable_time().build().unwrap();
@@ -113,11 +119,11 @@ mod tests {
                 }
             };
             until_one_leads(&[first.handle()]);
-            stop(NodeId(1), &first.handle(), PATIENCE, Haste::HandOver);
+            stop(&monitors[&NodeId(1)], &first.handle(), PATIENCE, Haste::HandOver);
             first.join().unwrap();
             until_one_leads(&nodes.values().map(Node::handle).collect::<Vec<_>>());
             // The other leader stops at once if the user does not want to wait.
-            nodes.iter().for_each(|(id, node)| stop(*id, &node.handle(), PATIENCE, Haste::AtOnce));
+            nodes.iter().for_each(|(id, node)| stop(&monitors[id], &node.handle(), PATIENCE, Haste::AtOnce));
             nodes.into_values().for_each(|node| node.join().unwrap());
         }
     }

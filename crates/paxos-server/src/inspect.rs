@@ -16,6 +16,7 @@ use serde::de::DeserializeOwned;
 use crate::{
     Inspection,
     reaching::{Strays, each},
+    readiness::{Obstacle, Readiness, is_settled},
     wire::{Question, WireAsk, unpack},
 };
 
@@ -64,6 +65,32 @@ pub(crate) fn question<T: DeserializeOwned>(
     unpack(&connect(config, node, deadline)?.ask(&WireAsk::from(question), deadline)?)
 }
 
+/// Asks one node for its readiness. A leader is asked again until its verdicts on the `awaited` followers are settled.
+pub(crate) fn measure(
+    config: &Config,
+    node: NodeId,
+    awaited: impl Fn(NodeId) -> bool,
+    deadline: Instant,
+) -> Result<Readiness, ClientError> {
+    let (mut operator, begin) = (connect(config, node, deadline)?, Instant::now());
+    let mut ask = || unpack::<Readiness>(&operator.ask(&Question::Readiness.into(), deadline)?);
+    let (mut ago, mut answer) = (Duration::ZERO, ask()?);
+    loop {
+        let open = answer.followers.iter_mut().filter(|(node, verdict)| awaited(**node) && !is_settled(**verdict, ago));
+        let open: Vec<_> = open.collect();
+        if open.is_empty() {
+            return Ok(answer);
+        }
+        thread::sleep(BETWEEN_LOOKS / 10);
+        ago = begin.elapsed();
+        match ask() {
+            Ok(next) => answer = next,
+            Err(ClientError::TimedOut) => open.into_iter().for_each(|(_, verdict)| *verdict = Err(Obstacle::Behind)),
+            Err(error) => return Err(error),
+        }
+    }
+}
+
 /// Sends the same request to all these nodes at the same time. Waits for the answers until `deadline`, but at most one
 /// second.
 pub fn ask_all(
@@ -72,7 +99,15 @@ pub fn ask_all(
     asked: &Ask,
     deadline: Instant,
 ) -> BTreeMap<NodeId, Result<Reply, ClientError>> {
-    let deadline = deadline.min(Instant::now() + PATIENCE);
+    ask_until(config, nodes, asked, deadline.min(Instant::now() + PATIENCE))
+}
+
+fn ask_until(
+    config: &Config,
+    nodes: impl IntoIterator<Item = NodeId>,
+    asked: &Ask,
+    deadline: Instant,
+) -> BTreeMap<NodeId, Result<Reply, ClientError>> {
     thread::scope(|scope| {
         let asking = nodes.into_iter().map(|node| (node, scope.spawn(move || ask(config, node, asked, deadline))));
         let asking: Vec<_> = asking.collect();
@@ -82,7 +117,29 @@ pub fn ask_all(
 
 /// Asks all nodes for their state. Waits for the answers until `deadline`, but at most one second.
 pub fn inspect(config: &Config, deadline: Instant) -> Inspected {
-    let answers = ask_all(config, config.nodes.keys().copied(), &Ask::Inspect, deadline).into_iter();
+    inspect_until(config, config.nodes.keys().copied().collect(), deadline.min(Instant::now() + PATIENCE))
+}
+
+/// The same as [`inspect`]. But if this finds no leader, slow nodes get a second and longer chance.
+pub fn inspect_patiently(config: &Config, deadline: Instant) -> Inspected {
+    let mut inspected = inspect(config, deadline);
+    let is_slow = |node: &NodeId| {
+        inspected[node].as_ref().is_err_and(|error| match error {
+            ClientError::Unreachable(error) => error.kind() == std::io::ErrorKind::TimedOut,
+            error => matches!(error, ClientError::TimedOut),
+        })
+    };
+    if leader(&inspected).is_none() && !is_leaderless(&inspected) {
+        let slow = config.nodes.keys().copied().filter(is_slow).collect();
+        // The caller has further requests.
+        let time = SLOW_NODE.min(deadline.saturating_duration_since(Instant::now()) * 2 / 3);
+        inspected.extend(inspect_until(config, slow, Instant::now() + time));
+    }
+    inspected
+}
+
+fn inspect_until(config: &Config, nodes: NodeSet, deadline: Instant) -> Inspected {
+    let answers = ask_until(config, nodes, &Ask::Inspect, deadline).into_iter();
     let inspection = |reply| match reply {
         Reply::Inspected(inspection) => Ok(*inspection),
         _ => Err(ClientError::Misunderstood("unexpected answer".into())),
@@ -93,9 +150,9 @@ pub fn inspect(config: &Config, deadline: Instant) -> Inspected {
 /// Asks all nodes for their state like [`inspect`], and for the members. Returns the newest members that a node knows, or
 /// `None` if none can tell. If they have changed, `config` and the result have the new nodes, and not the removed ones.
 pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Option<Configuration>) {
-    let mut inspected = inspect(config, deadline);
+    let mut inspected = inspect_patiently(config, deadline);
     let running = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node);
-    let answers = ask_all(config, running, &Ask::Members, deadline).into_values();
+    let answers = ask_until(config, running, &Ask::Members, deadline.min(Instant::now() + SLOW_NODE)).into_values();
     let all = answers
         .filter_map(|answer| if let Ok(Reply::Members(report)) = answer { Some(report.configuration) } else { None });
     let newest = all.max_by_key(|now| (now.members.number, now.old.is_none()));
@@ -196,9 +253,9 @@ pub fn same_state(inspected: &Inspected) -> Option<(u64, u64)> {
 pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Option<NodeId>, TransferError> {
     // The leader may have changed when the request arrives, and an election can fail. So the request is repeated until
     // the node is the leader.
-    let (mut asked, mut inspected) = (None, Inspected::new());
+    let (mut asked, mut inspected, mut unable) = (None, Inspected::new(), None);
     while Instant::now() < deadline {
-        inspected = inspect(config, deadline);
+        inspected = inspect_patiently(config, deadline);
         if is_leaderless(&inspected) {
             return Err(TransferError::Leaderless);
         }
@@ -206,15 +263,21 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
         if found == Some(node) {
             return Ok(asked);
         }
-        if let (Some(from), Ok(_)) = (found, &inspected[&node]) {
+        // A leader with an older program has no verdict.
+        let verdict =
+            found.and_then(|from| measure(config, from, |it| it == node, deadline).ok()?.followers.remove(&node));
+        unable = verdict.map_or(unable, Result::err);
+        if let Some(from) = found.filter(|_| verdict.map_or(inspected[&node].is_ok(), |verdict| verdict.is_ok())) {
             asked = Some(from);
-            // A node does not answer this request. The deadline only leaves time for the request to arrive.
-            let _ = ask(config, from, &Ask::Transfer(node), Instant::now() + BETWEEN_LOOKS);
+            // A node does not answer this request. The second deadline only leaves time for the request to arrive.
+            let _ = connect(config, from, deadline)
+                .and_then(|mut leader| leader.ask(&Ask::Transfer(node).into(), Instant::now() + BETWEEN_LOOKS));
         } else {
             thread::sleep(BETWEEN_LOOKS);
         }
     }
-    Err(TransferError::Failed(format!("{node} does not lead: {}", obstacle(config, node, &inspected))))
+    let unable = unable.map(|why| format!(". {node} cannot vote now: it {why}")).unwrap_or_default();
+    Err(TransferError::Failed(format!("{node} does not lead: {}{unable}", obstacle(config, node, &inspected))))
 }
 
 /// Why a node does not lead, as far as this is known.
@@ -253,5 +316,7 @@ impl std::error::Error for TransferError {}
 
 /// How long to wait for the answer of one node.
 const PATIENCE: Duration = Duration::from_secs(1);
+/// How long a healthy node can need for a connection and an answer, with round trips or syncs of one second.
+pub(crate) const SLOW_NODE: Duration = Duration::from_secs(6);
 /// The pause between a request to change the leader and the next check which node leads.
 const BETWEEN_LOOKS: Duration = Duration::from_millis(200);

@@ -6,6 +6,7 @@
 //! metrics server waits only briefly for the process. If there is no answer, it leaves out the counters of the store.
 
 use std::{
+    cell::RefCell,
     fmt::Write as _,
     fs, io,
     net::{SocketAddr, TcpListener},
@@ -16,38 +17,45 @@ use std::{
 
 use anyhow::Context;
 use paxos_catalogue::StoreNode;
-use paxos_kv::{Ask, Reply, Status};
+use paxos_kv::Status;
 use paxos_node::{Handle, MetricsServer};
-use paxos_process::NodeSet;
-use paxos_quorums::Quorums;
 use tokio::{runtime::Builder, time::timeout};
 
-use super::{answering::Answering, comparing::Findings, event_log::Recovery, settings::Settings};
+use super::{
+    answering::Answering,
+    comparing::Findings,
+    probe::Probe,
+    readiness::{Monitor, Obstacle, Readiness, tolerated},
+    settings::Settings,
+    wire::{Question, unpack},
+};
 
 /// Serves the metrics of a node with these `settings` at `address`, until the returned server is dropped.
 pub(super) fn serve_at<R: StoreNode>(
     address: SocketAddr,
     settings: &Settings,
     handle: Handle<R, Answering>,
-    recovery: Recovery,
+    answering: &Answering,
     findings: Arc<Findings>,
 ) -> anyhow::Result<MetricsServer> {
     let is_reserved = |port| settings.peers.values().any(|peer| peer.port() == port);
     let listener = listen(address, &settings.data, is_reserved);
     let listener = listener.with_context(|| format!("cannot serve metrics at {address}"))?;
-    serve(listener, handle, recovery, findings, settings.quorums)
+    let probe = answering.members.as_ref().map(|members| Probe::new(settings.for_client().1, members.roster.clone()));
+    serve(listener, handle, answering.monitor.clone(), findings, probe)
 }
 
-/// Serves the metrics of a node at `listener`, and whether the node is [ready].
+/// Serves the metrics of a node at `listener`, and whether the node can vote now.
 fn serve<R: StoreNode>(
     listener: TcpListener,
     handle: Handle<R, Answering>,
-    recovery: Recovery,
+    monitor: Monitor,
     findings: Arc<Findings>,
-    quorums: Quorums,
+    probe: Option<Probe>,
 ) -> anyhow::Result<MetricsServer> {
     let waiting = Arc::new(Builder::new_current_thread().enable_time().build().context("cannot serve metrics")?);
-    let (asked, runtime) = (handle.clone(), Arc::clone(&waiting));
+    let (asked, runtime, measured, probe) =
+        (handle.clone(), Arc::clone(&waiting), monitor.clone(), probe.map(RefCell::new));
     let write = move |text: &mut String| {
         handle.stats().counts().write_text(text);
         gauge(text, "inputs_waiting", "Messages and requests that wait for the process.", handle.waiting() as u64);
@@ -57,34 +65,26 @@ fn serve<R: StoreNode>(
         let status = waiting.block_on(status(&handle));
         let answers = "Whether the process answers immediately. It does not while its disk hangs or while it stops.";
         gauge(text, "process_answers", answers, status.is_some().into());
+        write_readiness(&readiness(&measured, status), text);
         if let Some(status) = status {
             write_status(&status, text);
         }
     };
     let ready = move || {
-        let status = runtime.block_on(status(&asked));
-        let peers = asked.stats().counts().peers.into_iter();
-        let away = peers.filter(|(_, peer)| !peer.connected).map(|(peer, _)| peer).collect();
-        ready(status, recovery.goes_on(), &quorums, away)
+        let own = readiness(&monitor, runtime.block_on(status(&asked)));
+        match own.obstacle.or_else(|| probe.as_ref()?.borrow_mut().obstacle(&own)) {
+            None => Ok(()),
+            Some(Obstacle::NoLeader) => Err("no leader is known".into()),
+            Some(obstacle) => Err(format!("the node {obstacle}")),
+        }
     };
     MetricsServer::serve_ready(listener, write, ready).context("cannot serve metrics")
 }
 
-/// Whether clients can use a node with this `status`: it answers them, or sends them to the leader. If not, returns the
-/// reason. The peers `away` are not connected. In a protocol without a leader, a node needs a quorum to answer clients.
-fn ready(status: Option<Status>, recovers: bool, quorums: &Quorums, away: NodeSet) -> Result<(), String> {
-    let reached = quorums.members().difference(away);
-    match status {
-        None => Err("the process does not answer: its disk hangs, or it has too many requests".into()),
-        Some(_) if recovers => {
-            Err("the node has lost its data, and all other nodes must answer before it votes".into())
-        }
-        Some(status) if status.leaderless && !(quorums.is_phase1(reached) && quorums.is_phase2(reached)) => {
-            Err(format!("only {reached} are connected, and this is not a quorum"))
-        }
-        Some(status) if !status.leaderless && status.leader.is_none() => Err("no leader is known".into()),
-        Some(_) => Ok(()),
-    }
+/// The readiness of a node that was just asked for its `status`. One slow sync delays the answer, but is no obstacle.
+fn readiness(monitor: &Monitor, status: Option<Status>) -> Readiness {
+    let own = monitor.readiness();
+    if status.is_none() && monitor.is_stuck() { Readiness { obstacle: Some(Obstacle::Stuck), ..own } } else { own }
 }
 
 /// Opens the port of the metrics server. With port 0, the system chooses a free port. The data directory `data` stores
@@ -118,14 +118,28 @@ fn listen(address: SocketAddr, data: &Path, mut is_reserved: impl FnMut(u16) -> 
     }
 }
 
-/// The status of the store, or `None` if the process does not answer in time.
+/// The status of the store without its digest, or `None` if the process does not answer in time.
 pub(super) async fn status<R: StoreNode>(handle: &Handle<R, Answering>) -> Option<Status> {
-    if let Reply::Status(status) = answer(handle, Ask::Status).await? { Some(status) } else { None }
+    unpack(&timeout(MOMENT, handle.ask(Question::Counters.into()).ok()?).await.ok()?.ok()?).ok()?
 }
 
-/// The answer of the process, if it comes at once.
-pub(super) async fn answer<R: StoreNode>(handle: &Handle<R, Answering>, ask: Ask) -> Option<Reply> {
-    timeout(MOMENT, handle.ask(ask.into()).ok()?).await.ok()?.ok()
+fn write_readiness(own: &Readiness, text: &mut String) {
+    gauge(text, "can_vote", "Whether this node can vote now, as far as it knows.", own.obstacle.is_none().into());
+    if let Some(age) = own.age {
+        gauge(
+            text,
+            "state_age_seconds",
+            "Time since this node had all slots that it knew to be chosen.",
+            age.as_secs(),
+        );
+    }
+    let Some(members) = own.members.as_ref().filter(|_| own.leads()) else { return };
+    let failures = tolerated(members, own.can_vote()).unwrap_or(0);
+    gauge(text, "failures_tolerated", "Voters that may still fail. Only the leader reports this.", failures as u64);
+    text.push_str("# HELP paxos_peer_can_vote Whether a follower can vote now.\n# TYPE paxos_peer_can_vote gauge\n");
+    for (peer, verdict) in &own.followers {
+        let _ = writeln!(text, "paxos_peer_can_vote{{peer=\"{peer}\"}} {}", u8::from(verdict.is_ok()));
+    }
 }
 
 fn write_status(status: &Status, text: &mut String) {
@@ -221,26 +235,6 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_ready_if_clients_can_use_it() {
-        let nodes = NodeSet::first(3);
-        let quorums = Quorums::majority(nodes).unwrap();
-        let service = Service::new(Replica::<Batch>::new(NodeId(1), quorums, Options::default()), Default::default());
-        let (follows, alone) = (Status { leader: Some(NodeId(2)), ..service.status() }, service.status());
-        let leaderless = Status { leaderless: true, ..alone };
-        let check = |status, recovers, away, expected: &str| {
-            let why = ready(status, recovers, &quorums, away).err().unwrap_or_default();
-            assert!(why.contains(expected) && why.is_empty() == expected.is_empty(), "{why}");
-        };
-        let (none, both) = (NodeSet::default(), NodeSet::only(NodeId(2)).with(NodeId(3)));
-        check(Some(follows), false, none, "");
-        check(Some(follows), true, none, "lost its data");
-        check(Some(alone), false, none, "no leader is known");
-        check(None, false, none, "does not answer");
-        check(Some(leaderless), false, NodeSet::only(NodeId(2)), "");
-        check(Some(leaderless), false, both, "only {n1} are connected");
-    }
-
-    #[test]
     fn metrics_are_served_while_the_disk_hangs() {
         let (id, anywhere) = (NodeId(1), SocketAddr::from(([127, 0, 0, 1], 0)));
         let quorums = Quorums::majority(NodeSet::only(id)).unwrap();
@@ -248,9 +242,10 @@ mod tests {
         let config = config(identity, &[(id, anywhere)].into(), Duration::from_millis(20));
         let service = Service::new(Replica::new(id, quorums, Options::default()), paxos_kv::Options::default());
         let (heals, hangs) = channel();
-        let node = Node::start(config, service, vec![], Hung(hangs), ()).unwrap();
+        let monitor = config.answers.monitor.clone();
+        let node = Node::start(config, service, vec![], Hung(hangs), monitor.clone()).unwrap();
         let listener = TcpListener::bind(anywhere).unwrap();
-        let server = serve(listener, node.handle(), Recovery::default(), Arc::default(), quorums).unwrap();
+        let server = serve(listener, node.handle(), monitor, Arc::default(), None).unwrap();
         let heals = heals; // so that a failed assertion ends the sync before it drops the server
         let says = |words: &str| {
             let deadline = Instant::now() + PATIENCE;

@@ -23,7 +23,9 @@ use crate::{
     backup::{BackupError, Summary},
     ending::Haste,
     host::Host,
+    readiness::Readiness,
     settings::Settings,
+    wire::{Question, unpack},
 };
 
 /// A running node with the state machine `M`. Clones are handles of the same node.
@@ -118,6 +120,7 @@ impl<M: StateMachine> Replicated<M> {
     }
 
     /// Reads like [`read`](Self::read), but asks no other node. The state can be old, and after a restart older than before.
+    /// [`readiness`](Self::readiness) says how old.
     pub async fn read_local<T: Send + 'static>(&self, read: impl FnOnce(&M) -> T + Send + 'static) -> Result<T, Error> {
         self.read_after(Slot(0), read).await
     }
@@ -162,6 +165,12 @@ impl<M: StateMachine> Replicated<M> {
             Reply::Status(status) => Ok(status),
             other => unreachable!("a node answers with its status, not with {other:?}"),
         }
+    }
+
+    /// Whether this node can vote now, as far as it knows, and how old its state may be. This needs no quorum.
+    pub async fn readiness(&self) -> Result<Readiness, Error> {
+        let reply = self.node.reading(self.node.ask(Slot(0), Question::Readiness.into())).await?;
+        unpack(&reply).map_err(|error| Error::NotDone(error.to_string()))
     }
 
     /// The address of the [metrics](Config::metrics), while the node serves them.

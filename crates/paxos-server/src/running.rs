@@ -20,6 +20,7 @@ use crate::{
     NodeError, Protocol, Start,
     advice::{advised, forgotten, if_old_copy, remembered, without_data},
     answering::Answering,
+    bookmark::BookmarkFile,
     cluster, comparing,
     event_log::{EventLog, Recovery},
     following::Following,
@@ -28,6 +29,7 @@ use crate::{
     identity::{identity, words_with},
     metrics,
     owner::{Access, Visit},
+    readiness::{Monitor, last_write},
     record::{self, Recording},
     settings::Settings,
     surveying::Surveying,
@@ -91,17 +93,24 @@ impl Host {
         let (Self { settings, stopping, owner }, id) = (self, self.settings.id);
         let words = words_with(settings.protocol, settings.machine.as_deref());
         let identity = identity(&words, id, &settings.cluster, &settings.quorums);
+        let monitor = settings.monitor();
         let NodeData { store, records, origin, .. } = settings.open::<R>(identity.clone(), is_lost)?;
         let mut members = service.configuration().map(|first| Following::new(settings, first, Arc::clone(owner)));
         let roster = members.as_ref().map(|members| members.roster.clone());
         let (surveying, mut surveyor) = (Surveying::new(settings, roster.clone(), !records.is_empty())?, None);
         let mut process = if origin == Origin::Lost { settings.without_memory(service)? } else { service };
+        let (bookmark, found) = BookmarkFile::open(&settings.data, !records.is_empty()).map_err(NodeError::disk)?;
+        // A recording has no bookmark, so its replay would differ.
+        if let Some(found) = found.filter(|_| settings.config.record.is_none()) {
+            process = process.with_bookmark(found);
+        }
         let recovery = Recovery::default();
         records.iter().for_each(|record| recovery.see::<R>(record));
         if recovery.goes_on() {
             warn!(target: "paxos::node", node = %id, "still without votes, until all other nodes have answered");
         }
         let mut answers = Answering::of(settings.protocol, recovery.clone());
+        answers.monitor.clone_from(&monitor);
         answers.members.clone_from(&members);
         answers.program.clone_from(&settings.program);
         process.after_slot(answers.sampler.after_slot());
@@ -110,7 +119,7 @@ impl Host {
         let known = known_nodes(&settings.data, id, if settings.is_new_learner { Origin::Lost } else { origin });
         let (known, durations) = (known.map_err(NodeError::of_known_nodes)?, settings.durations::<R>(leases.clone()));
         members.iter_mut().for_each(|members| members.known.clone_from(&known));
-        let event_log = EventLog::new(id, recovery.clone(), members, Arc::clone(owner));
+        let event_log = EventLog::new(id, recovery, members, Arc::clone(owner), monitor.clone(), bookmark);
         let observer = settings.recording(records.len(), event_log)?;
         let (answering, mut attached, mut compares) = (answers.clone(), None, None);
         let hosted = Hosted { identity, process, records, store, known, leases, roster, durations, answers, observer };
@@ -120,12 +129,14 @@ impl Host {
             let started = surveying.map(|it| it.start(handle.stats().clone(), Arc::new(handle.clone())));
             surveyor = started.transpose().map_err(NodeError::system)?;
             let (election, stopped) = (*settings.config.election.end(), handle.clone());
-            stopping.stops(move |haste| handover::stop(id, &stopped, election, haste));
+            stopping.stops(move |haste| handover::stop(&monitor, &stopped, election, haste));
             attached = Some(owner.attach(settings, Arc::new(handle.clone()))?); // until the node has stopped
             let comparing = comparing::start(settings, &answering, handle.clone()).map_err(NodeError::system)?;
             let findings = Arc::clone(&compares.insert(comparing).0);
-            let metrics =
-                settings.config.metrics.map(|address| metrics::serve_at(address, settings, handle, recovery, findings));
+            let metrics = settings
+                .config
+                .metrics
+                .map(|address| metrics::serve_at(address, settings, handle, &answering, findings));
             metrics.transpose().map_err(NodeError::of_server)
         })
     }
@@ -155,6 +166,12 @@ impl<R: StoreNode> Access for Handle<R, Answering> {
 }
 
 impl Settings {
+    /// Call this before the log is opened, because opening can write to it.
+    fn monitor(&self) -> Monitor {
+        let leaderless = (!self.protocol.has_leader()).then_some(self.quorums);
+        Monitor::new(self.id, leaderless, self.config.heartbeat, last_write(&self.data))
+    }
+
     fn durations<R: StoreNode>(&self, leases: Leases) -> Durations<R::Timer> {
         // `retry` is for CASPaxos. If another node interrupts the change of a register, the node waits for a random
         // time from one heartbeat to three before it tries again.

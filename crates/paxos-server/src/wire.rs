@@ -35,6 +35,10 @@ pub(crate) enum Question {
     Reach(Calls),
     /// Return the members that answer at another address than their own.
     Strays,
+    /// Return the `Readiness`.
+    Readiness,
+    /// Return an `Option<Status>` without the digest.
+    Counters,
 }
 
 /// The members that a node should call.

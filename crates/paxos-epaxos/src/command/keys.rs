@@ -1,7 +1,10 @@
 //! The state of each key, and the commands that have named it.
 
 use alloc::collections::BTreeMap;
-use core::ops::RangeBounds;
+use core::{
+    hash::{Hash, Hasher},
+    ops::RangeBounds,
+};
 
 use paxos_messages::CommandId;
 
@@ -15,6 +18,15 @@ pub struct Keys<C: Command> {
     pub(crate) all: Numbers,
     /// The highest commands that this node has seen, on any key.
     pub(crate) seen: Deps,
+    totals: Totals,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Totals([u64; 2]);
+
+/// Adds nothing, because the totals follow from the cells, and saved searches contain hashes without them.
+impl Hash for Totals {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 /// One key.
@@ -71,7 +83,13 @@ impl Numbers {
 
 impl<C: Command> Keys<C> {
     pub(crate) fn new() -> Self {
-        Self { cells: BTreeMap::new(), all: Numbers::default(), seen: Deps::default() }
+        Self { cells: BTreeMap::new(), all: Numbers::default(), seen: Deps::default(), totals: Totals([0; 2]) }
+    }
+
+    /// The sums of [`Command::counts_of`] over all keys. This takes the same time with any number of keys.
+    #[must_use]
+    pub const fn totals(&self) -> [u64; 2] {
+        self.totals.0
     }
 
     /// The state of a key. `None` if no write to it was executed.
@@ -120,12 +138,22 @@ impl<C: Command> Keys<C> {
         let access = command.access();
         self.add(id, &access, |numbers| &mut numbers.executed);
         let Access::Writes(key) = access else { return command.read(self) };
-        let cell = self.cell(&key);
-        cell.version += 1;
-        command.write(&mut cell.state)
+        self.change(&key, |cell| {
+            cell.version += 1;
+            command.write(&mut cell.state)
+        })
     }
 
-    pub(crate) fn cell(&mut self, key: &C::Key) -> &mut Cell<C::State> {
+    /// Changes the state of a key, and the totals with it.
+    pub(crate) fn change<T>(&mut self, key: &C::Key, change: impl FnOnce(&mut Cell<C::State>) -> T) -> T {
+        let cell = self.cell(key);
+        let (before, result) = (C::counts_of(key, &cell.state), change(cell));
+        let after = C::counts_of(key, &cell.state);
+        self.totals.0 = [0, 1].map(|index| self.totals.0[index] + after[index] - before[index]);
+        result
+    }
+
+    fn cell(&mut self, key: &C::Key) -> &mut Cell<C::State> {
         self.cells.entry(key.clone()).or_default()
     }
 }

@@ -152,11 +152,12 @@ impl<C: Command> Replica<C> {
         for Page { keys, later, .. } in core::mem::take(&mut self.transfers.written) {
             executed.extend(later);
             for (key, Cell { state, version, numbers }) in keys {
-                let own = self.keys.cell(&key);
-                own.numbers.merge(&numbers);
-                if own.version < version {
-                    (own.state, own.version) = (state, version);
-                }
+                self.keys.change(&key, |own| {
+                    own.numbers.merge(&numbers);
+                    if own.version < version {
+                        (own.state, own.version) = (state, version);
+                    }
+                });
             }
         }
         // ANCHOR_END: merge

@@ -104,7 +104,9 @@ impl Client {
             })?;
             watch(&report, None);
             // The leader checks the change too. But only its report includes which of its connections are closed.
-            let check = |next: Option<Members>| next.iter().try_for_each(|next| report.check(next)).map(|()| next);
+            let check = |next: Option<Members>| {
+                next.iter().try_for_each(|next| report.check_with(next, report.alive)).map(|()| next)
+            };
             let objection = match plan(&report.configuration).and_then(check) {
                 Ok(None) => return Ok(report),
                 Ok(Some(next)) => {

@@ -31,7 +31,8 @@ impl<R: Log, S: State> Service<R, S> {
         if self.leads.is_none() {
             return Some(Reply::NotLeader { leader: self.leader });
         }
-        if let Err(objection) = report.check(&members) {
+        // The service has no clock. Its driver refuses the change before, if a needed node is far behind.
+        if let Err(objection) = report.check_with(&members, report.alive) {
             return Some(Reply::Objection(objection));
         }
         (!self.queue.push_alone(token, Batch::of_change(&Change::To(members)))).then_some(Reply::Busy)

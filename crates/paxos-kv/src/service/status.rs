@@ -9,9 +9,21 @@ impl<R: Log, S: State> Service<R, S> {
         self.after_slot = Some(see);
     }
 
+    /// Changes the settings of the replica. Call this before the first record or event.
+    #[must_use]
+    pub fn map_replica(self, change: impl FnOnce(R) -> R) -> Self {
+        Self { replica: change(self.replica), ..self }
+    }
+
     /// The status of this node.
     #[must_use]
     pub fn status(&self) -> Status {
+        Status { digest: self.machine.digest(), ..self.counters() }
+    }
+
+    /// The status with the digest 0. This takes the same time with any state.
+    #[must_use]
+    pub fn counters(&self) -> Status {
         let applied = self.machine.applied();
         Status {
             leaderless: false,
@@ -20,7 +32,7 @@ impl<R: Log, S: State> Service<R, S> {
             ballot: self.leads.max(self.heartbeat.map(|(ballot, _)| ballot)),
             chosen: self.heartbeat.map_or(applied, |(_, chosen)| chosen.max(applied)),
             applied,
-            digest: self.machine.digest(),
+            digest: 0,
             keys: self.machine.keys() as u64,
             bytes: self.machine.bytes() as u64,
             sessions: self.machine.sessions() as u64,

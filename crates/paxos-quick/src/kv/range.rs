@@ -17,7 +17,7 @@ use paxos_messages::Bytes;
 use serde_json::json;
 
 use super::{Target, bytes, insert};
-use crate::load::runtime;
+use crate::{knowledge, load::runtime, output::on_stderr};
 
 /// Print keys and their values, in the order of the keys
 ///
@@ -43,7 +43,7 @@ pub(super) struct RangeCommand {
     /// Maximum number of keys [default: all]
     #[arg(long)]
     limit: Option<u32>,
-    /// Read from one node, without asking the leader. The values can be old
+    /// Read from one node, without asking the leader. The values can be old: a warning on stderr says how old
     #[arg(long)]
     stale: bool,
     #[command(flatten)]
@@ -52,7 +52,8 @@ pub(super) struct RangeCommand {
 
 impl RangeCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let (client, runtime) = (Client::new(self.target.config()?), runtime()?);
+        let (config, knows) = self.stale.then(|| knowledge::one_node(&self.target)).transpose()?.unzip();
+        let (client, runtime) = (Client::new(config.map_or_else(|| self.target.config(), Ok)?), runtime()?);
         // A store has fewer keys than `u32::MAX`: see `MAX_STORE`.
         let (mut next, mut left, mut is_first) = (Some(bytes(&self.start)), self.limit.unwrap_or(u32::MAX), true);
         while let Some(start) = next {
@@ -66,6 +67,14 @@ impl RangeCommand {
                 // The reader has closed the pipe, as `| head` does. So it does not need the other pages.
                 Err(error) if error.kind() == io::ErrorKind::BrokenPipe => break,
                 written => written.context("cannot write to standard output")?,
+            }
+        }
+        if let Some(knows) = knows
+            && let Some(warning) = knowledge::warning(&knows, &self.target)
+        {
+            on_stderr(warning);
+            if self.target.json() {
+                on_stderr(json!({ "knows": knowledge::to_json(&knows) })); // the list on stdout has no place for it
             }
         }
         Ok(ExitCode::SUCCESS)

@@ -2,12 +2,13 @@
 
 use std::{process::ExitCode, time::Duration};
 
-use paxos_kv::{Inspection, client::Config};
+use paxos_kv::{Inspection, client::Config, members::Configuration};
 use paxos_node::ClientError;
 use paxos_process::NodeId;
 use paxos_server::{
     args,
     inspect::{Inspected, TransferError, inspect_members, is_leaderless, leader, transfer},
+    overview::Overview,
     states::{Comparison, compare},
     versions::versions,
 };
@@ -48,7 +49,8 @@ Columns:
 The protocols basic, fast, cas and epaxos have no leader. With cas, there is no log, so there are no slots and no digests. \
 With epaxos, chosen and applied count the executed commands, and a node has a digest only while all nodes run and are idle.
 
-The last lines name nodes that are catching up, and how long they still need. They also name nodes that have lost their \
+The last lines name nodes that cannot vote now, and how long those that catch up still need. Without a leader, they say \
+how old the state of each node may be. They also name nodes that have lost their \
 data, and say what to do. Nodes with different states at the same slot are an alarm. While writes go on, the \
 states are compared at a recent slot. With a state machine of your own, a line names the version in effect, and the nodes \
 that still need an update.
@@ -65,7 +67,7 @@ pub(super) struct StatusCommand {
 #[command(after_help = "Examples:
   cargo paxos kv transfer --cluster here 2
 
-A node that does not answer, or that is far behind the leader, does not become the leader.
+A node that cannot vote now, for example because it is catching up, does not become the leader.
 
 Exit code: 0 the node is the leader; 2 invalid arguments; 4 the command failed: another node is the leader, or none.")]
 pub(super) struct Transfer {
@@ -82,7 +84,9 @@ impl StatusCommand {
         let (mut inspected, members) = inspect_members(&mut named.config, deadline);
         let config = &named.config;
         named.silent.retain(|silent, _| config.nodes.values().all(|known| known.to_string() != *silent));
-        let behind = behind(config, &mut inspected, deadline);
+        let overview = Overview::of(config, &inspected);
+        let (members, deadline) = (members.map(|chosen| voters::in_use(chosen, &overview)), self.target.deadline());
+        let behind = behind(config, &mut inspected, &overview, deadline);
         let leader = leader(&inspected);
         let mut warnings = warnings(&named, &inspected, deadline);
         let states = compare(config, &inspected, deadline);
@@ -92,7 +96,7 @@ impl StatusCommand {
         if self.target.json() {
             let silent = |(address, why)| json!({ "node": null, "address": address, "error": why });
             let known = inspected.iter().map(|(node, found)| {
-                let mut fields = to_json(*node, config, found, &states);
+                let mut fields = voters::with_vote(to_json(*node, config, found, &states), *node, &overview);
                 if let Some(it) = versions.get(node) {
                     fields["version"] = json!({ "program": it.program, "in_effect": it.in_effect });
                 }
@@ -101,13 +105,16 @@ impl StatusCommand {
             let nodes: Vec<_> = known.chain(named.silent.iter().map(silent)).collect();
             say(json!({
                 "cluster": config.cluster, "leader": leader.map(|leader| leader.to_string()), "nodes": nodes,
-                "members": members.as_ref().map(voters::to_json),
+                "members": members.as_ref().map(|now| voters::to_json(now, &overview)),
                 "behind": behind.iter().map(Behind::to_json).collect::<Vec<_>>(),
                 "warnings": warnings.iter().map(Warning::to_json).collect::<Vec<_>>(),
             }));
         } else {
             show(&named, &inspected, &states, leader, &warnings);
-            members.iter().filter(|now| 0 < now.members.number).for_each(|now| say(voters::summary(now)));
+            let is_news =
+                |now: &&Configuration| 0 < now.members.number || overview.can_vote(now.nodes()) != now.nodes();
+            members.iter().filter(is_news).for_each(|now| say(voters::summary(now, &overview)));
+            show_obstacles(&overview);
             versions::summary(inspected.keys().copied().collect(), &versions).into_iter().for_each(say);
             behind.iter().for_each(|behind| say(format_args!("{behind}.")));
         }
@@ -133,6 +140,17 @@ fn show(named: &Named, inspected: &Inspected, states: &Comparison, leader: Optio
     }
     not_compared(inspected, states).into_iter().for_each(say);
     warnings.iter().for_each(|warning| say(format_args!("{}.", warning.text)));
+}
+
+/// Names the running nodes that cannot vote. Without a leader, also says how old their lines in the table may be.
+fn show_obstacles(overview: &Overview) {
+    for (node, knows) in &overview.nodes {
+        match overview.obstacle(*node) {
+            Some(_) if overview.leader.is_none() => say(knows),
+            Some(obstacle) => say(format_args!("{node} cannot vote now: it {obstacle}.")),
+            None => {}
+        }
+    }
 }
 
 fn mean_sync(inspection: &Inspection) -> Duration {

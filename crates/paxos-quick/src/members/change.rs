@@ -29,7 +29,7 @@ use super::{
 use crate::{
     kv::Target,
     output::{self, Reported, called, invalid, on_stderr, quoted, say},
-    voters::{names, summary, to_json},
+    voters::{after_change, names, summary, to_json},
 };
 
 /// Reaches `goal`, with the node `new` as a member. With `is_member`, this node must be a member already.
@@ -83,13 +83,13 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
         return Err(failed_at(&error, &goal, now, target).into());
     }
     advise(now, &[].into(), true, target);
-    let is_changed = *now != before;
+    let (is_changed, overview) = (*now != before, after_change(config, now));
     if target.json() {
-        let mut fields = to_json(now);
+        let mut fields = to_json(now, &overview);
         (fields["changed"], fields["file_is_stale"]) = (is_changed.into(), is_stale.into());
         say(fields);
     } else {
-        say(format_args!("{}{}", if is_changed { "Done. " } else { "Nothing to do. " }, summary(now)));
+        say(format_args!("{}{}", if is_changed { "Done. " } else { "Nothing to do. " }, summary(now, &overview)));
         goal.leaves.iter().for_each(|node| say(format_args!("{node} may be stopped. If it runs, it stops by itself.")));
     }
     Ok(ExitCode::SUCCESS)

@@ -8,22 +8,25 @@ use paxos_kv::{
 };
 use paxos_process::{NodeId, NodeSet};
 use paxos_server::{
-    inspect::{Inspected, ask, inspect_members, inspect_others, leader, strays},
+    inspect::{ask, strays},
+    overview::Overview,
+    readiness::{Obstacle, tolerated},
     update_members,
 };
 use serde_json::json;
 
 use super::advice::advise;
 use crate::{
+    knowledge,
     kv::Target,
     output::{on_stderr, say},
-    voters::{names, summary, to_json},
+    voters::{find, in_use, names, summary, to_json, with_vote},
 };
 
 /// Shows the members. This needs no leader, because the user needs it most when there is none.
 pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
-    let (mut config, deadline) = (target.config()?, target.deadline());
-    let (mut inspected, now) = inspect_members(&mut config, deadline);
+    let mut config = target.config()?;
+    let ((inspected, now, overview), deadline) = (find(&mut config), target.deadline());
     let running: NodeSet = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
     let Some(now) = now else {
         let why = match inspected.values().flatten().next() {
@@ -33,10 +36,6 @@ pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
         };
         return Err(target.failed(why, false).into());
     };
-    // Before the first change, `inspect_members` asks only the nodes that the user has named.
-    if now.members.number == 0 && inspected.len() < now.nodes().len() {
-        inspect_others(&mut config, &mut inspected, &now, deadline);
-    }
     // A command that was interrupted, or that had no --cluster, has not updated the file.
     if let Some(directory) = target.directory().filter(|_| 0 < now.members.number)
         && let Some(node) = running.iter().next()
@@ -45,49 +44,78 @@ pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
     {
         on_stderr(format_args!("warning: {error:#}"));
     }
-    print(&now, &inspected, target.json());
-    advise(&now, &strays(&config, &inspected, deadline), leader(&inspected).is_some(), target);
-    Ok(ExitCode::from(u8::from(leader(&inspected).is_none())))
+    let now = in_use(now, &overview);
+    print(&now, &overview, target);
+    advise(&now, &strays(&config, &inspected, deadline), overview.leader.is_some(), target);
+    Ok(ExitCode::from(u8::from(overview.leader.is_none())))
 }
 
-fn print(now: &Configuration, inspected: &Inspected, is_json: bool) {
-    let applied = |node| Some(inspected.get(&node)?.as_ref().ok()?.status.applied.0);
-    let (leader, most) = (leader(inspected), now.nodes().iter().filter_map(applied).max().unwrap_or(0));
+fn print(now: &Configuration, overview: &Overview, target: &Target) {
+    let applied = |node| Some(overview.nodes.get(&node)?.applied.0);
+    let (leader, most) = (overview.leader, now.nodes().iter().filter_map(applied).max().unwrap_or(0));
     let address = |node| now.members.addresses.get(&node).map_or("?", String::as_str);
     let behind = |node| applied(node).map(|applied| most - applied);
-    if is_json {
+    if target.json() {
         let node = |node: NodeId| json!({ "node": node.to_string(), "address": address(node), "role": role(node, now), "behind": behind(node) });
-        let mut fields = to_json(now);
+        let mut fields = to_json(now, overview);
+        fields["advice"] = advice(now, overview, target).into();
         fields["leader"] = leader.map(|leader| leader.to_string()).into();
-        fields["nodes"] = now.nodes().iter().map(node).collect();
+        fields["nodes"] = now.nodes().iter().map(|id| with_vote(node(id), id, overview)).collect();
         return say(fields);
     }
     let width = now.nodes().iter().map(|node| address(node).len()).fold("address".len(), usize::max);
     say(format_args!("node  {:width$}  role     state", "address"));
     for node in now.nodes() {
-        let state = match behind(node) {
-            None => "does not answer".into(),
-            Some(_) if leader == Some(node) => "leads".into(),
-            Some(0) => "up to date".into(),
-            Some(slots) => format!("{slots} slots behind"),
+        let state = match (overview.obstacle(node), behind(node)) {
+            (Some(Obstacle::Behind), Some(slots)) => {
+                format!("cannot vote now: it is catching up, {slots} slots behind")
+            }
+            (Some(Obstacle::Silent), Some(_)) => "runs, but does not answer the leader".into(),
+            (Some(obstacle), _) => obstacle.to_string(),
+            (None, _) if leader == Some(node) => "leads".into(),
+            (None, None) => "answers the leader, but not this command".into(),
+            (None, Some(_)) => "up to date".into(),
         };
         say(format_args!("{:4}  {:width$}  {:7}  {state}", node.to_string(), address(node), role(node, now)));
     }
-    say(summary(now));
-    let down: NodeSet = now.members.voters().iter().filter(|node| applied(*node).is_none()).collect();
-    if !down.is_empty() {
-        let (quorums, running) = (now.members.quorums, now.members.voters().difference(down));
-        let can_change = quorums.is_phase1(running) && quorums.is_phase2(running);
-        let advice =
-            if can_change { "Start a failed node, or use `members replace`" } else { "Start failed nodes first" };
-        say(format_args!("Failed now: {}. {advice}.", names(down)));
-    }
+    say(summary(now, overview));
     if !now.may_stop().is_empty() {
         say(format_args!("Removed, and may be stopped: {}.", names(now.may_stop())));
     }
-    if leader.is_none() {
-        say(format_args!("No node leads. {NO_LEADER}"));
+    overview.nodes.values().filter(|_| leader.is_none()).for_each(say);
+    advice(now, overview, target).into_iter().for_each(say);
+}
+
+/// What to do about the voters that cannot vote.
+fn advice(now: &Configuration, overview: &Overview, target: &Target) -> Vec<String> {
+    let (voters, mut lines) = (now.all_voters(), Vec::new());
+    let able = overview.can_vote(voters);
+    let is_down =
+        |node: &NodeId| !overview.nodes.contains_key(node) && overview.obstacle(*node) == Some(Obstacle::Silent);
+    let down: NodeSet = voters.iter().filter(is_down).collect();
+    if let Some(node) = down.iter().next() {
+        let can_change = overview.leader.is_some() && now.old.is_none() && tolerated(now, able).is_some();
+        let replace = format!("Start a failed node, or use `paxos members replace {} NEW=HOST:PORT`", node.0);
+        let advice = if can_change { target.advice(replace) } else { "Start failed nodes first".into() };
+        lines.push(format!("Failed now: {}. {advice}.", names(down)));
     }
+    let unable = voters.difference(able).difference(down);
+    let with_data = voters.difference(down).iter().filter(|node| overview.obstacle(*node) != Some(Obstacle::Recovers));
+    if overview.leader.is_some() {
+        lines.extend(
+            (!unable.is_empty()).then(|| format!("Cannot vote now: {}. Each counts as a failure.", names(unable))),
+        );
+    } else if tolerated(now, with_data.collect()).is_some() {
+        lines.push("No node leads, but enough voters run. Try again, and check that they reach each other.".into());
+    } else if let Some(best) = overview.nodes.values().max_by_key(|node| node.applied.0 + node.unconfirmed) {
+        lines.push(format!(
+            "No node leads. If the majority is lost, start enough voters with their data again: they may have other \
+             addresses. If their data is gone, save what {} knows with {}, and restore a new cluster from this file.",
+            best.node,
+            knowledge::backup(best, target)
+        ));
+    }
+    lines
 }
 
 fn role(node: NodeId, now: &Configuration) -> &'static str {

@@ -13,6 +13,7 @@ mod local;
 mod members;
 mod old_copies;
 mod place;
+mod readiness;
 mod registers;
 mod slurm;
 mod store;

@@ -8,7 +8,11 @@ use std::{
 
 use paxos_kv::{Ask, Reply, client::Config};
 use paxos_process::NodeId;
-use paxos_server::inspect::{Inspected, ask_all, inspect};
+use paxos_server::{
+    inspect::{Inspected, ask_all, inspect},
+    overview::Overview,
+    readiness::Obstacle,
+};
 use serde_json::{Value, json};
 
 /// A node that is catching up.
@@ -35,9 +39,20 @@ struct Look {
 /// Finds the nodes that are catching up. In a busy cluster, every node lacks the newest slots for a moment. So a node
 /// counts only if it still lacks, a while later, what another one had before. Replaces `inspected` by the state of the
 /// nodes at the end.
-pub(super) fn behind(config: &Config, inspected: &mut Inspected, deadline: Instant) -> Vec<Behind> {
+pub(super) fn behind(
+    config: &Config,
+    inspected: &mut Inspected,
+    overview: &Overview,
+    deadline: Instant,
+) -> Vec<Behind> {
+    let may_catch_up = |node: NodeId| match overview.obstacle(node) {
+        Some(Obstacle::NoLeader) => overview.leader.is_some(),
+        Some(_) => true,
+        None => overview.nodes.get(&node).is_some_and(|it| it.age.is_none()), // it measures no times
+    };
     let had = applied(inspected).into_values().max().unwrap_or(0);
-    let is_late = |applied: &BTreeMap<NodeId, u64>| applied.values().any(|applied| *applied < had);
+    let is_late =
+        |applied: &BTreeMap<NodeId, u64>| applied.iter().any(|(node, applied)| *applied < had && may_catch_up(*node));
     if !is_late(&applied(inspected)) {
         return Vec::new();
     }
@@ -47,7 +62,7 @@ pub(super) fn behind(config: &Config, inspected: &mut Inspected, deadline: Insta
         return Vec::new();
     }
     thread::sleep(SAMPLE);
-    Look::take(config, inspected, deadline).since(&before, had)
+    Look::take(config, inspected, deadline).since(&before, had).into_iter().filter(|it| may_catch_up(it.node)).collect()
 }
 
 fn applied(inspected: &Inspected) -> BTreeMap<NodeId, u64> {
@@ -57,7 +72,7 @@ fn applied(inspected: &Inspected) -> BTreeMap<NodeId, u64> {
 impl Look {
     fn take(config: &Config, inspected: &mut Inspected, deadline: Instant) -> Self {
         let at = Instant::now();
-        *inspected = inspect(config, deadline);
+        inspected.extend(inspect(config, deadline).into_iter().filter(|(_, found)| found.is_ok()));
         let applied = applied(inspected);
         let most = applied.values().max().copied().unwrap_or(0);
         let late = applied.iter().filter(|(_, applied)| **applied < most).map(|(node, _)| *node);

@@ -1,0 +1,284 @@
+//! How a running node measures its own lag, and as the leader that of its followers.
+//!
+//! The protocols have no clock, so the node notes when their messages arrive. This needs no further messages, and works
+//! with peers of any version. Other threads can read the result while the process waits for its disk.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant, SystemTime},
+};
+
+use paxos_catalogue::StoreNode;
+use paxos_kv::{
+    Output, Reply,
+    members::{Configuration, Members, Report},
+};
+use paxos_messages::Slot;
+use paxos_node::{Observer, Stats};
+use paxos_process::{Event, EventOf, NodeId, NodeSet};
+use paxos_quorums::Quorums;
+
+use super::{
+    report::{Obstacle, Readiness, Verdict},
+    rule::{Lag, Timeline, is_settled, limit},
+};
+
+/// The measurements of one node. All clones share them.
+#[derive(Clone)]
+pub(crate) struct Monitor {
+    shared: Arc<Mutex<Measured>>,
+    /// Whether this clone observes a batch now.
+    is_in_batch: bool,
+}
+
+struct Measured {
+    node: NodeId,
+    /// The quorums of a protocol without a leader.
+    leaderless: Option<Quorums>,
+    heartbeat: Duration,
+    limit: Duration,
+    stats: Option<Stats>,
+    started: Instant,
+    last_write: Option<SystemTime>,
+    /// When the process has last begun or ended a batch.
+    active: Instant,
+    /// When the connections were last looked at.
+    looked: Instant,
+    recovers: bool,
+    leader: Option<NodeId>,
+    members: Option<Configuration>,
+    applied: Slot,
+    timeline: Timeline,
+    own: Lag,
+    /// The connected peers, each with the number of its connection.
+    peers: BTreeMap<NodeId, (u64, Lag)>,
+    /// The change that waits for a measurement, and when it was first requested.
+    requested: Option<(Members, Instant)>,
+}
+
+impl Monitor {
+    /// `leaderless` has the quorums if the protocol has no leader. `last_write` is that of the log before this start.
+    pub(crate) fn new(
+        node: NodeId,
+        leaderless: Option<Quorums>,
+        heartbeat: Duration,
+        last_write: Option<SystemTime>,
+    ) -> Self {
+        let now = Instant::now();
+        let measured = Measured {
+            node,
+            leaderless,
+            heartbeat,
+            limit: limit(heartbeat, Duration::ZERO),
+            stats: None,
+            started: now,
+            last_write,
+            active: now,
+            looked: now,
+            recovers: false,
+            leader: None,
+            members: None,
+            applied: Slot(0),
+            timeline: Timeline::new(now),
+            own: Lag::new(now),
+            peers: BTreeMap::new(),
+            requested: None,
+        };
+        Self { shared: Arc::new(Mutex::new(measured)), is_in_batch: false }
+    }
+
+    /// Sets the counters of the node, which show its connections.
+    pub(crate) fn counts_of(&self, stats: &Stats) {
+        self.lock().stats = Some(stats.clone());
+    }
+
+    /// The readiness now. Only the process knows the `unconfirmed` entries, so their number is 0.
+    pub(crate) fn readiness(&self) -> Readiness {
+        self.lock().readiness(Instant::now())
+    }
+
+    /// Whether the process has done nothing for too long. An idle one may have nothing to do, so send it a request before.
+    pub(crate) fn is_stuck(&self) -> bool {
+        let measured = self.lock();
+        measured.limit < measured.active.elapsed()
+    }
+
+    /// If this node leads, corrects its report: only nodes that can vote count as alive.
+    pub(crate) fn correct(&self, report: &mut Report) {
+        let readiness = self.readiness();
+        if readiness.leads() {
+            report.alive = readiness.can_vote().with(report.node);
+        }
+    }
+
+    /// The answer of a leader that must not propose the members `next` now. It is busy until enough nodes have shown that
+    /// they have all slots from before the first request.
+    pub(crate) fn refusal(&self, mut report: Report, next: &Members) -> Option<Reply> {
+        let (mut measured, now) = (self.lock(), Instant::now());
+        let readiness = Some(measured.readiness(now)).filter(Readiness::leads)?;
+        let earlier =
+            measured.requested.take().filter(|(same, time)| same == next && now - *time <= 2 * measured.limit);
+        report.alive = readiness.can_vote().with(report.node);
+        if let Err(objection) = report.check_with(next, report.alive) {
+            return Some(Reply::Objection(objection));
+        }
+        let first = measured.requested.insert(earlier.unwrap_or_else(|| (next.clone(), now))).1;
+        let has_shown =
+            |node: &NodeId| readiness.followers.get(node).is_none_or(|verdict| is_settled(*verdict, now - first));
+        report.check_with(next, report.alive.iter().filter(has_shown).collect()).err().map(|_| Reply::Busy)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Measured> {
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Default for Monitor {
+    fn default() -> Self {
+        Self::new(NodeId(0), None, Duration::ZERO, None)
+    }
+}
+
+impl<R: StoreNode> Observer<R> for Monitor {
+    fn stepping(&mut self, event: &EventOf<R>) {
+        if !std::mem::replace(&mut self.is_in_batch, true) {
+            self.lock().active = Instant::now();
+        }
+        let Event::Receive { from, message } = event else { return };
+        if let Some(chosen) = R::chosen_in(message) {
+            self.lock().on_chosen(*from, chosen);
+        } else if let Some(has) = R::progress_in(message) {
+            self.lock().on_progress(*from, has);
+        }
+    }
+
+    fn telling(&mut self, output: &Output) {
+        match output {
+            Output::Applied { slot, .. } => self.lock().applied = slot.next(),
+            Output::Restored { upto } => self.lock().applied = *upto,
+            Output::Leads { ballot } => self.lock().on_leader(Some(ballot.node)),
+            Output::Follows { leader } => self.lock().on_leader(*leader),
+            Output::Answer { .. } => {}
+        }
+    }
+
+    fn appended(&mut self, record: &R::Record) {
+        if let Some(recovers) = R::recovers(record) {
+            self.lock().recovers = recovers;
+        }
+    }
+
+    fn stepped(&mut self, process: &R) -> bool {
+        self.is_in_batch = false;
+        self.lock().after_batch(process.configuration());
+        false
+    }
+}
+
+impl Measured {
+    fn leads(&self) -> bool {
+        self.leader == Some(self.node)
+    }
+
+    fn on_leader(&mut self, leader: Option<NodeId>) {
+        self.leader = leader.filter(|_| self.leaderless.is_none());
+        if self.leads() {
+            self.timeline.note(self.active, self.applied);
+            self.peers.values_mut().for_each(|(_, lag)| *lag = Lag::new(self.active));
+        }
+    }
+
+    fn on_chosen(&mut self, from: NodeId, chosen: Slot) {
+        // Without a leader, a peer in the same minority knows no more than this node.
+        if from != self.node && self.leaderless.is_none_or(|quorums| quorums.is_phase2(self.reached())) {
+            self.timeline.note(self.active, chosen);
+        }
+    }
+
+    fn on_progress(&mut self, from: NodeId, has: Slot) {
+        if self.leads()
+            && let Some((_, lag)) = self.peers.get_mut(&from)
+        {
+            self.timeline.note(self.active, self.applied);
+            lag.note(&self.timeline, has);
+        }
+    }
+
+    fn after_batch(&mut self, members: Option<&Configuration>) {
+        if self.members.as_ref() != members {
+            self.members = members.cloned();
+        }
+        // A leader gets its news with the answers of its followers, unless it needs none.
+        if self.leads() && self.chooses(NodeSet::only(self.node)) {
+            self.timeline.note(self.active, self.applied);
+        }
+        self.own.note(&self.timeline, self.applied);
+        self.active = Instant::now();
+        if BETWEEN_LOOKS <= self.active - self.looked {
+            self.look(self.active);
+        }
+    }
+
+    /// A peer with a new connection may have restarted, also with an empty disk. So its measurement begins again.
+    fn look(&mut self, now: Instant) {
+        let Some(mut counts) = self.stats.as_ref().map(Stats::counts) else { return };
+        counts.peers.retain(|_, peer| peer.connected);
+        self.peers.retain(|node, (number, _)| counts.peers.get(node).is_some_and(|peer| peer.connections == *number));
+        for (node, peer) in counts.peers {
+            self.peers.entry(node).or_insert((peer.connections, Lag::new(now)));
+        }
+        self.limit = limit(self.heartbeat, counts.sync_time.div_f64(counts.syncs.max(1) as f64));
+        self.looked = now;
+    }
+
+    fn reached(&self) -> NodeSet {
+        self.peers.keys().copied().chain([self.node]).collect()
+    }
+
+    fn chooses(&self, nodes: NodeSet) -> bool {
+        self.members.as_ref().is_none_or(|now| now.voters(self.applied).is_phase2(nodes))
+    }
+
+    fn obstacle(&self, now: Instant) -> Option<Obstacle> {
+        let (reached, lags) = (self.reached(), self.own.verdict(now, self.limit).err());
+        if let Some(quorums) = self.leaderless {
+            // A store without a log gets no reports of chosen slots, and its nodes vote without catching up.
+            let lacks_slots = self.timeline.moment_of(self.applied) < self.timeline.known;
+            let has_quorum = quorums.is_phase1(reached) && quorums.is_phase2(reached);
+            return if has_quorum { lags.filter(|_| lacks_slots) } else { Some(Obstacle::NoQuorum(reached)) };
+        }
+        match self.leader {
+            _ if self.recovers => Some(Obstacle::Recovers),
+            Some(_) if self.leads() && !self.chooses(reached) => Some(Obstacle::NoQuorum(reached)),
+            Some(leader) if !reached.contains(leader) => Some(Obstacle::Unconnected(leader)),
+            Some(_) if lags != Some(Obstacle::Silent) => lags,
+            Some(_) | None => Some(Obstacle::NoLeader),
+        }
+    }
+
+    fn verdict(&self, follower: NodeId, now: Instant) -> Verdict {
+        self.peers.get(&follower).ok_or(Obstacle::Silent)?.1.verdict(now, self.limit)
+    }
+
+    fn readiness(&mut self, now: Instant) -> Readiness {
+        self.look(now);
+        let followers = self.members.iter().filter(|_| self.leads()).flat_map(|all| all.nodes().without(self.node));
+        Readiness {
+            node: self.node,
+            leader: self.leader,
+            obstacle: self.obstacle(now),
+            applied: self.applied,
+            unconfirmed: 0,
+            age: self.own.at(now),
+            running: Some(now - self.started),
+            last_write: self.last_write.and_then(|time| time.elapsed().ok()),
+            members: self.members.clone(),
+            connected: self.reached().without(self.node),
+            followers: followers.map(|node| (node, self.verdict(node, now))).collect(),
+        }
+    }
+}
+
+/// The pause between two looks at the connections.
+const BETWEEN_LOOKS: Duration = Duration::from_millis(10);

@@ -1,0 +1,137 @@
+//! What a node says about its vote and about the age of its state.
+
+use std::{
+    collections::BTreeMap,
+    fmt,
+    path::Path,
+    time::{Duration, SystemTime},
+};
+
+use paxos_kv::members::Configuration;
+use paxos_messages::Slot;
+use paxos_process::{NodeId, NodeSet};
+use serde::{Deserialize, Serialize};
+
+/// Whether a node can vote now, what it knows, and how old this may be. `Display` says this in sentences.
+// Nodes of different versions exchange this type, so another field needs another question.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Readiness {
+    /// The node that reports.
+    pub node: NodeId,
+    /// The leader, as far as this node knows.
+    pub leader: Option<NodeId>,
+    /// Why the node cannot vote now. `None` if it can, or if it is a learner that could.
+    pub obstacle: Option<Obstacle>,
+    /// The first slot that the node has not applied.
+    pub applied: Slot,
+    /// The number of later entries that it stores, but does not know to be chosen.
+    pub unconfirmed: u64,
+    /// The time since the node last had all slots that were reported to it as chosen. `None` if this was not so since its start,
+    /// and in a store without a log.
+    pub age: Option<Duration>,
+    /// The time since its start. `None` if its program is too old to report times.
+    pub running: Option<Duration>,
+    /// The time since the last write to its log before this start.
+    pub last_write: Option<Duration>,
+    /// The newest members in its log. With Raft, their change may not be chosen.
+    pub members: Option<Configuration>,
+    /// The peers to which it has a connection.
+    pub(crate) connected: NodeSet,
+    /// What a leader has measured about each other member.
+    pub(crate) followers: BTreeMap<NodeId, Verdict>,
+}
+
+/// The lag of a node that can vote, or the reason why it cannot.
+pub(crate) type Verdict = Result<Duration, Obstacle>;
+
+/// Why a node cannot vote now. `Display` continues a sentence that begins with the node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Obstacle {
+    /// It is down, or its messages do not arrive.
+    Silent,
+    /// Its process has not finished a step for seconds.
+    Stuck,
+    /// It has lost its data, and has not recovered yet.
+    Recovers,
+    /// It knows no leader.
+    NoLeader,
+    /// It needs a quorum, but only these nodes are connected.
+    NoQuorum(NodeSet),
+    /// It has no connection to this node.
+    Unconnected(NodeId),
+    /// It has not caught up since it connected to its leader a moment ago.
+    Unmeasured,
+    /// It lacks slots that were chosen seconds ago.
+    Behind,
+}
+
+impl Readiness {
+    /// The nodes that can vote now. Only a leader knows this about other nodes.
+    #[must_use]
+    pub fn can_vote(&self) -> NodeSet {
+        let followers = self.followers.iter().filter(|(_, verdict)| verdict.is_ok()).map(|(node, _)| *node);
+        followers.chain(self.obstacle.is_none().then_some(self.node)).collect()
+    }
+
+    pub(crate) fn leads(&self) -> bool {
+        self.leader == Some(self.node)
+    }
+}
+
+impl fmt::Display for Readiness {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { node, applied: Slot(slots), unconfirmed, .. } = self;
+        let Some(obstacle) = self.obstacle else { return write!(f, "{node} can vote, and has applied {slots} slots.") };
+        write!(f, "{node} {obstacle}. It has applied {slots} slots. ")?;
+        match (self.age, self.running) {
+            (Some(age), _) => write!(f, "Its state may be {} old.", roughly(age))?,
+            (None, None) => f.write_str("Its state may be of any age.")?,
+            (None, Some(running)) => {
+                write!(
+                    f,
+                    "Its state may be of any age: it was not confirmed since the start {} ago.",
+                    roughly(running)
+                )?;
+                if let Some(time) = self.last_write {
+                    write!(f, " Before this start, its log was last written {} ago.", roughly(time))?;
+                }
+            }
+        }
+        if 0 < *unconfirmed {
+            write!(f, " It stores {unconfirmed} more, but does not know whether they are chosen.")?;
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Silent => f.write_str("does not answer"),
+            Self::Stuck => f.write_str("does not answer: its disk hangs, or it has too many requests"),
+            Self::Recovers => f.write_str("has lost its data, and all other nodes must answer before it votes"),
+            Self::NoLeader => f.write_str("knows no leader"),
+            Self::NoQuorum(nodes) => write!(f, "has no quorum: only {nodes} are connected"),
+            Self::Unconnected(node) => write!(f, "has no connection to {node}"),
+            Self::Unmeasured => f.write_str("has just connected, and has not caught up yet"),
+            Self::Behind => f.write_str("is catching up"),
+        }
+    }
+}
+
+/// When the log in this data directory was last written, as the file system reports it.
+#[must_use]
+pub fn last_write(data: &Path) -> Option<SystemTime> {
+    data.join("wal").metadata().and_then(|log| log.modified()).ok()
+}
+
+/// An age as a text such as `5 min`, rounded up.
+#[must_use]
+pub fn roughly(age: Duration) -> String {
+    let seconds = age.as_secs().saturating_add(1);
+    let units = [(86_400, "days"), (3_600, "h"), (60, "min")];
+    let (length, unit) = units.into_iter().find(|(length, _)| 2 * length <= seconds).unwrap_or((1, "s"));
+    format!("{} {unit}", seconds.div_ceil(length))
+}
