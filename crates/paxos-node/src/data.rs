@@ -104,7 +104,7 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
         // A node with the mark, but without a log, has lost its data. The mark goes before a new log is created. Otherwise,
         // a crash could leave it beside the new log, and the node would seem to be complete.
         if mark.exists() && !directory.join("wal").exists() {
-            remove_mark(&directory).map_err(failed)?;
+            remove(&directory, FOUNDING).map_err(failed)?;
         }
         let (mut store, mut records) = Store::open(&directory, identity)?;
         let is_lost = beginning == Beginning::Lost;
@@ -119,7 +119,7 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
         if is_lost {
             // The log is already empty. Otherwise, after a crash, the remaining records would seem to be complete data. The
             // file of known nodes stays until it is replaced, because it shows that this node is not new.
-            remove_mark(&directory).map_err(failed)?;
+            remove(&directory, FOUNDING).map_err(failed)?;
         }
         let origin = if !records.is_empty() || mark.exists() {
             Origin::Earlier
@@ -131,6 +131,23 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
             Origin::NewCluster
         };
         Ok(Self { store, records, origin, directory, node })
+    }
+
+    /// Removes these data if the node has at most begun to recover, and returns whether it has done so. Such a log has no
+    /// promise and no vote, so the node can start again with another identity, as one without data.
+    ///
+    /// # Errors
+    ///
+    /// If a file cannot be removed.
+    pub fn remove_if_unused(self, recovers: impl Fn(&R) -> bool) -> io::Result<bool> {
+        if !self.records.iter().all(recovers) {
+            return Ok(false);
+        }
+        // The log is the last one, so that the next start repeats this after a crash.
+        for file in [FOUNDING, "known-nodes", "cluster-id", "lock", "wal"] {
+            remove(&self.directory, file)?;
+        }
+        Ok(true)
     }
 
     /// Whether the node has lost its data. Then it may have promised and voted before, and must not vote as if it were
@@ -216,8 +233,8 @@ pub fn known_nodes(directory: impl AsRef<Path>, node: NodeId, origin: Origin) ->
     }
 }
 
-fn remove_mark(directory: &Path) -> io::Result<()> {
-    match fs::remove_file(directory.join(FOUNDING)) {
+fn remove(directory: &Path, file: &str) -> io::Result<()> {
+    match fs::remove_file(directory.join(file)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => sync_directory(directory),
     }

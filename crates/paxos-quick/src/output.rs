@@ -13,7 +13,10 @@ use anyhow::{Context as _, ensure};
 use paxos_judge::{Call, write_history};
 use paxos_server::args::usage;
 use paxos_server::cluster::is_empty;
-pub use paxos_server::{args::called, lines::on_stderr};
+pub use paxos_server::{
+    args::{called, quoted},
+    lines::on_stderr,
+};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -22,20 +25,6 @@ pub const UNDECIDED: u8 = 3;
 /// The exit code of a command that could not finish, for example because it cannot write a file or too few nodes run.
 /// It differs from 1, the exit code for the answer "no", so that other programs can distinguish the two.
 pub const FAILED: u8 = 4;
-
-/// A word of a command with quotes around it, if a shell needs them.
-#[must_use]
-pub fn quoted(word: &str) -> String {
-    let others = if cfg!(windows) { "/._-\\:" } else { "/._-" };
-    let is_plain = word.chars().all(|character| character.is_ascii_alphanumeric() || others.contains(character));
-    if is_plain {
-        word.to_owned()
-    } else if cfg!(windows) {
-        format!("\"{word}\"") // cmd.exe does not know single quotes
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
-    }
-}
 
 /// Prints a line. If the reader has closed the pipe, as `| head` does, the line is lost, and the exit code is still the
 /// verdict. Any other error ends the program with the exit code `FAILED`.

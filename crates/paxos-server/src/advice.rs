@@ -1,19 +1,34 @@
 //! What to do if a node cannot start with its data. The advice depends on the protocol, because only Multi-Paxos has a
-//! recovery rule for a node that has lost its votes.
+//! recovery rule for a node that has lost its votes. Each `target` has the options with which a command reaches the cluster.
 
 use std::path::Path;
 
-use paxos_node::{StoreError, WalError};
+use paxos_node::{Identity, StoreError, WalError};
 use paxos_process::NodeId;
 
 use crate::{NodeError, Protocol};
 
 /// Adds advice to the error, if there is any. For damaged data, this is what the protocol allows. For the data of another
 /// protocol, this is the value of --protocol with which it was written.
-pub(super) fn advised(error: StoreError, protocol: Protocol, directory: &Path) -> NodeError {
+pub(super) fn advised(
+    error: StoreError,
+    protocol: Protocol,
+    node: NodeId,
+    directory: &Path,
+    target: &str,
+) -> NodeError {
     match &error {
         StoreError::Wal(WalError::Corrupt { .. } | WalError::Missing { .. }) => {
-            NodeError::DamagedData(format!("{error} {COPY} {}", without_data(protocol, None, directory)))
+            NodeError::DamagedData(format!("{error} {COPY} {}", without_data(protocol, node, directory, target)))
+        }
+        StoreError::Foreign { found, expected, .. }
+            if protocol.has_leader()
+                && **found == (Identity { membership: found.membership.clone(), ..*expected.clone() }) =>
+        {
+            NodeError::ForeignData(format!(
+                "{error}. If the members have changed while this node was down, add a current member to --peers, and start \
+                 that member first"
+            ))
         }
         StoreError::Foreign { found, .. } => {
             let mut others = Protocol::ALL.into_iter().filter(|other| *other != protocol);
@@ -37,7 +52,7 @@ pub(super) fn if_old_copy(error: NodeError, otherwise: &str) -> NodeError {
 }
 
 /// What to do with a node whose data in `directory` cannot be used.
-pub(super) fn without_data(protocol: Protocol, node: Option<NodeId>, directory: &Path) -> String {
+pub(super) fn without_data(protocol: Protocol, node: NodeId, directory: &Path, target: &str) -> String {
     if protocol.recalls() {
         format!(
             "move the whole directory {} away, and start the node without --new-cluster. With an empty directory, \
@@ -50,10 +65,14 @@ pub(super) fn without_data(protocol: Protocol, node: Option<NodeId>, directory: 
             "the node must stay down permanently, because {} has no recovery rule for a node that has lost its \
                      votes. The other nodes continue as long as they are a majority{}",
             protocol.title(),
-            replacement(protocol, node)
+            replacement(protocol, node, target)
         )
     }
 }
+
+/// The advice for a node that finds no leader at the addresses that it has.
+pub(super) const OLD_PEERS: &str = "If the other nodes were replaced or have moved, add a current member to --peers, and start \
+    this node again. It then catches up, or learns that it was removed";
 
 /// The first advice for a damaged log, for every protocol.
 pub(super) const COPY: &str =
@@ -61,19 +80,19 @@ pub(super) const COPY: &str =
 
 /// The error message for a node that was started with --new-cluster, although it has lost its data. Its protocol has no
 /// recovery rule.
-pub(super) fn remembered(protocol: Protocol, node: NodeId) -> String {
+pub(super) fn remembered(protocol: Protocol, node: NodeId, target: &str) -> String {
     format!(
         "{node} was started with --new-cluster, but has lost its data. {} has no recovery rule for such a node, so it \
          must stay down permanently. The other nodes continue as long as they are a majority{}. If the cluster is really \
          new, the other nodes have data of an older one: start all nodes with empty directories",
         protocol.title(),
-        replacement(protocol, Some(node))
+        replacement(protocol, node, target)
     )
 }
 
 /// The error message for a node that finds no data and was started without --new-cluster. Its protocol has no recovery
 /// rule.
-pub(super) fn forgotten(protocol: Protocol, node: NodeId, directory: &Path) -> String {
+pub(super) fn forgotten(protocol: Protocol, node: NodeId, directory: &Path, target: &str) -> String {
     let two = if protocol == Protocol::Raft { "two nodes could lead" } else { "another value could be chosen" };
     format!(
         "{node} finds no data in {}. {} has no recovery rule for a node that has lost its votes: it could vote again, \
@@ -83,14 +102,14 @@ pub(super) fn forgotten(protocol: Protocol, node: NodeId, directory: &Path) -> S
          The other nodes continue as long as they are a majority{}",
         directory.display(),
         protocol.title(),
-        replacement(protocol, Some(node))
+        replacement(protocol, node, target)
     )
 }
 
 /// A further sentence for a node that must stay down, if the members of its protocol can change.
-fn replacement(protocol: Protocol, node: Option<NodeId>) -> String {
-    let node = node.map_or("ID".to_owned(), |node| node.0.to_string());
-    let advice = format!(". Replace it by a node with a new ID: `paxos members replace {node} NEW=HOST:PORT`");
+fn replacement(protocol: Protocol, node: NodeId, target: &str) -> String {
+    let advice =
+        format!(". Replace it by a node with a new ID: `paxos members replace {} NEW=HOST:PORT {target}`", node.0);
     if protocol.has_leader() { advice } else { String::new() }
 }
 
@@ -108,7 +127,7 @@ mod tests {
     fn a_damaged_log_comes_with_the_advice_of_its_protocol() {
         for protocol in Protocol::ALL {
             let error = || StoreError::Wal(WalError::Missing { file: "wal".into() });
-            let advice = advised(error(), protocol, Path::new("n1")).to_string();
+            let advice = advised(error(), protocol, NodeId(1), Path::new("n1"), "").to_string();
             let (away, down) = (advice.contains("away, and start"), advice.contains("must stay down permanently"));
             assert_eq!((away, down), (protocol.recalls(), !protocol.recalls()), "{advice}");
         }
@@ -121,7 +140,7 @@ mod tests {
         let of = |words| identity(words, id, "paxos", &quorums);
         drop(Store::<multi::Record<Batch>>::open(&directory, of(Protocol::Multi.words())).unwrap());
         let check = |error: StoreError, protocol, expected: &[&str]| {
-            let error = advised(error, protocol, directory.path()).to_string();
+            let error = advised(error, protocol, id, directory.path(), "").to_string();
             for words in expected {
                 assert!(error.contains(words), "{words:?} in {error}");
             }

@@ -31,6 +31,20 @@ pub fn called() -> &'static str {
     }
 }
 
+/// A word of a command with quotes around it, if a shell needs them.
+#[must_use]
+pub fn quoted(word: &str) -> String {
+    let others = if cfg!(windows) { "/._-\\:" } else { "/._-" };
+    let is_plain = word.chars().all(|character| character.is_ascii_alphanumeric() || others.contains(character));
+    if is_plain {
+        word.to_owned()
+    } else if cfg!(windows) {
+        format!("\"{word}\"") // cmd.exe does not know single quotes
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}
+
 /// Prints what is wrong with the command line, and returns the exit code for invalid arguments.
 pub fn usage(problem: impl Display) -> ExitCode {
     on_stderr(format_args!("error: {problem}\n\nFor more information, try '--help'."));

@@ -48,6 +48,8 @@ pub struct Config {
     pub(crate) deadline: Duration,
     /// The file of --config, which can name later members. Only flags set this option and the following ones.
     pub(crate) file: Option<PathBuf>,
+    /// The file of --key, for the commands that the node advises.
+    pub(crate) key_file: Option<PathBuf>,
     pub(crate) pipeline: Option<u8>,
     pub(crate) record: Option<PathBuf>,
     pub(crate) delay: Duration,
@@ -97,6 +99,7 @@ impl Config {
             checkpoint_past: 64 << 20,
             deadline: Duration::from_secs(10),
             file: None,
+            key_file: None,
             pipeline: None,
             record: None,
             delay: Duration::ZERO,

@@ -205,6 +205,7 @@ impl Flags {
             } else {
                 Start::Member
             },
+            key_file: key.clone(),
             expect_data: common.expect_data || written.expect_data,
             cluster: common.cluster.or_else(|| written.cluster.clone()).unwrap_or(default.cluster),
             protocol: self.protocol.or(written.protocol).unwrap_or_default(),

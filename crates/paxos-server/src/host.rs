@@ -19,6 +19,7 @@ use crate::{
     ending::Stopping,
     listening,
     owner::{Owner, Ready},
+    scouting::{GLANCE, Scout, Sighting},
     settings::Settings,
 };
 
@@ -56,6 +57,13 @@ impl Host {
             TcpListener::bind(listen).map_err(|error| NodeError::listen(listen, &error))?;
         }
         Ok(listen)
+    }
+
+    /// A removed node cannot listen if a later member has its address. It then ends like any other removed node.
+    pub(super) fn if_replaced(&self, error: NodeError) -> NodeError {
+        let may_be_removed = matches!(error, NodeError::Listen(..)) && self.settings.protocol.has_leader();
+        let confirms = |other: Sighting| other.certainly_removed.contains(self.settings.id);
+        if may_be_removed && Scout::new(&self.settings).look(2 * GLANCE).any(confirms) { NodeError::Removed } else { error }
     }
 
     /// Runs the process until it is stopped, or until a peer shows that the node has lost its data. In the second case,

@@ -36,7 +36,8 @@
 //! 3. `host.rs` runs a process as a node, and `listening.rs` decides at which address it listens. `advice.rs` says what to
 //!    do if the node cannot start with its data. `paxos-node` finds out whether the node has lost them.
 //! 4. `answering.rs` answers the requests of clients. `following.rs` connects the node to new members, and
-//!    `members_file.rs` stores them. `joining.rs` finds out whether a node without data is a new member.
+//!    `members_file.rs` stores them. `joining.rs` finds out whether a node without data is a new member, and
+//!    `scouting.rs` whether its options are older or newer than the members.
 //!    `reaching.rs` checks the addresses of the members.
 //! 5. `event_log.rs` logs what the node does, `record.rs` records the run, and `metrics.rs` serves the counters.
 //!    `handover.rs` makes another node the leader before this one stops.
@@ -101,6 +102,7 @@ mod replicated;
 mod restoring;
 mod running;
 mod samples;
+mod scouting;
 mod serving;
 mod settings;
 pub mod states;

@@ -31,6 +31,7 @@ use crate::{
     owner::{Access, Visit},
     readiness::{Monitor, last_write},
     record::{self, Recording},
+    scouting::{Scout, Sighting, Watch},
     settings::Settings,
     surveying::Surveying,
     wire::WireAsk,
@@ -57,19 +58,31 @@ impl Host {
     /// is an error.
     pub(super) fn run<R: StoreNode>(mut self, make: impl Make<R>) -> Result<(), NodeError> {
         self.settings.restore()?;
-        self.join()?;
+        self.find_first_members()?;
+        loop {
+            self.join()?;
+            let Some(other) = self.run_joined(&make).map_err(|error| self.if_replaced(error))? else { return Ok(()) };
+            self.settings.remove_unused::<R>(&other)?;
+            self.correct(other)?;
+        }
+    }
+
+    /// Runs the node with the first members of its settings. Returns the answer of a peer if it shows that they are wrong.
+    fn run_joined<R: StoreNode>(&self, make: &impl Make<R>) -> Result<Option<Sighting>, NodeError> {
+        let target = self.settings.target(None);
         let Settings { ref config, ref data, protocol, id, quorums, .. } = self.settings;
         // All this is checked before anything is written, so that a refused command leaves nothing behind.
         if config.start != Start::NewCluster && !protocol.recalls() && cluster::is_empty(data) {
-            return Err(NodeError::LostData(forgotten(protocol, id, data)));
+            return Err(NodeError::LostData(forgotten(protocol, id, data, &target)));
         }
         let can_record = config.record.iter().try_for_each(|file| record::check(file, data, &quorums));
         can_record.map_err(|error| NodeError::Config(error.to_string()))?;
         let (listen, mut is_lost) = (self.address()?, false);
-        let explained = |error| if_old_copy(error, &without_data(protocol, Some(id), data));
-        while let Some(why) = self.run_once(make(id, quorums), listen, is_lost).map_err(explained)? {
+        let explained = |error| if_old_copy(error, &without_data(protocol, id, data, &target));
+        let mut watch = None;
+        while let Some(why) = self.run_once(make(id, quorums), listen, is_lost, &mut watch).map_err(explained)? {
             if !protocol.recalls() {
-                return Err(NodeError::LostData(format!("{}: {why}", remembered(protocol, id))));
+                return Err(NodeError::LostData(format!("{}: {why}", remembered(protocol, id, &target))));
             }
             warn!(
                 target: "paxos::node",
@@ -78,7 +91,7 @@ impl Host {
             );
             is_lost = true;
         }
-        Ok(())
+        Ok(watch.and_then(|watch| watch.correction()))
     }
 
     /// Runs the node until it is stopped, or until a peer shows that the node has lost its data. In the second case,
@@ -89,15 +102,16 @@ impl Host {
         service: R,
         listen: SocketAddr,
         is_lost: bool,
+        watch: &mut Option<Watch>,
     ) -> Result<Option<String>, NodeError> {
         let (Self { settings, stopping, owner }, id) = (self, self.settings.id);
-        let words = words_with(settings.protocol, settings.machine.as_deref());
-        let identity = identity(&words, id, &settings.cluster, &settings.quorums);
-        let monitor = settings.monitor();
+        let (identity, monitor) = (settings.identity(), settings.monitor());
         let NodeData { store, records, origin, .. } = settings.open::<R>(identity.clone(), is_lost)?;
         let mut members = service.configuration().map(|first| Following::new(settings, first, Arc::clone(owner)));
         let roster = members.as_ref().map(|members| members.roster.clone());
         let (surveying, mut surveyor) = (Surveying::new(settings, roster.clone(), !records.is_empty())?, None);
+        let is_unused =
+            settings.members_file.is_none() && records.iter().all(|record| R::recovers(record) == Some(true));
         let mut process = if origin == Origin::Lost { settings.without_memory(service)? } else { service };
         let (bookmark, found) = BookmarkFile::open(&settings.data, !records.is_empty()).map_err(NodeError::disk)?;
         // A recording has no bookmark, so its replay would differ.
@@ -128,6 +142,16 @@ impl Host {
             answering.members.iter().try_for_each(|it| it.reaching.start(handle.stats())).map_err(NodeError::system)?;
             let started = surveying.map(|it| it.start(handle.stats().clone(), Arc::new(handle.clone())));
             surveyor = started.transpose().map_err(NodeError::system)?;
+            if let Some(members) = answering.members.as_ref() {
+                let (node, stopped) = (Arc::new(handle.clone()), handle.clone());
+                let started = Scout::new(settings).watch(
+                    node,
+                    is_unused,
+                    members.roster.clone(),
+                    Box::new(move || stopped.stop()),
+                );
+                *watch = Some(started.map_err(NodeError::system)?);
+            }
             let (election, stopped) = (*settings.config.election.end(), handle.clone());
             stopping.stops(move |haste| handover::stop(&monitor, &stopped, election, haste));
             attached = Some(owner.attach(settings, Arc::new(handle.clone()))?); // until the node has stopped
@@ -172,6 +196,24 @@ impl Settings {
         Monitor::new(self.id, leaderless, self.config.heartbeat, last_write(&self.data))
     }
 
+    fn identity(&self) -> Identity {
+        identity(&words_with(self.protocol, self.machine.as_deref()), self.id, &self.cluster, &self.quorums)
+    }
+
+    /// Removes the log that this node has created with other first members than those of `other`, if it has never used it.
+    fn remove_unused<R: StoreNode>(&self, other: &Sighting) -> Result<(), NodeError> {
+        let (id, data) = (self.id, self.data.display());
+        match self.open::<R>(self.identity(), false)?.remove_if_unused(|record| R::recovers(record) == Some(true)) {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(NodeError::ForeignData(format!(
+                "the data in {data} belong to a cluster with other first members than that of {} at {}. If {id} should be a \
+                 part of that cluster, move the whole directory away, and start it with --join",
+                other.node, other.address
+            ))),
+            Err(error) => Err(NodeError::Disk(format!("cannot remove the unused log in {data}: {error}"))),
+        }
+    }
+
     fn durations<R: StoreNode>(&self, leases: Leases) -> Durations<R::Timer> {
         // `retry` is for CASPaxos. If another node interrupts the change of a register, the node waits for a random
         // time from one heartbeat to three before it tries again.
@@ -207,7 +249,8 @@ impl Settings {
     fn without_memory<R: StoreNode>(&self, service: R) -> Result<R, NodeError> {
         let start = RandomState::new().hash_one(self.id);
         let service = service.without_memory(start);
-        let service = service.ok_or_else(|| NodeError::LostData(forgotten(self.protocol, self.id, &self.data)))?;
+        let service = service
+            .ok_or_else(|| NodeError::LostData(forgotten(self.protocol, self.id, &self.data, &self.target(None))))?;
         warn!(
             target: "paxos::node",
             node = %self.id,
@@ -228,7 +271,8 @@ impl Settings {
             (false, false) => Beginning::Member,
         };
         let opened = NodeData::open_with(&self.data, identity, beginning, |record| R::recovers(record) == Some(true));
-        let mut data = opened.map_err(|error| advised(error, self.protocol, &self.data))?;
+        let mut data =
+            opened.map_err(|error| advised(error, self.protocol, self.id, &self.data, &self.target(None)))?;
         data.store = data.store.long_past(self.config.checkpoint_past);
         Ok(data)
     }

@@ -1,16 +1,22 @@
 //! The options of a node after they were checked, with what its files say about the members.
 
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use anyhow::Context as _;
 use paxos_catalogue::Options;
-use paxos_kv::client;
-use paxos_node::{Address, KnownNodes, Leases, Roster};
+use paxos_kv::{client, members::Configuration};
+use paxos_node::{Address, Key, KnownNodes, Leases, Roster, Tls};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 
 use crate::{
-    Config, NodeError, Protocol, Start, args,
+    Config, NodeError, Protocol, Start,
+    args::{self, quoted},
+    cluster::DESCRIPTION,
     members_file::{MEMBERS, MembersFile},
 };
 
@@ -54,8 +60,9 @@ impl Settings {
         let quorums =
             members_file.as_ref().map_or_else(|| rule.of(peers.keys().copied().collect()), |file| Ok(file.first));
         let quorums = quorums.map_err(|error| invalid(error.to_string()))?;
-        let own =
-            peers.remove(&id).ok_or_else(|| invalid(format!("--peers must name this node too: {}=HOST:PORT", id.0)))?;
+        // The options can be older than this node.
+        let own = peers.remove(&id).or_else(|| members_file.as_ref()?.peers.get(&id).cloned());
+        let own = own.ok_or_else(|| invalid(format!("--peers must name this node too: {}=HOST:PORT", id.0)))?;
         config.check(machine.is_some()).map_err(invalid)?;
         let (machine, data, cluster) = (machine.map(str::to_owned), config.data.clone(), config.cluster.clone());
         let (is_new_learner, alive) = (false, NodeSet::EMPTY);
@@ -97,6 +104,29 @@ impl Settings {
         nodes.extend(self.peers.clone().into_iter().chain([(self.id, self.own.clone())]));
         let (key, deadline) = (self.config.key.clone(), self.config.deadline);
         (nodes, client::Config { key, deadline, ..client::Config::new([].into(), self.cluster.clone()) })
+    }
+
+    /// The options with which a command such as `paxos members` reaches the other nodes, or those of `now`.
+    pub(super) fn target(&self, now: Option<&Configuration>) -> String {
+        let flag = |name: &str, file: Option<&PathBuf>| {
+            file.map(|file| format!(" --{name} {}", quoted(&file.display().to_string()))).unwrap_or_default()
+        };
+        let tls = self.config.key.as_ref().and_then(Key::tls).map(Tls::options).map_or_else(String::new, |tls| {
+            flag("cert-file", tls.cert_file.as_ref().or(tls.peer_cert_file.as_ref()))
+                + &flag("key-file", tls.key_file.as_ref().or(tls.peer_key_file.as_ref()))
+                + &flag("trusted-ca-file", tls.trusted_ca_file.as_ref().or(tls.peer_trusted_ca_file.as_ref()))
+        });
+        if let Some(file) = self.config.file.as_ref().filter(|file| file.ends_with(DESCRIPTION)) {
+            let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+            return format!("--cluster {}{tls}", quoted(&directory.display().to_string()));
+        }
+        let given = || self.for_client().0.into_iter().map(|(node, at)| (node, at.to_string())).collect();
+        let mut nodes = now.map_or_else(given, |now| now.members.addresses.clone());
+        nodes.retain(|node, _| *node != self.id && now.is_none_or(|now| now.nodes().contains(*node)));
+        let to =
+            if nodes.is_empty() { "ADDRESS-OF-A-MEMBER".into() } else { Vec::from_iter(nodes.into_values()).join(",") };
+        let key = flag("key", self.config.key_file.as_ref());
+        format!("--to {} --name {}{key}{tls}", quoted(&to), quoted(&self.cluster))
     }
 
     /// Fails if the node must have data, and has none.

@@ -89,7 +89,17 @@ impl KnownNodes {
         let (node, peer, introduction) = (self.0.node, contact.peer, contact.introduction.as_ref());
         let mut cluster = self.cluster();
         if cluster.is_too_early(node, &self.known(), contact) {
-            if cluster.waiting.insert(peer) {
+            let is_first = cluster.waiting.insert(peer);
+            let knows_other_data = introduction.is_some_and(|it| matches!(it.receiver, Knowledge::Known(_)));
+            // The only member of a new cluster calls no peer, and already serves clients. So only its operator can decide.
+            if is_first && knows_other_data && !contact.can_be_called && self.known().is_new() {
+                warn!(
+                    target: "paxos::link", %node, from = %peer,
+                    "this node was started with --new-cluster, but a caller knows earlier data of it. If it has lost its disk, \
+                     it may now run a second cluster: stop it, move the whole directory away, add a current member to --peers, \
+                     and start it with --join, and without --new-cluster"
+                );
+            } else if is_first {
                 info!(
                     target: "paxos::link", %node, from = %peer,
                     "a caller waits until this new node has reached a peer. If all its peers were replaced, name a current \

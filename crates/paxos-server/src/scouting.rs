@@ -1,0 +1,180 @@
+//! A node whose options or data are older or newer than the members asks the addresses that it has.
+//!
+//! Its links cannot help it. Peers refuse a node that has taken today's members for the first ones, and a node that has
+//! taken over an address refuses calls for the earlier owner. But every node answers an operator.
+//!
+//! An answer can come from another cluster with the same name. So a node with data believes that it was removed only if the
+//! cluster IDs match.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    path::PathBuf,
+    sync::{
+        Arc, OnceLock,
+        mpsc::{self, RecvTimeoutError},
+    },
+    thread,
+    time::{Duration, Instant},
+};
+
+use paxos_kv::{Ask, Reply, client::Config, members::Configuration};
+use paxos_node::{Address, Fingerprint, Roster};
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Quorums;
+use tracing::warn;
+
+use crate::{advice::OLD_PEERS, identity::words_with, inspect::Operator, owner::Access, settings::Settings};
+
+/// Asks other nodes for the members.
+#[derive(Clone)]
+pub(super) struct Scout {
+    node: NodeId,
+    /// Includes the address of this node, which can have a new owner too.
+    addresses: BTreeMap<NodeId, Address>,
+    /// The name and the key of the cluster.
+    cluster: Config,
+    protocol: String,
+    data: PathBuf,
+    /// What this node takes for the first members.
+    first: Quorums,
+}
+
+/// The answer of another node with the same name of the cluster, key and protocol.
+#[derive(Clone)]
+pub(super) struct Sighting {
+    pub(super) node: NodeId,
+    pub(super) address: Address,
+    pub(super) first: Quorums,
+    pub(super) now: Configuration,
+    /// Whether its log has a chosen slot. Otherwise, its first members may be a mistake too.
+    pub(super) has_begun: bool,
+    /// The removed nodes, if its cluster ID matches that in the data of this node.
+    pub(super) certainly_removed: NodeSet,
+}
+
+impl Sighting {
+    pub(super) const fn has_changed(&self) -> bool {
+        0 < self.now.members.number
+    }
+
+    /// Whether `node` is a member there, or has been one.
+    pub(super) fn knows(&self, node: NodeId) -> bool {
+        self.now.nodes().union(self.now.removed).contains(node)
+    }
+}
+
+/// Ends the thread of [`Scout::watch`] when it is dropped.
+pub(super) struct Watch {
+    _running: mpsc::Sender<()>,
+    correction: Arc<OnceLock<Sighting>>,
+}
+
+impl Watch {
+    /// The answer for which the node was stopped, because it had wrong first members.
+    pub(super) fn correction(&self) -> Option<Sighting> {
+        self.correction.get().cloned()
+    }
+}
+
+impl Scout {
+    pub(super) fn new(settings: &Settings) -> Self {
+        let (addresses, cluster) = settings.for_client();
+        let protocol = words_with(settings.protocol, settings.machine.as_deref());
+        Self { node: settings.id, addresses, cluster, protocol, data: settings.data.clone(), first: settings.quorums }
+    }
+
+    /// Asks all addresses at the same time. The answers end after `limit`, or when all addresses have answered or failed.
+    pub(super) fn look(&self, limit: Duration) -> mpsc::IntoIter<Sighting> {
+        let ((found, answers), deadline) = (mpsc::channel(), Instant::now() + limit);
+        for address in self.addresses.values() {
+            let (scout, address, found) = (self.clone(), address.clone(), found.clone());
+            // Without a thread, the address counts as silent.
+            let _ = thread::Builder::new().spawn(move || scout.ask(address, deadline).map(|it| found.send(it).is_ok()));
+        }
+        answers.into_iter()
+    }
+
+    fn ask(&self, address: Address, deadline: Instant) -> Option<Sighting> {
+        let Config { cluster, key, .. } = &self.cluster;
+        let operator = address.reach(deadline, |at, until| Operator::operate(at, cluster, key.as_ref(), until));
+        let mut operator = operator.ok().filter(|operator| operator.node() != self.node)?;
+        let Reply::Founding { members, protocol } = operator.ask(&Ask::Founding, deadline).ok()? else { return None };
+        let Reply::Members(report) = operator.ask(&Ask::Members, deadline).ok()? else { return None };
+        let (node, has_begun, now) = (report.node, 0 < report.learned.0, report.configuration);
+        let is_same = Fingerprint::of_directory(&self.data).is_same_cluster(operator.fingerprint());
+        let certainly_removed = if is_same { now.may_stop() } else { NodeSet::EMPTY };
+        (protocol == self.protocol).then_some(Sighting { node, address, first: members.quorums, now, has_begun, certainly_removed })
+    }
+
+    /// Asks on a new thread, whenever the running `node` has been without a leader for a while. Calls `stop` if the node
+    /// must start again with other first members. This needs a log that `is_unused`: it had no promise or vote at the start.
+    pub(super) fn watch(
+        self,
+        node: Arc<dyn Access>,
+        is_unused: bool,
+        roster: Roster,
+        stop: Box<dyn Fn() + Send>,
+    ) -> io::Result<Watch> {
+        let ((running, ended), correction) = (mpsc::channel(), Arc::new(OnceLock::new()));
+        let watch = Watch { _running: running, correction: Arc::clone(&correction) };
+        thread::Builder::new().name(format!("{} scout", self.node)).spawn(move || {
+            if let Some(sighting) = self.until_corrected(&*node, is_unused, &roster, &ended) {
+                correction.get_or_init(|| sighting);
+                stop();
+            }
+        })?;
+        Ok(watch)
+    }
+
+    fn until_corrected(
+        mut self,
+        node: &dyn Access,
+        is_unused: bool,
+        roster: &Roster,
+        ended: &mpsc::Receiver<()>,
+    ) -> Option<Sighting> {
+        // Both are about the time since this node last knew a leader.
+        let (mut rounds, mut has_warned) = (0, false);
+        while ended.recv_timeout(ROUND) == Err(RecvTimeoutError::Timeout) {
+            let answer = node.ask(Ask::Status.into()).ok().and_then(|answer| answer.blocking_recv().ok());
+            let Some(Reply::Status(status)) = answer else { continue };
+            (rounds, has_warned) = if status.leader.is_some() { (0, false) } else { (rounds + 1, has_warned) };
+            if rounds < ROUNDS {
+                continue;
+            }
+            let peers = (0..NodeId::LIMIT).map(NodeId).filter(|peer| *peer != self.node);
+            self.addresses = peers.filter_map(|peer| Some((peer, roster.address(peer)?))).collect();
+            let (own, foreign): (Vec<_>, Vec<_>) = self.look(PATIENCE).partition(|other| other.first == self.first);
+            let may_be_wrong = is_unused && status.applied.0 == 0 && !own.iter().any(|other| other.has_begun);
+            if let Some(other) = foreign.into_iter().find(|it| may_be_wrong && it.has_changed() && it.knows(self.node))
+            {
+                return Some(other);
+            }
+            if own.iter().any(|other| other.certainly_removed.contains(self.node)) {
+                roster.change([], NodeSet::only(self.node));
+            }
+            let running: NodeSet = own.iter().map(|other| other.node).collect();
+            if ROUNDS < rounds
+                && running.len() < self.addresses.len().max(1)
+                && !roster.is_removed()
+                && !std::mem::replace(&mut has_warned, true)
+            {
+                warn!(
+                    target: "paxos::node", node = %self.node, peers_that_answer = %running,
+                    "finds no leader. Start the other nodes. {OLD_PEERS}"
+                );
+            }
+        }
+        None
+    }
+}
+
+/// The time for the answers, also on a slow network.
+pub(super) const PATIENCE: Duration = Duration::from_secs(8);
+/// The time for the answers if a start waits for them, and can do without them.
+pub(super) const GLANCE: Duration = Duration::from_millis(500);
+/// The pause between two checks whether the node knows a leader.
+const ROUND: Duration = Duration::from_secs(1);
+/// After this many checks without a leader, the node asks. It warns after one more. An ordinary election is shorter.
+const ROUNDS: u64 = 2;
