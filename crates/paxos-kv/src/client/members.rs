@@ -143,12 +143,13 @@ impl Client {
         }
     }
 
-    /// Every node answers requests about the members. So a read finds the leader first.
+    /// Every node answers requests about the members. So a read finds the leader first. Both use the same connection,
+    /// because a leader that restarts between them can forget which changes are chosen.
     async fn ask_leader(&self, ask: &Ask) -> Result<Reply, Error> {
         let (leader, deadline) = (&self.0.leader, Instant::now() + self.0.deadline);
         loop {
-            let node = leader.ask(&Ask::Read(Query::Get { key: Bytes::default() }), deadline).await?.node;
-            match leader.ask_node(node, ask, deadline).await {
+            let read = leader.ask(&Ask::Read(Query::Get { key: Bytes::default() }), deadline).await?;
+            match leader.ask_on(read.node, &read.link, ask, deadline).await {
                 Err(_) if Instant::now() + PAUSE < deadline => sleep(PAUSE).await,
                 answer => return answer,
             }
