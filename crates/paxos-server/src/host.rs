@@ -63,7 +63,11 @@ impl Host {
     pub(super) fn if_replaced(&self, error: NodeError) -> NodeError {
         let may_be_removed = matches!(error, NodeError::Listen(..)) && self.settings.protocol.has_leader();
         let confirms = |other: Sighting| other.certainly_removed.contains(self.settings.id);
-        if may_be_removed && Scout::new(&self.settings).look(2 * GLANCE).any(confirms) { NodeError::Removed } else { error }
+        if may_be_removed && Scout::new(&self.settings).look(2 * GLANCE).any(confirms) {
+            NodeError::Removed
+        } else {
+            error
+        }
     }
 
     /// Runs the process until it is stopped, or until a peer shows that the node has lost its data. In the second case,

@@ -104,7 +104,14 @@ impl Scout {
         let (node, has_begun, now) = (report.node, 0 < report.learned.0, report.configuration);
         let is_same = Fingerprint::of_directory(&self.data).is_same_cluster(operator.fingerprint());
         let certainly_removed = if is_same { now.may_stop() } else { NodeSet::EMPTY };
-        (protocol == self.protocol).then_some(Sighting { node, address, first: members.quorums, now, has_begun, certainly_removed })
+        (protocol == self.protocol).then_some(Sighting {
+            node,
+            address,
+            first: members.quorums,
+            now,
+            has_begun,
+            certainly_removed,
+        })
     }
 
     /// Asks on a new thread, whenever the running `node` has been without a leader for a while. Calls `stop` if the node

@@ -30,6 +30,12 @@ impl Fingerprint {
         self.cluster.contradicts(&other.cluster)
     }
 
+    /// Whether the two nodes certainly belong to the same cluster, or to copies of it.
+    #[must_use]
+    pub fn is_same_cluster(&self, other: &Self) -> bool {
+        self.cluster.matches(&other.cluster)
+    }
+
     /// A random number that the node has drawn at its start, if its members can change. A copy of the node has another one.
     #[must_use]
     pub const fn run(&self) -> Option<u64> {

@@ -56,7 +56,7 @@ impl ClusterId {
     }
 
     /// Whether both certainly belong to the same cluster.
-    pub(super) fn matches(&self, other: &Self) -> bool {
+    pub(crate) fn matches(&self, other: &Self) -> bool {
         !self.0.is_disjoint(&other.0)
     }
 
