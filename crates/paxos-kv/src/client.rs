@@ -54,6 +54,7 @@ pub mod file;
 mod leader;
 mod link;
 mod members;
+mod refusals;
 mod session;
 mod slots;
 

@@ -21,6 +21,7 @@ use super::{
     Config, Error,
     connections::Connections,
     link::{Link, Own},
+    refusals::Refusals,
 };
 use crate::{Ask, Reply};
 
@@ -91,6 +92,7 @@ impl Leader {
             *task = Some(tokio::spawn(Self::follow(Arc::downgrade(self))));
         }
         let (mut may_be_done, mut pause, mut redirects) = (false, SHORTEST, 0);
+        let mut refusals = Refusals::default();
         loop {
             let node = *self.asked();
             let failed = match self.attempt(node, ask, deadline).await {
@@ -105,6 +107,7 @@ impl Leader {
                 let _ = self.attempt(node, &Ask::Members, deadline).await; // without an answer, the next node is asked
             }
             self.leave(node, &failed);
+            refusals.note(node, &failed.why);
             // Ask a named leader without a pause. But two nodes can name each other, so the number of redirects is
             // limited.
             if failed.leader.is_some_and(|leader| leader != node) && redirects < self.connections.nodes().len() {
@@ -114,8 +117,8 @@ impl Leader {
                 }
             }
             redirects = 0;
-            if deadline <= Instant::now() + pause {
-                let why = format!("{node}: {}", failed.why);
+            if deadline <= Instant::now() + pause || refusals.are_final(self.connections.nodes()) {
+                let why = refusals.explain(node, &failed.why);
                 return Err(if may_be_done { Error::Unknown(why) } else { Error::NotDone(why) });
             }
             sleep(jitter(pause)).await;

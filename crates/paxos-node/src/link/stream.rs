@@ -170,3 +170,26 @@ impl Write for Blocking {
 
 /// The first byte of a connection with TLS. A frame begins with another one.
 const TLS_HANDSHAKE: u8 = 22;
+
+#[cfg(test)]
+mod tests {
+    use paxos_process::NodeId;
+
+    use super::*;
+    use crate::link::{Fields, Role};
+
+    #[test]
+    fn tls_allows_only_the_newest_handshake_and_the_role_of_the_certificate() {
+        let peer = Role::Peer { id: NodeId(2), to: NodeId(1), membership: String::new(), protocol: String::new() };
+        for (rights, expected) in [
+            (Rights::Nothing(""), [[false, false], [false, false]]),
+            (Rights::Plaintext, [[true, true], [true, true]]),
+            (Rights::Client(String::new()), [[false, true], [false, false]]),
+            (Rights::Peer, [[false, true], [false, true]]),
+        ] {
+            let allows = |role: &Role, fields| rights.check_role(&Hello::new("", false, [0; 32], role.clone(), fields));
+            let versions = |role| [None, Some(Fields::default())].map(|fields| allows(role, fields).is_ok());
+            assert_eq!([&Role::Client, &peer].map(versions), expected);
+        }
+    }
+}

@@ -262,7 +262,7 @@ impl Target {
     /// Reports why a client has no answer.
     pub(super) fn unanswered(&self, error: &Error) -> Reported {
         let reported = self.failed(error, matches!(error, Error::Unknown(_)));
-        if matches!(error, Error::NotDone(_)) {
+        if matches!(error, Error::NotDone(why) if !why.contains("TLS: ")) {
             output::on_stderr(
                 "Check that more than half of the nodes are running, and that you have named all of them.",
             );

@@ -18,6 +18,7 @@ mod registers;
 mod slurm;
 mod store;
 mod support;
+mod tls;
 
 use std::process::Command;
 

@@ -1,0 +1,233 @@
+//! Nodes and clients with certificates.
+
+mod authority;
+mod cost;
+
+use std::{
+    io::{Read as _, Write as _},
+    net::TcpStream,
+    process::{Command, Stdio},
+};
+
+use authority::{Authority, CA, CLIENT, NAMED, NODE, VALID};
+
+use crate::support::{Cluster, Guard, PATIENCE, answered, ends_with, eventually, executed, paxos, run};
+
+fn start(cluster: &mut Cluster, node: usize, wrap: impl Fn(Command) -> Command) {
+    cluster.kill(node);
+    assert!(cluster.start_as(node, wrap), "{}", cluster.log(node));
+}
+
+fn logs(cluster: &Cluster, node: usize, words: &str) {
+    eventually(&format!("n{node} logs {words:?}"), || cluster.log(node).contains(words));
+}
+
+fn works(mut command: Command) -> String {
+    let (code, stdout, stderr) = executed(&mut command);
+    assert_eq!(code, 0, "{command:?}: {stdout}{stderr}");
+    stdout
+}
+
+/// A store with one node.
+fn single(wrap: impl Fn(Command) -> Command) -> Cluster {
+    let mut cluster = Cluster::store("multi");
+    cluster.addresses.truncate(1);
+    start(&mut cluster, 1, wrap);
+    cluster
+}
+
+#[test]
+fn a_running_cluster_turns_tls_on_node_by_node() {
+    let Some(files) = Authority::new() else { return };
+    files.write("secret", &"7".repeat(64));
+    for (protocol, key) in [("multi", "--key secret"), ("raft", "")] {
+        let mut cluster = Cluster::store(protocol);
+        (1..=3).for_each(|node| start(&mut cluster, node, files.using("", &format!("{key} --new-cluster"))));
+        works(files.using("", key)(cluster.kv("put colour blue")));
+        for (client, options) in [("", format!("{key} --allow-plaintext")), ("client", key.into())] {
+            for node in 1..=3 {
+                cluster.kill(node);
+                works(files.using(client, key)(cluster.kv("put two nodes")));
+                start(&mut cluster, node, files.using("node", &options));
+            }
+            (1..=3).filter(|_| client.is_empty()).for_each(|node| logs(&cluster, node, "all connections use TLS"));
+        }
+        assert_eq!(works(files.using("client", key)(cluster.kv("get colour"))), "blue\n");
+        ends_with(&mut files.using("", key)(cluster.kv("get colour")), 4, &["accepts only TLS"]);
+        start(&mut cluster, 3, files.using("", key));
+        logs(&cluster, 3, "accepts only TLS");
+        logs(&cluster, 3, "this node was started without certificates");
+        logs(&cluster, 1, "the node does not use TLS");
+        assert!(!cluster.log(3).contains("a peer has connected"));
+    }
+}
+
+#[test]
+fn a_wrong_certificate_in_the_first_round_costs_no_quorum_and_needs_no_restart() {
+    let Some(files) = Authority::new() else { return };
+    files.issue("second", "ca", NAMED, VALID);
+    let mut cluster = Cluster::store("multi");
+    let metrics = cluster.addresses.pop().unwrap();
+    start(&mut cluster, 1, files.using("node", &format!("--new-cluster --allow-plaintext --metrics {metrics}")));
+    start(&mut cluster, 2, files.using("second", "--new-cluster --allow-plaintext"));
+    let shows = |line: &str| {
+        eventually(line, || {
+            let (mut stream, mut text) = (TcpStream::connect(&metrics).unwrap(), String::new());
+            stream.set_read_timeout(Some(PATIENCE)).unwrap();
+            stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+            stream.read_to_string(&mut text).is_ok() && text.lines().any(|shown| shown == line)
+        });
+    };
+    works(cluster.kv("put colour blue"));
+    logs(&cluster, 1, "not valid for the name 127.0.0.1");
+    shows("paxos_peer_encrypted{peer=\"n2\"} 0");
+    assert!(!cluster.log(1).contains("all connections use TLS"));
+    files.issue("second", "ca", NODE, VALID);
+    shows("paxos_peer_encrypted{peer=\"n2\"} 1");
+    shows("paxos_plaintext_connections 0");
+    shows("paxos_certificate_expiry_timestamp_seconds 7258118400");
+}
+
+#[test]
+fn both_sides_name_what_is_wrong_with_a_certificate() {
+    let Some(files) = Authority::new() else { return };
+    files.issue("foreign", "foreign", CA, VALID);
+    files.write("secret", &"7".repeat(64));
+    let cluster = single(files.using("node", "--new-cluster --key secret"));
+    ends_with(&mut files.using("client", "")(cluster.kv("put a b")), 4, &["the caller has no cluster key"]);
+    let description = format!("cluster = \"paxos\"\nkey = \"secret\"\n[peers]\n1 = \"{}\"", cluster.addresses[0]);
+    files.write("cluster.toml", &description);
+    // The second command must not wait for its deadline.
+    let commands = || [cluster.kv("put a b --key secret"), paxos("kv put a b --cluster . --deadline 2m")];
+    for (name, signer, extensions, years, cause) in [
+        ("client", "ca", CLIENT, [2020, 2021], "has expired at 2021-01-01 00:00:00 UTC"),
+        ("client", "ca", CLIENT, [2198, 2200], "is not valid yet, only from 2198-01-01"),
+        ("client", "foreign", CLIENT, VALID, "is signed by an unknown authority"),
+        ("client", "ca", "extendedKeyUsage=serverAuth", VALID, "has another purpose"),
+        ("node", "ca", NODE, [2020, 2022], "has expired at 2022-01-01"),
+        ("node", "ca", NODE, [2199, 2200], "is not valid yet, only from 2199-01-01"),
+        ("node", "foreign", NODE, VALID, "is signed by an unknown authority"),
+        ("node", "ca", NAMED, VALID, "is not valid for the name"),
+    ] {
+        files.issue(name, signer, extensions, years);
+        for mut command in commands().map(files.using("client", "")) {
+            let mut client = Guard::spawn(command.arg("--json").stderr(Stdio::null()));
+            let line = client.line().unwrap();
+            assert!(line.contains(cause) && client.exit_code() == Some(4), "{cause}: {line}");
+        }
+        logs(&cluster, 1, &format!("{} {cause}", if name == "node" { "node.pem, which" } else { "of the caller" }));
+    }
+    files.issue("node", "ca", NODE, VALID);
+    files.issue("client", "ca", CLIENT, VALID);
+    _ = commands().map(files.using("client", "")).map(works);
+    files.write("node.key", &files.read("client.key"));
+    _ = commands().map(files.using("client", "")).map(works);
+    logs(&cluster, 1, "the earlier files of TLS stay in use");
+    for (options, cause) in [("-tls1_2", "does not offer TLS 1.3"), ("-tls1_3", "has shown no certificate")] {
+        run(Command::new("openssl").args(["s_client", options, "-connect", &cluster.addresses[0]]));
+        logs(&cluster, 1, cause);
+    }
+}
+
+#[test]
+fn the_certificate_of_a_client_does_not_make_a_peer() {
+    let Some(files) = Authority::new() else { return };
+    for (name, signer, extensions) in [("peers", "peers", CA), ("peer", "peers", NODE), ("other", "ca", NODE)] {
+        files.issue(name, signer, extensions, VALID);
+    }
+    let separate = "--peer-cert-file peer.pem --peer-key-file peer.key --peer-trusted-ca-file peers.pem";
+    for (options, client, trusted, cause) in [
+        ("--client-cert-auth", "client", "ca", "has the certificate of a client"),
+        ("--peer-cert-allowed-cn spare,node", "other", "ca", "is not in --peer-cert-allowed-cn"),
+        (separate, "other", "peers", "is signed by an unknown authority"),
+    ] {
+        let mut cluster = Cluster::store("multi");
+        (1..=2).for_each(|node| start(&mut cluster, node, files.using("node", &format!("--new-cluster {options}"))));
+        works(files.using(client, "")(cluster.kv("put colour blue")));
+        start(&mut cluster, 3, files.using(client, &format!("--new-cluster --peer-trusted-ca-file {trusted}.pem")));
+        (1..=3).for_each(|node| logs(&cluster, node, cause));
+        assert!(!cluster.log(3).contains("tls=true") && !cluster.log(3).contains("a peer has connected"));
+    }
+}
+
+#[test]
+fn files_are_read_as_people_save_them() {
+    let Some(files) = Authority::new() else { return };
+    let cluster = single(files.using("node", "--new-cluster"));
+    let put = || files.using("own", "")(cluster.kv("put colour blue"));
+    files.issue("middle", "ca", CA, VALID);
+    files.openssl("genrsa -out own.key 2048");
+    files.sign("own", "middle", CLIENT, VALID);
+    ends_with(&mut put(), 4, &["Intermediate certificates must follow"]);
+    let of_windows = |file| format!("\u{feff}{}", files.read(file).trim().replace('\n', " \r\n"));
+    files.write("own.pem", &(of_windows("own.pem") + &of_windows("middle.pem")));
+    files.write("rsa.key", &files.read("own.key"));
+    for format in ["pkcs8 -topk8 -nocrypt", "pkey -traditional"] {
+        files.openssl(&format!("{format} -in rsa.key -out own.key"));
+        files.write("own.key", &of_windows("own.key"));
+        answered(&mut put());
+    }
+    for (command, cause) in [
+        ("pkcs8 -topk8 -passout pass:test -in rsa.key", "own.key is encrypted"),
+        ("ec -aes128 -passout pass:test -in client.key", "own.key is encrypted"),
+        ("pkey -in client.key", "does not belong to the first certificate in own.pem"),
+        ("pkey -outform DER -in rsa.key", "to the PEM format"),
+        ("x509 -in ca.pem", "no complete private key"),
+    ] {
+        files.openssl(&format!("{command} -out own.key"));
+        ends_with(&mut put(), 4, &[cause]);
+    }
+    let as_in_etcdctl = files.using("", "--cert client.pem --key client.key --cacert ca.pem");
+    ends_with(&mut as_in_etcdctl(cluster.kv("status")), 4, &["is --key-file"]);
+    ends_with(
+        paxos("node --id 1 --peers 1=127.0.0.1:0 --client-cert-auth --data").arg(files.path("n1")),
+        2,
+        &["--cert-file is missing"],
+    );
+}
+
+#[test]
+fn tools_use_host_names_and_the_environment() {
+    let Some(files) = Authority::new() else { return };
+    files.issue("node", "ca", NAMED, VALID);
+    for protocol in ["", "raft", "cas"] {
+        let mut cluster = Cluster::store(protocol);
+        cluster.addresses.iter_mut().for_each(|address| *address = address.replace("127.0.0.1", "localhost"));
+        let new = if protocol.is_empty() { "" } else { "--new-cluster" };
+        (1..=3).for_each(|node| start(&mut cluster, node, files.using("node", new)));
+        let tools: &[_] = match protocol {
+            "" => &["propose blue --timeout 20s"],
+            "raft" => &["kv put colour blue", "members", "backup saved"],
+            _ => &["kv put colour blue"],
+        };
+        for tool in tools {
+            let mut command = files.using("", "")(paxos(&format!("{tool} --to {}", cluster.addresses[0])));
+            command.env("PAXOS_CERT_FILE", "client.pem").env("PAXOS_KEY_FILE", "client.key");
+            command.env("PAXOS_TRUSTED_CA_FILE", "ca.pem");
+            works(command);
+        }
+    }
+}
+
+#[test]
+fn a_local_cluster_keeps_its_certificates_also_for_a_new_member() {
+    let Some(files) = Authority::new() else { return };
+    let tool = |arguments: &str| works(files.using("", "--cluster here --deadline 20s")(paxos(arguments)));
+    // It fills many records of TLS.
+    let value = "x".repeat(30_000);
+    for name in ["node", ""] {
+        let (stdin, starter) = std::io::pipe().unwrap();
+        let mut command = files.using(name, "")(paxos("cluster --data here --stop-with-stdin"));
+        let mut cluster = Guard::spawn(command.stdin(stdin));
+        while !cluster.line().expect("it runs").contains("is ready") {}
+        if name.is_empty() {
+            tool(&format!("members add 4={}", Cluster::new().addresses[0]));
+            assert_eq!(tool("kv get long").trim_end(), value);
+            eventually("n4 uses TLS", || files.read("here/n4.log").contains("\"tls\":true"));
+        } else {
+            tool(&format!("kv put long {value}"));
+        }
+        drop(starter);
+        assert_eq!(cluster.exit_code(), Some(0));
+    }
+}
