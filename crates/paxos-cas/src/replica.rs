@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use paxos_process::{NodeId, NodeSet, Past, Process, Value};
+use paxos_process::{NodeId, NodeSet, Past, Process, Value, Wait};
 use paxos_quorums::Quorums;
 
 use crate::{
@@ -128,6 +128,14 @@ impl<K: Value, C: Change, H: Lineage<C>> Process for Replica<K, C, H> {
 
     fn checkpoint(&self) -> Vec<Self::Record> {
         self.acceptors.checkpoint().into_iter().chain(self.recorded.map(Record::Members)).collect()
+    }
+
+    fn wait(&self, _: Timer) -> Option<Wait> {
+        Some(Wait::Decision)
+    }
+
+    fn is_quorum(&self, nodes: NodeSet) -> bool {
+        self.proposer.quorums.is_phase1(nodes) && self.proposer.quorums.is_phase2(nodes)
     }
 
     fn past(&self, node: NodeId) -> Past {

@@ -10,7 +10,9 @@ use paxos_kv::{
 };
 use paxos_messages::{Bytes, Slot, multi};
 use paxos_multi::Replica;
-use paxos_process::{Awaited, BulkId, Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Outgoing, Past, Process};
+use paxos_process::{
+    Awaited, BulkId, Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Outgoing, Past, Process, Wait,
+};
 use prost::Message as _;
 
 use crate::{
@@ -344,6 +346,14 @@ impl<S: Hosted> Process for Member<S> {
 
     fn awaited(&self, timer: Timer) -> Option<Awaited> {
         self.service.awaited(timer)
+    }
+
+    fn wait(&self, timer: Timer) -> Option<Wait> {
+        self.service.wait(timer)
+    }
+
+    fn is_quorum(&self, nodes: NodeSet) -> bool {
+        self.service.is_quorum(nodes)
     }
 
     fn past(&self, node: NodeId) -> Past {

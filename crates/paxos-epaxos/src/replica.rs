@@ -13,7 +13,7 @@ mod suspicion;
 use alloc::{collections::BTreeMap, vec::Vec};
 
 use paxos_messages::{CommandId, Vote, single};
-use paxos_process::{BulkId, MissingPast, NodeId, NodeSet, Past, Process};
+use paxos_process::{BulkId, MissingPast, NodeId, NodeSet, Past, Process, Wait};
 use paxos_quorums::{Egalitarian, Quorums};
 
 use self::{
@@ -293,6 +293,14 @@ impl<C: Command> Process for Replica<C> {
             Message::Page(page) => Some((page.snapshot, u64::from(page.index) + 1)),
             _ => None,
         }
+    }
+
+    fn wait(&self, timer: Timer) -> Option<Wait> {
+        (timer == Timer::Suspicion).then_some(Wait::Contact) // `Retry` only repeats, and interrupts nothing
+    }
+
+    fn is_quorum(&self, nodes: NodeSet) -> bool {
+        self.quorums.is_majority(nodes)
     }
 
     fn past(&self, node: NodeId) -> Past {

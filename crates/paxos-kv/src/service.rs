@@ -27,7 +27,9 @@ use paxos_messages::{
     Ballot, Bytes, Slot,
     multi::{self, Entry, Heartbeat, Timer},
 };
-use paxos_process::{Awaited, BulkId, Effects, EffectsOf, Event, EventOf, MissingPast, NodeId, Past, Process};
+use paxos_process::{
+    Awaited, BulkId, Effects, EffectsOf, Event, EventOf, MissingPast, NodeId, NodeSet, Past, Process, Wait,
+};
 
 use crate::{
     Actions, AfterSlot, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Query, Reply, Request,
@@ -368,6 +370,14 @@ impl<R: Log, S: State> Process for Service<R, S> {
 
     fn awaited(&self, timer: S::Timer) -> Option<Awaited> {
         self.replica.awaited(timer.try_into().ok()?)
+    }
+
+    fn wait(&self, timer: S::Timer) -> Option<Wait> {
+        self.replica.wait(timer.try_into().ok()?)
+    }
+
+    fn is_quorum(&self, nodes: NodeSet) -> bool {
+        self.replica.is_quorum(nodes)
     }
 
     fn past(&self, node: NodeId) -> Past {

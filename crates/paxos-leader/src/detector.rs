@@ -21,7 +21,7 @@
 //! if it has missed the newest slots. In Raft, it cannot.
 
 use paxos_messages::multi::Timer;
-use paxos_process::{Awaited, Effects, NodeId, NodeSet};
+use paxos_process::{Awaited, Effects, NodeId, NodeSet, Wait};
 use paxos_quorums::{Joint, Quorums};
 
 /// What a node knows about the current leader.
@@ -108,13 +108,27 @@ impl Detector {
 
     // ANCHOR: awaited
     /// The messages for which `timer` waits: see [`Process::awaited`](paxos_process::Process::awaited). With leases, the timers
-    /// must keep their lengths, because the leader may still run and answer reads.
+    /// must not become shorter, because the leader may still run and answer reads.
     #[must_use]
     pub fn awaited(&self, timer: Timer) -> Option<Awaited> {
         let leader = self.leader.filter(|_| !self.leased && matches!(timer, Timer::Election | Timer::Suspicion))?;
         Some(if leader == self.id { Awaited::Others } else { Awaited::Node(leader) })
     }
     // ANCHOR_END: awaited
+
+    /// What must happen before `timer` fires: see [`Process::wait`](paxos_process::Process::wait). The two timers on which
+    /// leases depend keep their lengths.
+    #[must_use]
+    pub fn wait(&self, timer: Timer, is_candidate: bool) -> Option<Wait> {
+        match timer {
+            Timer::Election if is_candidate => Some(Wait::Ballot),
+            Timer::Election if self.leader.is_none() => Some(Wait::Probe),
+            Timer::Election if self.leader == Some(self.id) => Some(Wait::Contact),
+            Timer::Election => Some(Wait::Leader),
+            Timer::Suspicion if !self.leased => Some(Wait::Contact),
+            Timer::Suspicion | Timer::Lease(_) | Timer::Heartbeat => None,
+        }
+    }
 
     // ANCHOR: suspicion
     /// Whether this node would help to elect another leader. A leader would not, and a follower would not for the
@@ -195,7 +209,9 @@ impl Detector {
     }
     // ANCHOR_END: silence
 
-    fn is_enough(&self, nodes: NodeSet) -> bool {
+    /// Whether `nodes` are a quorum for an election, and for the votes after it.
+    #[must_use]
+    pub fn is_enough(&self, nodes: NodeSet) -> bool {
         self.quorums.is_phase1(nodes) && self.quorums.is_phase2(nodes)
     }
 

@@ -16,7 +16,7 @@ use paxos_messages::{
     Ballot, Slot,
     multi::{Effects, Event, Message, Output, Record, Request, Timer},
 };
-use paxos_process::{Awaited, BulkId, NodeId, Past, Process, Value};
+use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Past, Process, Value, Wait};
 use paxos_proposer::multi::Proposer;
 use paxos_quorums::Quorums;
 
@@ -231,6 +231,14 @@ impl<V: Value> Process for Replica<V> {
 
     fn awaited(&self, timer: Timer) -> Option<Awaited> {
         self.detector.awaited(timer)
+    }
+
+    fn wait(&self, timer: Timer) -> Option<Wait> {
+        self.detector.wait(timer, self.proposer.is_electing())
+    }
+
+    fn is_quorum(&self, nodes: NodeSet) -> bool {
+        !self.abstains() && self.detector.is_enough(nodes) // a recovery needs all nodes
     }
 
     fn past(&self, node: NodeId) -> Past {

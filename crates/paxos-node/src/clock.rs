@@ -11,8 +11,10 @@ use std::{
 };
 
 use chacha20::{ChaCha8Rng, rand_core::SeedableRng};
-use paxos_process::{Awaited, NodeId, Silence, TimerOp, Value};
+use paxos_process::{Awaited, NodeId, Pace, Process, Silence, TimerOp, Value};
 use rand::RngExt;
+
+use crate::pacing::Pacing;
 
 /// The length of each timer, as a range for a random choice. This is a function and not a map, so that no timer can be
 /// missing.
@@ -26,6 +28,7 @@ pub struct Clock<T> {
     silence: Silence,
     /// The origin of the times in `silence`.
     origin: Option<Instant>,
+    pacing: Option<Pacing>,
 }
 
 impl<T: Value + Copy> Clock<T> {
@@ -33,7 +36,12 @@ impl<T: Value + Copy> Clock<T> {
     #[must_use]
     pub fn new(seed: u64, durations: Durations<T>) -> Self {
         let rng = ChaCha8Rng::seed_from_u64(seed);
-        Self { durations, rng, deadlines: BTreeMap::new(), silence: Silence::default(), origin: None }
+        Self { durations, rng, deadlines: BTreeMap::new(), silence: Silence::default(), origin: None, pacing: None }
+    }
+
+    /// Makes the timers follow the measured delays of a node.
+    pub(crate) fn paced(self, pacing: Pacing) -> Self {
+        Self { pacing: Some(pacing), ..self }
     }
 
     /// Sets or cancels a timer. If a timer is already set, setting it again restarts it. Cancelling a timer that is not
@@ -51,16 +59,42 @@ impl<T: Value + Copy> Clock<T> {
     pub fn apply_awaiting(&mut self, operation: TimerOp<T>, awaited: impl Fn(T) -> Option<Awaited>, now: Instant) {
         match operation {
             TimerOp::Set(timer) => {
-                let mut length = (self.durations)(timer);
-                if let Some(awaited) = awaited(timer) {
-                    length = self.silence.length(awaited, now - *self.origin.get_or_insert(now), length);
-                }
+                let length = self.after_silence(awaited(timer), (self.durations)(timer), now);
                 self.deadlines.insert(timer, now + self.rng.random_range(length));
             }
             TimerOp::Cancel(timer) => {
                 self.deadlines.remove(&timer);
             }
         }
+    }
+
+    /// The same as [`apply_awaiting`](Self::apply_awaiting), but also with the rules of [`Pace`].
+    pub(crate) fn apply_for(&mut self, operation: TimerOp<T>, process: &impl Process<Timer = T>, now: Instant) {
+        let TimerOp::Set(timer) = operation else { return self.apply(operation, now) };
+        let usual = (self.durations)(timer);
+        let mut length = self.after_silence(process.awaited(timer), usual.clone(), now);
+        if let Some((pacing, wait)) = self.pacing.as_mut().zip(process.wait(timer)) {
+            length = Pace::longer(length, pacing.length(wait, &|nodes| process.is_quorum(nodes), usual, now));
+        }
+        self.deadlines.insert(timer, now + self.rng.random_range(length));
+    }
+
+    /// `process` will now handle this timer, so it is no longer set.
+    pub(crate) fn fire(&mut self, timer: T, process: &impl Process<Timer = T>) {
+        self.deadlines.remove(&timer);
+        if let Some((pacing, wait)) = self.pacing.as_ref().zip(process.wait(timer)) {
+            pacing.fired(wait);
+        }
+    }
+
+    fn after_silence(
+        &mut self,
+        awaited: Option<Awaited>,
+        usual: RangeInclusive<Duration>,
+        now: Instant,
+    ) -> RangeInclusive<Duration> {
+        let Some(awaited) = awaited else { return usual };
+        self.silence.length(awaited, now - *self.origin.get_or_insert(now), usual)
     }
 
     /// A message of another node has arrived.

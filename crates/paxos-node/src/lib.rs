@@ -173,6 +173,8 @@ mod local;
 
 mod clock;
 
+mod pacing;
+
 mod clients;
 
 mod network;

@@ -24,7 +24,7 @@ use serde::de::DeserializeOwned;
 use tokio::{
     net::{TcpListener, TcpStream},
     select,
-    sync::{OwnedSemaphorePermit, Semaphore, oneshot},
+    sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot},
     task::yield_now,
     time::{MissedTickBehavior, interval, sleep, sleep_until, timeout_at},
 };
@@ -34,7 +34,8 @@ use crate::{
     Answers, Key, Postbox,
     clients::{Input, TimeLimits, serve},
     link::{
-        Channel, Fields, HEARTBEAT, Hello, Outbound, Own, PAST_HEARTBEAT, ReadError, Role, Side, Stream, is_about_tls,
+        Channel, Fields, HEARTBEAT, Hello, Outbound, Own, PAST_HEARTBEAT, Pong, ReadError, Role, Side, Stream,
+        is_about_tls,
     },
 };
 
@@ -52,6 +53,8 @@ pub(crate) struct Listener<P: Process, A: Answers<P>> {
     limits: TimeLimits,
     /// The time between two heartbeats to a peer.
     heartbeat: Duration,
+    /// The time by which this node delays its messages. It belongs to the round trip that a peer measures.
+    delay: Duration,
     /// Connections that have not finished their handshake, the oldest one first. Dropping the sender closes the
     /// connection.
     unfinished: Mutex<VecDeque<(u64, oneshot::Sender<Infallible>)>>,
@@ -84,6 +87,7 @@ where
             postbox,
             limits: TimeLimits::default(),
             heartbeat: HEARTBEAT,
+            delay: Duration::ZERO,
             unfinished: Mutex::default(),
             clients: Arc::new(Semaphore::new(places.clients)),
             operators: Arc::new(Semaphore::new(places.operators)),
@@ -92,6 +96,10 @@ where
             from_peers: Mutex::default(),
             log_limit: LogRateLimiter::new(Instant::now()),
         }
+    }
+
+    pub(crate) fn delaying(self, delay: Duration) -> Self {
+        Self { delay, ..self }
     }
 
     /// Accepts connections until the node ends.
@@ -249,18 +257,22 @@ where
         info!(target: "paxos::link", %node, from = %peer, "a peer has connected");
         let Channel { mut stream, mut inbound, seal, .. } = channel;
         let (mut reader, mut writer) = stream.split();
-        let heartbeats = self.send_heartbeats(peer, &mut writer, Outbound::new(seal));
+        let pinged = Notify::new();
+        let heartbeats = self.send_heartbeats(peer, &pinged, &mut writer, Outbound::new(seal));
         let receiving = async {
             if let Some(begin) = begin {
                 sleep_until(begin.into()).await;
             }
             loop {
                 let (mut messages, mut bytes, mut past) = (Vec::new(), 0, Past::NONE);
-                inbound.values(|message, length| {
+                let has_ping = inbound.values(|message, length| {
                     past = past.merge(P::past_in(&message));
                     messages.push(message);
                     bytes += length;
                 })?;
+                if has_ping {
+                    pinged.notify_one();
+                }
                 let count = messages.len() as u64;
                 if count > 0 {
                     self.own.pasts.heard(peer, past);
@@ -287,13 +299,24 @@ where
     }
 
     /// Sends heartbeats until the connection breaks. When the past of this node grows, a heartbeat reports it soon.
-    async fn send_heartbeats(&self, peer: NodeId, writer: &mut &Stream, mut out: Outbound) -> Result<(), ReadError> {
+    async fn send_heartbeats(
+        &self,
+        peer: NodeId,
+        pinged: &Notify,
+        writer: &mut &Stream,
+        mut out: Outbound,
+    ) -> Result<(), ReadError> {
         let (mut next, mut reported, is_read) = (interval(self.heartbeat), Past::NONE, self.own.pasts.is_read_by(peer));
         next.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             select! {
                 _ = next.tick() => out.push_frame(&[]),
                 () = sleep(PAST_HEARTBEAT), if is_read => {}
+                () = pinged.notified() => {
+                    let pong = Pong { sync: self.own.stats.pace().sync(), delay: self.delay };
+                    out.push(&(Past::NONE, pong)).expect("a pong is short");
+                    out.write_to(writer).await?; // a past must not share its frame
+                }
             }
             let proved = self.own.pasts.proved();
             if is_read && std::mem::replace(&mut reported, proved) != proved {

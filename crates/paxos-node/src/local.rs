@@ -89,7 +89,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
             return;
         }
         let (now, awaited) = (Instant::now(), |timer| process.awaited(timer));
-        operations.drain(..).for_each(|operation| self.clock.apply_awaiting(operation, awaited, now));
+        operations.drain(..).for_each(|operation| self.clock.apply_for(operation, process, now));
         if std::mem::take(&mut self.has_heard) {
             self.clock.hear(awaited, now);
         }
@@ -142,7 +142,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
             self.own.append(batch);
         }
         if let Some(timer) = first {
-            self.clock.apply(TimerOp::Cancel(timer), now);
+            self.clock.fire(timer, process);
             batch.insert(0, Event::Timeout(timer));
         }
         let mut waiting = VecDeque::new();

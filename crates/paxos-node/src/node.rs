@@ -24,6 +24,7 @@ use crate::{
     listen::Listener,
     mailbox,
     network::Network,
+    pacing::Pacing,
 };
 
 /// The settings of a node.
@@ -179,7 +180,8 @@ where
             pasts: pasts.clone(),
             stats: stats.clone(),
         };
-        let incoming = Arc::new(Listener::new(own.clone(), peers, postbox.clone(), keeps_file_limit));
+        let incoming =
+            Arc::new(Listener::new(own.clone(), peers, postbox.clone(), keeps_file_limit).delaying(config.delay));
         let (delay, seed) = (config.delay, config.seed);
         let link = move |peer, address| Link { own: own.clone(), peer, address, delay, silence: SILENCE, seed };
         let links = Link::run_all(roster.clone(), queues.into_iter().collect(), link);
@@ -198,7 +200,7 @@ where
 
         stats.lock().log_bytes = disk.len_bytes();
         let measured = stats.measure(disk);
-        let clock = Clock::new(config.seed, config.durations);
+        let clock = Clock::new(config.seed, config.durations).paced(Pacing::new(id, stats.clone()));
         let local = Local::new(inbox, clock, config.answers, BATCH).serving(network);
         let driving = thread::Builder::new().name(format!("{id} drive")).spawn(move || {
             // Also a panic drops `local`, which closes the connections.

@@ -6,13 +6,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_process::NodeId;
+use paxos_process::{Delay, NodeId, Pace};
 
 use crate::Disk;
 
 /// The counters of one node. Clones show the same counters, and you can read them from any thread.
 #[derive(Clone, Debug)]
-pub struct Stats(Arc<Mutex<Counts>>);
+pub struct Stats {
+    counts: Arc<Mutex<Counts>>,
+    pace: Arc<Mutex<Pace>>,
+}
 
 /// The values of the counters. When a node starts, `log_bytes` is the length of its log, and all other counters are 0.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -78,7 +81,7 @@ impl Stats {
     #[must_use]
     pub fn new(peers: impl IntoIterator<Item = NodeId>) -> Self {
         let peers = peers.into_iter().map(|peer| (peer, PeerCounts::default())).collect();
-        Self(Arc::new(Mutex::new(Counts { peers, ..Counts::default() })))
+        Self { counts: Arc::new(Mutex::new(Counts { peers, ..Counts::default() })), pace: Arc::default() }
     }
 
     /// The current values.
@@ -87,9 +90,20 @@ impl Stats {
         self.lock().clone()
     }
 
+    /// The measured round trip to the slowest peer that answers, and the time of a sync there or on this node.
+    #[must_use]
+    pub fn delay(&self) -> Delay {
+        self.pace().slowest()
+    }
+
+    /// Locks the measured delays, which the links, the disk and the clock share.
+    pub(crate) fn pace(&self) -> MutexGuard<'_, Pace> {
+        self.pace.lock().expect("the lock is never poisoned")
+    }
+
     /// Locks the counters, to change them. The lock is held only for a moment, so it costs little.
     pub(crate) fn lock(&self) -> MutexGuard<'_, Counts> {
-        self.0.lock().expect("the lock is never poisoned")
+        self.counts.lock().expect("the lock is never poisoned")
     }
 
     /// Changes the counters of a peer. Returns the default if there is no such peer.
@@ -130,7 +144,9 @@ impl<R, D: Disk<R>> Disk<R> for Measured<D> {
     fn sync(&mut self) -> Result<(), D::Error> {
         let start = Instant::now();
         self.disk.sync()?;
-        let (mut counts, time) = (self.stats.lock(), start.elapsed());
+        let time = start.elapsed();
+        self.stats.pace().synced(time);
+        let mut counts = self.stats.lock();
         counts.syncs += 1;
         counts.sync_time += time;
         counts.longest_sync = counts.longest_sync.max(time);

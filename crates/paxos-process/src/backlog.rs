@@ -4,8 +4,8 @@
 //! heartbeats of a leader would stand behind megabytes of old values, and the peer would believe that the leader has
 //! stopped. So there are three rules:
 //!
-//! 1. **The present comes first.** *Bulk* messages contain data that the peer has missed. They leave only while no other
-//!    message waits.
+//! 1. **The present comes first.** *Bulk* messages contain data that the peer has missed. They leave while no other
+//!    message waits. On a link that is never idle, they get a short turn after each round of the other messages.
 //! 2. **No data waits twice.** A process that gets no answer asks again. If the same data still waits, it is not added a
 //!    second time.
 //! 3. **An absent peer gets only news.** Everything else would be out of date when it returns, and the protocols repeat
@@ -39,6 +39,10 @@ pub struct Backlog<M> {
     present: Lane<M>,
     bulk: Lane<M>,
     is_connected: bool,
+    /// How many other messages may still pass the waiting bulk messages. `None` until the first one does.
+    may_pass: Option<usize>,
+    /// The bytes of bulk messages that have left in their current turn.
+    turn: usize,
 }
 
 /// Messages that leave in the order in which they were sent, and their total size.
@@ -52,7 +56,7 @@ impl<M> Backlog<M> {
     /// Creates the backlog of a peer that is not connected yet.
     #[must_use]
     pub const fn new() -> Self {
-        Self { present: Lane::new(), bulk: Lane::new(), is_connected: false }
+        Self { present: Lane::new(), bulk: Lane::new(), is_connected: false, may_pass: None, turn: 0 }
     }
 
     // ANCHOR: backlog
@@ -80,7 +84,28 @@ impl<M> Backlog<M> {
 
     /// Removes the message that leaves next.
     pub fn pop(&mut self) -> Option<Waiting<M>> {
-        self.present.pop().or_else(|| self.bulk.pop())
+        self.pop_sent_until(Duration::MAX)
+    }
+
+    /// The same as [`pop`](Self::pop), but ignores messages that were sent after `time`.
+    pub fn pop_sent_until(&mut self, time: Duration) -> Option<Waiting<M>> {
+        let [has_present, has_bulk] = [&self.present, &self.bulk].map(|lane| lane.since().is_some_and(|at| at <= time));
+        if !(has_present && has_bulk) {
+            (self.may_pass, self.turn) = (None, 0);
+            return if has_bulk { self.bulk.pop() } else { has_present.then(|| self.present.pop())? };
+        }
+        // A round has all messages that wait at its beginning, so that they cannot pile up behind long bulk messages.
+        let may_pass = self.may_pass.get_or_insert(self.present.messages.len() + ROUND);
+        if 0 < *may_pass {
+            *may_pass -= 1;
+            return self.present.pop();
+        }
+        let waiting = self.bulk.pop()?;
+        self.turn += waiting.bytes;
+        if TURN <= self.turn {
+            (self.may_pass, self.turn) = (None, 0);
+        }
+        Some(waiting)
     }
 
     /// The peer is connected from now on, or no longer connected. Calls `drop` with each message that is removed.
@@ -112,6 +137,12 @@ impl<M> Backlog<M> {
         self.present.messages.is_empty()
     }
 
+    /// The time at which the oldest message was sent.
+    #[must_use]
+    pub fn oldest(&self) -> Option<Duration> {
+        self.present.since().into_iter().chain(self.bulk.since()).min()
+    }
+
     /// The total size of all messages, in bytes.
     #[must_use]
     pub const fn bytes(&self) -> usize {
@@ -130,6 +161,10 @@ impl<M> Lane<M> {
         Self { messages: VecDeque::new(), bytes: 0 }
     }
 
+    fn since(&self) -> Option<Duration> {
+        self.messages.front().map(|first| first.since)
+    }
+
     fn push(&mut self, waiting: Waiting<M>) {
         self.bytes += waiting.bytes;
         self.messages.push_back(waiting);
@@ -142,6 +177,10 @@ impl<M> Lane<M> {
     }
 }
 
+/// A round has this many messages in addition to those that wait at its beginning.
+const ROUND: usize = 8;
+/// A turn of bulk messages ends after this many bytes.
+const TURN: usize = 16 << 10;
 /// Maximum total size of the bulk messages that wait for a connected peer, in bytes. This is enough for two requests for
 /// 64 values of 256 KiB, and for one with the longest values.
 const MOST_BULK: usize = 66 << 20;
@@ -187,6 +226,18 @@ mod tests {
         assert!(!backlog.is_idle() && backlog.bytes() == 2 * MIB + 10);
         assert_eq!(all(&mut backlog), [3, 1, 2]);
         assert_eq!((backlog.is_idle(), backlog.bytes()), (true, 0));
+    }
+
+    #[test]
+    fn old_values_leave_although_a_heartbeat_always_waits() {
+        let mut backlog = connected();
+        push(&mut backlog, true, 1, MIB, 0);
+        push(&mut backlog, true, 2, MIB, 0);
+        let values = (0..30).filter(|_| {
+            push(&mut backlog, false, 0, 10, 0);
+            backlog.pop().unwrap().bulk.is_some()
+        });
+        assert_eq!(values.collect::<Vec<_>>(), [9, 20]);
     }
 
     #[test]

@@ -107,6 +107,7 @@ mod backlog;
 mod effects;
 mod node;
 mod overdue;
+mod pace;
 mod past;
 mod silence;
 mod turn;
@@ -118,6 +119,7 @@ pub use backlog::{Backlog, BulkId, Waiting};
 pub use effects::{Effects, Outgoing, TimerOp};
 pub use node::{NodeId, NodeIdOutOfRange, NodeSet, NodeSetIter};
 pub use overdue::Overdue;
+pub use pace::{Delay, Pace, Wait};
 pub use past::{MissingPast, Past};
 pub use silence::{Awaited, Silence};
 pub use turn::{Environment, turn};
@@ -201,7 +203,7 @@ pub trait Process {
     }
 
     /// If `message` is *bulk*, returns the ID of its data. Such a message contains data that its receiver has missed, for
-    /// example a part of a snapshot. A driver sends it only while no other message waits for the same node: see
+    /// example a part of a snapshot. A driver lets other messages for the same node pass it: see
     /// [`Backlog`]. By default, no message is bulk.
     fn bulk(message: &Self::Message) -> Option<BulkId>
     where
@@ -217,6 +219,20 @@ pub trait Process {
     fn awaited(&self, timer: Self::Timer) -> Option<Awaited> {
         let _ = timer;
         None
+    }
+
+    /// What must happen before `timer` fires. A driver may then make the timer longer, but never shorter: see [`Pace`]. So
+    /// return `None` for a timer that must not be late, such as the end of a lease. This is the default.
+    fn wait(&self, timer: Self::Timer) -> Option<Wait> {
+        let _ = timer;
+        None
+    }
+
+    /// Whether the answers of `nodes` are enough for this process, so that its timers need not [wait](Self::wait) for slower
+    /// nodes. By default, they wait for all nodes.
+    fn is_quorum(&self, nodes: NodeSet) -> bool {
+        let _ = nodes;
+        false
     }
 
     /// For the ID of this process: at least all that it has stored. For another node: what the state of this process proves

@@ -13,7 +13,7 @@ use paxos_messages::{
     Ballot, Slot,
     multi::{Output, Request, Timer},
 };
-use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Past, Process, Value};
+use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Past, Process, Value, Wait};
 use paxos_quorums::Quorums;
 
 use crate::{Effects, Event, Leading, Log, Message, Options, Record, Term};
@@ -251,6 +251,14 @@ impl<V: Value> Process for Replica<V> {
 
     fn awaited(&self, timer: Timer) -> Option<Awaited> {
         self.detector.awaited(timer)
+    }
+
+    fn wait(&self, timer: Timer) -> Option<Wait> {
+        self.detector.wait(timer, matches!(self.role, Role::Candidate(_)))
+    }
+
+    fn is_quorum(&self, nodes: NodeSet) -> bool {
+        self.detector.is_enough(nodes)
     }
 
     fn past(&self, node: NodeId) -> Past {

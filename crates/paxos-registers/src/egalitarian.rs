@@ -11,7 +11,7 @@ use paxos_kv::{
     Status,
 };
 use paxos_messages::{Fact, Memory, Observed, Phase, Slot, multi::Entry};
-use paxos_process::{BulkId, EffectsOf, Event, EventOf, MissingPast, NodeId, Past, Process};
+use paxos_process::{BulkId, EffectsOf, Event, EventOf, MissingPast, NodeId, NodeSet, Past, Process, Wait};
 use paxos_quorums::Quorums;
 
 use self::pipeline::Pipeline;
@@ -292,6 +292,14 @@ impl Process for Egalitarian {
 
     fn bulk(message: &Self::Message) -> Option<BulkId> {
         Replica::bulk(message)
+    }
+
+    fn wait(&self, timer: Self::Timer) -> Option<Wait> {
+        self.replica.wait(timer)
+    }
+
+    fn is_quorum(&self, nodes: NodeSet) -> bool {
+        self.replica.is_quorum(nodes)
     }
 
     fn past(&self, node: NodeId) -> Past {

@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 
 use paxos_cas::{self as cas, Message, Record, Replica, Timer};
 use paxos_kv::{Ask, Failure, Output, Reply, Request, Status};
-use paxos_process::{EffectsOf, Event, EventOf, NodeId, Past, Process};
+use paxos_process::{EffectsOf, Event, EventOf, NodeId, NodeSet, Past, Process, Wait};
 use paxos_quorums::Quorums;
 
 use crate::{
@@ -160,6 +160,14 @@ impl Process for Registers {
 
     fn checkpoint(&self) -> Vec<Self::Record> {
         self.replica.checkpoint()
+    }
+
+    fn wait(&self, timer: Self::Timer) -> Option<Wait> {
+        self.replica.wait(timer)
+    }
+
+    fn is_quorum(&self, nodes: NodeSet) -> bool {
+        self.replica.is_quorum(nodes)
     }
 
     fn past(&self, node: NodeId) -> Past {

@@ -22,10 +22,11 @@ use crate::{
 };
 
 /// Stops a node. If it may take its time, it first [hands over](hand_over) its leadership. It never waits longer than
-/// two `election` timeouts for this.
+/// two `election` timeouts for this, or two of those that its links and disks need.
 pub(super) fn stop<R: StoreNode>(monitor: &Monitor, handle: &Handle<R, Answering>, election: Duration, haste: Haste) {
     if haste == Haste::HandOver {
         let (monitor, handle) = (monitor.clone(), handle.clone());
+        let election = election.max(handle.stats().delay().timeout());
         // This has its own thread, so that the user can still stop the node at once.
         let stop = move || {
             if let Ok(waiting) = Builder::new_current_thread().enable_time().build() {

@@ -37,6 +37,7 @@ mod links;
 mod machine;
 mod network;
 mod old_copy;
+mod pacing;
 mod shrink;
 mod store;
 mod strike;
@@ -83,7 +84,7 @@ pub trait System {
     }
 
     /// Whether timers become longer if the node that they wait for is slow, as on a real node: see
-    /// [`Silence`](paxos_process::Silence). Without this, a run has more elections.
+    /// [`Silence`](paxos_process::Silence) and [`Pace`](paxos_process::Pace). Without this, a run has more elections.
     fn measures_delays(&self) -> bool {
         false
     }

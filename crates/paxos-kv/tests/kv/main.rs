@@ -7,6 +7,7 @@ mod machine;
 mod nodes;
 mod scripted;
 mod service;
+mod slow;
 mod versions;
 
 use paxos_kv::{Batch, Command, Machine, Operation, Outcome, Query, SessionId, State};

@@ -191,8 +191,11 @@ impl Inbound {
 
     /// Calls `each` with every value that has arrived, and with its size in bytes. Then the caller must read more into
     /// `room`.
-    pub(crate) fn values<T: DeserializeOwned>(&mut self, mut each: impl FnMut(T, usize)) -> Result<(), ReadError> {
+    /// Returns whether a frame was empty.
+    pub(crate) fn values<T: DeserializeOwned>(&mut self, mut each: impl FnMut(T, usize)) -> Result<bool, ReadError> {
+        let mut has_empty_frame = false;
         while let Some(mut payload) = self.payload()? {
+            has_empty_frame |= payload.is_empty();
             while !payload.is_empty() {
                 let before = payload.len();
                 let value = decode_first(&mut payload)?;
@@ -202,7 +205,7 @@ impl Inbound {
                 each(value, before - payload.len());
             }
         }
-        Ok(())
+        Ok(has_empty_frame)
     }
 
     /// The buffer for the next read. Use it only when there is nothing more to pull. The buffer grows while reads fill

@@ -7,7 +7,7 @@
 //!    `pasts` stops a node whose peer knows that it has an old copy of its data.
 //! 3. `frames` reads and writes the values that follow.
 //! 4. `outbox` has a queue of messages for each peer, and `outgoing` the connection that sends them. `backoff` has
-//!    the time between two attempts to connect.
+//!    the time between two attempts to connect. `ping` measures the round trip.
 //!
 //! `roster` has the peers of a node whose cluster can change its members, and `routes` has their addresses.
 //! `fingerprint` tells a client what it has reached. `error` has the errors of all of them.
@@ -24,6 +24,7 @@ mod key;
 mod outbox;
 mod outgoing;
 mod pasts;
+mod ping;
 mod roster;
 mod routes;
 mod seal;
@@ -50,6 +51,7 @@ pub(crate) use hosts::{host, host_at};
 pub(crate) use outbox::Queues;
 pub(crate) use outgoing::{HEARTBEAT, Link, SILENCE};
 pub(crate) use pasts::{PAST_HEARTBEAT, Pasts};
+pub(crate) use ping::Pong;
 pub(crate) use seal::{Seal, Side};
 pub(crate) use stream::{Blocking, Stream};
 pub(crate) use tls::is_about_tls;

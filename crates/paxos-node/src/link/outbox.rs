@@ -9,12 +9,16 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
+    time::Duration,
 };
 
 use paxos_codec::{encode, encoded_len};
 use paxos_process::{Backlog, BulkId, NodeId, NodeSet, Past, Waiting};
 use serde::Serialize;
-use tokio::{sync::Notify, time::Instant};
+use tokio::{
+    sync::Notify,
+    time::{Instant, timeout_at},
+};
 use tracing::{debug, warn};
 
 use super::{
@@ -104,7 +108,7 @@ impl<M: Serialize> Outbox<M> for Queues<M> {
     /// Messages leave only now, so those that are sent together share a frame.
     fn flush(&mut self) {
         let filled = mem::take(&mut self.filled).iter().filter_map(|peer| self.queues.get(&peer));
-        filled.for_each(|queue| queue.is_filled.notify_one());
+        filled.for_each(|queue| queue.wake());
     }
 }
 
@@ -121,35 +125,49 @@ impl Queue {
 
     /// The link is connected from now on, or no longer connected.
     pub(super) fn connected(&self, is_connected: bool) {
+        self.stats.pace().measured(self.peer, None);
         self.change(|backlog, dropped| backlog.connected(is_connected, self.origin.elapsed(), dropped));
     }
 
-    /// Takes the messages that leave next, up to `most`, with the time at which the first of them was sent. After bulk
-    /// messages of a whole frame, other messages can leave again.
-    pub(super) fn take(&self, most: usize) -> Option<(Instant, Vec<Vec<u8>>)> {
-        let (mut since, mut messages) = (None, Vec::new());
+    /// Takes the messages that leave next and have waited for `delay`, up to `most`. After bulk messages of a whole frame,
+    /// other messages can leave again.
+    pub(super) fn take(&self, most: usize, delay: Duration) -> Vec<Vec<u8>> {
+        let mut messages = Vec::new();
+        let until = if delay.is_zero() { Some(Duration::MAX) } else { self.origin.elapsed().checked_sub(delay) };
         self.change(|backlog, _| {
-            let (is_bulk, mut bytes) = (backlog.is_idle(), 0);
+            let (is_bulk, mut bulk_bytes) = (backlog.is_idle(), 0);
             while messages.len() < most
-                && (is_bulk && bytes < FRAME || !backlog.is_idle())
-                && let Some(waiting) = backlog.pop()
+                && bulk_bytes < FRAME
+                && (is_bulk || !backlog.is_idle())
+                && let Some(waiting) = until.and_then(|until| backlog.pop_sent_until(until))
             {
-                since.get_or_insert(self.origin + waiting.since);
-                bytes += waiting.bytes;
+                bulk_bytes += waiting.bulk.map_or(0, |_| waiting.bytes);
                 messages.push(waiting.message);
             }
         });
-        let since = since?;
-        self.stats.peer(self.peer, |counts| {
-            counts.sent += messages.len() as u64;
-            counts.bytes_sent += messages.iter().map(Vec::len).sum::<usize>() as u64;
-        });
-        Some((since, messages))
+        if !messages.is_empty() {
+            self.stats.peer(self.peer, |counts| {
+                counts.sent += messages.len() as u64;
+                counts.bytes_sent += messages.iter().map(Vec::len).sum::<usize>() as u64;
+            });
+        }
+        messages
     }
 
-    /// Waits until there may be new messages.
-    pub(super) async fn filled(&self) {
-        self.is_filled.notified().await;
+    /// Waits until there may be messages that have waited for `delay`.
+    pub(super) async fn filled(&self, delay: Duration) {
+        let oldest = self.backlog.lock().expect("the lock is never poisoned").oldest();
+        match oldest {
+            Some(since) if !delay.is_zero() => {
+                _ = timeout_at(self.origin + since + delay, self.is_filled.notified()).await
+            }
+            Some(_) | None => self.is_filled.notified().await,
+        }
+    }
+
+    /// Ends the wait in [`filled`](Self::filled).
+    pub(super) fn wake(&self) {
+        self.is_filled.notify_one();
     }
 
     /// Changes the backlog, and counts the messages that it drops.
@@ -179,7 +197,7 @@ mod tests {
 
     /// The number of messages that leave next.
     fn take(queue: &Queue) -> usize {
-        queue.take(64).map_or(0, |(_, messages)| messages.len())
+        queue.take(64, Duration::ZERO).len()
     }
 
     #[test]

@@ -22,14 +22,14 @@ use std::{
     time::Duration,
 };
 
-use paxos_codec::decode;
+use paxos_codec::{decode, decode_first};
 use paxos_process::{NodeId, NodeSet};
 #[cfg(any(target_os = "android", target_os = "linux"))]
 use socket2::SockRef;
 use tokio::{
     net::TcpStream,
     select,
-    time::{Instant, sleep, sleep_until, timeout},
+    time::{Instant, sleep, timeout},
 };
 use tracing::{debug, info, warn};
 
@@ -43,6 +43,7 @@ use super::{
     hosts::host,
     key::Key,
     outbox::Queue,
+    ping::Pings,
     roster::Roster,
     seal::Side,
     stream::Stream,
@@ -258,17 +259,16 @@ impl Link {
         let Channel { mut stream, inbound, seal, .. } = channel;
         let lacks_tls = !stream.is_encrypted && self.own.key.as_ref().and_then(Key::tls).is_some();
         let (mut reader, mut writer) = stream.split();
+        let pings = Pings::default();
         let writing = async {
             let mut out = Outbound::new(seal);
-            // With a delay, each message is sent at its own time.
-            let at_once = if self.delay.is_zero() { MESSAGES } else { 1 };
             loop {
-                let Some((since, messages)) = queue.take(at_once) else {
-                    queue.filled().await;
+                let messages = queue.take(MESSAGES, self.delay);
+                if pings.begin() {
+                    out.push_frame(&[]);
+                } else if messages.is_empty() {
+                    queue.filled(self.delay).await;
                     continue;
-                };
-                if !self.delay.is_zero() {
-                    sleep_until(since + self.delay).await;
                 }
                 messages.iter().for_each(|message| out.push_encoded(message));
                 out.write_to(&mut writer).await?;
@@ -277,19 +277,30 @@ impl Link {
         select! {
             end = writing => end,
             () = self.until_tls_works(), if lacks_tls => Err(ReadError::Wrong("the link can use TLS now".into())),
-            end = self.receive_heartbeats(&mut reader, inbound) => end,
+            end = self.receive_heartbeats(&mut reader, inbound, &pings) => end,
+            never = pings.run(|| queue.wake()) => match never {},
             () = self.own.parted(self.peer) => Err(ReadError::Wrong("the members have changed".into())),
         }
     }
 
     /// Reads the heartbeats of the peer until they stop. If the peer closes the connection, this detects it at once. A
     /// write would detect it only after one message is lost.
-    async fn receive_heartbeats(&self, reader: &mut &Stream, mut inbound: Inbound) -> Result<Infallible, ReadError> {
+    async fn receive_heartbeats(
+        &self,
+        reader: &mut &Stream,
+        mut inbound: Inbound,
+        pings: &Pings,
+    ) -> Result<Infallible, ReadError> {
         loop {
-            while let Some(payload) = inbound.payload()? {
+            while let Some(mut payload) = inbound.payload()? {
                 if !payload.is_empty() {
                     let wrong = |_| ReadError::Wrong("the peer sent a message on a connection for heartbeats".into());
-                    self.own.pasts.heard(self.peer, decode(payload).map_err(wrong)?);
+                    self.own.pasts.heard(self.peer, decode_first(&mut payload).map_err(wrong)?);
+                    if !payload.is_empty()
+                        && let Some(delay) = pings.end(&decode(payload).map_err(wrong)?, self.delay)
+                    {
+                        self.own.stats.pace().measured(self.peer, Some(delay));
+                    }
                 }
             }
             let silent =

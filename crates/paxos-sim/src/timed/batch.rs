@@ -180,7 +180,12 @@ impl<S: System> Engine<'_, S> {
                 self.take_step(Step::Hold(id, request));
             }
             Job::Request(request, _) => self.apply(Choice::Request(id, request)),
-            Job::Fire(timer, set) if self.is_set(position, timer, set) => self.apply(Choice::Fire(id, timer)),
+            Job::Fire(timer, set) if self.is_set(position, timer, set) => {
+                if let Some(wait) = self.world.process(id).wait(timer) {
+                    self.nodes[position].pace.fired(wait);
+                }
+                self.apply(Choice::Fire(id, timer));
+            }
             Job::Fire(..) => return,
             Job::Closed(node) => {
                 self.nodes[position].closed.insert(node);
@@ -207,6 +212,7 @@ impl<S: System> Engine<'_, S> {
             end += node.slowness.0 * node.slowness.1 * sync;
             node.work.syncing += end - self.leaves;
             node.work.syncs += 1;
+            node.pace.synced(Duration::from_nanos(end - self.leaves));
             self.leaves = end.min(self.leaves + node.slowness.0 * self.hardware.flush);
         }
         node.work.busy += self.leaves - begins;

@@ -9,7 +9,7 @@ use std::{
 
 use chacha20::ChaCha8Rng;
 use paxos_messages::Observed;
-use paxos_process::{NodeId, NodeSet, Process, Silence};
+use paxos_process::{NodeId, NodeSet, Pace, Process, Silence};
 use rand::{RngExt, SeedableRng};
 
 use super::{
@@ -102,6 +102,7 @@ impl<'a, S: System> Engine<'a, S> {
             closed: NodeSet::EMPTY,
             has_heard: false,
             silence: Silence::default(),
+            pace: Pace::default(),
             failing: None,
             loops: 0,
             refused: false,
@@ -345,12 +346,7 @@ impl<'a, S: System> Engine<'a, S> {
     }
 
     pub(super) fn set_timer(&mut self, position: usize, timer: <S::Process as Process>::Timer) {
-        let node = &mut self.nodes[position];
-        let mut lengths = self.system.clock_of(node.id, timer);
-        if let Some(awaited) = self.world.process(node.id).awaited(timer).filter(|_| self.system.measures_delays()) {
-            lengths = node.silence.length(awaited, Duration::from_nanos(self.now), lengths);
-        }
-        let (shortest, longest) = lengths.into_inner();
+        let (shortest, longest) = self.lengths(position, timer).into_inner();
         let mut length = self.rng.random_range(nanoseconds(shortest)..=nanoseconds(longest));
         if self.mended.is_none() {
             length = length * 1_000 / self.nodes[position].rate;

@@ -40,7 +40,7 @@ impl<S: System> Engine<'_, S> {
         });
         (node.life, node.failing, node.unsynced) = (node.life + 1, None, 0);
         (node.is_busy, node.is_done, node.is_syncing, node.awaits_quiet) = (false, false, false, false);
-        (node.paused_until, node.closed, node.silence, node.collected) = Default::default();
+        (node.paused_until, node.closed, node.silence, node.pace, node.collected) = Default::default();
         node.new_timers.clear();
         node.witnessed.clear();
         let unread = take(&mut node.inbox).into_iter();

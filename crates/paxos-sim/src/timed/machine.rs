@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use paxos_codec::encoded_len;
 use paxos_messages::{Fact, Observed, Slot};
-use paxos_process::{NodeId, NodeSet, Past, Silence};
+use paxos_process::{NodeId, NodeSet, Pace, Past, Silence};
 use paxos_wal::Image;
 use serde::Serialize;
 
@@ -93,6 +93,7 @@ pub(super) struct Machine<P: Observed> {
     /// Whether the batch has messages of other nodes.
     pub(super) has_heard: bool,
     pub(super) silence: Silence,
+    pub(super) pace: Pace,
     /// The fault that will happen at its next sync.
     pub(super) failing: Option<Kind>,
     /// The number of further crashes, each soon after a restart.
