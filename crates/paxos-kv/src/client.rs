@@ -54,6 +54,7 @@ pub mod file;
 mod leader;
 mod link;
 mod members;
+mod patience;
 mod refusals;
 mod session;
 mod slots;
@@ -92,7 +93,7 @@ pub struct Config {
     pub key: Option<Key>,
     /// The time limit for an operation, including all repeated requests.
     pub deadline: Duration,
-    /// The time limit for one node, before the client asks another one.
+    /// The time limit for one node, before the client asks another one. After it was too short, it grows up to five times.
     pub attempt: Duration,
 }
 

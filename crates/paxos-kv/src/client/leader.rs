@@ -21,6 +21,7 @@ use super::{
     Config, Error,
     connections::Connections,
     link::{Link, Own},
+    patience::Patience,
     refusals::Refusals,
 };
 use crate::{Ask, Reply};
@@ -30,8 +31,7 @@ pub(super) struct Leader {
     connections: Connections,
     /// The node that needs no connection.
     own: Option<Own>,
-    /// The time limit for one node, before the client asks another one.
-    patience: Duration,
+    patience: Mutex<Patience>,
     /// The node that gets the next request: the last known leader, or the next node in order.
     asked: Mutex<NodeId>,
     /// The task that asks for the members. It ends with this value, or with the runtime of the caller that has started it.
@@ -62,7 +62,13 @@ impl Leader {
     pub(super) fn new(config: &Config, addresses: BTreeMap<NodeId, Address>, own: Option<Own>) -> Self {
         let first = own.as_ref().map(|(node, _)| node).or(addresses.keys().next());
         let (asked, following) = (Mutex::new(*first.expect("a cluster has a node")), Mutex::default());
-        Self { connections: Connections::new(config, addresses), own, patience: config.attempt, asked, following }
+        Self {
+            connections: Connections::new(config, addresses),
+            own,
+            patience: Mutex::new(Patience::new(config.attempt)),
+            asked,
+            following,
+        }
     }
 
     /// Asks for the members from time to time, also while no caller has a request. Otherwise all nodes that the client
@@ -73,7 +79,8 @@ impl Leader {
             let Some(leader) = leader.upgrade() else { return };
             let first = *leader.asked();
             for node in [first].into_iter().chain(leader.connections.nodes().without(first)) {
-                if leader.attempt(node, &Ask::Members, Instant::now() + leader.patience).await.is_ok() {
+                let deadline = Instant::now() + leader.patience().longest();
+                if leader.attempt(node, &Ask::Members, deadline).await.is_ok() {
                     break;
                 }
             }
@@ -94,10 +101,11 @@ impl Leader {
         let (mut may_be_done, mut pause, mut redirects) = (false, SHORTEST, 0);
         let mut refusals = Refusals::default();
         loop {
-            let node = *self.asked();
+            let (node, begin) = (*self.asked(), Instant::now());
             let failed = match self.attempt(node, ask, deadline).await {
                 Ok((reply, link)) => {
                     link.connection().into_iter().for_each(|connection| self.connections.settle(connection));
+                    self.patience().answered(begin.elapsed());
                     return Ok(Answered { reply, node, link, may_be_done });
                 }
                 Err(failed) => failed,
@@ -134,20 +142,21 @@ impl Leader {
 
     /// Returns a link for several requests that must reach the node without a restart between them.
     pub(super) async fn link_to(&self, node: NodeId, deadline: Instant) -> Result<Link, Error> {
-        self.link(node, self.limited(deadline)).await.map_err(|failed| failed.at(node))
+        self.link(node, deadline).await.map_err(|failed| failed.at(node))
     }
 
     /// Asks this node once, on this link.
     pub(super) async fn ask_on(&self, node: NodeId, link: &Link, ask: &Ask, deadline: Instant) -> Result<Reply, Error> {
-        self.attempt_on(node, link, ask, self.limited(deadline)).await.map_err(|failed| failed.at(node))
+        self.attempt_on(node, link, ask, deadline).await.map_err(|failed| failed.at(node))
     }
 
-    /// The deadline of one attempt.
-    fn limited(&self, deadline: Instant) -> Instant {
-        deadline.min(Instant::now() + self.patience)
+    fn patience(&self) -> MutexGuard<'_, Patience> {
+        self.patience.lock().expect("the lock is never poisoned")
     }
 
     async fn link(&self, node: NodeId, deadline: Instant) -> Result<Link, FailedAttempt> {
+        let limit = self.patience().to_connect(node);
+        let deadline = deadline.min(Instant::now() + limit);
         let link = match &self.own {
             Some((own, find)) if *own == node => {
                 find().map(Link::Own).ok_or_else(|| ClientError::Unsent("the node does not run".into()))
@@ -159,11 +168,13 @@ impl Leader {
                 self.connections.get(node, deadline).await.map(Link::Remote)
             }
         };
+        if link.is_err() && deadline <= Instant::now() {
+            self.patience().missed_connection(node, limit);
+        }
         link.map_err(|error| FailedAttempt::of(&error, false))
     }
 
     async fn attempt(&self, node: NodeId, ask: &Ask, deadline: Instant) -> Result<(Reply, Link), FailedAttempt> {
-        let deadline = self.limited(deadline);
         let link = self.link(node, deadline).await?;
         Ok((self.attempt_on(node, &link, ask, deadline).await?, link))
     }
@@ -175,6 +186,18 @@ impl Leader {
         ask: &Ask,
         deadline: Instant,
     ) -> Result<Reply, FailedAttempt> {
+        let deadline = deadline.min(Instant::now() + self.patience().to_answer(node));
+        let is_new = link.connection().is_some_and(|connection| connection.heard() == 0);
+        let result = self.exchange(node, link, ask, deadline).await;
+        if result.is_err() && deadline <= Instant::now() {
+            // A node that has just connected is running. So it waits for its quorum, and the other nodes would do the same.
+            let nodes = if is_new { self.connections.nodes() } else { NodeSet::only(node) };
+            self.patience().missed_answer(nodes);
+        }
+        result
+    }
+
+    async fn exchange(&self, node: NodeId, link: &Link, ask: &Ask, deadline: Instant) -> Result<Reply, FailedAttempt> {
         let (failure, connection) = (|error| FailedAttempt::of(&error, false), link.connection());
         if matches!(ask, Ask::Members | Ask::Change(_) | Ask::Founding)
             && connection.is_some()

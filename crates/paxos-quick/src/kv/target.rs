@@ -180,7 +180,7 @@ impl Target {
         if let Some(directory) = &self.0.cluster {
             let (mut config, names) = LocalCluster::contact(directory)?;
             config.key = self.0.tls.added_to(config.key)?;
-            let (nodes, silent) = self.numbered(&names, &config)?;
+            let (nodes, silent) = self.numbered(&names, &mut config)?;
             config.nodes.extend(nodes);
             // `LocalCluster::open` resolves all host names, which can take longer than the client wants to wait. So it
             // is called only if the cluster has no host names.
@@ -190,7 +190,7 @@ impl Target {
         let key = self.0.tls.added_to(self.0.key.as_ref().map(Key::read).transpose()?)?;
         let mut config = Config { key, ..Config::new(BTreeMap::new(), self.0.name.clone()) };
         let to: Vec<_> = self.0.to.iter().flatten().cloned().collect();
-        let (nodes, silent) = self.numbered(&to, &config)?;
+        let (nodes, silent) = self.numbered(&to, &mut config)?;
         config.nodes = nodes;
         Ok(Named { config, silent, by_address: true, local: None })
     }
@@ -214,16 +214,17 @@ impl Target {
         output::failed(error, is_unknown, self.json())
     }
 
-    /// The nodes at these addresses, and for each address without an answer the reason.
+    /// The nodes at these addresses, and for each address without an answer the reason. If the nodes are far, they get
+    /// more time for each attempt.
     fn numbered(
         &self,
         to: &[Address],
-        cluster: &Config,
+        cluster: &mut Config,
     ) -> anyhow::Result<(BTreeMap<NodeId, SocketAddr>, BTreeMap<String, String>)> {
         // All nodes are asked at the same time, so a silent node does not delay the others. After the first answer, the
         // remaining nodes have only a short time.
         let (answers, answered) = mpsc::channel();
-        let deadline = self.deadline();
+        let (begin, deadline) = (Instant::now(), self.deadline());
         for name in to {
             let (name, cluster, answers) = (name.clone(), cluster.clone(), answers.clone());
             thread::spawn(move || {
@@ -243,6 +244,9 @@ impl Target {
             match asked {
                 Ok(found) => {
                     silent.remove(&name);
+                    if nodes.is_empty() {
+                        cluster.attempt = cluster.attempt.max(3 * begin.elapsed());
+                    }
                     nodes.push(found);
                     until = until.min(deadline).min(Instant::now() + LATER);
                 }

@@ -15,6 +15,7 @@ mod old_copies;
 mod place;
 mod readiness;
 mod registers;
+mod slow;
 mod slurm;
 mod store;
 mod support;
