@@ -90,6 +90,24 @@ choice! {
 /// An encoded response, or the reason why there is none.
 pub type Answer = Result<Vec<u8>, Error>;
 
+impl Call {
+    /// Whether the client accepts the state of this node, which can be old.
+    pub(crate) fn is_local(&self) -> bool {
+        match self {
+            Self::Range(range) => range.serializable,
+            Self::Txn(txn) => txn.only_reads(|range| range.serializable) && !txn.only_reads(|_| false),
+            _ => matches!(self, Self::Hash(_) | Self::Published(_) | Self::Leases(_)),
+        }
+    }
+
+    pub(crate) fn is_read(&self) -> bool {
+        match self {
+            Self::Txn(txn) => txn.only_reads(|_| true),
+            _ => matches!(self, Self::Range(_) | Self::KeepAlive(_) | Self::TimeToLive(_)),
+        }
+    }
+}
+
 impl Request {
     /// Creates a request. See [`id`](Self::id).
     #[must_use]

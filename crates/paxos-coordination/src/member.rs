@@ -365,24 +365,6 @@ impl<S: Hosted> Process for Member<S> {
     }
 }
 
-impl Call {
-    /// Whether the client accepts the state of this node, which can be old.
-    fn is_local(&self) -> bool {
-        match self {
-            Self::Range(range) => range.serializable,
-            Self::Txn(txn) => txn.only_reads(|range| range.serializable) && !txn.only_reads(|_| false),
-            _ => matches!(self, Self::Hash(_) | Self::Published(_) | Self::Leases(_)),
-        }
-    }
-
-    fn is_read(&self) -> bool {
-        match self {
-            Self::Txn(txn) => txn.only_reads(|_| true),
-            _ => matches!(self, Self::Range(_) | Self::KeepAlive(_) | Self::TimeToLive(_)),
-        }
-    }
-}
-
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

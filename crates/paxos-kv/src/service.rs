@@ -17,6 +17,7 @@ mod node_part;
 mod receive;
 mod snapshots;
 mod status;
+mod time;
 mod together;
 mod versions;
 
@@ -272,20 +273,6 @@ impl<R: Log, S: State> Service<R, S> {
         let reply = Reply::NotLeader { leader: self.leader };
         answer_all(self.queue.stop_leading(PATIENCE), &reply, out);
         answer_all(self.reads.take_all().into_iter().map(|(token, _)| token), &reply, out);
-    }
-
-    /// Notes the leader's ballot, and measures how long proposed commands have waited. The service has no clock. So it
-    /// counts the regular heartbeats of a leader and the timeouts of its own replica.
-    fn note_time(&mut self, event: &EventOf<R>, out: &mut EffectsOf<Self>) {
-        match event {
-            Event::Receive { from, message } => match message.sign_of_life(*from) {
-                Some(heard) => self.heartbeat = self.heartbeat.max(Some(heard)),
-                None => return,
-            },
-            Event::Timeout(_) => {}
-            Event::Start | Event::Request(_) => return,
-        }
-        answer_all(self.queue.expire(), &Reply::Unknown, out);
     }
 
     /// The next request to the replica: a batch, a confirmation for reads, or a snapshot.

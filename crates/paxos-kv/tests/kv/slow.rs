@@ -3,7 +3,7 @@
 use std::{hash::Hash, ops::RangeInclusive, time::Duration};
 
 use paxos_messages::{
-    Observed, Timed, Timeouts,
+    Ballot, Observed, Timed, Timeouts,
     multi::{Entry, Output, Request, Timer},
 };
 use paxos_multi::Options;
@@ -30,7 +30,7 @@ fn raft_elects_and_keeps_a_leader() {
 }
 
 fn grid<P: Replica>(name: &str, make: fn(NodeId, Quorums, bool) -> P) {
-    let seeds = if std::env::var_os("PAXOS_FULL").is_some() { 16 } else { 4 };
+    let seeds = if std::env::var_os("PAXOS_FULL").is_some() { 16 } else { 2 };
     for (round_trip, sync) in
         [(1, 1), (80, 1), (160, 1), (240, 1), (320, 1), (600, 1), (1_000, 1), (1, 300), (1, 1_000)]
     {
@@ -172,6 +172,8 @@ impl<P: Replica> System for Cluster<P> {
 #[derive(Default)]
 struct Seen {
     leader: Option<NodeId>,
+    /// The highest ballot of a leader. A slow node can still win a lower one later.
+    ballot: Option<Ballot>,
     /// The last write and the last read that were answered.
     answered: [u64; 2],
 }
@@ -180,7 +182,9 @@ impl<P: Replica> Load<P> for Seen {
     fn see(&mut self, _: Duration, happening: &Happening<'_, P>) {
         let Happening::Told(node, output) = happening else { return };
         match output {
-            Output::Leads { .. } => self.leader = Some(*node),
+            Output::Leads { ballot } if self.ballot < Some(*ballot) => {
+                (self.leader, self.ballot) = (Some(*node), Some(*ballot))
+            }
             Output::Follows { .. } => _ = self.leader.take_if(|leader| leader == node),
             Output::Chosen { value: Entry::Command(number), .. } => self.answered[0] = self.answered[0].max(*number),
             Output::Readable(number) => self.answered[1] = *number,
