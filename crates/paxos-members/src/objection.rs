@@ -60,6 +60,9 @@ pub enum Objection {
     },
     /// Each ID belongs to a member, or to a removed node.
     NoIdLeft,
+    /// The options of this node would have no address of the log any more, so it would take itself for a copy. It must be
+    /// started with this address first. The driver finds this out.
+    NotStartedAt(NodeId, String),
 }
 
 impl Objection {
@@ -122,6 +125,12 @@ impl fmt::Display for Objection {
             Self::Replaced { old, new } => {
                 write!(f, "another change has already replaced or removed {old}, so {new} would be an additional voter")
             }
+            Self::NotStartedAt(node, address) => write!(
+                f,
+                "{node} would have only outdated addresses: first restart it with {}={address} in its --peers. If it must listen \
+                 elsewhere, add --listen",
+                node.0
+            ),
             Self::NoIdLeft => write!(
                 f,
                 "all {} IDs are used up, because an ID is never used again. A new cluster has all IDs: stop the clients, save \

@@ -197,11 +197,12 @@ pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, now: &Conf
 pub fn strays(config: &Config, inspected: &Inspected, deadline: Instant) -> BTreeMap<NodeId, String> {
     let running = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
     let until = deadline.min(Instant::now() + PATIENCE);
-    each(running, |node| question::<Strays>(config, node, Question::Strays, until))
-        .into_values()
-        .flatten()
-        .flatten()
-        .collect()
+    let of = |node| {
+        // An earlier version has no run, and would log the question as an error.
+        let mut operator = connect(config, node, until).ok().filter(|it| it.fingerprint().run().is_some())?;
+        unpack::<Strays>(&operator.ask(&Question::Strays.into(), until).ok()?).ok()
+    };
+    each(running, of).into_values().flatten().flatten().collect()
 }
 
 /// The addresses of the nodes of `now`, except those of the `known` ones. A name that cannot be resolved within a second is

@@ -7,7 +7,7 @@
 use std::{
     collections::BTreeMap,
     hash::{BuildHasher, RandomState},
-    io,
+    io, mem,
     sync::{Arc, Mutex, OnceLock},
     thread,
     time::{Duration, Instant},
@@ -42,6 +42,8 @@ pub(crate) struct Reaching {
     checks: Jobs<(Members, NodeSet, NodeSet), Option<Objection>>,
     calls: Jobs<Calls, Called>,
     strays: Mutex<Strays>,
+    /// The result of the last check. A new objection is logged, because clients of an earlier version cannot read it.
+    logged: Mutex<Option<Objection>>,
 }
 
 /// The members that do not answer at their address, each with the one at which it answers.
@@ -53,6 +55,7 @@ pub(crate) struct Called {
     /// The peers to which the node is connected, at any address.
     linked: NodeSet,
     failed: BTreeMap<NodeId, Failure>,
+    would_be_elsewhere: bool,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -65,8 +68,8 @@ struct Failure {
 impl Reaching {
     pub(crate) fn new(settings: &Settings, roster: Roster) -> Arc<Self> {
         let (node, cluster, key) = (settings.id, settings.cluster.clone(), settings.for_client().1.key);
-        let (stats, strays) = Default::default();
-        Arc::new(Self { node, cluster, key, roster, stats, checks: Jobs::new(), calls: Jobs::new(), strays })
+        let (stats, strays, logged) = Default::default();
+        Arc::new(Self { node, cluster, key, roster, stats, checks: Jobs::new(), calls: Jobs::new(), strays, logged })
     }
 
     /// Looks for strays on a new thread, until this value is dropped.
@@ -117,14 +120,23 @@ impl Reaching {
         let moved: NodeSet = next.nodes().iter().filter(has_moved).collect();
         let called = if next.voters().is_subset(voters) { moved } else { moved.union(next.voters()) };
         let this = (!called.is_empty()).then(|| Arc::clone(self))?;
-        let check = move |(next, called, moved)| this.check(&next, called, moved);
+        let check = move |(next, called, moved)| {
+            let found = this.check(&next, called, moved);
+            let last = mem::replace(&mut *this.logged.lock().expect("the lock is never poisoned"), found.clone());
+            if let Some(Objection::Unreachable { from, to, address, why, .. }) = &found
+                && found != last
+            {
+                warn!(target: "paxos::node", node = %this.node, why, "a change waits: {from} cannot reach {to} at {address}");
+            }
+            found
+        };
         self.checks.poll((next.clone(), called, moved), check).unwrap_or(Some(Objection::InProgress))
     }
 
     fn check(&self, next: &Members, called: NodeSet, moved: NodeSet) -> Option<Objection> {
         let target = |node| Some((node, (next.addresses.get(&node)?.clone(), self.roster.run(node))));
-        let targets = called.iter().filter_map(target).collect();
-        let calls = Calls { id: RandomState::new().hash_one(self.node), targets, moved };
+        let targets = next.nodes().iter().filter_map(target).collect();
+        let calls = Calls { id: RandomState::new().hash_one(self.node), targets, called, moved };
         let callers = next.voters().intersection(self.linked()).with(self.node);
         let results =
             each(callers, |node| if node == self.node { Ok(self.call_all(&calls)) } else { self.ask(node, &calls) });
@@ -138,7 +150,7 @@ impl Reaching {
         };
         let running = running.union(self.strays().into_keys().collect());
         for (&from, result) in &results {
-            let Called { linked, failed } = match result {
+            let Called { linked, failed, .. } = match result {
                 Ok(called) => called,
                 Err(error) => return Some(unreachable(self.node, from, &error.to_string())),
             };
@@ -156,7 +168,10 @@ impl Reaching {
                 }
             }
         }
-        None
+        let is_affected = |node| moved.contains(node) || node == self.node && !moved.is_empty();
+        let mut affected = results.iter().filter(|(node, _)| is_affected(**node));
+        let (node, _) = affected.find(|(_, called)| called.as_ref().is_ok_and(|called| called.would_be_elsewhere))?;
+        Some(Objection::NotStartedAt(*node, next.addresses.get(node)?.clone()))
     }
 
     /// Lets `peer` make the calls. An earlier version can only report its connections.
@@ -184,14 +199,16 @@ impl Reaching {
     }
 
     /// A dead machine can be silent. So a node without a connection is called only if it moves.
-    fn call_all(&self, Calls { targets, moved, .. }: &Calls) -> Called {
+    fn call_all(&self, Calls { targets, called, moved, .. }: &Calls) -> Called {
         let results = each(self.linked().union(*moved), |node| {
-            let (address, run) = targets.get(&node)?;
+            let (address, run) = targets.get(&node).filter(|_| called.contains(node))?;
             self.call(node, &address.parse().ok()?, *run).err()
         });
         // A link that has come up in the meantime says nothing about the address.
         let linked = self.linked().intersection(results.keys().copied().collect());
-        Called { linked, failed: results.into_iter().filter_map(|(node, failed)| Some((node, failed?))).collect() }
+        let failed = results.into_iter().filter_map(|(node, failed)| Some((node, failed?))).collect();
+        let addresses = targets.iter().filter_map(|(node, (at, _))| Some((*node, at.parse().ok()?))).collect();
+        Called { linked, failed, would_be_elsewhere: self.roster.would_be_elsewhere(&addresses) }
     }
 
     fn is_at(&self, node: NodeId, address: &Address) -> bool {

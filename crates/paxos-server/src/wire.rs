@@ -48,6 +48,7 @@ pub(crate) struct Calls {
     pub(crate) id: u64,
     /// The address of each member, and the run that the leader knows.
     pub(crate) targets: BTreeMap<NodeId, (String, Option<u64>)>,
+    pub(crate) called: NodeSet,
     /// The members whose addresses are new.
     pub(crate) moved: NodeSet,
 }

@@ -71,10 +71,7 @@ impl Roster {
 
     /// Replaces all addresses from the log in one step. A member that is not named has no such address afterwards.
     pub fn relocate(&self, members: &BTreeMap<NodeId, Address>) {
-        self.0.send_modify(|state| {
-            members.keys().for_each(|node| _ = state.routes.of(*node));
-            state.routes.0.iter_mut().for_each(|(node, route)| update(&mut route.logged, members.get(node).cloned()));
-        });
+        self.0.send_modify(|state| state.routes.relocate(members));
     }
 
     /// A node without data takes its cluster ID from the first peer that it reaches. But the address of a dead member may
@@ -113,6 +110,14 @@ impl Roster {
     pub fn is_elsewhere(&self) -> bool {
         let state = self.0.borrow();
         state.routes.is_elsewhere(state.removed)
+    }
+
+    /// Whether this node would [be elsewhere](Self::is_elsewhere) if the log had these addresses.
+    #[must_use]
+    pub fn would_be_elsewhere(&self, members: &BTreeMap<NodeId, Address>) -> bool {
+        let mut routes = self.0.borrow().routes.clone();
+        routes.relocate(members);
+        routes.is_elsewhere(NodeSet::EMPTY)
     }
 
     /// The [run](crate::Fingerprint::run) of this node, or of a peer in its last handshake.

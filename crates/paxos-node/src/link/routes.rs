@@ -10,9 +10,10 @@ use paxos_process::{NodeId, NodeSet};
 use super::address::Address;
 
 /// What one node knows about the address of each member, also about its own.
+#[derive(Clone)]
 pub(super) struct Routes(pub(super) BTreeMap<NodeId, Route>);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Route {
     /// From the operator. It can be a relay, or out of date.
     pub(super) given: Option<Address>,
@@ -28,6 +29,11 @@ pub(super) struct Route {
 impl Routes {
     pub(super) fn of(&mut self, node: NodeId) -> &mut Route {
         self.0.entry(node).or_default()
+    }
+
+    pub(super) fn relocate(&mut self, members: &BTreeMap<NodeId, Address>) {
+        members.keys().for_each(|node| _ = self.of(*node));
+        self.0.iter_mut().for_each(|(node, route)| update(&mut route.logged, members.get(node).cloned()));
     }
 
     /// Whether the operator contradicts the log about some member, and agrees with it about none. This node may then belong

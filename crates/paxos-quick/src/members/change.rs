@@ -197,7 +197,10 @@ impl Steps<'_> {
             self.tell(&match report.progress.get(&node).filter(|slot| 0 < slot.0) {
                 Some(_) => format!("Waiting for {node}, which lacks {} slots.", report.lag(node)),
                 None if is_first => format!("Waiting for {node}. {}", self.start(node, now)),
-                None => format!("Waiting for {node}, which has not started, or is receiving a snapshot."),
+                None => format!(
+                    "Waiting for {node}, which has not started, is receiving a snapshot, or cannot be reached at {}.",
+                    now.members.addresses.get(&node).map_or("?", String::as_str)
+                ),
             });
         }
     }

@@ -135,7 +135,7 @@ fn a_copy_and_its_clients_leave_the_original_alone() {
         all.start("1 2", "1 2 3", "");
         // For n3, the copy has only the address of the original.
         all.start("1=6 2=7", "1=6 2=7", "");
-        all.done("kv transfer 2", 6);
+        eventually("n2 leads the copy", || run(&mut all.tool("kv transfer 2", 6)).0 == 0);
         all.done("kv put drill x", 6);
         all.start("4", "1=6 4", "--join");
         all.done(&format!("members replace 3 4={}", all.at(4)), 6);
@@ -157,6 +157,8 @@ fn a_client_avoids_another_cluster_at_the_address_of_a_dead_member() {
     fs::remove_dir_all(all.place.path().join("3")).unwrap();
     all.start("3", "3", "--new-cluster");
     all.done("kv put other 1", 3);
+    let alias = format!("members move 3=localhost:{}", all.at(3).port());
+    ends_with(&mut all.tool(&alias, 3), 1, &["first restart it with 3=localhost"]);
     eventually("no node leads", || run(&mut all.tool("members", 1)).0 == 1);
     assert!(client.put("third", "3").is_err());
 }
