@@ -10,7 +10,7 @@ use paxos_kv::{client::Config, members::Configuration};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 use paxos_server::{
-    inspect::{Inspected, inspect_members, inspect_others, resolved},
+    inspect::{Inspected, inspect_members, inspect_others, resolved, strays},
     overview::Overview,
     readiness::tolerated,
 };
@@ -21,15 +21,20 @@ use crate::knowledge;
 /// Asks all members that the nodes of `config` know, and those that these know. So a node that has missed changes still
 /// leads to the present members. Returns the newest chosen ones.
 pub(crate) fn find(config: &mut Config) -> (Inspected, Option<Configuration>, Overview) {
-    let mut asked = NodeSet::EMPTY;
+    let (mut asked, mut moved) = (NodeSet::EMPTY, NodeSet::EMPTY);
     loop {
         asked = asked.union(config.nodes.keys().copied().collect());
         let (mut inspected, chosen) = inspect_members(config, Instant::now() + config.deadline);
         let overview = Overview::of(config, &inspected);
-        if let Some(now) = chosen.clone().map(|chosen| in_use(chosen, &overview)) {
+        let silent: NodeSet = inspected.iter().filter(|(_, found)| found.is_err()).map(|(node, _)| *node).collect();
+        if let Some(mut now) = chosen.clone().map(|chosen| in_use(chosen, &overview)) {
+            now.members.addresses.extend(strays(config, &inspected, Instant::now() + config.deadline));
             inspect_others(config, &mut inspected, &now, Instant::now() + config.deadline);
         }
-        if inspected.iter().all(|(node, found)| found.is_err() || asked.contains(*node)) {
+        // A node that is found at another address is missing in the overview. This repeats the round once for each node.
+        let found = silent.difference(moved).iter().filter(|node| inspected[node].is_ok()).collect();
+        moved = moved.union(found);
+        if found.is_empty() && inspected.iter().all(|(node, found)| found.is_err() || asked.contains(*node)) {
             return (inspected, chosen, overview);
         }
     }

@@ -173,11 +173,13 @@ pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, now: &Conf
     if new.nodes.is_empty() {
         return;
     }
-    let until = deadline.min(Instant::now() + PATIENCE);
-    let mut found = each(running.union(new.nodes.keys().copied().collect()), |node| {
-        connect(if running.contains(node) { config } else { &new }, node, until).map(|it| it.fingerprint().clone())
-    });
-    let own: Vec<_> = running.iter().filter_map(|node| found.remove(&node)?.ok()).collect();
+    let fingerprint =
+        |config, node, until: Instant| connect(config, node, until.min(deadline)).map(|it| it.fingerprint().clone());
+    let begin = Instant::now();
+    let own: Vec<_> =
+        each(running, |node| fingerprint(config, node, begin + SLOW_NODE)).into_values().flatten().collect();
+    let patience = PATIENCE + 2 * begin.elapsed(); // on a slow network, the other nodes need as long
+    let found = each(new.nodes.keys().copied().collect(), |node| fingerprint(&new, node, Instant::now() + patience));
     for (node, found) in found {
         match found {
             Ok(found) if !own.iter().any(|own| own.is_foreign(&found)) => continue,
@@ -189,7 +191,7 @@ pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, now: &Conf
         }
         new.nodes.remove(&node);
     }
-    inspected.extend(inspect(&new, deadline));
+    inspected.extend(inspect_until(&new, new.nodes.keys().copied().collect(), deadline.min(Instant::now() + patience)));
     config.nodes.extend(new.nodes);
 }
 

@@ -35,6 +35,8 @@ use jobs::Jobs;
 pub(crate) struct Reaching {
     node: NodeId,
     cluster: String,
+    /// The options that name the cluster in a printed command.
+    target: String,
     key: Option<Key>,
     roster: Roster,
     stats: OnceLock<Stats>,
@@ -68,8 +70,20 @@ struct Failure {
 impl Reaching {
     pub(crate) fn new(settings: &Settings, roster: Roster) -> Arc<Self> {
         let (node, cluster, key) = (settings.id, settings.cluster.clone(), settings.for_client().1.key);
+        let target = settings.target_at(&roster.claimed(node).unwrap_or_else(|| settings.own.clone()).to_string());
         let (stats, strays, logged) = Default::default();
-        Arc::new(Self { node, cluster, key, roster, stats, checks: Jobs::new(), calls: Jobs::new(), strays, logged })
+        Arc::new(Self {
+            node,
+            cluster,
+            target,
+            key,
+            roster,
+            stats,
+            checks: Jobs::new(),
+            calls: Jobs::new(),
+            strays,
+            logged,
+        })
     }
 
     /// Looks for strays on a new thread, until this value is dropped.
@@ -101,8 +115,9 @@ impl Reaching {
             if !before.contains_key(&node) {
                 warn!(
                     target: "paxos::node", node = %self.node,
-                    "{node} answers at {claimed}, but not at its address {published}. The list of members shows the command \
-                     that corrects this"
+                    "{node} answers at {claimed}, but not at its address {published}. Use `paxos members move {}={claimed} \
+                     {}`. Without a leader, restart this node with the new address in --peers",
+                    node.0, self.target
                 );
             }
             Some((node, claimed.to_string()))

@@ -108,6 +108,16 @@ impl Settings {
 
     /// The options with which a command such as `paxos members` reaches the other nodes, or those of `now`.
     pub(super) fn target(&self, now: Option<&Configuration>) -> String {
+        let given = || self.for_client().0.into_iter().map(|(node, at)| (node, at.to_string())).collect();
+        let mut nodes = now.map_or_else(given, |now| now.members.addresses.clone());
+        nodes.retain(|node, _| *node != self.id && now.is_none_or(|now| now.nodes().contains(*node)));
+        let to =
+            if nodes.is_empty() { "ADDRESS-OF-A-MEMBER".into() } else { Vec::from_iter(nodes.into_values()).join(",") };
+        self.target_at(&to)
+    }
+
+    /// The same for the nodes at the addresses `to`.
+    pub(super) fn target_at(&self, to: &str) -> String {
         let flag = |name: &str, file: Option<&PathBuf>| {
             file.map(|file| format!(" --{name} {}", quoted(&file.display().to_string()))).unwrap_or_default()
         };
@@ -120,13 +130,8 @@ impl Settings {
             let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
             return format!("--cluster {}{tls}", quoted(&directory.display().to_string()));
         }
-        let given = || self.for_client().0.into_iter().map(|(node, at)| (node, at.to_string())).collect();
-        let mut nodes = now.map_or_else(given, |now| now.members.addresses.clone());
-        nodes.retain(|node, _| *node != self.id && now.is_none_or(|now| now.nodes().contains(*node)));
-        let to =
-            if nodes.is_empty() { "ADDRESS-OF-A-MEMBER".into() } else { Vec::from_iter(nodes.into_values()).join(",") };
         let key = flag("key", self.config.key_file.as_ref());
-        format!("--to {} --name {}{key}{tls}", quoted(&to), quoted(&self.cluster))
+        format!("--to {} --name {}{key}{tls}", quoted(to), quoted(&self.cluster))
     }
 
     /// Fails if the node must have data, and has none.

@@ -59,6 +59,7 @@ impl Own {
         self.pasts.meet(peer, testimony, new_disks).map_err(ReadError::Wrong)?;
         let (address, presence) = (fields.and_then(Fields::address), fields.and_then(Fields::presence));
         self.roster.iter().for_each(|roster| roster.met(peer, understands, address.clone(), presence));
+        self.roster.iter().filter(|_| side == Side::Node).for_each(|roster| roster.called_by(peer));
         self.versions.met(peer, fields.is_some());
         if let Some(known) = self.known.as_ref().filter(|_| has_id && side == Side::Caller) {
             known.introduced(peer);

@@ -97,6 +97,7 @@ impl Link {
         loop {
             let roster = self.own.roster.as_ref();
             self.address = roster.and_then(|roster| roster.address(peer)).unwrap_or(self.address);
+            let unconfirmed = roster.filter(|roster| !roster.presence().is_confirmed);
             let (address, connected) = (&self.address, self.connect().await);
             match connected {
                 Ok((channel, knows_joined)) => {
@@ -109,7 +110,14 @@ impl Link {
                         counts.connections += 1;
                     });
                     queue.connected(true);
-                    let Err(error) = self.send(channel, &queue).await;
+                    let missed = async {
+                        unconfirmed?.until_missed_by(peer).await;
+                        Some(())
+                    };
+                    let Err(error) = select! {
+                        end = self.send(channel, &queue) => end,
+                        Some(()) = missed => Err(ReadError::Wrong("the peer needs the new address of this node".into())),
+                    };
                     queue.connected(false);
                     queue.knows_joined.store(false, Relaxed); // it can return with an earlier version
                     self.own.stats.peer(peer, |counts| counts.connected = false);

@@ -33,6 +33,8 @@ struct State {
     runs: BTreeMap<NodeId, u64>,
     removed: NodeSet,
     has_changed: bool,
+    /// The peers that have called this node since its start.
+    callers: NodeSet,
     /// See [`Roster::call_first`]. Empty if all peers are equal.
     first: NodeSet,
     /// Whether each peer has said in its last handshake that it understands changes of members.
@@ -45,7 +47,7 @@ pub(crate) struct Presence {
     /// See [`Roster::run`].
     pub(super) run: u64,
     /// Whether its log has the address in its hello.
-    is_confirmed: bool,
+    pub(super) is_confirmed: bool,
 }
 
 impl Roster {
@@ -57,7 +59,16 @@ impl Roster {
         let routes = Routes(addresses.into_iter().map(route).collect());
         let runs = [(node, RandomState::new().hash_one(node))].into();
         let (removed, first, understands) = (NodeSet::EMPTY, NodeSet::EMPTY, BTreeMap::new());
-        Self(watch::Sender::new(State { node, routes, runs, removed, has_changed: false, first, understands }))
+        Self(watch::Sender::new(State {
+            node,
+            routes,
+            runs,
+            removed,
+            has_changed: false,
+            callers: NodeSet::EMPTY,
+            first,
+            understands,
+        }))
     }
 
     /// The members have changed. The node connects to these `members`, and refuses the `removed` nodes permanently. If it
@@ -130,6 +141,21 @@ impl Roster {
         let node = self.0.borrow().node;
         let (own, state) = (self.claimed(node), self.0.borrow());
         Presence { run: state.runs[&node], is_confirmed: state.routes.logged(node, state.removed) == own.as_ref() }
+    }
+
+    pub(crate) fn called_by(&self, peer: NodeId) {
+        self.0.send_modify(|state| state.callers = state.callers.with(peer));
+    }
+
+    /// Waits until the log has the address of this node, and `peer` still does not call. If this node has moved, the peer may
+    /// be unable to get the log before a new hello confirms the address.
+    pub(crate) async fn until_missed_by(&self, peer: NodeId) {
+        let mut changes = self.0.subscribe();
+        while !self.presence().is_confirmed {
+            let _ = changes.changed().await; // this never fails, because `self` is a sender
+        }
+        sleep(NEXT_CALL).await;
+        self.until(|state| !state.callers.contains(peer)).await;
     }
 
     pub(crate) fn knows(&self, peer: NodeId) -> bool {
@@ -241,6 +267,8 @@ fn removal(node: NodeId) -> String {
     format!("{node} was removed from the cluster")
 }
 
+/// A peer that knows the address of this node calls within this time.
+const NEXT_CALL: Duration = Duration::from_millis(1500);
 /// How long a removed node and its connections remain.
 const FAREWELL: Duration = Duration::from_secs(1);
 

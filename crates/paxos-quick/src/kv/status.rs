@@ -192,9 +192,7 @@ fn to_json(node: NodeId, config: &Config, found: &Result<Inspection, ClientError
 impl Transfer {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let (mut named, deadline) = (self.target.find()?, self.target.deadline());
-        if !named.config.nodes.contains_key(&self.node) {
-            inspect_members(&mut named.config, deadline); // the node may have joined
-        }
+        inspect_members(&mut named.config, deadline); // the node or the leader may have joined, or moved
         let config = &named.config;
         if !config.nodes.contains_key(&self.node) {
             return Err(self.no_such_node(&named).into());

@@ -10,7 +10,10 @@ use super::{
     How,
     change::{FIRST_CHANGE, failed, failed_at},
 };
-use crate::output::{invalid, on_stderr, say};
+use crate::{
+    output::{invalid, on_stderr, say},
+    voters::find,
+};
 
 pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
     let addresses: BTreeMap<_, _> = members.iter().map(|member| (member.id, member.address.to_string())).collect();
@@ -18,7 +21,9 @@ pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
         return Err(invalid("name each member once, and change --quorums with a command of its own").into());
     }
     let (target, runtime) = (&how.target, crate::load::runtime()?);
-    let client = Client::new(target.config()?);
+    let mut config = target.config()?;
+    find(&mut config); // the leader can be one of the nodes that have moved
+    let client = Client::new(config);
     let asked = runtime.block_on(async { Ok((client.founding().await?.0, client.members().await?.configuration)) });
     let (first, before) = asked.map_err(|error| failed(&error, target))?;
     let moved = runtime.block_on(client.move_members(&addresses, how.wait));

@@ -126,6 +126,18 @@ fn a_node_moves_while_the_others_keep_their_options() {
 }
 
 #[test]
+fn a_node_finds_two_others_that_have_swapped_their_addresses() {
+    let mut all = Machines::new("raft");
+    (2..=3).for_each(|machine| all.stop(machine));
+    for (from, to) in [("2", "aside"), ("3", "2"), ("aside", "3")] {
+        fs::rename(all.place.path().join(from), all.place.path().join(to)).unwrap();
+    }
+    all.start("2=3 3=2", "1 2=3 3=2", "");
+    all.follow("members", 1, &format!("members move 2={} 3={}", all.at(3), all.at(2)));
+    all.done("kv transfer 1", 2);
+}
+
+#[test]
 fn a_copy_and_its_clients_leave_the_original_alone() {
     for protocol in ["multi", "raft"] {
         let mut all = Machines::new(protocol);
