@@ -327,6 +327,12 @@ impl StoreNode for Registers {
 
 impl Subject for Egalitarian {}
 impl StoreNode for Egalitarian {
+    /// There are no slots, so this counts the committed commands.
+    fn chosen_in(message: &Self::Message) -> Option<Slot> {
+        let epaxos::Message::Heartbeat { committed, .. } = message else { return None };
+        Some(Slot(committed.iter().map(|id| id.number).fold(0, u64::saturating_add)))
+    }
+
     fn counters(&self) -> Option<Status> {
         Some(self.counters())
     }

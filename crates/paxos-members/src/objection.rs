@@ -103,7 +103,7 @@ impl fmt::Display for Objection {
             Self::NoQuorum(nodes) => write!(
                 f,
                 "the new voters would have no quorum, because {nodes} do not answer or are far behind: start or replace \
-                 these nodes first"
+                 these nodes first, or wait until they have caught up"
             ),
             Self::NoElection(nodes) => write!(
                 f,

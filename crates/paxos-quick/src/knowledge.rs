@@ -33,7 +33,7 @@ pub(crate) fn one_node(target: &Target) -> Result<(Config, Readiness), Reported>
 
 /// The warning for a stale read. `None` if the node keeps up with its cluster.
 pub(crate) fn warning(knows: &Readiness, target: &Target) -> Option<String> {
-    let rest = if 0 < knows.unconfirmed {
+    let rest = if 0 < knows.unconfirmed && knows.leader.is_none() {
         format!(" To save them too, use {}.", backup(knows, target))
     } else {
         String::new()

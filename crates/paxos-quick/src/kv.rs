@@ -59,7 +59,7 @@ Exit code: 0 the key has a value; 1 it has none; 2 invalid arguments; 4 the comm
     Get {
         /// The key
         key: String,
-        /// Read from one node, without asking the leader. The value can be old: a warning and --json say how old
+        /// Read from one node, also without a leader. The value can be old: a warning and --json say how old
         #[arg(long)]
         stale: bool,
         /// Print exactly the bytes of the value. Without this option, a newline follows

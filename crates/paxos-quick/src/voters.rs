@@ -115,6 +115,8 @@ pub(crate) fn to_json(now: &Configuration, overview: &Overview) -> Value {
 /// Adds to the `fields` of a node whether it can vote, and what it knows.
 pub(crate) fn with_vote(mut fields: Value, node: NodeId, overview: &Overview) -> Value {
     let why = overview.obstacle(node).map(|obstacle| format!("{node} {obstacle}"));
+    let now = overview.leader.and_then(|leader| overview.nodes.get(&leader)?.members.as_ref());
+    let why = why.or_else(|| now?.members.learners.contains(node).then(|| format!("{node} is a learner")));
     (fields["can_vote"], fields["why"]) = (why.is_none().into(), why.into());
     fields["knows"] = overview.nodes.get(&node).map(knowledge::to_json).into();
     fields

@@ -52,6 +52,7 @@
 //! | `restart.rs`, `past.rs` | replay and checkpoints, and the numbers by which nodes notice an old copy of their data |
 //! | `extensions.rs` | where the paper meets the extensions below |
 //! | `reads.rs`, `replica/leases.rs` | reads that add no entry, and reads without messages: [`Replica::leased`] |
+//! | `replica/bookmark.rs` | the chosen entries after a restart without a leader: [`Replica::with_bookmark`] |
 //! | `replica/repeats.rs` | no copies of entries that still wait for a full link: [`Replica::with_receipts`] |
 //! | `joined.rs` | one message and one record for commands that arrive together |
 //! | `transfer.rs` | handing over to another leader |

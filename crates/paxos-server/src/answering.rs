@@ -11,6 +11,7 @@ use paxos_kv::{
     members::{Configuration, Objection},
 };
 use paxos_node::{Answers, Counts, Stats};
+use paxos_process::NodeSet;
 
 use crate::{
     Protocol,
@@ -31,6 +32,8 @@ pub(super) struct Answering {
     leaderless: bool,
     recovery: Recovery,
     pub(super) monitor: Monitor,
+    /// The nodes that were allowed to stop before this start.
+    pub(super) removed: NodeSet,
     pub(super) sampler: Sampler,
     /// `None` without a state machine of your own.
     pub(super) program: Option<Program>,
@@ -53,6 +56,16 @@ impl Answering {
     pub(super) fn counts_of(&self, stats: &Stats) {
         let _ = self.counts.set(stats.clone()); // a node has only one set of counters
         self.monitor.counts_of(stats);
+    }
+
+    fn readiness(&self, status: Option<Status>, unconfirmed: u64) -> Readiness {
+        let mut own = self.monitor.readiness();
+        if let Some((members, now)) = self.members.as_ref().zip(own.members.as_mut()) {
+            members.locate(now);
+            // A restarted node can have forgotten that the last change is settled, but its file of members shows it.
+            now.old.take_if(|old| !old.members().intersection(self.removed).is_empty());
+        }
+        Readiness { applied: status.map_or(own.applied, |status| status.applied), unconfirmed, ..own }
     }
 
     const fn corrected(&self, status: Status) -> Status {
@@ -97,12 +110,7 @@ impl<P: StoreNode> Answers<P> for Answering {
             WireAsk::Ask(_) | WireAsk::Survey(_) => return None,
         };
         Some(match question {
-            Question::Readiness => {
-                let mut own = self.monitor.readiness();
-                self.members.iter().zip(&mut own.members).for_each(|(members, now)| members.locate(now));
-                let applied = process.counters().map_or(own.applied, |status| status.applied);
-                pack(&Readiness { applied, unconfirmed: process.unconfirmed(), ..own })
-            }
+            Question::Readiness => pack(&self.readiness(process.counters(), process.unconfirmed())),
             Question::Counters => pack(&process.counters().map(|status| self.corrected(status))),
             Question::Backup => pack(&self.downloads.begin(process)),
             Question::BackupPage(id) => pack(&self.downloads.page(*id)),

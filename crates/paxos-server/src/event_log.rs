@@ -120,6 +120,7 @@ impl<R: StoreNode> Observer<R> for EventLog {
     }
 
     fn sending(&mut self, to: NodeSet, message: &R::Message) {
+        Observer::<R>::sending(&mut self.monitor, to, message);
         if enabled!(target: "paxos::message", Level::DEBUG) {
             self.span::<R>(message).in_scope(|| debug!(target: "paxos::message", %to, "{message}"));
         }

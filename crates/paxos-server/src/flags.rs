@@ -63,7 +63,7 @@ pub(super) struct Flags {
     #[arg(long, env = "PAXOS_KEY", value_name = "FILE")]
     key: Option<PathBuf>,
     /// Serve counters at this address over HTTP, in the Prometheus text format. The path is /metrics, and /ready reports
-    /// whether the node is ready
+    /// whether the node can vote now
     #[arg(long, env = "PAXOS_METRICS", value_name = "ADDR", value_parser = args::address)]
     metrics: Option<SocketAddr>,
     /// Time between two heartbeats of the leader. With --protocol cas: the minimum time before a change is tried again

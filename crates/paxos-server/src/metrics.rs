@@ -18,7 +18,7 @@ use std::{
 use anyhow::Context;
 use paxos_catalogue::StoreNode;
 use paxos_kv::Status;
-use paxos_node::{Handle, MetricsServer};
+use paxos_node::{Handle, MetricsServer, Roster};
 use tokio::{runtime::Builder, time::timeout};
 
 use super::{
@@ -41,8 +41,10 @@ pub(super) fn serve_at<R: StoreNode>(
     let is_reserved = |port| settings.peers.values().any(|peer| peer.port() == port);
     let listener = listen(address, &settings.data, is_reserved);
     let listener = listener.with_context(|| format!("cannot serve metrics at {address}"))?;
-    let probe = answering.members.as_ref().map(|members| Probe::new(settings.for_client().1, members.roster.clone()));
-    serve(listener, handle, answering.monitor.clone(), findings, probe)
+    let roster = answering.members.as_ref().map(|members| members.roster.clone());
+    let probe =
+        Probe::new(settings.for_client().1, roster.unwrap_or_else(|| Roster::new(settings.id, settings.peers.clone())));
+    serve(listener, handle, answering.monitor.clone(), findings, Some(probe))
 }
 
 /// Serves the metrics of a node at `listener`, and whether the node can vote now.

@@ -1,13 +1,16 @@
 //! Which members of a running cluster can vote now, for the commands of an operator.
 
-use std::{collections::BTreeMap, time::Instant};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
 
 use paxos_kv::{Ask, Inspection, Reply, client::Config};
 use paxos_node::ClientError;
 use paxos_process::{NodeId, NodeSet};
 
 use crate::{
-    inspect::{Inspected, SLOW_NODE, ask, leader, measure},
+    inspect::{Inspected, SLOW_NODE, ask, leader, measure, resolved},
     reaching::each,
     readiness::{Obstacle, Readiness},
 };
@@ -33,7 +36,7 @@ impl Overview {
     pub fn of(config: &Config, inspected: &Inspected) -> Self {
         let ask = |node: NodeId| {
             let found = inspected[&node].as_ref().ok()?;
-            match measure(config, node, |_| true, Instant::now() + config.deadline) {
+            match measure(config, node, |_| !found.status.leaderless, Instant::now() + config.deadline) {
                 Err(ClientError::Dismissed(_)) => Some((node, guess(config, node, found))),
                 answer => Some((node, answer.ok()?)),
             }
@@ -43,6 +46,9 @@ impl Overview {
         let mut nodes: BTreeMap<_, _> = first.and_then(ask).into_iter().collect();
         let others = inspected.keys().copied().filter(|node| Some(*node) != first);
         nodes.extend(each(others.collect(), ask).into_values().flatten());
+        if let Some(leader) = first.and_then(|leader| nodes.get(&leader).cloned()) {
+            nodes.values_mut().for_each(|node| node.correct(&leader));
+        }
         let serves = |node: &NodeId| nodes.get(node).is_some_and(|it| it.leads() && it.obstacle.is_none());
         Self { leader: first.into_iter().chain(nodes.keys().copied()).find(serves), nodes }
     }
@@ -92,8 +98,24 @@ pub fn readiness(config: &Config, node: NodeId, deadline: Instant) -> Result<Rea
             Reply::Inspected(found) => Ok(guess(config, node, &found)),
             _ => Err(error),
         },
-        answer => answer,
+        Ok(mut own) => {
+            of_leader(config, &own, deadline.min(Instant::now() + MOMENT))
+                .iter()
+                .for_each(|leader| own.correct(leader));
+            Ok(own)
+        }
+        Err(error) => Err(error),
     }
+}
+
+/// The readiness of the leader that `own` follows.
+fn of_leader(config: &Config, own: &Readiness, deadline: Instant) -> Option<Readiness> {
+    let (leader, mut config) = (own.leader.filter(|_| !own.leads() && own.obstacle.is_none())?, config.clone());
+    if !config.nodes.contains_key(&leader) {
+        let now = own.members.as_ref()?;
+        config.nodes = Some(resolved(now, now.nodes().without(leader), deadline)).filter(|nodes| !nodes.is_empty())?;
+    }
+    measure(&config, leader, |_| false, deadline).ok()
 }
 
 /// An older program measures no times, so its status must do.
@@ -121,3 +143,6 @@ fn guess(config: &Config, node: NodeId, Inspection { status, peers, .. }: &Inspe
         followers: BTreeMap::new(),
     }
 }
+
+/// How long a request about one node waits for the opinion of its leader.
+const MOMENT: Duration = Duration::from_millis(250);

@@ -1,7 +1,7 @@
 //! The answer to `/ready`.
 //!
 //! A follower cannot see the messages that wait at its leader. On a slow link, it applies old news without delay, and seems
-//! current to itself. So it also asks the leader, as an operator does.
+//! current to itself. So it also asks the leader, as an operator does. In a protocol without a leader, it asks a peer.
 
 use std::{
     sync::mpsc::{Receiver, RecvTimeoutError, channel},
@@ -38,7 +38,7 @@ impl Probe {
 
     /// What the leader knows against the node with this readiness. `None` also if the leader cannot be asked.
     pub(crate) fn obstacle(&mut self, own: &Readiness) -> Option<Obstacle> {
-        let leader = own.leader.filter(|_| !own.leads())?;
+        let leader = own.leader.or(own.connected.iter().next()).filter(|_| !own.leads())?;
         if self.outdated.is_some_and(|(node, asked)| node == leader && asked.elapsed() < OUTDATED) {
             return None;
         }

@@ -125,6 +125,7 @@ impl Host {
         }
         let mut answers = Answering::of(settings.protocol, recovery.clone());
         answers.monitor.clone_from(&monitor);
+        answers.removed = settings.members_file.as_ref().map(|file| file.removed).unwrap_or_default();
         answers.members.clone_from(&members);
         answers.program.clone_from(&settings.program);
         process.after_slot(answers.sampler.after_slot());
@@ -193,7 +194,10 @@ impl Settings {
     /// Call this before the log is opened, because opening can write to it.
     fn monitor(&self) -> Monitor {
         let leaderless = (!self.protocol.has_leader()).then_some(self.quorums);
-        Monitor::new(self.id, leaderless, self.config.heartbeat, last_write(&self.data))
+        // A log without a leader reports its progress at each election timeout.
+        let is_rare = leaderless.is_some() && self.protocol.has_log();
+        let between_reports = if is_rare { *self.config.election.end() } else { self.config.heartbeat };
+        Monitor::new(self.id, leaderless, between_reports, last_write(&self.data))
     }
 
     fn identity(&self) -> Identity {

@@ -43,7 +43,7 @@ pub(super) struct RangeCommand {
     /// Maximum number of keys [default: all]
     #[arg(long)]
     limit: Option<u32>,
-    /// Read from one node, without asking the leader. The values can be old: a warning on stderr says how old
+    /// Read from one node, also without a leader. The values can be old: a warning on stderr says how old
     #[arg(long)]
     stale: bool,
     #[command(flatten)]

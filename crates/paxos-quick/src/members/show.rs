@@ -10,7 +10,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_server::{
     inspect::{ask, strays},
     overview::Overview,
-    readiness::{Obstacle, tolerated},
+    readiness::{Obstacle, Readiness, tolerated},
     update_members,
 };
 use serde_json::json;
@@ -101,19 +101,22 @@ fn advice(now: &Configuration, overview: &Overview, target: &Target) -> Vec<Stri
     }
     let unable = voters.difference(able).difference(down);
     let with_data = voters.difference(down).iter().filter(|node| overview.obstacle(*node) != Some(Obstacle::Recovers));
+    let stored = |node: &&Readiness| node.applied.0 + node.unconfirmed;
     if overview.leader.is_some() {
         lines.extend(
             (!unable.is_empty()).then(|| format!("Cannot vote now: {}. Each counts as a failure.", names(unable))),
         );
     } else if tolerated(now, with_data.collect()).is_some() {
         lines.push("No node leads, but enough voters run. Try again, and check that they reach each other.".into());
-    } else if let Some(best) = overview.nodes.values().max_by_key(|node| node.applied.0 + node.unconfirmed) {
+    } else if let Some(best) = overview.nodes.values().filter(|node| 0 < stored(node)).max_by_key(stored) {
         lines.push(format!(
             "No node leads. If the majority is lost, start enough voters with their data again: they may have other \
              addresses. If their data is gone, save what {} knows with {}, and restore a new cluster from this file.",
             best.node,
             knowledge::backup(best, target)
         ));
+    } else {
+        lines.push("No node leads, and no running node has data. Start the voters that have them.".into());
     }
     lines
 }

@@ -27,22 +27,39 @@ fn a_multi_paxos_node_that_fetches_a_few_large_slots_cannot_vote() {
     catches_up_on_a_slow_link("multi");
 }
 
-fn catches_up_on_a_slow_link(protocol: &'static str) {
+#[test]
+fn a_node_without_a_leader_is_not_ready_while_it_catches_up() {
+    for protocol in ["basic", "epaxos"] {
+        let (cluster, is_slow) = with_third_behind(protocol, "--metrics 127.0.0.1:0");
+        eventually("n3 has a quorum", || !http(&cluster, 3, "ready").contains("no quorum"));
+        assert!(http(&cluster, 3, "ready").starts_with("HTTP/1.1 503"));
+        is_slow.store(false, Relaxed);
+        eventually("n3 is ready", || http(&cluster, 3, "ready").starts_with("HTTP/1.1 200"));
+    }
+}
+
+/// n3 has restarted with these `options`, and lacks 6 MB. Its link is slow until the flag is cleared.
+fn with_third_behind(protocol: &'static str, options: &str) -> (Cluster, Arc<AtomicBool>) {
     let (mut cluster, is_slow) = (Cluster::store(protocol), Arc::new(AtomicBool::new(false)));
     let direct = cluster.addresses[2].clone();
     cluster.addresses[2] = relay(direct.clone(), Arc::clone(&is_slow));
     assert!((1..=2).all(|node| cluster.start_as(node, with(FOUNDER))));
     cluster.addresses[2] = direct;
     assert!(cluster.start_as(3, with(FOUNDER)));
-    let to = cluster.addresses.join(",");
-    let command = |words: &str| paxos(&format!("{words} --to {to}"));
-    eventually("all can vote", || json_in(&format!("members --to {to}"))["tolerates"] == 1);
+    eventually("n3 is ready", || http(&cluster, 3, "ready").starts_with("HTTP/1.1 200"));
     cluster.kill(3);
     let nodes = (1..=2).map(NodeId).zip(&cluster.addresses).map(|(node, address)| (node, address.parse().unwrap()));
     let client = Client::new(Config::new(nodes.collect(), "paxos".into())).unwrap();
     (0..100).for_each(|_| eventually("a large write", || client.put("large", vec![7; 60_000]).is_ok()));
     is_slow.store(true, Relaxed);
-    assert!(cluster.start_as(3, with("--metrics 127.0.0.1:0 --election 20s..30s")));
+    assert!(cluster.start_as(3, with(options)));
+    (cluster, is_slow)
+}
+
+fn catches_up_on_a_slow_link(protocol: &'static str) {
+    let (cluster, is_slow) = with_third_behind(protocol, "--metrics 127.0.0.1:0 --election 20s..30s");
+    let to = cluster.addresses.join(",");
+    let command = |words: &str| paxos(&format!("{words} --to {to}"));
     eventually("n3 knows the leader", || http(&cluster, 3, "metrics").contains("\npaxos_has_leader 1"));
     assert!(http(&cluster, 3, "ready").starts_with("HTTP/1.1 503"));
     ends_with(&mut command("members remove 2 --wait 1s --deadline 20s"), 1, &["would have no quorum", "n3"]);
@@ -68,6 +85,7 @@ fn a_restarted_survivor_has_its_keys_and_members_and_says_how_old_they_may_be() 
         let to = format!("--to {}", cluster.addresses[0]);
         answered(&mut cluster.kv("put colour blue"));
         answered(&mut paxos(&format!("members remove 3 --deadline 20s {to}")));
+        eventually("n1 knows that n3 may stop", || json_in(&format!("members {to}"))["nodes"][0]["behind"] == 0);
         eventually("n1 is current", || json_in(&format!("kv get colour --stale {to}"))["knows"]["current"] == true);
         cluster.kill(2);
         eventually("n1 has no leader", || http(&cluster, 1, "ready").contains("no leader is known"));
@@ -84,6 +102,7 @@ fn a_restarted_survivor_has_its_keys_and_members_and_says_how_old_they_may_be() 
         }
         let members = json_in(&format!("members {to}"));
         assert_eq!((&members["voters"], &members["confirmed"]), (&json!(["n1", "n2"]), &json!(false)), "{members}");
+        assert!(members["advice"][0].as_str().unwrap().starts_with("Failed now: n2. "), "{members}");
         assert_eq!(members["nodes"][0]["knows"]["current"], false);
     }
 }

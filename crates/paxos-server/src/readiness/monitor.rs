@@ -1,4 +1,5 @@
-//! How a running node measures its own lag, and as the leader that of its followers.
+//! How a running node measures its own lag, and as the leader that of its followers. In a protocol without a leader,
+//! each node measures all others.
 //!
 //! The protocols have no clock, so the node notes when their messages arrive. This needs no further messages, and works
 //! with peers of any version. Other threads can read the result while the process waits for its disk.
@@ -70,7 +71,7 @@ impl Monitor {
             node,
             leaderless,
             heartbeat,
-            limit: limit(heartbeat, Duration::ZERO),
+            limit: limit(heartbeat, Duration::ZERO, Duration::ZERO),
             stats: None,
             started: now,
             last_write,
@@ -153,6 +154,16 @@ impl<R: StoreNode> Observer<R> for Monitor {
         }
     }
 
+    /// Egalitarian Paxos has no output for an applied command, but its reports count the commands.
+    fn sending(&mut self, _: NodeSet, message: &R::Message) {
+        if let Some(has) = R::chosen_in(message)
+            && let mut measured = self.lock()
+            && measured.leaderless.is_some()
+        {
+            measured.applied = has;
+        }
+    }
+
     fn telling(&mut self, output: &Output) {
         match output {
             Output::Applied { slot, .. } => self.lock().applied = slot.next(),
@@ -192,7 +203,10 @@ impl Measured {
     fn on_chosen(&mut self, from: NodeId, chosen: Slot) {
         // Without a leader, a peer in the same minority knows no more than this node.
         if from != self.node && self.leaderless.is_none_or(|quorums| quorums.is_phase2(self.reached())) {
-            self.timeline.note(self.active, chosen);
+            self.timeline.note(self.active, chosen.max(self.applied));
+            if let Some((_, lag)) = self.peers.get_mut(&from).filter(|_| self.leaderless.is_some()) {
+                lag.note(&self.timeline, chosen);
+            }
         }
     }
 
@@ -222,13 +236,15 @@ impl Measured {
 
     /// A peer with a new connection may have restarted, also with an empty disk. So its measurement begins again.
     fn look(&mut self, now: Instant) {
-        let Some(mut counts) = self.stats.as_ref().map(Stats::counts) else { return };
+        let Some((mut counts, delay)) = self.stats.as_ref().map(|stats| (stats.counts(), stats.delay())) else {
+            return;
+        };
         counts.peers.retain(|_, peer| peer.connected);
         self.peers.retain(|node, (number, _)| counts.peers.get(node).is_some_and(|peer| peer.connections == *number));
         for (node, peer) in counts.peers {
             self.peers.entry(node).or_insert((peer.connections, Lag::new(now)));
         }
-        self.limit = limit(self.heartbeat, counts.sync_time.div_f64(counts.syncs.max(1) as f64));
+        self.limit = limit(self.heartbeat, delay.round_trip, delay.sync);
         self.looked = now;
     }
 
@@ -243,7 +259,7 @@ impl Measured {
     fn obstacle(&self, now: Instant) -> Option<Obstacle> {
         let (reached, lags) = (self.reached(), self.own.verdict(now, self.limit).err());
         if let Some(quorums) = self.leaderless {
-            // A store without a log gets no reports of chosen slots, and its nodes vote without catching up.
+            // CASPaxos has no reports, and its nodes vote without catching up.
             let lacks_slots = self.timeline.moment_of(self.applied) < self.timeline.known;
             let has_quorum = quorums.is_phase1(reached) && quorums.is_phase2(reached);
             return if has_quorum { lags.filter(|_| lacks_slots) } else { Some(Obstacle::NoQuorum(reached)) };
@@ -263,7 +279,11 @@ impl Measured {
 
     fn readiness(&mut self, now: Instant) -> Readiness {
         self.look(now);
-        let followers = self.members.iter().filter(|_| self.leads()).flat_map(|all| all.nodes().without(self.node));
+        let followers = match self.leaderless {
+            Some(quorums) => (self.started < self.timeline.known).then_some(quorums.members()),
+            None => self.members.as_ref().filter(|_| self.leads()).map(Configuration::nodes),
+        };
+        let followers = followers.unwrap_or_default().without(self.node).iter();
         Readiness {
             node: self.node,
             leader: self.leader,

@@ -28,9 +28,9 @@ pub struct Readiness {
     /// The number of later entries that it stores, but does not know to be chosen.
     pub unconfirmed: u64,
     /// The time since the node last had all slots that were reported to it as chosen. `None` if this was not so since its start,
-    /// and in a store without a log.
+    /// and with CASPaxos.
     pub age: Option<Duration>,
-    /// The time since its start. `None` if its program is too old to report times.
+    /// The time since its start. `None` if its program is too old to report times, or if its leader contradicts them.
     pub running: Option<Duration>,
     /// The time since the last write to its log before this start.
     pub last_write: Option<Duration>,
@@ -38,7 +38,7 @@ pub struct Readiness {
     pub members: Option<Configuration>,
     /// The peers to which it has a connection.
     pub(crate) connected: NodeSet,
-    /// What a leader has measured about each other member.
+    /// What a leader, or a node of a protocol without one, has measured about each other member.
     pub(crate) followers: BTreeMap<NodeId, Verdict>,
 }
 
@@ -68,11 +68,20 @@ pub enum Obstacle {
 }
 
 impl Readiness {
-    /// The nodes that can vote now. Only a leader knows this about other nodes.
+    /// The nodes that can vote now. A follower knows this only about itself.
     #[must_use]
     pub fn can_vote(&self) -> NodeSet {
         let followers = self.followers.iter().filter(|(_, verdict)| verdict.is_ok()).map(|(node, _)| *node);
         followers.chain(self.obstacle.is_none().then_some(self.node)).collect()
+    }
+
+    /// Adds what the `leader` has measured. If the news of this node have waited in a queue, its own age is too low.
+    pub(crate) fn correct(&mut self, leader: &Self) {
+        if let (None, Some(Err(Obstacle::Behind | Obstacle::Silent))) =
+            (self.obstacle, leader.followers.get(&self.node))
+        {
+            (self.obstacle, self.age, self.running) = (Some(Obstacle::Behind), None, None);
+        }
     }
 
     pub(crate) fn leads(&self) -> bool {

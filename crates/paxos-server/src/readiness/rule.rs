@@ -25,9 +25,11 @@ use paxos_messages::Slot;
 
 use super::report::{Obstacle, Verdict};
 
-/// The longest lag of a node that can vote. A healthy node reports a slot after a few heartbeats and syncs.
-pub(super) fn limit(heartbeat: Duration, sync: Duration) -> Duration {
-    Duration::from_secs(3) + 4 * heartbeat + 2 * sync.min(Duration::from_secs(1))
+/// The longest lag of a node that can vote. A healthy node reports a slot after a few heartbeats, round trips and syncs. A full
+/// link or a stuck disk makes these times longer too, so they count only up to a second.
+pub(super) fn limit(heartbeat: Duration, round_trip: Duration, sync: Duration) -> Duration {
+    let second = Duration::from_secs(1);
+    3 * second + 4 * heartbeat + round_trip.min(second) + 2 * sync.min(second)
 }
 
 /// Whether `verdict` is final for a question that was asked this long `ago`.

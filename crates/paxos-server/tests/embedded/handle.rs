@@ -111,6 +111,7 @@ async fn without_a_quorum_only_local_reads_work() {
     assert!(matches!(node.read_after(Slot(1), |_| ()).await, Err(Error::NotDone(_))));
     until(async || node.read_local(|sum| sum.0).await == Ok(0)).await;
     until(async || node.status().await.is_ok_and(|status| status.leader.is_none())).await;
+    until(async || node.readiness().await.is_ok_and(|it| it.obstacle.is_some() && it.age.is_none())).await;
 }
 
 #[tokio::test]
