@@ -8,6 +8,7 @@ mod lenses;
 #[allow(dead_code)]
 #[path = "../../../paxos-quick/tests/cluster/local.rs"]
 mod local;
+mod machines;
 mod maelstrom;
 mod recorded;
 mod saved;

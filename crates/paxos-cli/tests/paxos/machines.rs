@@ -1,0 +1,53 @@
+//! Runs the commands of the page "Three machines". `tests/machines` creates the machines, and has the checks.
+
+use std::{env, fs, process::Command};
+
+use crate::support::run;
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: namespaces")]
+fn the_page_works_with_certificates_and_multi_paxos() {
+    follow("multi", "A key");
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: namespaces")]
+fn the_page_works_with_a_key_and_raft() {
+    follow("raft", "Certificates");
+}
+
+/// Runs all sections of the page, except the one with the title `skipped`.
+fn follow(protocol: &str, skipped: &str) {
+    let (code, _, why) = run(&mut in_namespaces("hash ip curl openssl nsenter setpriv systemd-analyze"));
+    if code != 0 {
+        assert!(env::var_os("PAXOS_FULL").is_none(), "this test needs namespaces, and the packages in .ci/run: {why}");
+        return eprintln!("skipped: {why}");
+    }
+    let mut script = format!("{}\nset -x\n", include_str!("../machines/machines.sh"));
+    for section in fs::read_to_string(PAGE).unwrap().split("\n#") {
+        let title = section.lines().next().unwrap().trim_start_matches(['#', ' ']);
+        if title != skipped {
+            script.extend(section.split("```sh").skip(1).map(|block| block.split_once("```").unwrap().0));
+            script += &format!("after '{title}'\n");
+        }
+    }
+    assert!(script.contains("PROTOCOL=multi"));
+    let place = tempfile::tempdir().unwrap();
+    let mut shell = in_namespaces(&script.replace("PROTOCOL=multi", &format!("PROTOCOL={protocol}")));
+    shell.env("PLACE", place.path()).envs([("PAGE", PAGE), ("PROGRAM", crate::PROGRAM), ("STAND_INS", STAND_INS)]);
+    let (code, out, err) = run(&mut shell);
+    assert_eq!((code, out.matches("checked: ").count()), (0, 6), "{out}{err}");
+}
+
+/// A shell that reaches no other machine. All its processes end with it, at the latest after ten minutes.
+fn in_namespaces(script: &str) -> Command {
+    let is_root = run(Command::new("id").arg("-u")).1.trim() == "0";
+    let mut shell = Command::new("timeout");
+    shell.args("--signal KILL 600 unshare --net --pid --mount-proc --kill-child".split(' '));
+    shell.args((!is_root).then_some("--map-root-user")).args(["bash", "-c", script]);
+    shell.env_clear().env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin");
+    shell
+}
+
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/src/three-machines.md");
+const STAND_INS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/machines/bin");
