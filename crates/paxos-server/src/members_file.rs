@@ -184,6 +184,20 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_node_stores_the_newest_addresses_and_a_move_edits_only_its_line() {
+        let (directory, first) = (tempfile::tempdir().unwrap(), Quorums::majority(NodeSet::first(2)).unwrap());
+        let file = directory.path().join(MEMBERS);
+        let (old, new) = ("members 1: n1 n2, n1 at a:1, n2 at b:1; since s1", "members 2: n1 n2, n1 at c:1; since s2");
+        for now in [old, new, old] {
+            update_members(&file, &first, &now.parse().unwrap()).unwrap();
+        }
+        assert_eq!(MembersFile::read(&file).unwrap().unwrap().peers, [(NodeId(1), "c:1".parse().unwrap())].into());
+        fs::write(&file, "[peers]\nn1 = 'a:1' # near\n2 = 'a:11'\n").unwrap();
+        update_addresses(&file, &[(NodeId(1), "c:1".into())].into()).unwrap();
+        assert_eq!(text_of(&file).unwrap(), "[peers]\nn1 = 'c:1' # near\n2 = 'a:11'\n");
+    }
+
+    #[test]
     fn a_file_keeps_its_own_lines_and_an_outdated_update_does_nothing() {
         let first = Quorums::majority(NodeSet::first(3)).unwrap();
         let update = |text: &str, now: &str| updated(text, &first, &now.parse().unwrap());
