@@ -71,7 +71,7 @@ pub(super) struct Flags {
     #[arg(long, env = "PAXOS_HEARTBEAT", value_name = "TIME", value_parser = args::duration)]
     heartbeat: Option<Duration>,
     /// How long to wait for a leader before this node tries to lead: a random time in this range. Use several times the
-    /// heartbeat. Without leases, the time is shorter after a crash of the leader, and longer if it is slow [default: 200ms..400ms]
+    /// heartbeat. It grows on slow links and disks. Without leases, it is shorter after a crash of the leader [default: 200ms..400ms]
     #[arg(long, env = "PAXOS_ELECTION", value_name = "MIN..MAX", value_parser = args::milliseconds)]
     election: Option<RangeInclusive<Duration>>,
     /// Compact the log on disk when it is larger than this many MiB

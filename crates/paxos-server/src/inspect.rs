@@ -92,14 +92,14 @@ pub(crate) fn measure(
 }
 
 /// Sends the same request to all these nodes at the same time. Waits for the answers until `deadline`, but at most one
-/// second.
+/// second, or up to six if [`Config::attempt`] is longer.
 pub fn ask_all(
     config: &Config,
     nodes: impl IntoIterator<Item = NodeId>,
     asked: &Ask,
     deadline: Instant,
 ) -> BTreeMap<NodeId, Result<Reply, ClientError>> {
-    ask_until(config, nodes, asked, deadline.min(Instant::now() + PATIENCE))
+    ask_until(config, nodes, asked, deadline.min(Instant::now() + patience(config)))
 }
 
 fn ask_until(
@@ -115,9 +115,9 @@ fn ask_until(
     })
 }
 
-/// Asks all nodes for their state. Waits for the answers until `deadline`, but at most one second.
+/// Asks all nodes for their state. Waits for the answers until `deadline`, but no longer than [`ask_all`].
 pub fn inspect(config: &Config, deadline: Instant) -> Inspected {
-    inspect_until(config, config.nodes.keys().copied().collect(), deadline.min(Instant::now() + PATIENCE))
+    inspect_until(config, config.nodes.keys().copied().collect(), deadline.min(Instant::now() + patience(config)))
 }
 
 /// The same as [`inspect`]. But if this finds no leader, slow nodes get a second and longer chance.
@@ -198,7 +198,7 @@ pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, now: &Conf
 /// The members that do not answer at their address, each with the address at which an inspected node has found it.
 pub fn strays(config: &Config, inspected: &Inspected, deadline: Instant) -> BTreeMap<NodeId, String> {
     let running = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
-    let until = deadline.min(Instant::now() + PATIENCE);
+    let until = deadline.min(Instant::now() + patience(config));
     let of = |node| {
         // An earlier version has no run, and would log the question as an error.
         let mut operator = connect(config, node, until).ok().filter(|it| it.fingerprint().run().is_some())?;
@@ -317,7 +317,12 @@ impl fmt::Display for TransferError {
 
 impl std::error::Error for TransferError {}
 
-/// How long to wait for the answer of one node.
+/// How long to wait for the answer of one node. The tools raise `attempt` if the nodes are far.
+pub(crate) fn patience(config: &Config) -> Duration {
+    config.attempt.clamp(PATIENCE, SLOW_NODE)
+}
+
+/// How long to wait for the answer of a near node.
 const PATIENCE: Duration = Duration::from_secs(1);
 /// How long a healthy node can need for a connection and an answer, with round trips or syncs of one second.
 pub(crate) const SLOW_NODE: Duration = Duration::from_secs(6);

@@ -11,7 +11,7 @@ use paxos_messages::Slot;
 use paxos_process::NodeId;
 
 use crate::{
-    inspect::{Inspected, Operator, leader, question},
+    inspect::{Inspected, Operator, leader, patience, question},
     samples::Samples,
     wire::Question,
 };
@@ -54,7 +54,7 @@ pub fn compare(config: &Config, inspected: &Inspected, deadline: Instant) -> Com
     let beyond = |end: Slot| applied.iter().filter(move |(_, slot)| end < **slot).map(|(node, _)| *node);
     if let Some(leader) = leader(inspected)
         && all.get(&leader).is_some_and(|samples| beyond(samples.applied).next().is_some())
-        && let Some(end) = confirmed_end(config, leader, deadline.min(Instant::now() + PATIENCE))
+        && let Some(end) = confirmed_end(config, leader, deadline.min(Instant::now() + patience(config)))
     {
         result.ahead = beyond(end).collect();
     }
@@ -68,7 +68,8 @@ fn collect(config: &Config, applied: &BTreeMap<NodeId, Slot>, deadline: Instant)
     loop {
         wanted.retain(|node, slot| {
             let asked = Question::Samples { wanted: Some(*slot) };
-            let answer = question::<Option<Samples>>(config, *node, asked, deadline.min(Instant::now() + PATIENCE));
+            let answer =
+                question::<Option<Samples>>(config, *node, asked, deadline.min(Instant::now() + patience(config)));
             let Ok(Some(samples)) = answer else { return false };
             *slot = samples.applied;
             all.insert(*node, samples);

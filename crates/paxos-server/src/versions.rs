@@ -1,18 +1,17 @@
 //! The versions of a state machine of your own on the nodes of a cluster: see `StateMachine::VERSION`.
 
-use std::{
-    collections::BTreeMap,
-    thread,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeMap, thread, time::Instant};
 
 use paxos_kv::client::Config;
 use paxos_process::{NodeId, NodeSet};
 
 pub use crate::wire::Versions;
-use crate::{inspect::question, wire::Question};
+use crate::{
+    inspect::{patience, question},
+    wire::Question,
+};
 
-/// Asks these nodes for their versions, until `deadline` and at most for one second. The result lacks the nodes that do not
+/// Asks these nodes for their versions, until `deadline` and at most for one attempt. The result lacks the nodes that do not
 /// answer, have no state machine of your own, or have a library that reports no version.
 ///
 /// # Panics
@@ -20,7 +19,7 @@ use crate::{inspect::question, wire::Question};
 /// If `config` does not contain one of the nodes.
 #[must_use]
 pub fn versions(config: &Config, nodes: NodeSet, deadline: Instant) -> BTreeMap<NodeId, Versions> {
-    let deadline = deadline.min(Instant::now() + Duration::from_secs(1));
+    let deadline = deadline.min(Instant::now() + patience(config));
     let ask = |node| Some((node, question::<Option<Versions>>(config, node, Question::Versions, deadline).ok()??));
     thread::scope(|scope| {
         let asking: Vec<_> = nodes.iter().map(|node| scope.spawn(move || ask(node))).collect();

@@ -30,7 +30,7 @@ fn raft_elects_and_keeps_a_leader() {
 }
 
 fn grid<P: Replica>(name: &str, make: fn(NodeId, Quorums, bool) -> P) {
-    let seeds = if std::env::var_os("PAXOS_FULL").is_some() { 16 } else { 2 };
+    let seeds = std::env::var("SEEDS").map_or(2, |seeds| seeds.parse().expect("a number"));
     for (round_trip, sync) in
         [(1, 1), (80, 1), (160, 1), (240, 1), (320, 1), (600, 1), (1_000, 1), (1, 300), (1, 1_000)]
     {
