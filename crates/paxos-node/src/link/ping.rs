@@ -36,7 +36,7 @@ pub(super) struct Pings {
 struct State {
     is_due: bool,
     sent: Option<Instant>,
-    round_trip: Duration,
+    round_trip: Option<Duration>,
 }
 
 impl Pings {
@@ -60,13 +60,13 @@ impl Pings {
         std::mem::take(&mut state.is_due)
     }
 
-    /// Returns the delay of the peer, unless no ping was under way. This node delays its own messages by `delay`.
+    /// Returns the delay of the peer, from the second answered ping on. This node delays its own messages by `delay`.
     pub(super) fn end(&self, pong: &Pong, delay: Duration) -> Option<Delay> {
         let mut state = self.state();
         let last = state.sent.take()?.elapsed();
         self.is_answered.notify_one();
         // One late answer shows a pause or an outage, and not a slow link.
-        let round_trip = last.min(std::mem::replace(&mut state.round_trip, last));
+        let round_trip = last.min(state.round_trip.replace(last)?);
         Some(Delay::new(round_trip.saturating_add(delay).saturating_add(pong.delay), pong.sync))
     }
 
