@@ -233,7 +233,10 @@ impl Steps<'_> {
         protocol.iter().for_each(|protocol| _ = write!(command, " --protocol {}", protocol.name()));
         self.target.key().iter().for_each(|key| _ = write!(command, " --key {}", quoted(&key.display().to_string())));
         if !self.target.tls_flags().is_empty() {
-            command += &format!(" --cert-file {node}.pem --key-file {node}-key.pem --trusted-ca-file ca.pem");
+            return format!(
+                "Start it on its machine, in a directory with its own certificate, and add options of the other nodes such \
+                 as --leases:\n  {command} --cert-file node.pem --key-file node.key --trusted-ca-file ca.pem"
+            );
         }
         format!("Start it on its machine, and add options of the other nodes such as --leases:\n  {command}")
     }

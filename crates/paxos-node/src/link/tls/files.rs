@@ -3,7 +3,7 @@
 use std::{io::ErrorKind, path::Path, sync::Arc};
 
 use tokio_rustls::rustls::{
-    Error, RootCertStore,
+    CipherSuite, Error, RootCertStore,
     crypto::{CryptoProvider, ring},
     pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem::PemObject},
     sign::CertifiedKey,
@@ -71,7 +71,10 @@ impl Files {
 /// The algorithms. The default provider of the process is not used, because it belongs to the program that embeds a node.
 #[allow(deprecated, reason = "ring has no post-quantum key exchange, but it is much smaller than aws-lc")]
 pub(super) fn provider() -> CryptoProvider {
-    ring::default_provider()
+    let mut provider = ring::default_provider();
+    // AES-128 comes first, because it needs fewer rounds than AES-256, and is as strong as the key exchange.
+    provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
+    provider
 }
 
 pub(super) fn expired(end: u64) -> String {
