@@ -184,7 +184,7 @@ impl Restore {
             backup.restore(&self.data, id, &name, protocol, &quorums).map_err(refused)?;
             let peers: Vec<_> = self.peers.iter().map(|peer| format!("{}={}", peer.id.0, peer.address)).collect();
             let start = format!(
-                "Restore the other nodes from the same file. Start this one with these options, and your --key:\n  \
+                "Restore the other nodes from the same file. Start this one with these options, and your --key and certificates:\n  \
                  {program} node --data {data} --id {} --peers {} --cluster {} --protocol {} --quorums {rule}",
                 id.0,
                 quoted(&peers.join(",")),

@@ -159,7 +159,10 @@ fn files_are_read_as_people_save_them() {
     files.openssl("genrsa -out own.key 2048");
     files.sign("own", "middle", CLIENT, VALID);
     ends_with(&mut put(), 4, &["Intermediate certificates must follow"]);
-    let of_windows = |file| format!("\u{feff}{}", files.read(file).trim().replace('\n', " \r\n"));
+    let of_windows = |file| {
+        let text = files.read(file);
+        format!("\u{feff}{}", text[text.find("-----BEGIN").unwrap()..].trim().replace('\n', " \r\n"))
+    };
     files.write("own.pem", &(of_windows("own.pem") + &of_windows("middle.pem")));
     files.write("rsa.key", &files.read("own.key"));
     for format in ["pkcs8 -topk8 -nocrypt", "pkey -traditional"] {
