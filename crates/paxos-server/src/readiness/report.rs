@@ -95,7 +95,7 @@ impl fmt::Display for Readiness {
         let Some(obstacle) = self.obstacle else { return write!(f, "{node} can vote, and has applied {slots} slots.") };
         write!(f, "{node} {obstacle}. It has applied {slots} slots. ")?;
         match (self.age, self.running) {
-            (Some(age), _) => write!(f, "Its state may be {} old.", roughly(age))?,
+            (Some(age), _) => write!(f, "Its state may be {} old, or older if its link is slow.", roughly(age))?,
             (None, None) => f.write_str("Its state may be of any age.")?,
             (None, Some(running)) => {
                 write!(
