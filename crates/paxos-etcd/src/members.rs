@@ -87,9 +87,7 @@ pub(crate) async fn lead(node: &Node, member: Id) -> Result<Done, Status> {
             return Ok(Done { header: now.header.filter(|_| 0 < look) }); // etcd sends no header if nothing has changed
         }
         // A follower passes the request on inside its process, where the leader does not check whether the target can vote.
-        if look % 25 == 0
-            && node.shared.running.client.members().await.map_err(|_| status(Error::TimedOut))?.alive.contains(target)
-        {
+        if look % 25 == 0 && node.shared.running.client.members().await.map_err(unanswered)?.alive.contains(target) {
             drop(node.ask(Ask::Transfer(target))); // there is no answer
         }
         sleep(PAUSE).await;
