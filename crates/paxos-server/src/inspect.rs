@@ -85,7 +85,10 @@ pub(crate) fn measure(
         ago = begin.elapsed();
         match ask() {
             Ok(next) => answer = next,
-            Err(ClientError::TimedOut) => open.into_iter().for_each(|(_, verdict)| *verdict = Err(Obstacle::Behind)),
+            Err(ClientError::TimedOut) => {
+                open.into_iter().for_each(|(_, verdict)| *verdict = Err(Obstacle::Unmeasured));
+                return Ok(answer);
+            }
             Err(error) => return Err(error),
         }
     }

@@ -61,7 +61,7 @@ pub enum Obstacle {
     NoQuorum(NodeSet),
     /// It has no connection to this node.
     Unconnected(NodeId),
-    /// It has not caught up since it connected to its leader a moment ago.
+    /// It has connected a moment ago, or there was too little time for the measurement.
     Unmeasured,
     /// It lacks slots that were chosen seconds ago.
     Behind,
@@ -124,7 +124,7 @@ impl fmt::Display for Obstacle {
             Self::NoLeader => f.write_str("knows no leader"),
             Self::NoQuorum(nodes) => write!(f, "has no quorum: only {nodes} are connected"),
             Self::Unconnected(node) => write!(f, "has no connection to {node}"),
-            Self::Unmeasured => f.write_str("has just connected, and has not caught up yet"),
+            Self::Unmeasured => f.write_str("has not shown yet that it has caught up"),
             Self::Behind => f.write_str("is catching up"),
         }
     }
