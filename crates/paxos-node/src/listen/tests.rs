@@ -229,7 +229,7 @@ async fn a_peer_receives_heartbeats() {
             heartbeats += 1;
         }
         let read = channel.inbound.read_from(&mut channel.stream);
-        timeout(PATIENCE, read).await.expect("a heartbeat arrives").unwrap();
+        tokio::time::timeout(PATIENCE, read).await.expect("a heartbeat arrives").unwrap();
     }
 }
 
