@@ -77,6 +77,7 @@ enum Store {
 }
 
 #[derive(Subcommand)]
+#[allow(clippy::large_enum_variant, reason = "a process has only one value of this type")]
 enum Command {
     #[command(flatten)]
     First(First),

@@ -183,7 +183,7 @@ impl<P: Replica> Load<P> for Seen {
         let Happening::Told(node, output) = happening else { return };
         match output {
             Output::Leads { ballot } if self.ballot < Some(*ballot) => {
-                (self.leader, self.ballot) = (Some(*node), Some(*ballot))
+                (self.leader, self.ballot) = (Some(*node), Some(*ballot));
             }
             Output::Follows { .. } => _ = self.leader.take_if(|leader| leader == node),
             Output::Chosen { value: Entry::Command(number), .. } => self.answered[0] = self.answered[0].max(*number),

@@ -159,7 +159,7 @@ impl Queue {
         let oldest = self.backlog.lock().expect("the lock is never poisoned").oldest();
         match oldest {
             Some(since) if !delay.is_zero() => {
-                _ = timeout_at(self.origin + since + delay, self.is_filled.notified()).await
+                _ = timeout_at(self.origin + since + delay, self.is_filled.notified()).await;
             }
             Some(_) | None => self.is_filled.notified().await,
         }

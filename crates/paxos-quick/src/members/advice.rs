@@ -15,14 +15,14 @@ pub(super) fn advise(now: &Configuration, strays: &BTreeMap<NodeId, String>, has
     match (moves.is_empty(), has_leader) {
         (true, _) => {}
         (false, true) => {
-            warn(format!("members answer at other addresses than their own. Use `paxos members move {moves}`"))
+            warn(format!("members answer at other addresses than their own. Use `paxos members move {moves}`"));
         }
         (false, false) => warn(format!("members have moved. Restart the other nodes with {moves} in their --peers")),
     }
     match now.unused().len() {
         0 => warn(Objection::NoIdLeft.to_string()),
         left @ ..=FEW => {
-            warn(format!("unused IDs: only {left}. After the last one, restore a backup as a new cluster"))
+            warn(format!("unused IDs: only {left}. After the last one, restore a backup as a new cluster"));
         }
         _ => {}
     }
