@@ -48,7 +48,10 @@ impl Host {
             self.settings.expect_data()?;
             let is_removed = |other: &Sighting| config.start == Start::Member && other.now.may_stop().contains(id);
             let is_peer = |other: &Sighting| other.address.to_string() != self.settings.own.to_string();
-            let others = scout.look(GLANCE).filter(|other| other.has_begun && is_peer(other));
+            // A node that can start asks again while it runs.
+            let can_start = protocol.recalls() || config.start == Start::NewCluster;
+            let others =
+                scout.look(if can_start { GLANCE } else { PATIENCE }).filter(|other| other.has_begun && is_peer(other));
             // The address of a dead member may now belong to another cluster.
             let newest = others.max_by_key(|other| (other.first == quorums, other.now.members.number));
             if let Some(other) = newest.filter(|other| other.first != quorums || is_removed(other)) {
@@ -66,13 +69,14 @@ impl Host {
         if now.may_stop().contains(*id) && config.start != Start::NewCluster {
             return Err(NodeError::Removed);
         }
-        if other.has_changed() && now.members.addresses.get(id) == Some(&own.to_string()) {
-            info!(target: "paxos::node", node = %id, "{node} reports that the members have changed: starting as with --join");
+        let is_expected = other.has_changed() && now.members.addresses.get(id) == Some(&own.to_string());
+        if is_expected || config.start == Start::Join {
+            info!(target: "paxos::node", node = %id, "{node} reports other first members: starting as with --join");
             config.start = Start::Join;
             peers.insert(*node, address.clone());
             return Ok(());
         }
-        let advice = if other.knows(*id) && !other.has_changed() {
+        let advice = if now.nodes().contains(*id) && !other.has_changed() {
             "give it these members in --peers, and the same --quorums"
         } else {
             "start it with --join, and without --new-cluster"

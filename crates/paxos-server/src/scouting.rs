@@ -57,11 +57,6 @@ impl Sighting {
     pub(super) const fn has_changed(&self) -> bool {
         0 < self.now.members.number
     }
-
-    /// Whether `node` is a member there, or has been one.
-    pub(super) fn knows(&self, node: NodeId) -> bool {
-        self.now.nodes().union(self.now.removed).contains(node)
-    }
 }
 
 /// Ends the thread of [`Scout::watch`] when it is dropped.
@@ -154,8 +149,7 @@ impl Scout {
             self.addresses = peers.filter_map(|peer| Some((peer, roster.address(peer)?))).collect();
             let (own, foreign): (Vec<_>, Vec<_>) = self.look(PATIENCE).partition(|other| other.first == self.first);
             let may_be_wrong = is_unused && status.applied.0 == 0 && !own.iter().any(|other| other.has_begun);
-            if let Some(other) = foreign.into_iter().find(|it| may_be_wrong && it.has_changed() && it.knows(self.node))
-            {
+            if let Some(other) = foreign.into_iter().find(|it| may_be_wrong && it.has_begun) {
                 return Some(other);
             }
             if own.iter().any(|other| other.certainly_removed.contains(self.node)) {
@@ -178,7 +172,7 @@ impl Scout {
 }
 
 /// The time for the answers, also on a slow network.
-pub(super) const PATIENCE: Duration = Duration::from_secs(8);
+pub(super) const PATIENCE: Duration = Duration::from_secs(10);
 /// The time for the answers if a start waits for them, and can do without them.
 pub(super) const GLANCE: Duration = Duration::from_millis(500);
 /// The pause between two checks whether the node knows a leader.

@@ -12,6 +12,8 @@ mod leases;
 mod local;
 mod members;
 mod old_copies;
+#[cfg(unix)]
+mod operator;
 mod place;
 mod readiness;
 mod registers;
