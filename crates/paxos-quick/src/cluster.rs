@@ -112,6 +112,7 @@ impl Cluster {
             Some(cluster) => cluster,
             None => LocalCluster::create_for(self.machine(), &self.data, protocol, rule, nodes, self.port)?,
         };
+        cluster.find_later_members()?;
         let options = [(self.metrics, "--metrics=127.0.0.1:0"), (self.thrifty, "--thrifty"), (self.leases, "--leases")];
         cluster.options = options.into_iter().filter(|(set, _)| *set).map(|(_, option)| option.to_owned()).collect();
         cluster.options.extend(self.etcd.iter().flat_map(etcd::Nodes::options));

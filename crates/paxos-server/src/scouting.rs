@@ -137,11 +137,11 @@ impl Scout {
         ended: &mpsc::Receiver<()>,
     ) -> Option<Sighting> {
         // Both are about the time since this node last knew a leader.
-        let (mut rounds, mut has_warned) = (0, false);
+        let (mut rounds, mut logged) = (0, String::new());
         while ended.recv_timeout(ROUND) == Err(RecvTimeoutError::Timeout) {
             let answer = node.ask(Ask::Status.into()).ok().and_then(|answer| answer.blocking_recv().ok());
             let Some(Reply::Status(status)) = answer else { continue };
-            (rounds, has_warned) = if status.leader.is_some() { (0, false) } else { (rounds + 1, has_warned) };
+            (rounds, logged) = if status.leader.is_some() { (0, String::new()) } else { (rounds + 1, logged) };
             if rounds < ROUNDS {
                 continue;
             }
@@ -155,19 +155,29 @@ impl Scout {
             if own.iter().any(|other| other.certainly_removed.contains(self.node)) {
                 roster.change([], NodeSet::only(self.node));
             }
-            let running: NodeSet = own.iter().map(|other| other.node).collect();
             if ROUNDS < rounds
-                && running.len() < self.addresses.len().max(1)
                 && !roster.is_removed()
-                && !std::mem::replace(&mut has_warned, true)
+                && let Some(advice) = self.advice(&own).filter(|advice| *advice != logged)
             {
-                warn!(
-                    target: "paxos::node", node = %self.node, peers_that_answer = %running,
-                    "finds no leader. Start the other nodes. {OLD_PEERS}"
-                );
+                warn!(target: "paxos::node", node = %self.node, "finds no leader. {advice}");
+                logged = advice;
             }
         }
         None
+    }
+
+    /// What to do with a node without a leader, if these peers answer.
+    fn advice(&self, peers: &[Sighting]) -> Option<String> {
+        // A node that has lost its disk has no cluster ID to compare.
+        let reports = peers.iter().filter(|other| other.now.may_stop().contains(self.node));
+        if let Some(Sighting { node, address, .. }) = reports.min_by_key(|other| other.node) {
+            return Some(format!(
+                "{node} at {address} reports that {} was removed. If this is its cluster, stop this node permanently. \
+                 Otherwise, correct --peers",
+                self.node
+            ));
+        }
+        (peers.len() < self.addresses.len().max(1)).then(|| format!("Start the other nodes. {OLD_PEERS}"))
     }
 }
 

@@ -16,7 +16,7 @@ use paxos_quorums::Quorums;
 use crate::{
     Config, NodeError, Protocol, Start,
     args::{self, quoted},
-    cluster::{DESCRIPTION, LocalCluster},
+    cluster::DESCRIPTION,
     members_file::{MEMBERS, MembersFile},
 };
 
@@ -126,9 +126,9 @@ impl Settings {
                 + &flag("key-file", tls.key_file.as_ref().or(tls.peer_key_file.as_ref()))
                 + &flag("trusted-ca-file", tls.trusted_ca_file.as_ref().or(tls.peer_trusted_ca_file.as_ref()))
         });
-        // Commands need more lines in this file than a node does.
-        let is_complete = |file: &&PathBuf| file.parent().is_some_and(|it| LocalCluster::contact(it).is_ok());
-        if let Some(file) = self.config.file.as_ref().filter(|file| file.ends_with(DESCRIPTION)).filter(is_complete) {
+        // A command needs the lines `key` and `cluster` in this file, but a node does not.
+        let is_complete = self.config.key_file.is_some() && self.cluster != "paxos";
+        if let Some(file) = self.config.file.as_ref().filter(|file| file.ends_with(DESCRIPTION) && is_complete) {
             let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
             return format!("--cluster {}{tls}", quoted(&directory.display().to_string()));
         }

@@ -30,7 +30,9 @@ pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
     let running: NodeSet = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
     let Some(now) = now else {
         let why = match inspected.values().flatten().next() {
-            None => format!("no node answers. {NO_LEADER}"),
+            None => format!(
+                "no node answers. If these nodes were replaced or have moved, name a current member in cluster.toml or --to. {NO_LEADER}"
+            ),
             Some(found) if found.status.leaderless => Objection::Fixed.to_string(),
             Some(_) => Objection::Version(running).to_string(),
         };

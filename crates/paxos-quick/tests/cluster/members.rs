@@ -38,6 +38,7 @@ fn three_become_five_and_all_first_nodes_leave_while_a_client_writes() {
     for options in ["--protocol multi --leases", "--protocol raft"] {
         let mut cluster = Local::start_with(options);
         let directory = cluster.directory();
+        let first_file = fs::read(directory.join("cluster.toml")).unwrap();
         let members = |arguments: &str| paxos(&format!("members {arguments} --cluster {}", directory.display()));
         let ([writer, idle], stop) = ([0, 1].map(|_| Client::open(&directory).unwrap()), AtomicBool::new(false));
         eventually("the first write", || idle.put("colour", "blue").is_ok());
@@ -63,6 +64,7 @@ fn three_become_five_and_all_first_nodes_leave_while_a_client_writes() {
         ends_with(&mut members("add 2 --deadline 20s"), 1, &["n2 was removed, and an ID is never used again"]);
         ends_with(&mut members("replace 4 5 --deadline 20s"), 2, &["n5 cannot replace n4", "members remove 4"]);
         cluster.stop();
+        fs::write(directory.join("cluster.toml"), first_file).unwrap(); // it names only removed nodes
         cluster.start_again();
         assert_eq!(cluster.pids.keys().collect::<Vec<_>>(), ["n4", "n5", "n6"]);
         let kept = cluster.ok("range");

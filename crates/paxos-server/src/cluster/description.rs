@@ -36,7 +36,7 @@ use super::Nodes;
 use crate::{
     Protocol,
     args::{self, called},
-    members_file::{MembersFile, update_members},
+    members_file::{MEMBERS, MembersFile, update_members},
 };
 
 /// A cluster on this machine, and its directory.
@@ -114,6 +114,27 @@ impl LocalCluster {
         let new = members.keys().copied().filter(|node| !self.members.contains_key(node)).collect();
         (self.members, self.members_file) = (members, members_file);
         Ok(new)
+    }
+
+    /// If all nodes in `cluster.toml` were removed, none of them can report the members. This method then takes them from the
+    /// data directories beside the file.
+    ///
+    /// # Errors
+    ///
+    /// If the file cannot be written.
+    pub fn find_later_members(&mut self) -> anyhow::Result<()> {
+        let is_here = |id: &NodeId| Identity::of_log(self.data(*id)).is_some_and(|log| log.cluster == self.name);
+        let here: NodeSet = (0..NodeId::LIMIT).map(NodeId).filter(is_here).collect();
+        let files = here.iter().filter_map(|id| MembersFile::read(&self.data(id).join(MEMBERS)).ok()?);
+        let newest = files.max_by_key(|file| (file.removed.len(), file.changes));
+        let Some(file) = newest.filter(|file| self.members.keys().all(|id| file.removed.contains(*id))) else {
+            return Ok(());
+        };
+        // The file does not distinguish voters and learners.
+        let mut now = Configuration::first(Quorums::majority(file.peers.keys().copied().collect())?, 1);
+        (now.members.number, now.removed) = (file.changes.max(1), file.removed);
+        now.members.addresses = file.peers.iter().map(|(id, address)| (*id, address.to_string())).collect();
+        self.follow(&now).map(drop)
     }
 
     /// The nodes that were removed from the cluster.

@@ -76,6 +76,9 @@ impl Site {
                 let last = output.lines().rfind(|line| line.starts_with("error") || line.contains("has stopped"));
                 self.note_output(code, last.unwrap_or(&output));
                 self.after_end(id, last.unwrap_or_default());
+            } else if output.contains("stop this node permanently") {
+                assert!(!self.members().contains(&id), "n{id} is a member");
+                self.kill(id);
             } else if let Some(add) = commands(&output).find(|it| it.contains("members add") && !self.was_added(id)) {
                 self.follow(add);
             } else if let Some(text) = output.lines().find(|line| line.contains("add a current member to --peers"))

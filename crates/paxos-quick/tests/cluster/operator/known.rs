@@ -80,4 +80,10 @@ fn a_removed_node_returns_after_all_its_peers_were_replaced() {
         site.bring("add", id, Slip::Nothing);
         site.until(words, |site| site.run(&site.machines[&3].service.clone()).1.contains(words).then_some(()));
     }
+
+    // Without its data, it cannot compare the cluster IDs.
+    site.kill(8);
+    site.erase(3);
+    site.start(3);
+    site.prints(3, "stop this node permanently");
 }
