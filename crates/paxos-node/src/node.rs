@@ -260,6 +260,16 @@ impl<P: Process, A: Answers<P>> Handle<P, A> {
         self.postbox.ask(ask, bytes)
     }
 
+    /// Like [`ask`](Self::ask), for a request of `bytes` bytes, which can be longer than a frame. The process must divide or
+    /// refuse such a request, because a record that is too long ends the node.
+    ///
+    /// # Errors
+    ///
+    /// [`AskError::Busy`] if the inbox of the process is full.
+    pub fn ask_sized(&self, ask: A::Ask, bytes: usize) -> Result<oneshot::Receiver<A::Reply>, AskError> {
+        self.postbox.ask(ask, bytes)
+    }
+
     /// Calls `visit` on the thread of the process, between two steps. The node does nothing else meanwhile, and a panic
     /// ends it. If the node ends first, `visit` is dropped.
     ///

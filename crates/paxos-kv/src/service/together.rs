@@ -3,9 +3,18 @@
 use paxos_process::{EffectsOf, Event, EventOf, Process};
 
 use super::{Log, Service};
-use crate::{Ask, Request, State};
+use crate::{Ask, Command, Reply, Request, State};
 
 impl<R: Log, S: State> Service<R, S> {
+    /// Lets a command wait for the next batch, for a process that contains this one. The next call of `step_all` proposes
+    /// it, also without events. Returns the refusal, if this node does not lead or has no room.
+    ///
+    /// The service calls neither [`State::check`] nor [`State::intercept`]. So the caller must have checked the command,
+    /// and that it has a session.
+    pub fn enqueue(&mut self, token: u64, command: &Command) -> Option<Reply> {
+        self.push(Ok(()), |service| service.queue.push(&service.options, token, &command.borrowed()))
+    }
+
     /// Handles several events. Their commands share a batch, and their reads share a confirmation, also if there is room to
     /// begin with the first of them at once.
     pub(super) fn step_together(&mut self, events: impl IntoIterator<Item = EventOf<Self>>, out: &mut EffectsOf<Self>) {
