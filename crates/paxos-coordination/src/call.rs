@@ -2,7 +2,6 @@
 
 use alloc::{vec, vec::Vec};
 
-use paxos_kv::{Ask, Found, Query, Reply};
 use prost::Message as _;
 
 use crate::{
@@ -115,18 +114,12 @@ impl Request {
         Self { call: Some(call), id, needs_leader: false }
     }
 
-    /// This request in the form that a [`Member`](crate::Member) receives. [`decode`] reads the reply.
-    #[must_use]
-    pub fn ask(&self) -> Ask {
-        Ask::ReadStale(Query::Custom { query: self.encode_to_vec().into() })
-    }
-
     /// Decodes a request, and checks everything that does not depend on the store.
     pub(crate) fn checked(bytes: &[u8]) -> Result<Self, Error> {
         let request = Self::decode(bytes).map_err(|_| Error::Unreadable)?;
         let call = request.call.as_ref().ok_or(Error::Unreadable)?;
         // A version in a backup is a few bytes longer than the request that has written it.
-        if if matches!(call, Call::Load(_)) { MAX_COMMAND } else { MAX_REQUEST } < bytes.len() {
+        if MAX_CALL + if matches!(call, Call::Load(_)) { 1_024 } else { AROUND_CALL } < bytes.len() {
             return Err(Error::TooLarge);
         }
         match call {
@@ -136,26 +129,6 @@ impl Request {
             _ => {}
         }
         Ok(request)
-    }
-}
-
-/// The reply with which a node gives this answer: the response after a zero, or the number of the error.
-pub(crate) fn encode(answer: Answer) -> Found {
-    let bytes = answer.map_or_else(|error| vec![error as u8 + 1], |response| [&[0], &response[..]].concat());
-    Found::Value(Some(bytes.into()))
-}
-
-/// Reads the reply to [`Request::ask`].
-///
-/// # Errors
-///
-/// If the node has refused the request, or if the reply is not a `T`.
-pub fn decode<T: prost::Message + Default>(reply: &Reply) -> Result<T, Error> {
-    let Reply::Found(Found::Value(Some(bytes))) = reply else { return Err(Error::Unreadable) };
-    match bytes.as_slice() {
-        [0, response @ ..] => T::decode(response).map_err(|_| Error::Unreadable),
-        [error] => Err(Error::at(error - 1).unwrap_or(Error::Unreadable)),
-        _ => Err(Error::Unreadable),
     }
 }
 
@@ -212,7 +185,12 @@ fn conflict(one: &Operation, other: &Operation) -> bool {
     }
 }
 
-/// The maximum length of a request in bytes. Nodes exchange frames of 1 MiB, which also contain ballots and slots.
+/// The maximum length of the message in a [`Call`]: 1.5 MiB, as in etcd.
+pub const MAX_CALL: usize = 3 << 19;
+/// The most bytes that a [`Request`] adds to this message.
+const AROUND_CALL: usize = 18;
+/// The maximum length of a request that is one command. Nodes exchange frames of 1 MiB, which also contain ballots and
+/// slots. A longer write is two [commands](Request::commands).
 pub const MAX_REQUEST: usize = (1 << 20) - 4_096;
 /// The maximum length of a command in the log.
 pub(crate) const MAX_COMMAND: usize = MAX_REQUEST + 1_024;

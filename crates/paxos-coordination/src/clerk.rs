@@ -3,16 +3,12 @@
 //! Clocks differ, so time is not a part of the store. The leader alone counts ticks, and writes its decisions to the log.
 //! Renewals are not logged. So a new leader does not know the deadlines, and gives each lease its whole time again.
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    vec::Vec,
-};
-use core::time::Duration;
+use alloc::{collections::BTreeMap, vec::Vec};
 
 use paxos_kv::MAX_STORE;
-use paxos_messages::Ballot;
+use paxos_messages::{Ballot, Bytes};
 
-use crate::{Answer, Call, Expire, Free, Lead, Store, api::CompactionRequest};
+use crate::{Answer, Call, Deadlines, Expire, Free, Lead, Store, api::CompactionRequest};
 
 /// The part of a node that is not replicated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -25,39 +21,28 @@ pub struct Clerk {
     freeing: Option<(i64, u8)>,
     /// Whether only clients compact the history.
     pub(crate) keeps_history: bool,
-    /// The IDs of the writes for which clients wait at this node.
-    pub(crate) wanted: BTreeSet<u64>,
-    /// The answers to those that were applied.
+    /// For how many ticks this leader has seen each waiting half of a long write.
+    halves: BTreeMap<u64, u8>,
+    /// The writes that this node has decoded and not applied yet, by their IDs.
+    pub(crate) decoded: BTreeMap<u64, Decoded>,
+    /// The answers to the applied writes of this node's clients.
     pub(crate) answers: Vec<(u64, Answer)>,
 }
 
-/// The tick at which each lease ends.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Deadlines {
-    now: i64,
-    by_lease: BTreeMap<i64, i64>,
-    by_tick: BTreeSet<(i64, i64)>,
-}
-
-impl Deadlines {
-    /// A lease can begin just before a tick, so that tick does not count.
-    fn begin(&mut self, id: i64, ttl: i64) {
-        self.end(id);
-        let deadline = self.now + ttl * TICKS_PER_SECOND + 1;
-        self.by_lease.insert(id, deadline);
-        self.by_tick.insert((deadline, id));
-    }
-
-    fn end(&mut self, id: i64) {
-        self.by_lease.remove(&id).map(|deadline| self.by_tick.remove(&(deadline, id)));
-    }
+/// A write that the node has decoded to check it. The node applies this call when the log has these bytes.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct Decoded {
+    pub(crate) bytes: Bytes,
+    pub(crate) call: Call,
+    /// Whether a client waits for it at this node.
+    pub(crate) is_wanted: bool,
 }
 
 impl Clerk {
     /// This node begins to lead, or stops. Returns the command that it must propose.
     pub(crate) fn leads(&mut self, ballot: Option<Ballot>) -> Option<Call> {
         self.leads = ballot.map(|ballot| Lead { round: ballot.round, node: ballot.node.0.into() });
-        (self.deadlines, self.freeing) = (None, None);
+        (self.deadlines, self.freeing, self.halves) = Default::default();
         self.leads.clone().map(Call::Lead)
     }
 
@@ -72,7 +57,7 @@ impl Clerk {
         let deadlines = self.deadlines.as_mut()?;
         let Some(lease) = store.lease(id) else { return Some(0) };
         // After the deadline, this leader has proposed the end of the lease, and cannot take that back.
-        (deadlines.now < *deadlines.by_lease.get(&id)?).then(|| {
+        (0 < deadlines.ticks_left(id)?).then(|| {
             deadlines.begin(id, lease.ttl);
             lease.ttl
         })
@@ -81,15 +66,19 @@ impl Clerk {
 
     /// The whole seconds for which a lease still lasts, or -1 if it has ended. `None` if the client must ask again.
     pub(crate) fn time_to_live(&self, id: i64) -> Option<i64> {
-        let Deadlines { now, by_lease, .. } = self.deadlines.as_ref()?;
-        Some(by_lease.get(&id).map_or(-1, |deadline| (deadline - now - 2).max(0) / TICKS_PER_SECOND))
+        Some(self.deadlines.as_ref()?.seconds_left(id).unwrap_or(-1))
+    }
+
+    /// The clock of the driver shows these milliseconds.
+    pub(crate) fn on_clock(&mut self, now: u64, store: &Store) {
+        self.deadlines.iter_mut().for_each(|deadlines| deadlines.on_clock(now, |id| Some(store.lease(id)?.ttl)));
     }
 
     /// A command was applied that may have begun or ended this lease.
     pub(crate) fn follow_lease(&mut self, id: i64, store: &Store) {
         let Some(deadlines) = &mut self.deadlines else { return };
         match store.lease(id) {
-            Some(lease) if !deadlines.by_lease.contains_key(&id) => deadlines.begin(id, lease.ttl),
+            Some(lease) if deadlines.ticks_left(id).is_none() => deadlines.begin(id, lease.ttl),
             Some(_) => {}
             None => deadlines.end(id),
         }
@@ -101,7 +90,7 @@ impl Clerk {
             self.deadlines = None;
             return;
         }
-        let known = self.deadlines.get_or_insert_default().by_lease.keys().copied();
+        let known = self.deadlines.get_or_insert_default().leases();
         let all: Vec<_> = known.chain(store.leases().map(|(id, _)| id)).collect();
         all.into_iter().for_each(|id| self.follow_lease(id, store));
     }
@@ -119,12 +108,18 @@ impl Clerk {
         let Some(deadlines) = &mut self.deadlines else {
             return self.leads.clone().map(Call::Lead).into_iter().collect();
         };
-        deadlines.now = if deadlines.by_lease.is_empty() { 0 } else { deadlines.now + 1 };
-        let ended = deadlines.by_tick.range(..=(deadlines.now, i64::MAX)).take(ENDED_AT_ONCE);
-        let expire = |&(_, id)| Some(Expire { leader: self.leads.clone(), id, number: store.lease(id)?.number });
+        let ended = deadlines.tick().take(ENDED_AT_ONCE);
+        let expire = |id| Some(Expire { leader: self.leads.clone(), id, number: store.lease(id)?.number });
         let mut commands: Vec<_> = ended.filter_map(expire).map(Call::Expire).collect();
         commands.extend(self.tidy(store));
         commands
+    }
+
+    /// Counts a tick for the waiting halves. Returns the IDs of those that this leader must remove.
+    pub(crate) fn abandoned(&mut self, store: &Store) -> impl Iterator<Item = u64> {
+        let older = |id: &u64| (*id, self.halves.get(id).map_or(0, |ticks| ticks.saturating_add(1)));
+        self.halves = store.halves.keys().filter(|_| self.leads.is_some()).map(older).collect();
+        self.halves.iter().filter(|(_, ticks)| ABANDONED <= **ticks).map(|(id, _)| *id)
     }
 
     fn tidy(&mut self, store: &Store) -> Option<Call> {
@@ -142,9 +137,8 @@ impl Clerk {
     }
 }
 
-/// The time between two ticks of a node.
-pub const TICK: Duration = Duration::from_millis(100);
-const TICKS_PER_SECOND: i64 = 10;
+/// The ticks after which a half is removed. Its node has stopped repeating the other half by then.
+const ABANDONED: u8 = 60;
 /// How many leases the leader ends at one tick.
 const ENDED_AT_ONCE: usize = 1_000;
 /// The ticks between a compaction and freeing its memory. A watch that is only a moment behind still gets its events.

@@ -7,9 +7,11 @@
 //! # Files, in reading order
 //!
 //! - `api` has the messages of etcd, `call` the requests to a node, and `error` the reasons for a refusal.
+//!   `envelope` explains how they travel inside the types of `paxos-kv`.
 //! - `store` is the replicated state. `range` reads it, `txn` runs transactions, `history` keeps the old versions, and
 //!   `saving` turns the state into bytes.
-//! - `clerk` measures the time of client leases. `state` puts the store and the clerk on the service of `paxos-kv`, which
+//! - `halves` divides a long write, as soon as `updates` says that all members can read it.
+//! - `clerk` and `deadlines` measure the time of client leases. `state` puts the store and the clerk on the service of `paxos-kv`, which
 //!   has the batches, sessions, confirmed reads and snapshots.
 //! - `member` is a whole node. With `relay`, it lets the leader order the requests of its clients, and `watches` sends
 //!   them the changes.
@@ -40,15 +42,19 @@ extern crate alloc;
 
 pub mod api;
 mod call;
+mod envelope;
 mod error;
 
+mod halves;
 mod history;
 mod range;
 mod saving;
 mod store;
 mod txn;
+mod updates;
 
 mod clerk;
+mod deadlines;
 mod state;
 
 mod member;
@@ -56,8 +62,12 @@ mod observed;
 mod relay;
 mod watches;
 
-pub use call::{Answer, Call, Events, Expire, Free, Lead, Load, MAX_OPERATIONS, MAX_REQUEST, Request, Stream, decode};
-pub use clerk::{Clerk, Deadlines, TICK};
+pub use call::{
+    Answer, Call, Events, Expire, Free, Lead, Load, MAX_CALL, MAX_OPERATIONS, MAX_REQUEST, Request, Stream,
+};
+pub use clerk::Clerk;
+pub use deadlines::{Deadlines, TICK};
+pub use envelope::{Kind, clock_reading, decode};
 pub use error::Error;
 pub use member::{Hosted, Member, Message, NEWS};
 pub use prost::{self, bytes::Bytes};

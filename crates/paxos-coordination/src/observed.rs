@@ -31,7 +31,9 @@ impl<S: Hosted> Observed for Member<S> {
     }
 
     fn without_memory(&self, life: u64) -> Option<Self> {
-        Some(Self::around(self.service.without_memory(life)?, self.service.part().keeps_history))
+        let mut member = Self::around(self.service.without_memory(life)?, self.service.part().keeps_history);
+        member.relay.longest = self.relay.longest;
+        Some(member)
     }
 
     fn first_members(&self) -> Option<String> {

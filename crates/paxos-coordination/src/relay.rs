@@ -12,10 +12,10 @@ use alloc::{
     vec::Vec,
 };
 
-use paxos_kv::{Ask, Command, Failure, Operation, Outcome, Query, Reply, SessionId, WINDOW};
+use paxos_kv::{Ask, Command, Failure, Operation, Outcome, Reply, SessionId, WINDOW};
 use paxos_messages::{Bytes, Slot};
 
-use crate::{Call, Error, Request, api::LeaseResponse, decode};
+use crate::{Call, Error, MAX_REQUEST, Request, api::LeaseResponse, decode, envelope::confirmation, halves::halves};
 
 /// The waiting requests, by their IDs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -36,6 +36,8 @@ pub(crate) struct Relay {
     confirmed: BTreeSet<(Slot, u64)>,
     /// Whether a request was answered since the last tick.
     has_answered: bool,
+    /// A write with more bytes than this is sent in halves. `None` stands for [`MAX_REQUEST`].
+    pub(crate) longest: Option<usize>,
     /// What to ask the leader now.
     asks: Vec<(u64, Ask)>,
 }
@@ -53,7 +55,7 @@ pub(crate) struct Waiting {
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Work {
-    /// A write with this number in the session.
+    /// A write with this number in the session. The second half of a long write has the next number.
     Write(u64),
     Read(Call),
     /// A read that waits for this slot. If it is about a lease, it has the seconds that the leader has named.
@@ -71,15 +73,26 @@ impl Relay {
         }
         let silence = read.as_ref().map(|_| 0);
         let work = read.map_or(Work::Write(self.next), Work::Read);
+        let numbers = 1 + u64::from(self.is_long(&bytes));
         self.bytes += bytes.len();
         self.waiting.insert(id, Waiting { token, request: bytes, needs_leader, age: 0, silence, work });
         if silence.is_some() {
             self.ask(id);
         } else {
             self.writes.insert(self.next, id);
-            self.next += 1;
+            self.next += numbers;
         }
         Ok(())
+    }
+
+    /// Whether this encoded write is sent in halves.
+    pub(crate) fn is_long(&self, write: &Bytes) -> bool {
+        self.longest.unwrap_or(MAX_REQUEST) < write.len()
+    }
+
+    /// The read with this ID, if it waits for its confirmation.
+    pub(crate) fn unconfirmed(&self, id: u64) -> Option<&Call> {
+        if let Work::Read(call) = &self.waiting.get(&id)?.work { Some(call) } else { None }
     }
 
     /// Removes a request that is answered now. A write is then acknowledged, so that no copy of it is executed later.
@@ -104,7 +117,7 @@ impl Relay {
             && let Some((&first, &oldest)) = self.writes.first_key_value()
             && let Some((&number, &id)) = self.writes.range(self.unsent..).next()
             && let Some(waiting) = self.waiting.get_mut(&id)
-            && number < first + WINDOW
+            && number + 1 < first + WINDOW
             && self.sent_bytes < MAX_SENT
         {
             if self.session.is_none() {
@@ -186,18 +199,24 @@ impl Relay {
 
     fn ask(&mut self, id: u64) {
         let Some(Waiting { request, work, .. }) = self.waiting.get(&id) else { return };
-        let ask = match (work, self.session, self.writes.first_key_value()) {
-            (&Work::Write(sequence), Some(session), Some((&acknowledged, _))) => {
-                let operation = Operation::Custom { command: request.clone() };
-                Ask::Execute(Command::Do { session, sequence, acknowledged, operation })
+        match (work, self.session, self.writes.first_key_value()) {
+            (&Work::Write(number), Some(session), Some((&acknowledged, _))) => {
+                let order = |(sequence, command)| {
+                    let operation = Operation::Custom { command };
+                    (id, Ask::Execute(Command::Do { session, sequence, acknowledged, operation }))
+                };
+                if self.is_long(request) {
+                    self.asks.extend((number..).zip(halves(id, request.as_slice())).map(order));
+                } else {
+                    self.asks.push(order((number, request.clone())));
+                }
             }
-            (Work::Read(Call::KeepAlive(_) | Call::TimeToLive(_)), ..) => {
-                Ask::Read(Query::Custom { query: request.clone() })
+            (Work::Read(call), ..) => {
+                let is_about_lease = matches!(call, Call::KeepAlive(_) | Call::TimeToLive(_));
+                self.asks.push((id, confirmation(is_about_lease.then(|| request.clone()))));
             }
-            (Work::Read(_), ..) => Ask::Read(Query::Get { key: Bytes::default() }),
-            (Work::Write(_) | Work::Confirmed(..), ..) => return,
-        };
-        self.asks.push((id, ask));
+            (Work::Write(_) | Work::Confirmed(..), ..) => {}
+        }
     }
 }
 

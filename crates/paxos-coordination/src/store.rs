@@ -15,6 +15,7 @@ use crate::{
         Header, KeyValue, LeaseGrantRequest, LeaseLeasesResponse, LeaseResponse, LeaseStatus, Member,
         MemberListResponse, PutRequest, PutResponse, ResponseHeader, alarm,
     },
+    envelope::Half,
     history::{History, OVERHEAD, hash},
 };
 
@@ -33,6 +34,8 @@ pub struct Store {
     pub(crate) published: BTreeMap<u64, Member>,
     /// The members for which a client has raised the alarm `NO_SPACE`.
     pub(crate) alarms: BTreeSet<u64>,
+    /// The halves of long writes that wait for their other halves, by the IDs of the requests.
+    pub(crate) halves: BTreeMap<u64, Half>,
 }
 
 /// A client lease. When it ends, its keys are deleted. Its deadline is not here, because only the leader measures time.
@@ -47,8 +50,8 @@ pub struct Lease {
 /// An empty store has revision 1.
 impl Default for Store {
     fn default() -> Self {
-        let (history, leases, leader, published, alarms) = Default::default();
-        Self { history, revision: 1, compacted: -1, leases, grants: 0, leader, published, alarms }
+        let (history, leases, leader, published, halves, alarms) = Default::default();
+        Self { history, revision: 1, compacted: -1, leases, grants: 0, leader, published, halves, alarms }
     }
 }
 

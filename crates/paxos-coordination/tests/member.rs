@@ -1,56 +1,192 @@
-//! The messages of three members, without faults. `paxos-models` simulates them with faults.
+//! The messages of three members. `paxos-models` simulates them with random faults.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeMap, mem::take, time::Duration};
 
 use paxos_coordination::{
-    Call, Member, Message, Request,
-    api::{PutRequest, PutResponse},
-    decode,
+    Call, Error, Kind, MAX_CALL, MAX_REQUEST, Member, Message, Request, Store, TICK,
+    api::{self, Done, Id, LeaseGrantRequest, LeaseResponse, PutRequest},
+    clock_reading, decode,
 };
-use paxos_kv::{Options, Output};
+use paxos_kv::{Machine, Options, Output, Reply, Request::Campaign, Timer};
 use paxos_messages::multi;
 use paxos_multi::Replica;
 use paxos_process::{Effects, Event, EventOf, NodeId, NodeSet, Outgoing, Process as _};
 use paxos_quorums::Quorums;
 
-/// Gives these events to a node. Then each node in turn gets all its messages at once, until there are none. Returns all
-/// messages that were sent, and the revisions in all answers.
-fn run(members: &mut [Member], first: usize, events: Vec<EventOf<Member>>) -> (Vec<Message>, BTreeSet<i64>) {
-    let (mut inboxes, mut sent, mut revisions) = (vec![Vec::new(); members.len()], Vec::new(), BTreeSet::new());
-    inboxes[first] = events;
-    for (node, from) in (0..members.len()).zip(NodeSet::first(3)).cycle().take(60) {
-        let mut out = Effects::new();
-        members[node].step_all(std::mem::take(&mut inboxes[node]), &mut out);
-        for Outgoing { to, message } in out.sends.into_iter().chain(out.sends_after_sync) {
-            to.iter()
-                .for_each(|to| inboxes[usize::from(to.0) - 1].push(Event::Receive { from, message: message.clone() }));
-            sent.push(message);
-        }
-        for output in out.outputs {
-            if let Output::Answer { reply, .. } = output {
-                revisions.insert(decode::<PutResponse>(&reply).unwrap().header.unwrap().revision);
-            }
-        }
-    }
-    assert!(inboxes.iter().all(Vec::is_empty));
-    (sent, revisions)
-}
-
-fn put(id: u64) -> EventOf<Member> {
-    let put = Call::Put(PutRequest { key: "key".into(), ..PutRequest::default() });
-    Event::Request(paxos_kv::Request::client(id, Request::new(id, put).ask()))
+#[test]
+fn a_write_at_a_follower_needs_no_timer_and_one_heartbeat_without_an_answer() {
+    let mut cluster = Cluster::new();
+    cluster.run(N2, [ask(1, put(0))]);
+    assert_eq!(cluster.revision(1), Ok(2));
+    assert_eq!(cluster.count(|message| matches!(message, Message::News(_))), 1);
+    assert_eq!(cluster.count(|message| matches!(message, Message::Log(multi::Message::Alive { .. }))), 0);
 }
 
 #[test]
-fn a_write_at_a_follower_needs_no_timer_and_one_heartbeat_without_an_answer() {
-    let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
-    let member = |id| Member::new(Replica::new(id, quorums, paxos_multi::Options::default()), Options::default(), true);
-    let mut members = [1, 2, 3].map(NodeId).map(member);
-    run(&mut members, 0, vec![Event::Request(paxos_kv::Request::Campaign)]);
-    assert_eq!(run(&mut members, 1, vec![put(1)]).1, BTreeSet::from([2])); // also opens the session
-
-    let (sent, revisions) = run(&mut members, 1, vec![put(2)]);
-    assert_eq!(revisions, BTreeSet::from([3]));
-    assert_eq!(sent.iter().filter(|message| matches!(message, Message::News(_))).count(), 1);
-    assert!(!sent.iter().any(|message| matches!(message, Message::Log(multi::Message::Alive { .. }))));
+fn writes_that_arrive_together_share_a_slot() {
+    for node in [N1, N2] {
+        let mut cluster = Cluster::new();
+        let slot = cluster.members[&N1].service().machine().applied();
+        cluster.run(node, (1..=100).map(|id| ask(id, put(0))));
+        assert_eq!((cluster.revision(100), cluster.members[&N1].service().machine().applied()), (Ok(101), slot.next()));
+    }
 }
+
+#[test]
+fn an_encoded_message_has_the_envelope_of_its_call() {
+    let calls = [
+        (Kind::Range, Call::Range(Default::default())),
+        (Kind::Put, Call::Put(Default::default())),
+        (Kind::Delete, Call::Delete(Default::default())),
+        (Kind::Txn, Call::Txn(Default::default())),
+        (Kind::Grant, Call::Grant(Default::default())),
+        (Kind::Revoke, Call::Revoke(Default::default())),
+        (Kind::KeepAlive, Call::KeepAlive(Default::default())),
+        (Kind::TimeToLive, Call::TimeToLive(Default::default())),
+    ];
+    for (kind, call) in calls {
+        assert_eq!(Request { id: 7, ..Request::default() }.ask_with(kind, &[]), Request::new(7, call).ask());
+    }
+}
+
+#[test]
+fn a_long_write_needs_updated_members() {
+    let mut cluster = Cluster::new();
+    cluster.run(N2, [ask(1, put(LONGEST)), ask(2, put(LONGEST + 100))]);
+    assert_eq!([1, 2].map(|id| cluster.revision(id)), [Ok(2), Err(Error::TooLarge)]);
+
+    let old_start = api::Member { id: 3, client_urls: vec!["n3".into()], ..Default::default() };
+    cluster.run(N2, [ask(3, Call::Publish(old_start))]);
+    cluster.run(N2, [ask(4, put(LONGEST)), ask(5, put(MAX_REQUEST - 30))]);
+    assert_eq!([4, 5].map(|id| cluster.revision(id)), [Err(Error::TooLarge), Ok(3)]);
+}
+
+#[test]
+fn a_half_outlasts_a_snapshot_and_a_leader_and_the_write_is_executed_once() {
+    for arrives in 0..2 {
+        let mut cluster = Cluster::new();
+        let halves = cluster.halves();
+        cluster.run(N1, [halves[arrives].clone()]);
+        let machine = cluster.members[&N1].service().machine();
+        assert!(Machine::<Store>::of_snapshot(&machine.snapshot()).is_ok_and(|restored| restored == *machine));
+        assert_eq!(cluster.store().revision(), 1);
+
+        cluster.run(N3, [Event::Request(Campaign)]);
+        cluster.run(N3, halves);
+        assert_eq!((cluster.revision(1), cluster.members[&N3].store().revision()), (Ok(2), 2));
+        assert!(cluster.store().changes(2).map(|kv| &kv.value).eq([&value(LONGEST)]));
+    }
+}
+
+#[test]
+fn the_leader_removes_the_half_of_a_lost_node() {
+    let mut cluster = Cluster::new();
+    let (before, half) = (cluster.store().clone(), cluster.halves().remove(0));
+    cluster.run(N1, [half]);
+    (0..50).for_each(|_| cluster.run(N1, [TICKED]));
+    assert!(*cluster.store() != before, "its node can still repeat the other half");
+    (0..20).for_each(|_| cluster.run(N1, [TICKED]));
+    assert!(*cluster.store() == before);
+}
+
+#[test]
+fn no_renewal_of_a_burst_has_to_be_repeated() {
+    let mut cluster = Cluster::new();
+    cluster.run(N1, [ask(1, GRANT)]);
+    cluster.run(N2, (2..3_000).map(|id| ask(id, RENEWAL)));
+    assert!((2..3_000).all(|id| decode::<LeaseResponse>(&cluster.answers[&id]).is_ok_and(|lease| lease.ttl == 100)));
+}
+
+/// The ticks take twice their time, and the reading of second 1 arrives after a renewal in second 5.
+#[test]
+fn a_lease_ends_on_time_with_late_ticks_and_a_late_reading() {
+    let reading = |ms| Event::Request(paxos_kv::Request::client(0, clock_reading(Duration::from_millis(ms))));
+    let mut cluster = Cluster::new();
+    for event in [ask(1, GRANT), reading(0), reading(100), ask(2, RENEWAL), reading(1_000)] {
+        cluster.run(N1, [event]);
+    }
+    let ended = (5_000..300_000).step_by(200).find(|ms| {
+        cluster.run(N1, [reading(*ms), TICKED]);
+        cluster.store().lease(7).is_none()
+    });
+    assert_eq!(ended, Some(105_200));
+}
+
+struct Cluster {
+    members: BTreeMap<NodeId, Member>,
+    /// The messages of the last run.
+    sent: Vec<Message>,
+    answers: BTreeMap<u64, Reply>,
+}
+
+impl Cluster {
+    /// n1 leads. Each member has introduced itself, so it has a session.
+    fn new() -> Self {
+        let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
+        let member = |id| (id, Member::new(Replica::new(id, quorums, Default::default()), Options::default(), true));
+        let mut cluster = Self { members: [N1, N2, N3].map(member).into(), sent: Vec::new(), answers: BTreeMap::new() };
+        cluster.run(N1, [Event::Request(Campaign)]);
+        for (id, node) in (10_000..).zip([N1, N3, N2]) {
+            cluster.run(node, [ask(id, Call::introduction(node, node.to_string()))]);
+        }
+        cluster
+    }
+
+    /// Gives these events to a node. Then each node in turn gets all its messages at once, until there are none.
+    fn run(&mut self, first: NodeId, events: impl IntoIterator<Item = EventOf<Member>>) {
+        let mut inboxes = BTreeMap::from([(first, Vec::from_iter(events))]);
+        self.sent.clear();
+        for from in [N1, N2, N3].into_iter().cycle().take(60) {
+            let (Some(inbox), mut out) = (inboxes.remove(&from), Effects::new()) else { continue };
+            self.members.get_mut(&from).unwrap().step_all(inbox, &mut out);
+            self.answers.extend(take(&mut out.outputs).into_iter().filter_map(Output::answer));
+            for Outgoing { to, message } in out.sends.into_iter().chain(out.sends_after_sync) {
+                let event = Event::Receive { from, message: message.clone() };
+                to.iter().for_each(|to| inboxes.entry(to).or_default().push(event.clone()));
+                self.sent.push(message);
+            }
+        }
+        assert!(inboxes.is_empty());
+    }
+
+    /// The two messages that n2 sends for a long write with the ID 1.
+    fn halves(&mut self) -> Vec<EventOf<Member>> {
+        let mut out = Effects::new();
+        self.members.get_mut(&N2).unwrap().step(ask(1, put(LONGEST)), &mut out);
+        assert_eq!(out.sends.len(), 2);
+        out.sends.into_iter().map(|Outgoing { message, .. }| Event::Receive { from: N2, message }).collect()
+    }
+
+    fn store(&self) -> &Store {
+        self.members[&N1].store()
+    }
+
+    fn revision(&self, id: u64) -> Result<i64, Error> {
+        decode::<Done>(&self.answers[&id]).map(|done| done.header.unwrap().revision)
+    }
+
+    fn count(&self, is_wanted: impl Fn(&Message) -> bool) -> usize {
+        self.sent.iter().filter(|message| is_wanted(message)).count()
+    }
+}
+
+fn ask(id: u64, call: Call) -> EventOf<Member> {
+    Event::Request(paxos_kv::Request::client(id, Request::new(id, call).ask()))
+}
+
+fn put(length: usize) -> Call {
+    Call::Put(PutRequest { key: "key".into(), value: value(length).into(), ..PutRequest::default() })
+}
+
+fn value(length: usize) -> Vec<u8> {
+    (0..length).map(|at| (at % 251) as u8).collect()
+}
+
+const N1: NodeId = NodeId(1);
+const N2: NodeId = NodeId(2);
+const N3: NodeId = NodeId(3);
+/// The longest value of [`put`].
+const LONGEST: usize = MAX_CALL - 9;
+const GRANT: Call = Call::Grant(LeaseGrantRequest { ttl: 100, id: 7 });
+const RENEWAL: Call = Call::KeepAlive(Id { id: 7 });
+const TICKED: EventOf<Member> = Event::Timeout(Timer::Own(TICK));

@@ -58,6 +58,7 @@ pub(crate) fn start(running: Running) -> anyhow::Result<Box<dyn Any>> {
     let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
     let (stop, mut stopped) = watch::channel(false);
     let shared = Arc::new(Shared::new(running));
+    crate::clock::start(&shared)?;
     let serve = async move {
         tokio::spawn(members::introduce(Node::new(Arc::clone(&shared), false)));
         let (mut late, service) = (stopped.clone(), service_fn(move |request| answer(Arc::clone(&shared), request)));

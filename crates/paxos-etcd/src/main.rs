@@ -4,7 +4,7 @@
 //! take the files in this order:
 //!
 //! 1. `grpc.rs` is the server, and `routes.rs` has the list of all calls. `authority.rs` mends a header of etcdctl.
-//! 2. `node.rs` passes a request to the process of the node.
+//! 2. `node.rs` passes a request to the process of the node, and `clock.rs` the time.
 //! 3. `streams.rs` has the streams of watches and of renewals.
 //! 4. `queue.rs` builds locks and elections from keys, leases and watches, as a client could.
 //! 5. `members.rs` lists and changes the members, and `backup.rs` saves and restores all keys.
@@ -18,6 +18,7 @@ use paxos_server::{ending, etcd::Command, lines::on_stderr, logging};
 
 mod authority;
 mod backup;
+mod clock;
 mod grpc;
 mod members;
 mod node;

@@ -99,12 +99,11 @@ pub(crate) async fn lead(node: &Node, member: Id) -> Result<Done, Status> {
 /// take until there is a quorum, or until the node stops.
 pub(crate) async fn introduce(node: Node) {
     let (id, url) = (node.shared.running.id, node.shared.running.advertised.clone());
-    let this = Member { id: id.0.into(), client_urls: vec![url], ..Member::default() };
     let introduce = async || {
         node.catch_up().await?;
-        node.call::<Done>(Call::Publish(this.clone())).await?;
+        node.call::<Done>(Call::introduction(id, url.clone())).await?;
         let published: MemberListResponse = node.call(Call::Published(Empty {})).await?;
-        let should_vote = published.members.iter().any(|member| member.id == this.id && !member.is_learner);
+        let should_vote = published.members.iter().any(|member| member.id == u64::from(id.0) && !member.is_learner);
         if should_vote && node.status().await?.is_learner {
             let problem =
                 |status: &Status| warn!(target: "paxos::node", node = %id, why = status.message(), "has no vote yet");
@@ -155,7 +154,8 @@ async fn describe(node: &Node, now: &Configuration) -> Result<MemberListResponse
 fn members(now: &Configuration, published: &[Member]) -> Vec<Member> {
     let member = |node: NodeId| {
         let known = published.iter().find(|member| member.id == u64::from(node.0));
-        let client_urls = known.map(|member| member.client_urls.clone()).unwrap_or_default();
+        let mut client_urls = known.map(|member| member.client_urls.clone()).unwrap_or_default();
+        client_urls.dedup(); // see `Call::introduction`
         let name = if client_urls.is_empty() { String::new() } else { node.to_string() };
         let peer_urls = now.members.addresses.get(&node).iter().map(|address| format!("http://{address}")).collect();
         Member { id: node.0.into(), name, peer_urls, client_urls, is_learner: now.members.learners.contains(node) }

@@ -10,15 +10,16 @@ use std::{
 };
 
 use paxos_coordination::{
-    Call, Error, Events, MAX_REQUEST, Request, Stream,
+    Call, Error, Events, Kind, MAX_CALL, MAX_REQUEST, Request, Stream,
     api::{
-        CompactionRequest, Done, Empty, Header, RangeRequest, RangeResponse, ResponseHeader, StatusResponse, Watch,
-        WatchRequest,
+        CompactionRequest, Done, Empty, Header, LeaseResponse, MemberListResponse, RangeRequest, RangeResponse,
+        ResponseHeader, StatusResponse, Watch, WatchRequest,
     },
     decode,
 };
 use paxos_kv::{Ask, Fold, Reply};
 use paxos_node::AskError;
+use paxos_process::{NodeId, NodeSet};
 use paxos_server::etcd::Running;
 use prost::{Message, bytes::Bytes};
 use tokio::{
@@ -68,9 +69,46 @@ impl Node {
 
     /// Sends a request at once, and returns a future with its response. The header lacks the IDs: see [`sign`](Self::sign).
     pub(crate) fn call<T: Message + Default>(&self, call: Call) -> impl Future<Output = Result<T, Status>> + use<T> {
-        let request = Request { needs_leader: self.needs_leader, ..Request::new(self.next_id(), call) };
-        let reply = self.ask(request.ask());
+        let reply = self.ask(Request { call: Some(call), ..self.request() }.ask());
         async { decode(&reply.await?).map_err(status) }
+    }
+
+    /// Like [`call`](Self::call), with the message of a client, which only the process decodes.
+    pub(crate) async fn pass<T: Message + Default>(&self, kind: Kind, message: &[u8]) -> Result<T, Status> {
+        if MAX_CALL < message.len() {
+            return Err(status(Error::TooLarge));
+        }
+        let request = self.request();
+        let mut answer = decode(&self.ask(request.ask_with(kind, message)).await?);
+        // Far below this length, the refusal is for the ranges of a transaction.
+        if matches!(answer, Err(Error::TooLarge)) && MAX_REQUEST / 2 < message.len() {
+            Box::pin(self.all_updated()).await?;
+            answer = decode(&self.ask(request.ask_with(kind, message)).await?);
+        }
+        answer.map_err(status)
+    }
+
+    /// Fails if a member cannot read a long write. Waits a moment for nodes that are just starting.
+    async fn all_updated(&self) -> Result<(), Status> {
+        let end = Instant::now() + STARTING;
+        loop {
+            self.catch_up().await?;
+            let Reply::Members(report) = self.ask(Ask::Members).await? else { return Err(status(Error::Unreadable)) };
+            let MemberListResponse { members, .. } = self.call(Call::Published(Empty {})).await?;
+            let is_old = |node: &NodeId| !members.iter().any(|it| it.id == u64::from(node.0) && it.is_updated());
+            let old: NodeSet = report.configuration.nodes().iter().filter(is_old).collect();
+            if old.is_empty() {
+                return Ok(());
+            }
+            if end <= Instant::now() {
+                return Err(Status::invalid_argument(format!(
+                    "{}: the limit is {MAX_REQUEST} bytes until all members are updated. Start the newest paxos-etcd on \
+                     {old}, or use `etcdctl member remove`",
+                    Error::TooLarge
+                )));
+            }
+            sleep(PAUSE).await;
+        }
     }
 
     /// Adds the IDs of the cluster and of this member to a header.
@@ -85,15 +123,24 @@ impl Node {
 
     /// Like [`call`](Self::call), but waits while the node is busy. A client does not reopen its stream after such an error.
     pub(crate) fn insist<T: Message + Default>(&self, call: Call) -> impl Future<Output = Result<T, Status>> + use<T> {
+        self.repeat(Request { call: Some(call), ..self.request() }.ask())
+    }
+
+    /// Renews a lease like [`insist`](Self::insist), with the message of a client.
+    pub(crate) fn renew(&self, message: &[u8]) -> impl Future<Output = Result<LeaseResponse, Status>> + use<> {
+        self.repeat(self.request().ask_with(Kind::KeepAlive, message))
+    }
+
+    fn repeat<T: Message + Default>(&self, ask: Ask) -> impl Future<Output = Result<T, Status>> + use<T> {
         // The pause counts from the attempt, so that requests that were refused together do not wait one after the other.
-        let (node, mut attempt, mut sent) = (self.clone(), self.call(call.clone()), Instant::now());
+        let (node, mut attempt, mut sent) = (self.clone(), self.ask(ask.clone()), Instant::now());
         async move {
             for _ in 0..LOOKS {
-                match attempt.await {
+                match attempt.await.and_then(|reply| decode(&reply).map_err(status)) {
                     Err(status) if status.code() == Code::ResourceExhausted => sleep_until(sent + PAUSE).await,
                     answer => return answer,
                 }
-                (attempt, sent) = (node.call(call.clone()), Instant::now());
+                (attempt, sent) = (node.ask(ask.clone()), Instant::now());
             }
             Err(status(Error::TimedOut))
         }
@@ -148,6 +195,11 @@ impl Node {
         Ok(watches)
     }
 
+    /// The next request, still without its call.
+    fn request(&self) -> Request {
+        Request { call: None, id: self.next_id(), needs_leader: self.needs_leader }
+    }
+
     fn next_id(&self) -> u64 {
         self.shared.next.fetch_add(1, Relaxed)
     }
@@ -191,7 +243,7 @@ impl Responses {
 
 /// Decodes the request of a client.
 pub(crate) fn read<T: Message + Default>(bytes: Bytes) -> Result<T, Status> {
-    if MAX_REQUEST < bytes.len() {
+    if MAX_CALL < bytes.len() {
         return Err(status(Error::TooLarge));
     }
     T::decode(bytes).map_err(|error| Status::invalid_argument(format!("cannot read the request: {error}")))
@@ -204,5 +256,7 @@ pub(crate) fn status(error: Error) -> Status {
 /// The pause between two looks at the node, and how often to look: for a minute.
 pub(crate) const PAUSE: Duration = Duration::from_millis(20);
 const LOOKS: usize = 3_000;
+/// How long a node that has just started may need to publish that it is updated.
+const STARTING: Duration = Duration::from_millis(500);
 /// How often a node begins to read a range.
 const ATTEMPTS: usize = 10;

@@ -1,7 +1,7 @@
 //! All calls of etcd's API that this server answers.
 
 use paxos_coordination::{
-    Call,
+    Call, Kind,
     api::{
         AlarmResponse, DeleteRangeResponse, Done, Empty, HashKvRequest, HashKvResponse, LeaseLeasesResponse,
         LeaseResponse, LeaseTimeToLiveResponse, PutResponse, TxnResponse,
@@ -27,19 +27,19 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes) -> Result<Bytes
     }
     let response = match path {
         "/etcdserverpb.KV/Range" => signed!(node.range(&read(bytes)?)),
-        "/etcdserverpb.KV/Put" => signed!(node.call::<PutResponse>(Call::Put(read(bytes)?))),
-        "/etcdserverpb.KV/DeleteRange" => signed!(node.call::<DeleteRangeResponse>(Call::Delete(read(bytes)?))),
-        "/etcdserverpb.KV/Txn" => signed!(node.call::<TxnResponse>(Call::Txn(read(bytes)?))),
+        "/etcdserverpb.KV/Put" => signed!(node.pass::<PutResponse>(Kind::Put, &bytes)),
+        "/etcdserverpb.KV/DeleteRange" => signed!(node.pass::<DeleteRangeResponse>(Kind::Delete, &bytes)),
+        "/etcdserverpb.KV/Txn" => signed!(node.pass::<TxnResponse>(Kind::Txn, &bytes)),
         "/etcdserverpb.KV/Compact" => signed!(node.compact(read(bytes)?)),
 
-        "/etcdserverpb.Lease/LeaseGrant" => signed!(node.call::<LeaseResponse>(Call::Grant(read(bytes)?))),
-        "/etcdserverpb.Lease/LeaseRevoke" => signed!(node.call::<Done>(Call::Revoke(read(bytes)?))),
+        "/etcdserverpb.Lease/LeaseGrant" => signed!(node.pass::<LeaseResponse>(Kind::Grant, &bytes)),
+        "/etcdserverpb.Lease/LeaseRevoke" => signed!(node.pass::<Done>(Kind::Revoke, &bytes)),
         "/etcdserverpb.Lease/LeaseLeases" => {
             node.catch_up().await?;
             signed!(node.call::<LeaseLeasesResponse>(Call::Leases(Empty {})))
         }
         "/etcdserverpb.Lease/LeaseTimeToLive" => {
-            signed!(node.call::<LeaseTimeToLiveResponse>(Call::TimeToLive(read(bytes)?)))
+            signed!(node.pass::<LeaseTimeToLiveResponse>(Kind::TimeToLive, &bytes))
         }
 
         "/v3lockpb.Lock/Lock" => signed!(Box::pin(queue::lock(node, read(bytes)?))),

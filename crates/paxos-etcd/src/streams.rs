@@ -2,10 +2,7 @@
 
 use std::pin::pin;
 
-use paxos_coordination::{
-    Call,
-    api::{LeaseResponse, WatchRequest},
-};
+use paxos_coordination::api::WatchRequest;
 use prost::bytes::Bytes;
 use tokio::{select, sync::mpsc, try_join};
 use tonic::{Status, Streaming};
@@ -44,7 +41,7 @@ pub(crate) async fn keep_alive(
     let (sender, mut renewals) = mpsc::channel(RENEWALS);
     let ask = async move {
         while let Some(bytes) = requests.message().await? {
-            let _ = sender.send(node.insist::<LeaseResponse>(Call::KeepAlive(read(bytes)?))).await; // both end together
+            let _ = sender.send(node.renew(&bytes)).await; // both end together
         }
         Ok::<_, Status>(())
     };

@@ -36,6 +36,9 @@ pub(crate) trait Access: Send + Sync {
     /// Sends a request, as a client does.
     fn ask(&self, ask: WireAsk) -> Result<oneshot::Receiver<Reply>, AskError>;
 
+    /// Sends a request of this size, which can be longer than a frame.
+    fn ask_sized(&self, ask: WireAsk, bytes: usize) -> Result<oneshot::Receiver<Reply>, AskError>;
+
     /// Calls `visit` on the thread of the node.
     fn visit(&self, visit: Visit) -> Result<(), AskError>;
 }

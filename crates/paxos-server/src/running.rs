@@ -185,6 +185,10 @@ impl<R: StoreNode> Access for Handle<R, Answering> {
         self.ask(ask)
     }
 
+    fn ask_sized(&self, ask: WireAsk, bytes: usize) -> Result<oneshot::Receiver<Reply>, AskError> {
+        self.ask_sized(ask, bytes)
+    }
+
     fn visit(&self, visit: Visit) -> Result<(), AskError> {
         self.visit(|process| visit(process.state().unwrap_or(&())))
     }

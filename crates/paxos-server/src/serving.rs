@@ -2,7 +2,7 @@
 
 use std::{any::Any, net::SocketAddr, sync::Arc};
 
-use paxos_kv::{Ask, Reply, client::Client};
+use paxos_kv::{Ask, Query, Reply, client::Client};
 use paxos_node::AskError;
 use paxos_process::NodeId;
 use tokio::sync::oneshot;
@@ -44,7 +44,14 @@ impl Serve {
             cluster: settings.cluster.clone(),
             listen: self.listen,
             advertised: self.advertised.clone(),
-            ask: Box::new(move |ask| node.ask(ask.into())),
+            ask: Box::new(move |ask| match &ask {
+                // The process divides a call that is too long for a frame.
+                Ask::ReadStale(Query::Custom { query }) => {
+                    let bytes = query.len();
+                    node.ask_sized(ask.into(), bytes)
+                }
+                _ => node.ask(ask.into()),
+            }),
             client: Client::at(nodes, config),
         })
     }

@@ -66,9 +66,8 @@ impl Feature {
     pub fn of(protocol: &str) -> &'static [Self] {
         use Feature::{Joined, Leases, Members, Quorums, Snapshots, Thrifty, Uneven};
         match protocol {
-            "own" => &Self::ALL,
+            "own" | "etcd" => &Self::ALL,
             "multi" | "kv" => &[Leases, Members, Quorums, Thrifty, Joined, Snapshots, Uneven],
-            "etcd" => &[Leases, Members, Quorums, Thrifty, Snapshots, Uneven],
             "raft" | "kv-raft" => &[Leases, Members, Quorums, Joined, Snapshots, Uneven],
             "kv-basic" => &[Quorums, Joined, Snapshots, Uneven],
             "kv-fast" => &[Joined, Snapshots, Uneven],

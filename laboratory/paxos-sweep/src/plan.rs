@@ -82,7 +82,7 @@ impl Plan {
         });
         let mut rng = stream(seed, 1);
         let focus = FOCUS.choose(&mut rng).copied().flatten().filter(|_| !self.is_plain());
-        // Only one service has updates. With random numbers of their own, they do not affect the runs of the others.
+        // Only two services have updates. With random numbers of their own, they do not affect the runs of the others.
         let drawn = Feature::ALL.map(|feature| match feature {
             Feature::Updates => stream(seed, 6).random_bool(0.7),
             _ => rng.random_bool(share(feature, focus)),

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use paxos_catalogue::{Decision, Graph, Log, Make, Options, Registered, StoreNode, Visitor, enter};
-use paxos_coordination::Member;
+use paxos_coordination::{MAX_REQUEST, Member};
 use paxos_kv::Batch;
 use paxos_models::{
     changed::Changed,
-    simulated::{self, Cluster, Mix},
+    simulated::{self, Cluster, CoordinationLoad, Mix},
 };
 use paxos_multi::Replica;
 use paxos_mutants::{Mutant, Subject as _, WrongService, visit};
@@ -77,7 +77,11 @@ impl Creating<'_> {
                 (self.task)(&unscripted(mixed(self.combination, simulated::kv(nodes, options.store, make))));
             }
             ("etcd", ..) => {
-                (self.task)(&unscripted(mixed(self.combination, simulated::coordination_of(nodes, member))));
+                let updates = self.combination.has(Feature::Updates);
+                let longest = if updates { CoordinationLoad::SHORT } else { MAX_REQUEST };
+                let mut cluster = simulated::coordination_of(nodes, |id, all| member(id, all).halving_above(longest));
+                cluster.adapt = if updates { CoordinationLoad::adapt_with_updates } else { cluster.adapt };
+                (self.task)(&unscripted(mixed(self.combination, cluster)));
             }
             ("own", ..) => {
                 let updates = self.combination.has(Feature::Updates);

@@ -50,7 +50,8 @@ fn all_services_hold() {
 
 #[test]
 fn the_services_of_the_mutants_hold() {
-    Undone::ALL.into_iter().for_each(|mutant| drop(holds(Some(mutant.protocol()))));
+    let [_, etcd, _] = Undone::ALL.map(|mutant| holds(Some(mutant.protocol())));
+    assert!(0 < etcd["writes in halves"] && 0 < etcd["commands refused as too new"], "{etcd:?}");
 }
 
 #[test]

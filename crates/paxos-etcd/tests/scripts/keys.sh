@@ -56,6 +56,6 @@ lease=$(etcdctl lease grant 600 | cut -d ' ' -f 2)
 } | sed "s/$lease/LEASE/"
 numbers get k1
 show lease grant 9000000001
-head -c 1000000 /dev/zero | show put long
+head -c 1570000 /dev/zero | show put long
 head -c 1600000 /dev/zero | show put long
 show del --from-key ''

@@ -9,11 +9,12 @@ mod watcher;
 use std::{collections::BTreeMap, hash::Hash, time::Duration};
 
 use paxos_coordination::{
-    Call, Hosted, Member, Request, TICK,
+    Call, Error, Hosted, Member, Request, TICK,
     api::{
-        CompactionRequest, Compare, DeleteRangeRequest, Id, LeaseGrantRequest, Operation, PutRequest, RangeRequest,
-        TxnRequest, compare,
+        CompactionRequest, Compare, DeleteRangeRequest, Done, Id, LeaseGrantRequest, Operation, PutRequest,
+        RangeRequest, TxnRequest, compare,
     },
+    decode,
 };
 use paxos_kv::{Ask, Output, Timer};
 use paxos_messages::Observed;
@@ -87,14 +88,19 @@ pub struct CoordinationLoad {
     record: Record,
     operator: Operator,
     mix: Mix,
+    /// Whether the nodes report one by one that they are updated.
+    has_updates: bool,
     /// When the faults have ended.
     mended: Option<Duration>,
 }
 
 impl CoordinationLoad {
+    /// Each transaction of this load has more bytes than this, and each other write has less.
+    pub const SHORT: usize = 40;
+
     fn new(rng: ChaCha8Rng, nodes: NodeSet) -> Self {
-        let (waiting, held, watchers, record, operator) = Default::default();
-        Self { rng, nodes, number: 0, waiting, held, watchers, record, operator, mix: Mix::default(), mended: None }
+        let (waiting, held, watchers, record, operator, mix, has_updates) = Default::default();
+        Self { rng, nodes, number: 0, waiting, held, watchers, record, operator, mix, has_updates, mended: None }
     }
 
     fn adapt(&mut self, mix: &Mix) {
@@ -102,6 +108,13 @@ impl CoordinationLoad {
         if !mix.aims.is_empty() {
             self.operator.aim(&mut self.rng);
         }
+    }
+
+    /// For [`Cluster::adapt`], with members that [halve](Member::halving_above) the writes above [`SHORT`](Self::SHORT). They
+    /// refuse transactions until the load has introduced all of them.
+    pub fn adapt_with_updates(&mut self, mix: &Mix) {
+        self.adapt(mix);
+        self.has_updates = true;
     }
 
     /// The number of events of each kind. They show what a run has tested.
@@ -181,6 +194,12 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
         } else if self.mended.is_none() {
             let call = self.random_call();
             requests.push(self.send(now, node, call));
+            if self.has_updates
+                && let Some(old) = world.process(node).member().outdated().iter().next()
+                && self.rng.random_bool(0.3)
+            {
+                requests.push(self.send(now, node, Call::introduction(old, old.to_string())));
+            }
             // While the nodes follow two leaders, one of them was replaced. Only a read in this time can get old data.
             let leaders: NodeSet =
                 up.iter().filter_map(|id| world.process(id).member().service().replica().leader()).collect();
@@ -206,7 +225,14 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
                 Some((.., Call::Poll(poll))) => {
                     self.watchers.iter_mut().for_each(|watcher| watcher.hear(poll.stream, reply, &mut self.record));
                 }
-                Some((_, begin, call)) => self.record.ended(begin, &call, Some((now, reply))),
+                Some((_, begin, call)) => {
+                    match (self.has_updates, &call, decode::<Done>(reply)) {
+                        (true, Call::Txn(_), Ok(_)) => self.record.count("writes in halves", 1),
+                        (true, _, Err(Error::TooLarge)) => self.record.count("commands refused as too new", 1),
+                        _ => {}
+                    }
+                    self.record.ended(begin, &call, Some((now, reply)));
+                }
                 None => {}
             },
             Happening::Crashed(id, _) => {
