@@ -25,9 +25,13 @@ impl Store {
         Ok(response)
     }
 
-    /// Reads the first page of a range.
+    /// Reads the first page of a range. If it is the only one, it is the finished response.
     pub(crate) fn page(&self, request: &RangeRequest) -> Result<RangeResponse, Error> {
-        self.scan(request, PAGE)
+        let mut page = self.scan(request, PAGE)?;
+        if page.next.is_empty() {
+            request.finish(&mut page);
+        }
+        Ok(page)
     }
 
     fn scan(&self, request: &RangeRequest, budget: usize) -> Result<RangeResponse, Error> {
@@ -76,6 +80,7 @@ impl RangeRequest {
             key: sofar.next.clone(),
             revision: if 0 < self.revision { self.revision } else { first },
             serializable: true,
+            keys_only: self.keys_only && self.sort_target != sort::VALUE, // the joined pages are sorted again
             count_only: self.count_only || (sofar.more && self.is_in_key_order()),
             ..self.clone()
         })

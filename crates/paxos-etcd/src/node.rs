@@ -162,8 +162,17 @@ impl Node {
     /// Reads all pages of a range. They are from one revision. If it was the current one, and is compacted between two
     /// pages, begins again.
     pub(crate) async fn range(&self, request: &RangeRequest) -> Result<RangeResponse, Status> {
+        self.pass_range(request.encode_to_vec().into()).await
+    }
+
+    /// Like [`range`](Self::range), with the message of a client. The server decodes it only to ask for further pages.
+    pub(crate) async fn pass_range(&self, message: Bytes) -> Result<RangeResponse, Status> {
         'again: for _ in 0..ATTEMPTS {
-            let mut response = self.call(Call::Range(request.clone())).await?;
+            let mut response: RangeResponse = self.pass(Kind::Range, &message).await?;
+            if response.next.is_empty() {
+                return Ok(response);
+            }
+            let request: RangeRequest = read(message.clone())?;
             while let Some(next) = request.after(&response) {
                 match self.call(Call::Range(next)).await {
                     Err(status) if status.code() == Code::OutOfRange && request.revision <= 0 => continue 'again,

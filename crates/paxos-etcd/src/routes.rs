@@ -26,7 +26,7 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes) -> Result<Bytes
         }};
     }
     let response = match path {
-        "/etcdserverpb.KV/Range" => signed!(node.range(&read(bytes)?)),
+        "/etcdserverpb.KV/Range" => signed!(node.pass_range(bytes)),
         "/etcdserverpb.KV/Put" => signed!(node.pass::<PutResponse>(Kind::Put, &bytes)),
         "/etcdserverpb.KV/DeleteRange" => signed!(node.pass::<DeleteRangeResponse>(Kind::Delete, &bytes)),
         "/etcdserverpb.KV/Txn" => signed!(node.pass::<TxnResponse>(Kind::Txn, &bytes)),
