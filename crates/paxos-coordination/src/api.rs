@@ -1,5 +1,5 @@
 //! The messages of version 3 of etcd's API that the state machine reads and writes. They have the names and the numbers
-//! of `rpc.proto` and `kv.proto` in etcd 3.4, whose documentation explains each field. A field has the number after that
+//! of `rpc.proto` and `kv.proto` in etcd 3.5, whose documentation explains each field. A field has the number after that
 //! of the field before it, unless it has a `tag`.
 
 use alloc::{string::String, vec::Vec};

@@ -77,7 +77,8 @@ impl Clerk {
     /// A command was applied that may have begun or ended this lease.
     pub(crate) fn follow_lease(&mut self, id: i64, store: &Store) {
         let Some(deadlines) = &mut self.deadlines else { return };
-        match store.lease(id) {
+        // Clients cannot renew a lease during a restore, so its time begins afterwards.
+        match store.lease(id).filter(|_| store.why_closed().is_none()) {
             Some(lease) if deadlines.ticks_left(id).is_none() => deadlines.begin(id, lease.ttl),
             Some(_) => {}
             None => deadlines.end(id),

@@ -9,6 +9,7 @@
 //! | to a member | a reading of the clock | the same, with a [`Label`] and no call |
 //! | from a member | an [`Answer`] | `Found::Value`: a zero and the response, or the number of the error |
 //! | to the leader, and in the log | a write, or a [`Half`] of it | `Operation::Custom`, in the session of the asking node |
+//! | to the leader, and in the log | a [`Step`] of a restore | `Operation::Custom`, with a [`Label`] and no call |
 //! | to the leader | "confirm that you lead" | `Ask::Read` with a `Get` of the empty key, which no client can write |
 //! | to the leader | the same, with a question about the time of a lease | `Ask::Read` with `Query::Custom` |
 
@@ -31,7 +32,10 @@ messages! {
         half: Option<Half> = [message, tag = "102"],
         /// In milliseconds.
         clock: Option<u64> = [uint64, optional],
+        step: Option<Step> = [message],
     }
+    /// The beginning or the end of a restore: see `restoring.rs`. `revision` is that of the backup, or the new one.
+    Step { backup: u64 = [fixed64], revision: i64 = [int64], is_end: bool = [bool] }
     /// A half of an encoded request: see `halves.rs`. Without bytes, it removes the half that waits.
     Half { is_second: bool = [bool], bytes: prost::bytes::Bytes = [bytes = "bytes"] }
 }

@@ -9,7 +9,7 @@
 //! - `api` has the messages of etcd, `call` the requests to a node, and `error` the reasons for a refusal.
 //!   `envelope` explains how they travel inside the types of `paxos-kv`.
 //! - `store` is the replicated state. `range` reads it, `txn` runs transactions, `history` keeps the old versions, and
-//!   `saving` turns the state into bytes.
+//!   `saving` turns the state into bytes. `restoring` loads a backup.
 //! - `halves` divides a long write, as soon as `updates` says that all members can read it.
 //! - `clerk` and `deadlines` measure the time of client leases. `state` puts the store and the clerk on the service of `paxos-kv`, which
 //!   has the batches, sessions, confirmed reads and snapshots.
@@ -48,6 +48,7 @@ mod error;
 mod halves;
 mod history;
 mod range;
+mod restoring;
 mod saving;
 mod store;
 mod txn;
@@ -71,4 +72,5 @@ pub use envelope::{Kind, clock_reading, decode};
 pub use error::Error;
 pub use member::{Hosted, Member, Message, NEWS};
 pub use prost::{self, bytes::Bytes};
+pub use restoring::Restore;
 pub use store::{Lease, MAX_TTL, MIN_TTL, Store};

@@ -1,6 +1,6 @@
 //! The store as bytes, in a snapshot of `paxos-kv`. It is a sequence of [`Saved`] messages, each after its length:
 //!
-//! 1. the numbers of the store, the published members, and the waiting halves of long writes,
+//! 1. the numbers of the store, the published members, the last step of a restore, and the waiting halves of long writes,
 //! 2. the leases,
 //! 3. the versions whose changes were freed: at most one of each key,
 //! 4. the changes, in order. They are recorded again when the store is restored.
@@ -12,7 +12,7 @@ use prost::{Message, bytes::Bytes, encoding::message};
 use crate::{
     Lead, Lease, Store,
     api::{KeyValue, Member},
-    envelope::Label,
+    envelope::{Label, Step},
     history::{OVERHEAD, Versions, size},
     messages,
 };
@@ -23,8 +23,9 @@ messages! {
         version: Option<KeyValue> = [message],
         lease: Option<SavedLease> = [message],
         head: Option<Head> = [message],
-        /// This is not in the head, where an older program would skip it without an error.
+        /// This and the next field are not in the head, where an older program would skip them without an error.
         half: Option<Label> = [message],
+ restore: Option<Step> = [message],
     }
     /// A lease with its ID.
     SavedLease { id: i64 = [int64], ttl: i64 = [int64], number: u64 = [uint64] }
@@ -73,6 +74,9 @@ impl Saving {
             *next = match &*next {
                 Next::Head => {
                     put(Saved { head: Some(store.head()), ..Saved::default() }, out);
+                    if store.restore.is_some() {
+                        put(Saved { restore: store.restore.clone(), ..Saved::default() }, out);
+                    }
                     for (&id, half) in &store.halves {
                         let half = Some(Label { id, half: Some(half.clone()), ..Label::default() });
                         put(Saved { half, ..Saved::default() }, out);
@@ -131,6 +135,7 @@ impl Store {
                 Saved { lease: Some(SavedLease { id, ttl, number }), .. } => {
                     store.leases.insert(id, Lease { ttl, number });
                 }
+                Saved { restore: restore @ Some(_), .. } => store.restore = restore,
                 Saved { half: Some(Label { id, half, .. }), .. } => drop(store.halves.insert(id, half?)),
                 Saved { version: Some(version), .. } if version.mod_revision < freed => {
                     store.history.insert(version.into());

@@ -71,7 +71,12 @@ impl State for Store {
     /// If this node cannot read the command. The leader could, so it has a newer program.
     fn run_on_node(&mut self, operation: &Operation<&[u8]>, clerk: &mut Clerk, out: &mut Actions<Timer>) -> Outcome {
         let Operation::Custom { command } = operation else { return Outcome::Found(Found::Value(None)) };
-        let Label { id, half, .. } = Label::decode(*command).expect(NEWER);
+        let Label { id, half, step, .. } = Label::decode(*command).expect(NEWER);
+        if let Some(step) = step {
+            let refusal = self.take_step(step).err();
+            clerk.follow_all(self);
+            return Outcome::Found(refusal.map_or(Found::Value(None), |error| encode(Err(error))));
+        }
         let joined = match half.map(|half| self.join(id, half)) {
             Some(None) => return Outcome::Found(Found::Value(None)),
             joined => joined.flatten(),
@@ -133,11 +138,13 @@ impl Call {
     }
 }
 
-/// Checks a command before it is proposed. Returns its request, which has no call if the command is a half.
+/// Checks a command before it is proposed. Returns its request, which has no call if the command is a half or a step.
 pub(crate) fn checked(command: &[u8]) -> Result<Request, Failure> {
     let request = match Label::decode(command).ok().filter(|_| command.len() <= MAX_COMMAND) {
-        // An older program would execute a call beside a half, instead of stopping.
-        Some(Label { half: Some(_), .. }) => Request::decode(command).ok().filter(|request| request.call.is_none()),
+        // An older program would execute a call beside them, instead of stopping.
+        Some(Label { half: Some(_), .. } | Label { step: Some(_), .. }) => {
+            Request::decode(command).ok().filter(|request| request.call.is_none())
+        }
         label => label.and_then(|_| Request::checked(command).ok()),
     };
     request.ok_or(Failure::Unreadable)

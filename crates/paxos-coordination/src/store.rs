@@ -9,14 +9,14 @@ use paxos_kv::{MAX_STORE, Map};
 use prost::{Message, bytes::Bytes};
 
 use crate::{
-    Answer, Call, Error, Expire, Lead, Load,
+    Answer, Call, Error, Expire, Lead,
     api::{
         AlarmMember, AlarmRequest, AlarmResponse, DeleteRangeRequest, DeleteRangeResponse, Done, HashKvResponse,
         Header, KeyValue, LeaseGrantRequest, LeaseLeasesResponse, LeaseResponse, LeaseStatus, Member,
         MemberListResponse, PutRequest, PutResponse, ResponseHeader, alarm,
     },
-    envelope::Half,
-    history::{History, OVERHEAD, hash},
+    envelope::{Half, Step},
+    history::{History, OVERHEAD},
 };
 
 /// Keys with their history, and client leases.
@@ -36,6 +36,8 @@ pub struct Store {
     pub(crate) alarms: BTreeSet<u64>,
     /// The halves of long writes that wait for their other halves, by the IDs of the requests.
     pub(crate) halves: BTreeMap<u64, Half>,
+    /// The last step of the restore from which this store comes.
+    pub(crate) restore: Option<Step>,
 }
 
 /// A client lease. When it ends, its keys are deleted. Its deadline is not here, because only the leader measures time.
@@ -51,7 +53,18 @@ pub struct Lease {
 impl Default for Store {
     fn default() -> Self {
         let (history, leases, leader, published, halves, alarms) = Default::default();
-        Self { history, revision: 1, compacted: -1, leases, grants: 0, leader, published, halves, alarms }
+        Self {
+            history,
+            revision: 1,
+            compacted: -1,
+            leases,
+            grants: 0,
+            leader,
+            published,
+            halves,
+            alarms,
+            restore: None,
+        }
     }
 }
 
@@ -63,6 +76,7 @@ impl Store {
     ///
     /// If the command is refused. It has then changed nothing.
     pub fn apply(&mut self, call: Call, is_answered: bool) -> Answer {
+        self.admit(&call)?;
         let next = self.revision + 1;
         match call {
             Call::Put(put) => {
@@ -109,6 +123,7 @@ impl Store {
     ///
     /// If it is another request, or asks for a revision that the store does not have.
     pub fn read(&self, call: &Call) -> Answer {
+        self.admit(call)?;
         let header = self.header();
         Ok(match call {
             Call::Range(range) => self.page(range)?.encode_to_vec(),
@@ -231,7 +246,7 @@ impl Store {
         self.revision = next;
     }
 
-    fn grant(&mut self, grant: &LeaseGrantRequest) -> Result<LeaseResponse, Error> {
+    pub(crate) fn grant(&mut self, grant: &LeaseGrantRequest) -> Result<LeaseResponse, Error> {
         let (id, ttl) = (grant.id, grant.ttl.max(MIN_TTL));
         if MAX_TTL < ttl {
             return Err(Error::TtlTooLarge);
@@ -266,30 +281,6 @@ impl Store {
         };
         let alarms = members.into_iter().map(|member_id| AlarmMember { member_id, alarm: alarm::NO_SPACE }).collect();
         Ok(AlarmResponse { header: self.header(), alarms })
-    }
-
-    /// A backup has no history. So the store continues with the next revision, and refuses watches of earlier ones. The
-    /// caller loads the leases after the keys, so that none of them ends meanwhile.
-    fn load(&mut self, Load { revision, leases, mut kvs }: Load) -> Result<(), Error> {
-        let is_valid = |kv: &KeyValue| 0 < kv.version && (1..=revision).contains(&kv.mod_revision);
-        if !(1..i64::MAX / 2).contains(&revision)
-            || !kvs.iter().all(is_valid)
-            || !kvs.is_sorted_by(|a, b| a.key < b.key)
-        {
-            return Err(Error::Unreadable);
-        }
-        if !self.history.changes.is_empty() || ![1, revision + 1].contains(&self.revision) {
-            return Err(Error::NotEmpty);
-        }
-        kvs.retain(|kv| self.history.now(&kv.key).is_none()); // an interrupted restore begins again
-        self.check_room(kvs.iter().map(crate::history::size).sum())?;
-        [self.revision, self.compacted, self.history.freed] = [revision + 1; 3];
-        leases.iter().for_each(|lease| _ = self.grant(&LeaseGrantRequest { id: lease.id, ttl: lease.ttl }));
-        for kv in kvs {
-            self.history.hash = hash(self.history.hash, &kv);
-            self.history.insert(kv.into());
-        }
-        Ok(())
     }
 }
 

@@ -2,23 +2,21 @@
 //!
 //! ```text
 //! "paxos-etcd backup 1\n"
-//! messages `Load`, each after its length: first those with leases, then those with keys
+//! messages `Load`, each after its length. The keys are in order
 //! at least one zero, up to a multiple of 512 bytes
 //! the SHA-256 of everything above
 //! ```
 //!
 //! etcdctl requires the last two parts. In etcd, the rest is a file of the database bbolt.
 
-use std::{fs, mem::take, path::Path, process::ExitCode};
+use std::{fs, mem::take, path::Path};
 
-use anyhow::{Context as _, bail};
 use paxos_coordination::{
-    Call, Error, Load, Request,
+    Call, Load,
     api::{Empty, Header, LeaseLeasesResponse, RangeRequest, RangeResponse},
-    decode, messages,
+    messages,
 };
-use paxos_kv::{Found, Operation, Outcome, Reply, client::Client};
-use paxos_server::{args::usage, etcd::is_other_cluster, lines::on_stdout};
+use paxos_server::backup::{Backup, BackupError};
 use prost::{Message as _, bytes::Bytes};
 use sha2::{Digest as _, Sha256};
 use tonic::Status;
@@ -51,25 +49,17 @@ pub(crate) async fn save(node: &Node, responses: &Responses) -> Result<(), Statu
         }
     };
     let empty = Load { revision, ..Load::default() };
-    responses.send(&part([MAGIC, &empty.encode_length_delimited_to_vec()].concat())).await?;
-    for leases in leases.chunks(PART / 32) {
-        responses
-            .send(&part(Load { leases: leases.to_vec(), ..empty.clone() }.encode_length_delimited_to_vec()))
-            .await?;
+    responses.send(&part(MAGIC.to_vec())).await?;
+    for load in parts(Load { leases, ..empty.clone() }) {
+        responses.send(&part(load.encode_length_delimited_to_vec())).await?;
     }
     let all = Bytes::from_static(&[0]);
     let all = RangeRequest { key: all.clone(), range_end: all, revision, serializable: true, ..Default::default() };
     let mut next = Some(all.clone());
     while let Some(request) = next {
         let mut page: RangeResponse = node.call(Call::Range(request)).await?;
-        let (mut kvs, mut load, mut bytes) = (take(&mut page.kvs).into_iter().peekable(), empty.clone(), 0);
-        while let Some(kv) = kvs.next() {
-            bytes += kv.encoded_len();
-            load.kvs.push(kv);
-            if kvs.peek().is_none_or(|next| PART < bytes + next.encoded_len()) {
-                responses.send(&part(load.encode_length_delimited_to_vec())).await?;
-                (load, bytes) = (empty.clone(), 0);
-            }
+        for load in parts(Load { kvs: take(&mut page.kvs), ..empty.clone() }) {
+            responses.send(&part(load.encode_length_delimited_to_vec())).await?;
         }
         next = all.after(&page);
     }
@@ -78,58 +68,39 @@ pub(crate) async fn save(node: &Node, responses: &Responses) -> Result<(), Statu
     responses.send(&SnapshotResponse { header, remaining_bytes: 0, blob: blob.into() }).await
 }
 
-/// The command `restore`. It checks the whole file before it sends the first part.
-pub(crate) fn restore(file: &Path, cluster: &Path) -> anyhow::Result<ExitCode> {
-    if is_other_cluster(cluster) {
-        return Ok(usage(format_args!("the cluster in {} does not serve the API of etcd", cluster.display())));
-    }
-    let parts = read(file).with_context(|| format!("cannot restore {}", file.display()));
-    let (parts, client) = match parts.and_then(|parts| Ok((parts, Client::open(cluster)?))) {
-        Ok(both) => both,
-        Err(problem) => return Ok(usage(format_args!("{problem:#}"))),
-    };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (mut keys, mut leases, mut revision) = (0, 0, 0);
-    for load in parts {
-        (keys, leases, revision) = (keys + load.kvs.len(), leases + load.leases.len(), load.revision);
-        let command = Request::new(0, Call::Load(load)).encode_to_vec().into();
-        let outcome = runtime.block_on(client.execute(Operation::Custom { command }));
-        match outcome.with_context(|| {
-            format!(
-                "the cluster in {} has not loaded the file. It must run: start it, and repeat this",
-                cluster.display()
-            )
-        })? {
-            Outcome::Found(Found::Value(None)) => {}
-            Outcome::Found(refusal) => match decode::<Empty>(&Reply::Found(refusal)) {
-                Err(Error::NotEmpty) => {
-                    bail!("clients have written to {}: restore into a new cluster", cluster.display())
-                }
-                other => _ = other?,
-            },
-            other => bail!("the cluster has answered {other:?}"),
+/// Divides keys and leases into at least one message. The leases come last, because on an older node they begin when they
+/// are loaded.
+pub(crate) fn parts(Load { revision, leases, kvs }: Load) -> Vec<Load> {
+    let (mut parts, mut part, mut bytes) = (Vec::new(), Vec::new(), 0);
+    for kv in kvs {
+        bytes += kv.encoded_len();
+        if PART < bytes && !part.is_empty() {
+            parts.push(take(&mut part));
+            bytes = kv.encoded_len();
         }
+        part.push(kv);
     }
-    on_stdout(format_args!("Restored {keys} keys and {leases} leases from revision {revision}."));
-    Ok(ExitCode::SUCCESS)
+    let keys = parts.into_iter().chain([part]).map(|kvs| Load { revision, kvs, leases: Vec::new() });
+    keys.chain(leases.chunks(PART / 32).map(|it| Load { revision, kvs: Vec::new(), leases: it.to_vec() })).collect()
 }
 
-fn read(file: &Path) -> anyhow::Result<Vec<Load>> {
-    anyhow::ensure!(fs::metadata(file)?.is_file(), "it is not a file");
-    let bytes = Bytes::from(fs::read(file)?);
-    let advice = "it is not a backup of paxos-etcd. To copy the keys of a real etcd, use `etcdctl make-mirror`";
-    anyhow::ensure!(bytes.starts_with(MAGIC), advice);
+/// Returns all keys and leases of a file, and its checksum in hexadecimal digits.
+pub(crate) fn read(file: &Path) -> Result<(Load, String), BackupError> {
+    let bytes = file.is_file().then(|| fs::read(file)).ok_or(BackupError::Foreign)?;
+    let bytes = Bytes::from(bytes.map_err(|error| BackupError::Read(file.to_owned(), error))?);
+    if !bytes.starts_with(MAGIC) {
+        return Err(BackupError::Foreign);
+    }
     let body = bytes.split_last_chunk::<32>().filter(|(body, hash)| Sha256::digest(body)[..] == hash[..]);
-    let (body, _) = body.context("it is incomplete or damaged: its hash does not match")?;
-    let (mut rest, mut parts) = (bytes.slice(MAGIC.len()..body.len().max(MAGIC.len())), Vec::new());
+    let (body, hash) = body.ok_or(BackupError::Damaged)?;
+    let (mut rest, mut all) = (bytes.slice(MAGIC.len()..body.len().max(MAGIC.len())), Load::default());
     while rest.first().is_some_and(|length| *length != 0) {
-        parts.push(Load::decode_length_delimited(&mut rest)?);
+        all.merge_length_delimited(&mut rest).map_err(|_| BackupError::Damaged)?;
     }
-    parts.sort_by_key(|load| !load.leases.is_empty()); // a lease begins when it is loaded
-    Ok(parts)
+    Ok((all, hash.iter().map(|byte| format!("{byte:02x}")).collect()))
 }
 
-const MAGIC: &[u8] = b"paxos-etcd backup 1\n";
+const MAGIC: &[u8] = Backup::ETCDCTL_MAGIC;
 const BLOCK: usize = 512;
 /// A message with several keys has at most this many bytes, so that it fits into a command.
 const PART: usize = 512 << 10;

@@ -7,14 +7,14 @@
 //! 2. `node.rs` passes a request to the process of the node, and `clock.rs` the time.
 //! 3. `streams.rs` has the streams of watches and of renewals.
 //! 4. `queue.rs` builds locks and elections from keys, leases and watches, as a client could.
-//! 5. `members.rs` lists and changes the members, and `backup.rs` saves and restores all keys.
+//! 5. `members.rs` lists and changes the members. `backup.rs` saves all keys, and `restore.rs` restores them.
 
 use std::process::ExitCode;
 
 use clap::Parser;
 use paxos_coordination::Member;
 use paxos_multi::Replica;
-use paxos_server::{ending, etcd::Command, lines::on_stderr, logging};
+use paxos_server::{ending, etcd::Commands, logging, tools::output::exit_code};
 
 mod authority;
 mod backup;
@@ -23,6 +23,7 @@ mod grpc;
 mod members;
 mod node;
 mod queue;
+mod restore;
 mod routes;
 mod streams;
 
@@ -36,12 +37,12 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[command(version, max_term_width = 100)]
 struct Program {
     #[command(subcommand)]
-    command: Command,
+    command: Commands,
 }
 
 fn main() -> ExitCode {
     let ended = match Program::try_parse().unwrap_or_else(|error| logging::refuse(&error)).command {
-        Command::Node(node) => {
+        Commands::Node(node) => {
             ending::collect_orphans();
             node.run(
                 |id, quorums, options, keeps_history| -> Member {
@@ -54,10 +55,12 @@ fn main() -> ExitCode {
                 grpc::start,
             )
         }
-        Command::Restore { file, cluster } => backup::restore(&file, &cluster),
+        Commands::Backup(save) => save.run(restore::open),
+        Commands::Restore { options, cluster: None } => options.run(restore::open),
+        Commands::Restore { options, cluster: Some(cluster) } => {
+            restore::into_running(&options.file, &cluster, options.json)
+        }
+        _ => unreachable!("this program has all commands"),
     };
-    ended.unwrap_or_else(|error| {
-        on_stderr(format_args!("error: {error:#}"));
-        ExitCode::from(4)
-    })
+    exit_code(ended)
 }

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use paxos_coordination::{
-    Call, Error,
+    Call, Error, Restore,
     api::{Done, Empty, Header, Id, Member, MemberListResponse},
     messages,
 };
@@ -24,6 +24,10 @@ use tracing::warn;
 use crate::node::{Node, PAUSE, status};
 
 messages! {
+    /// The request for all members.
+    ListRequest { linearizable: bool = [bool] }
+    /// The request to prepare the members for an older version of etcd, or to cancel that.
+    DowngradeRequest { action: i32 = [int32], version: String = [string] }
     /// The request to add the node with this address.
     AddRequest { peer_urls: Vec<String> = [string, repeated], is_learner: bool = [bool] }
     /// The request to give a member another address.
@@ -32,8 +36,11 @@ messages! {
     AddResponse { header: Header = [message], member: Option<Member> = [message], members: Vec<Member> = [message, repeated] }
 }
 
-/// The members that this node knows. It needs no leader.
-pub(crate) async fn list(node: &Node) -> Result<MemberListResponse, Status> {
+/// The members that this node knows. Only a linearizable list needs a leader.
+pub(crate) async fn list(node: &Node, request: ListRequest) -> Result<MemberListResponse, Status> {
+    if request.linearizable {
+        node.catch_up().await?;
+    }
     describe(node, &configuration(node).await?).await
 }
 
@@ -95,12 +102,24 @@ pub(crate) async fn lead(node: &Node, member: Id) -> Result<Done, Status> {
     Err(status(Error::TimedOut))
 }
 
+/// No version of etcd can read the data of these nodes, so none is a valid target.
+pub(crate) fn refuse_downgrade(request: &DowngradeRequest) -> Status {
+    const CANCEL: i32 = 2;
+    match request.action {
+        CANCEL => Status::failed_precondition("etcdserver: no inflight downgrade job"),
+        _ => Status::invalid_argument("etcdserver: invalid downgrade target version"),
+    }
+}
+
 /// Publishes where this node serves clients. If it is a new member that should vote, it then asks for its vote. Both can
 /// take until there is a quorum, or until the node stops.
 pub(crate) async fn introduce(node: Node) {
     let (id, url) = (node.shared.running.id, node.shared.running.advertised.clone());
     let introduce = async || {
-        node.catch_up().await?;
+        // A restore can load a large value only when all nodes are introduced.
+        node.catch_up()
+            .await
+            .or_else(|refusal| if refusal.message() == Restore::LOADING { Ok(()) } else { Err(refusal) })?;
         node.call::<Done>(Call::introduction(id, url.clone())).await?;
         let published: MemberListResponse = node.call(Call::Published(Empty {})).await?;
         let should_vote = published.members.iter().any(|member| member.id == u64::from(id.0) && !member.is_learner);

@@ -6,11 +6,11 @@ use std::{
         Arc,
         atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
-    time::Duration,
+    time::{Duration, UNIX_EPOCH},
 };
 
 use paxos_coordination::{
-    Call, Error, Events, Kind, MAX_CALL, MAX_REQUEST, Request, Stream,
+    Call, Error, Events, Kind, MAX_CALL, MAX_REQUEST, Request, Restore, Stream,
     api::{
         CompactionRequest, Done, Empty, Header, LeaseResponse, MemberListResponse, RangeRequest, RangeResponse,
         ResponseHeader, StatusResponse, Watch, WatchRequest,
@@ -149,9 +149,27 @@ impl Node {
     /// Waits until this node has applied everything that was answered before this call.
     pub(crate) async fn catch_up(&self) -> Result<(), Status> {
         let read = RangeRequest { key: Bytes::from_static(&[0]), count_only: true, ..Default::default() };
-        self.insist::<Done>(Call::Range(read)).await?;
+        match self.insist::<Done>(Call::Range(read.clone())).await {
+            Err(refusal) if refusal.message() == Error::NoLeader.to_string() => {
+                Box::pin(self.end_restore()).await?;
+                self.insist(Call::Range(read)).await?
+            }
+            answer => answer?,
+        };
         self.shared.has_caught_up.store(true, Relaxed);
         Ok(())
+    }
+
+    /// Opens a store that was restored before the nodes ran. Fails while a backup is being loaded.
+    async fn end_restore(&self) -> Result<(), Status> {
+        match self.status().await?.errors.last().map(String::as_str) {
+            Some(Restore::STARTING) => {
+                let end = Restore::PREPARED.end(UNIX_EPOCH.elapsed().unwrap_or_default());
+                self.shared.running.client.execute(end).await.map(drop).map_err(|_| status(Error::TimedOut))
+            }
+            Some(Restore::LOADING) => Err(Status::unavailable(Restore::LOADING)),
+            _ => Ok(()),
+        }
     }
 
     /// A node that has just started can be far behind. A new watch would then report old changes.

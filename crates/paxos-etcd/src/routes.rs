@@ -3,7 +3,7 @@
 use paxos_coordination::{
     Call, Kind,
     api::{
-        AlarmResponse, DeleteRangeResponse, Done, Empty, HashKvRequest, HashKvResponse, LeaseLeasesResponse,
+        AlarmResponse, DeleteRangeResponse, Done, Empty, HashKvRequest, HashKvResponse, Header, LeaseLeasesResponse,
         LeaseResponse, LeaseTimeToLiveResponse, PutResponse, TxnResponse,
     },
 };
@@ -49,7 +49,7 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes) -> Result<Bytes
         "/v3electionpb.Election/Resign" => signed!(Box::pin(queue::resign(node, read(bytes)?))),
         "/v3electionpb.Election/Leader" => signed!(Box::pin(queue::leader(node, read(bytes)?))),
 
-        "/etcdserverpb.Cluster/MemberList" => signed!(Box::pin(members::list(node))),
+        "/etcdserverpb.Cluster/MemberList" => signed!(Box::pin(members::list(node, read(bytes)?))),
         "/etcdserverpb.Cluster/MemberAdd" => signed!(Box::pin(members::add(node, read(bytes)?))),
         "/etcdserverpb.Cluster/MemberRemove" => signed!(Box::pin(members::remove(node, read(bytes)?))),
         "/etcdserverpb.Cluster/MemberUpdate" => signed!(Box::pin(members::update(node, read(bytes)?))),
@@ -62,7 +62,9 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes) -> Result<Bytes
         // The store is in memory, and frees it by itself.
         "/etcdserverpb.Maintenance/Defragment" => Vec::new(),
         "/etcdserverpb.Maintenance/Alarm" => signed!(node.call::<AlarmResponse>(Call::Alarm(read(bytes)?))),
+        "/etcdserverpb.Maintenance/Downgrade" => return Err(members::refuse_downgrade(&read(bytes)?)),
 
+        "/etcdserverpb.Auth/AuthStatus" => signed!(auth_status(node)),
         "/etcdserverpb.Auth/AuthDisable" => Vec::new(),
         "/etcdserverpb.Auth/Authenticate" => {
             return Err(Status::failed_precondition("etcdserver: authentication is not enabled"));
@@ -70,6 +72,16 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes) -> Result<Bytes
         _ => return Err(Status::unimplemented(format!("paxos-etcd does not have this call of etcd's API: {path}"))),
     };
     Ok(response.into())
+}
+
+paxos_coordination::messages! {
+    /// Whether clients need a password, and the revision of the users and roles.
+    AuthStatusResponse { header: Header = [message], enabled: bool = [bool], auth_revision: u64 = [uint64] }
+}
+
+/// The answer of an etcd that has never had a user.
+async fn auth_status(node: &Node) -> Result<AuthStatusResponse, Status> {
+    Ok(AuthStatusResponse { header: node.status().await?.header, enabled: false, auth_revision: 1 })
 }
 
 /// The calls that a node answers before it has caught up for the first time.

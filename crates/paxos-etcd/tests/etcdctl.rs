@@ -38,13 +38,26 @@ impl Cluster {
         let (directory, protocol) = (tempfile::tempdir().unwrap(), Protocol::Multi);
         let path = directory.path().join("cluster");
         let cluster = LocalCluster::create_for(Some(MACHINE), &path, protocol, protocol.quorums(), 3, None).unwrap();
+        Some(Self::of(cluster, directory))
+    }
+
+    /// Starts three nodes from a backup.
+    fn restored(backup: &Path) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("cluster");
+        let output = Command::new(PROGRAM).arg("restore").arg(backup).arg("--data").arg(&path).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        Self::of(LocalCluster::open(&path).unwrap(), directory)
+    }
+
+    fn of(cluster: LocalCluster, directory: TempDir) -> Self {
         let mut nodes = Supervisor::new(cluster, Events::new()).unwrap();
         nodes.program = PROGRAM.into();
         let mut this =
             Self { nodes, addresses: free_addresses(NodeSet::first(5)).unwrap().into_values().collect(), directory };
         (1..=3).for_each(|node| this.start(node, &[]));
         this.until(1, "member list", |members| members.matches(" started").count() == 3);
-        Some(this)
+        this
     }
 
     fn start(&mut self, node: u8, options: &[String]) {
@@ -159,7 +172,7 @@ fn a_backup_is_restored_into_a_new_cluster() {
     let lease = old.etcdctl(1, "lease grant 3600").split(' ').nth(1).unwrap().to_owned();
     old.etcdctl(1, &format!("put leased v --lease {lease}"));
     // These values need several pages, and several commands.
-    assert!(old.run(2, "for key in a b c d e; do head -c 900000 /dev/zero | etcdctl put $key; done").status.success());
+    assert!(old.run(2, "for key in a b c; do head -c 1200000 /dev/zero | etcdctl put $key; done").status.success());
     assert!(old.etcdctl(3, "snapshot save backup").contains("Snapshot saved"));
     let backup = old.directory.path().join("backup");
     let restore = |cluster: &Cluster| {
@@ -167,7 +180,7 @@ fn a_backup_is_restored_into_a_new_cluster() {
         (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
     };
     for _ in 0..2 {
-        assert_eq!(restore(&new), (0, "Restored 6 keys and 1 leases from revision 7.\n".into()));
+        assert_eq!(restore(&new), (0, "Restored 4 keys and 1 leases from revision 5.\n".into()));
     }
     let keys = |cluster: &Cluster| cluster.etcdctl(2, "get --prefix '' --write-out fields | tail -n +5 | cksum");
     assert_eq!(keys(&new), keys(&old));
@@ -177,6 +190,27 @@ fn a_backup_is_restored_into_a_new_cluster() {
     bytes[1_000] ^= 1;
     fs::write(&backup, bytes).unwrap();
     assert!(matches!(restore(&new), (2, error) if error.contains("damaged")));
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+fn each_restore_continues_above_all_earlier_revisions() {
+    let Some(old) = Cluster::new() else { return };
+    let write = |cluster: &Cluster| -> i64 {
+        let fields = cluster.etcdctl(2, "put colour red --write-out fields");
+        fields.lines().find_map(|line| line.strip_prefix("\"Revision\" : ")).expect(&fields).parse().unwrap()
+    };
+    old.etcdctl(1, "put colour blue");
+    let saved = old.run(1, &format!("etcdctl snapshot save keys && '{PROGRAM}' backup log --cluster cluster"));
+    assert!(saved.status.success(), "{saved:?}");
+    let mut seen = write(&old);
+    for file in ["keys", "log"] {
+        let new = Cluster::restored(&old.directory.path().join(file));
+        assert_eq!(new.etcdctl(3, "get colour"), "colour\nblue\n");
+        assert!(new.etcdctl(1, &format!("get colour --rev {}", seen + 1)).contains("compacted"));
+        assert!(new.etcdctl(1, &format!("watch colour --rev {}", seen + 1)).contains("compacted"));
+        seen = write(&new);
+    }
 }
 
 /// Only a test that hangs waits this long.

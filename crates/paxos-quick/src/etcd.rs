@@ -5,7 +5,7 @@ use std::{env, net::Ipv4Addr, path::PathBuf, process::ExitCode};
 use paxos_server::{
     IS_OPTIMISED,
     cluster::MAX_NODES,
-    etcd::{Clients, Command, stored_options},
+    etcd::{Clients, Commands, stored_options},
 };
 
 use crate::{
@@ -25,7 +25,7 @@ use crate::{
 #[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
 pub(crate) struct Etcd {
     #[command(subcommand)]
-    command: Option<Command>,
+    command: Option<Commands>,
     /// Directory of the cluster. A new cluster needs a new or empty directory
     #[arg(long, default_value = "paxos-etcd", value_name = "DIR")]
     data: PathBuf,
@@ -69,7 +69,7 @@ impl Etcd {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
         let Self { command, data, nodes, port, release, keep_history, metrics, json, stop_with_stdin } = self;
         if command.is_some() {
-            return whole::replace_with(&program(IS_OPTIMISED)?, env::args_os().skip(2));
+            return pass_on(2);
         }
         let (clients, has_kept) = stored_options(&data).map_err(invalid)?;
         let keep_history = keep_history || has_kept;
@@ -80,4 +80,9 @@ impl Etcd {
         (cluster.json, cluster.stop_with_stdin) = (json, stop_with_stdin);
         cluster.run()
     }
+}
+
+/// Runs `paxos-etcd` with the command line of this program, without its first `words`.
+pub(crate) fn pass_on(words: usize) -> anyhow::Result<ExitCode> {
+    whole::replace_with(&program(IS_OPTIMISED)?, env::args_os().skip(words))
 }

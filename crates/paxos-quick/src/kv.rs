@@ -1,6 +1,6 @@
 //! `paxos kv`: clients of a replicated store.
 //!
-//! To read the source, take the files in this order: `target.rs` finds the nodes. This file has the operations on one
+//! `tools/target.rs` in `paxos-server` finds the nodes. This file has the operations on one
 //! key, and `range.rs` reads many keys. `status.rs` shows the state of the nodes and changes the leader. `load.rs` runs
 //! many clients at the same time.
 //!
@@ -26,15 +26,13 @@ use crate::{
     output::{self, say},
 };
 
-mod target;
-
 mod range;
 
 mod status;
 
 mod load;
 
-pub(crate) use target::Target;
+pub(crate) use paxos_server::tools::target::{Named, Target};
 
 /// Read and write a replicated key-value store
 ///
@@ -161,17 +159,17 @@ impl Kv {
             What::Load(command) => command.run(),
             What::Judge(command) => command.run(),
             What::Get { key, stale: true, raw, target } => read_stale(&key, raw, &target),
-            What::Get { key, stale: false, raw, target } => {
-                target.ask(async |client: Client| Ok(Told { raw, ..Told::value(&key, client.get(bytes(&key)).await?) }))
-            }
+            What::Get { key, stale: false, raw, target } => ask(&target, async |client: Client| {
+                Ok(Told { raw, ..Told::value(&key, client.get(bytes(&key)).await?) })
+            }),
             What::Put { key, value, target } => {
                 let value = argument(value)?;
-                target.ask(async |client: Client| {
+                ask(&target, async |client: Client| {
                     let existed = client.put(bytes(&key), value.clone()).await?;
                     Ok(Told::done("done", json!({ "done": true, "existed": existed })))
                 })
             }
-            What::Cas { key, value, expect, absent: _, target } => target.ask(async |client: Client| {
+            What::Cas { key, value, expect, absent: _, target } => ask(&target, async |client: Client| {
                 let expected = expect.as_deref().map(bytes);
                 let compare = Operation::CompareAndSwap { key: bytes(&key), expected, value: bytes(&value) };
                 match client.execute(compare).await? {
@@ -181,18 +179,25 @@ impl Kv {
             }),
             What::Append { key, suffix, target } => {
                 let suffix = argument(suffix)?;
-                target.ask(async |client: Client| {
+                ask(&target, async |client: Client| {
                     let length = client.append(bytes(&key), suffix.clone()).await?;
                     Ok(Told::done(format!("{length} bytes now"), json!({ "length": length })))
                 })
             }
-            What::Delete { key, target } => target.ask(async |client: Client| {
+            What::Delete { key, target } => ask(&target, async |client: Client| {
                 let existed = client.delete(bytes(&key)).await?;
                 let line = if existed { "deleted" } else { "the key had no value" };
                 Ok(Told::done(line, json!({ "existed": existed })))
             }),
         }
     }
+}
+
+/// Lets a client send requests, and prints the answer.
+fn ask(target: &Target, asking: impl AsyncFnOnce(Client) -> Result<Told, Error>) -> anyhow::Result<ExitCode> {
+    let client = Client::new(target.config()?);
+    let told = crate::load::runtime()?.block_on(asking(client)).map_err(|error| target.unanswered(&error))?;
+    told.print(target.json())
 }
 
 fn read_stale(key: &str, raw: bool, target: &Target) -> anyhow::Result<ExitCode> {

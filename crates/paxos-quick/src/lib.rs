@@ -17,18 +17,20 @@
 //! 1. `demo.rs` is the first command to try.
 //! 2. `replay.rs` runs scripts, in the simulated clusters of `worlds.rs`.
 //! 3. `cluster.rs` keeps a cluster of node processes running, also for `etcd.rs`.
-//! 4. `kv.rs`, `client.rs` and `load.rs` are clients. `members.rs` adds and removes nodes, and `backup.rs` saves
-//!    and restores a store.
+//! 4. `kv.rs`, `client.rs` and `load.rs` are clients. `members.rs` adds and removes nodes. The commands for
+//!    backups are in `paxos-server`, because `paxos-etcd` has them too.
 //! 5. `judge.rs` checks client histories and traces.
 //! 6. `flags.rs` has the flags of the laboratory's commands, and `help.rs` has the overview of all commands.
 
 use std::process::ExitCode;
 
 use clap::{FromArgMatches as _, Subcommand};
-use output::{Reported, invalid};
-use paxos_server::{ending, logging};
+use output::invalid;
+use paxos_server::{
+    ending, logging,
+    tools::{backup, knowledge, output::exit_code},
+};
 
-mod backup;
 pub mod cargo;
 pub mod checks;
 mod client;
@@ -39,7 +41,6 @@ mod etcd;
 pub mod flags;
 mod help;
 mod judge;
-mod knowledge;
 mod kv;
 pub mod load;
 mod members;
@@ -121,13 +122,7 @@ pub fn run_with_labs(laboratory: &Laboratory, lab: RunLab) -> ExitCode {
     ending::not_with_the_terminal();
     let matches = help::command(laboratory).try_get_matches().unwrap_or_else(|error| logging::refuse(&error));
     let command = Command::from_arg_matches(&matches).unwrap_or_else(|error| logging::refuse(&error));
-    execute(command, laboratory, lab).unwrap_or_else(|error| match error.downcast() {
-        Ok(Reported(code)) => code,
-        Err(error) => {
-            output::on_stderr(format_args!("error: {error:#}"));
-            ExitCode::from(output::FAILED)
-        }
-    })
+    exit_code(execute(command, laboratory, lab))
 }
 
 /// Runs the command `lab` with these flags.
@@ -149,8 +144,10 @@ fn execute(command: Command, laboratory: &Laboratory, lab: RunLab) -> anyhow::Re
         }
         Command::Store(Store::Kv(command)) => command.run(),
         Command::Store(Store::Members(command)) => command.run(),
-        Command::Store(Store::Backup(command)) => command.run(),
-        Command::Store(Store::Restore(command)) => command.run(),
+        Command::Store(Store::Backup(command)) if command.needs_etcd() => etcd::pass_on(1),
+        Command::Store(Store::Backup(command)) => command.run(backup::open),
+        Command::Store(Store::Restore(command)) if command.needs_etcd() => etcd::pass_on(1),
+        Command::Store(Store::Restore(command)) => command.run(backup::open),
         Command::Store(Store::Etcd(command)) => command.run(),
         Command::Store(Store::Propose(command)) => command.run(),
         Command::Store(Store::Learn(command)) => command.run(),

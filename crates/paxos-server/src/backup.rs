@@ -17,9 +17,10 @@
 //! 1. `content.rs` turns the records of a node into the content of a backup, and back.
 //! 2. `file.rs` has the format of the file, and `summary.rs` what it says about itself.
 //! 3. `take.rs` gets the records from a directory or a running node, whose side is `../downloads.rs`.
-//! 4. `restore.rs` creates the data of a new cluster.
+//! 4. `restore.rs` creates the data of a new cluster, and `coordination.rs` has what the coordination service needs for that.
 
 mod content;
+mod coordination;
 mod error;
 mod file;
 mod restore;

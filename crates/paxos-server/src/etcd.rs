@@ -21,22 +21,45 @@ use crate::{
     flags::{Flags, Given, file},
     serving::Serve,
     settings::Settings,
+    tools::backup::{Restore, Save},
 };
 
 /// The commands of the program `paxos-etcd`.
 #[derive(clap::Subcommand)]
-pub enum Command {
+#[non_exhaustive]
+pub enum Commands {
     /// Run one node that serves the API of etcd
     ///
     /// Nodes reach each other at the addresses in --peers, and clients reach this node at --clients. Clients need no key and
     /// no password, so let only trusted machines reach that address.
     #[command(after_help = NODE)]
     Node(Box<Node>),
-    /// Load a file of `etcdctl snapshot save` into a new cluster
+    #[expect(missing_docs, reason = "clap takes the help from `Save`")]
+    Backup(Box<Save>),
+    /// Create the data of a new cluster from a backup, before its nodes run
     ///
-    /// The cluster must run, and no client may have written to it. The keys keep their revisions and leases. If the command
-    /// is interrupted, repeat it.
-    #[command(after_help = RESTORE)]
+    /// The keys keep their revisions and leases. New revisions continue far above all old ones, which count as compacted.
+    /// Without --id, this creates a whole cluster on this machine. For several machines, run the command on each with its
+    /// --id, and with the same file, --peers and --name. If the command is interrupted, repeat it.
+    #[command(after_help = RESTORE, mut_arg("data", |it| it.required(false)))]
+    #[command(group = clap::ArgGroup::new("into").args(["data", "cluster"]).required(true))]
+    Restore {
+        #[expect(missing_docs, reason = "clap takes the help from `Restore`")]
+        #[command(flatten)]
+        options: Box<Restore>,
+        /// Instead, load the keys into the new, running cluster whose cluster.toml is in this directory. No client may have
+        /// written to it. It refuses clients until all keys are loaded
+        #[arg(long, value_name = "DIR", conflicts_with_all = ["nodes", "port", "id", "peers", "name", "protocol", "quorums"])]
+        cluster: Option<PathBuf>,
+    },
+}
+
+/// The commands of the first release. [`Commands`] has all.
+#[derive(clap::Subcommand)]
+pub enum Command {
+    /// Run one node that serves the API of etcd
+    Node(Box<Node>),
+    /// Load a file of `etcdctl snapshot save` into a new cluster
     Restore {
         /// The saved file
         file: PathBuf,
@@ -64,13 +87,15 @@ const NODE: &str = "Examples:
 Exit code: 0 stopped on request, or removed from the cluster; 2 invalid arguments; 4 the node failed.";
 
 const RESTORE: &str = "Examples:
-  While the old cluster runs:
-    etcdctl snapshot save backup
-  Start a new cluster, and restore the file from another terminal:
-    cargo paxos etcd --data new
-    cargo paxos etcd restore backup --cluster new
+  cargo paxos etcd restore backup --data new       three nodes on this machine. To start them:
+  cargo paxos etcd --data new
+  cargo paxos etcd restore backup --cluster empty  into a new cluster that already runs
+  On the first of three machines:
+    PEERS=1=10.0.0.1:2380,2=10.0.0.2:2380,3=10.0.0.3:2380
+    paxos-etcd restore backup --data n1 --id 1 --peers $PEERS --name shop-2
+    paxos-etcd node --data n1 --id 1 --peers $PEERS --cluster shop-2 --key key
 
-Exit code: 0 all keys are loaded; 2 invalid arguments, or a damaged file; 4 the cluster has not loaded all keys.";
+Exit code: 0 restored; 2 invalid arguments, or with --cluster a damaged file; 4 the command failed.";
 
 /// The options of a node.
 #[derive(clap::Args)]

@@ -108,6 +108,8 @@ mod settings;
 pub mod states;
 mod surveying;
 pub mod tls;
+#[doc(hidden)]
+pub mod tools;
 pub mod versions;
 mod wire;
 

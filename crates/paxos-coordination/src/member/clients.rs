@@ -25,6 +25,11 @@ impl<S: Hosted> Member<S> {
             {
                 out.emit(Output::Answer { token, reply: Reply::Failed(Failure::ValueTooLong) });
             }
+            Err(Ask::Execute(Command::Do { operation: Operation::Custom { command }, .. }))
+                if self.service.counters().leads && self.store().would_stop(self.outdated(), command.as_slice()) =>
+            {
+                out.emit(Output::Answer { token, reply: Reply::Failed(Failure::Unreadable) });
+            }
             Err(ask) => self.drive(Event::Request(paxos_kv::Request::client(token, ask)), out),
         }
     }
@@ -42,6 +47,7 @@ impl<S: Hosted> Member<S> {
         if request.needs_leader && self.leaderless == LEADERLESS {
             return Err(Error::NoLeader);
         }
+        request.call.iter().try_for_each(|call| self.store().admit(call))?;
         if let Some(Call::Grant(grant)) = &mut request.call
             && grant.id == 0
         {
@@ -98,7 +104,13 @@ impl<S: Hosted> Member<S> {
             raft_index: status.chosen.0,
             raft_term: store.leader().round,
             raft_applied_index: status.applied.0,
-            errors: status.leader.is_none().then(|| Error::NoLeader.to_string()).into_iter().collect(),
+            errors: status
+                .leader
+                .is_none()
+                .then(|| Error::NoLeader.to_string())
+                .into_iter()
+                .chain(store.why_closed().map(Into::into))
+                .collect(),
             db_size_in_use: size,
             is_learner: replica.configuration().is_some_and(|now| now.members.learners.contains(replica.id())),
             freed: store.history.freed,
@@ -133,4 +145,4 @@ impl<S: Hosted> Member<S> {
 }
 
 /// The version of etcd whose behaviour this service has. Clients decide by it which features they use.
-const API_VERSION: &str = "3.4.23";
+const API_VERSION: &str = "3.5.13";

@@ -130,6 +130,7 @@ impl<S: Hosted> Member<S> {
         let ttl = match read {
             _ if !matches!(confirmation, Reply::Found(_)) => return None,
             Read::Slot => return Some(confirmation.clone()),
+            _ if self.store().why_closed().is_some() => return None, // the lease may still be loaded
             Read::Renewal(lease) => self.with_clerk(|clerk, store| clerk.renew(lease, store))?,
             Read::TimeToLive(lease) => self.service.part().time_to_live(lease)?,
         };

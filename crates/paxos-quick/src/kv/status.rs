@@ -14,7 +14,7 @@ use paxos_server::{
 };
 use serde_json::{Value, json};
 
-use super::{Target, target::Named};
+use super::{Named, Target};
 use crate::{
     output::{Reported, invalid, say, tell},
     voters,

@@ -25,7 +25,7 @@ pub enum BackupError {
     Damaged,
     /// The protocol is neither Multi-Paxos nor Raft.
     Protocol,
-    /// The store is the coordination service, which has backups of its own.
+    /// The backup has the coordination service, which only `paxos-etcd` can restore.
     Coordination,
     /// This directory has no log.
     NoLog(PathBuf),
@@ -47,6 +47,10 @@ pub enum BackupError {
     SameName(String),
     /// The backup is for another state machine: the one with this name, or the key-value store.
     Machine(Option<String>),
+    /// The file has neither of the formats that `paxos-etcd` reads.
+    Foreign,
+    /// The backup comes from a coordination service that was loading another backup.
+    Unfinished,
 }
 
 impl BackupError {
@@ -73,7 +77,13 @@ impl fmt::Display for BackupError {
                 "backups work only with Multi-Paxos and Raft. With another protocol, stop all nodes, and copy all data \
                  directories",
             ),
-            Self::Coordination => f.write_str("for the coordination service, use `etcdctl snapshot save`"),
+            Self::Coordination => f.write_str("for the coordination service, use `paxos-etcd restore`"),
+            Self::Foreign => f.write_str(
+                "it is not a backup of paxos-etcd. To copy the keys of a real etcd, use `etcdctl make-mirror`",
+            ),
+            Self::Unfinished => {
+                f.write_str("the backup was taken during a restore, and may lack keys: use the file of that restore")
+            }
             Self::NoLog(path) => write!(f, "{} has no file `wal`: name the data directory of one node", path.display()),
             Self::InUse(path) => {
                 write!(f, "a node runs in {}: stop it, or take the backup from the running node", path.display())

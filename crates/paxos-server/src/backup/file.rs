@@ -18,7 +18,7 @@ use std::{
 };
 
 use paxos_codec::{decode_first, encode};
-use paxos_kv::Machine;
+use paxos_kv::{Machine, State, Store};
 use paxos_messages::{Bytes, Slot, multi::Incoming};
 use paxos_node::{Seed, StoreError, private_file, sync_directory};
 use sha2::{Digest as _, Sha256};
@@ -30,6 +30,8 @@ pub struct Backup {
     summary: Summary,
     pub(super) content: Content,
     file: Bytes,
+    /// Whether it comes from [`prepared`](Self::prepared).
+    pub(super) is_prepared: bool,
 }
 
 impl Backup {
@@ -95,14 +97,17 @@ impl Backup {
     ///
     /// If the snapshot is not valid.
     pub fn keys(&self) -> Result<Option<usize>, BackupError> {
-        if self.summary.machine.is_some() {
-            return Ok(None);
-        }
+        self.summary.machine.is_none().then(|| Ok(self.machine::<Store>()?.keys())).transpose()
+    }
+
+    /// Builds the state in memory.
+    #[doc(hidden)]
+    pub fn machine<S: State + Default>(&self) -> Result<Machine<S>, BackupError> {
         let Content { upto, snapshot, entries, .. } = &self.content;
-        let machine = if *upto == 0 { Some(Machine::new()) } else { Machine::restore(snapshot).ok() };
+        let machine = if *upto == 0 { Some(Machine::with(S::default())) } else { Machine::of_snapshot(snapshot).ok() };
         let mut machine = machine.filter(|machine| machine.applied().0 == *upto).ok_or(BackupError::Damaged)?;
         entries.iter().for_each(|entry| machine.apply(machine.applied(), entry, drop));
-        Ok(Some(machine.keys()))
+        Ok(machine)
     }
 
     /// Encodes a backup, and decodes it again. So only a backup that can be read is ever saved.
@@ -136,7 +141,12 @@ impl Backup {
         let has_valid_slots = upto <= summary.slots && summary.slots < Slot::END.0;
         let has_valid_snapshot = (upto == 0) == snapshot.is_empty() && Incoming::may_travel(&snapshot);
         let is_valid = has_valid_slots && has_valid_snapshot && unread.is_empty();
-        is_valid.then_some(Self { summary, content: Content { upto, snapshot, entries, program }, file })
+        is_valid.then_some(Self {
+            summary,
+            content: Content { upto, snapshot, entries, program },
+            file,
+            is_prepared: false,
+        })
     }
 }
 
@@ -146,6 +156,6 @@ impl fmt::Debug for Backup {
     }
 }
 
-const MAGIC: &[u8] = b"paxos-backup/1\n";
+pub(super) const MAGIC: &[u8] = b"paxos-backup/1\n";
 /// The length of the checksum in bytes.
 const CHECKSUM: usize = 32;

@@ -20,7 +20,7 @@ use super::{
 use crate::{
     Protocol,
     cluster::LocalCluster,
-    identity::{identity, words_with},
+    identity::{COORDINATION, identity, words_with},
     surveying,
 };
 
@@ -40,6 +40,7 @@ impl Backup {
         quorums: &Quorums,
     ) -> Result<(), BackupError> {
         let (summary, members) = (self.summary(), quorums.members());
+        self.check_prepared()?;
         if cluster == summary.cluster {
             return Err(BackupError::SameName(cluster.to_owned()));
         }
@@ -70,6 +71,7 @@ impl Backup {
         nodes: u8,
         port: Option<u16>,
     ) -> Result<LocalCluster, BackupError> {
+        self.check_prepared()?;
         if !protocol.has_leader() {
             return Err(BackupError::Protocol);
         }
@@ -84,5 +86,10 @@ impl Backup {
         });
         let other = |error| BackupError::Write(directory.to_owned(), io::Error::other(format!("{error:#}")));
         created.map_err(|error| error.downcast().unwrap_or_else(other))
+    }
+
+    fn check_prepared(&self) -> Result<(), BackupError> {
+        let is_safe = self.is_prepared || self.summary().machine.as_deref() != Some(COORDINATION);
+        if is_safe { Ok(()) } else { Err(BackupError::Coordination) }
     }
 }

@@ -5,7 +5,7 @@ use std::fmt;
 use paxos_process::NodeId;
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::Protocol;
+use crate::{Protocol, identity::COORDINATION};
 
 /// Where a backup comes from, and what it may lack. `Display` says this in sentences.
 // This is also the header of the file, so another field needs a new version of the format.
@@ -38,7 +38,10 @@ pub struct Summary {
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { cluster, node, slots, unconfirmed, left_out, .. } = self;
-        let own = self.machine.as_ref().map(|name| format!("the state machine {name:?}"));
+        let own = self.machine.as_deref().map(|name| match name {
+            COORDINATION => "the coordination service".into(),
+            _ => format!("the state machine {name:?}"),
+        });
         let (machine, protocol) = (own.as_deref().unwrap_or("the key-value store"), self.protocol.title());
         writeln!(f, "The backup has {machine} up to slot {slots}, from {node} of cluster {cluster:?} ({protocol}).")?;
         if self.is_complete {

@@ -21,7 +21,6 @@ use super::{
 };
 use crate::{
     Protocol,
-    identity::COORDINATION,
     inspect::{self, inspect_members},
     surveying,
     wire::{Question, WireAsk, unpack},
@@ -165,13 +164,9 @@ fn confirms(config: &Config, leader: NodeId, deadline: Instant) -> bool {
 }
 
 /// A summary without slots. `words` is the protocol in the identity of the node.
-fn source(cluster: &str, node: NodeId, words: &str) -> Result<Summary, BackupError> {
+pub(super) fn source(cluster: &str, node: NodeId, words: &str) -> Result<Summary, BackupError> {
     let (words, machine) = words.split_once(' ').map_or((words, None), |(words, machine)| (words, Some(machine)));
     let protocol = [Protocol::Multi, Protocol::Raft].into_iter().find(|protocol| protocol.words() == words);
-    // A restore would give out revisions a second time, and clients use them as fencing tokens.
-    if machine == Some(COORDINATION) {
-        return Err(BackupError::Coordination);
-    }
     Ok(Summary {
         cluster: cluster.to_owned(),
         node,

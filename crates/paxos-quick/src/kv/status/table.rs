@@ -6,7 +6,7 @@ use paxos_process::NodeId;
 use paxos_server::{Inspection, inspect::Inspected, states::Comparison};
 
 use super::mean_sync;
-use crate::kv::target::Named;
+use crate::kv::Named;
 
 /// A node, its address, and its state or the reason why it is unknown.
 struct Row(String, String, Result<[String; 8], String>);

@@ -16,7 +16,7 @@ use paxos_server::{
 };
 use serde_json::{Value, json};
 
-use crate::{kv::target::Named, output::called};
+use crate::{kv::Named, output::called};
 
 /// A warning about some nodes.
 pub(super) struct Warning {

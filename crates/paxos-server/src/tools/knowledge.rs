@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use paxos_kv::client::Config;
-use paxos_server::{overview::readiness, readiness::Readiness};
 use serde_json::{Value, json};
 
-use crate::{kv::Target, output::Reported};
+use super::{output::Reported, target::Target};
+use crate::{overview::readiness, readiness::Readiness};
 
 /// Selects the node for a stale read: the first one that answers. Returns a configuration with only this node.
-pub(crate) fn one_node(target: &Target) -> Result<(Config, Readiness), Reported> {
+pub fn one_node(target: &Target) -> Result<(Config, Readiness), Reported> {
     let (mut config, deadline) = (target.config()?, target.deadline());
     let mut patience = Duration::from_secs(1);
     loop {
@@ -32,7 +32,7 @@ pub(crate) fn one_node(target: &Target) -> Result<(Config, Readiness), Reported>
 }
 
 /// The warning for a stale read. `None` if the node keeps up with its cluster.
-pub(crate) fn warning(knows: &Readiness, target: &Target) -> Option<String> {
+pub fn warning(knows: &Readiness, target: &Target) -> Option<String> {
     let rest = if 0 < knows.unconfirmed && knows.leader.is_none() {
         format!(" To save them too, use {}.", backup(knows, target))
     } else {
@@ -42,11 +42,11 @@ pub(crate) fn warning(knows: &Readiness, target: &Target) -> Option<String> {
 }
 
 /// The command that saves what this node knows.
-pub(crate) fn backup(Readiness { node, .. }: &Readiness, target: &Target) -> String {
+pub fn backup(Readiness { node, .. }: &Readiness, target: &Target) -> String {
     target.advice(format_args!("`paxos backup {node}.backup --node {}`", node.0))
 }
 
-pub(crate) fn to_json(knows: &Readiness) -> Value {
+pub fn to_json(knows: &Readiness) -> Value {
     let [age, running, last_write] = [knows.age, knows.running, knows.last_write].map(|time| Some(time?.as_secs_f64()));
     json!({
         "node": knows.node.to_string(), "current": knows.obstacle.is_none(), "applied": knows.applied.0,

@@ -2,36 +2,39 @@
 
 use std::{
     mem,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::{self, ExitCode},
 };
 
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
-use paxos_server::{
-    Protocol,
-    args::{self, Member},
-    backup::{Backup, BackupError},
-    cluster::MAX_NODES,
-    overview::readiness,
-    readiness::{last_write, roughly},
-};
 use serde_json::{Value, json};
 
-use crate::{
+use super::{
     knowledge,
-    kv::Target,
-    output::{self, Reported, called, failed, grouped, invalid, quoted, tell},
+    output::{self, Reported, failed, grouped, invalid, tell},
+    target::Target,
+};
+use crate::{
+    Protocol,
+    args::{self, Member, called, quoted},
+    backup::{Backup, BackupError},
+    cluster::MAX_NODES,
+    identity::COORDINATION,
+    lines::on_stderr,
+    overview::readiness,
+    readiness::{last_write, roughly},
 };
 
 /// Save a store in a file, from a running cluster or from one node, or check such a file
 ///
-/// This works for the key-value store and for your own state machines, with Multi-Paxos and Raft. A backup of a running
+/// This works for the key-value store and for your own state machines, with Multi-Paxos and Raft, and for the coordination
+/// service. A backup of a running
 /// cluster has every write that was acknowledged before it began. If the majority is lost, use --node or --data: the
 /// backup then has what this one node knows, and the command says what may be missing.
 #[derive(clap::Args)]
 #[command(after_help = SAVE)]
-pub(crate) struct Save {
+pub struct Save {
     /// File of the backup. An existing file is never replaced
     file: PathBuf,
     /// Take what this running node knows, without a quorum
@@ -64,12 +67,12 @@ Exit code: 0 the backup is saved, or valid; 1 with --check: the file is damaged,
 /// the clients of the old one. If the command is interrupted, repeat it.
 #[derive(clap::Args)]
 #[command(after_help = RESTORE)]
-pub(crate) struct Restore {
-    /// File of `cargo paxos backup`
-    file: PathBuf,
+pub struct Restore {
+    /// File of `cargo paxos backup`, or of `etcdctl snapshot save` from the coordination service
+    pub file: PathBuf,
     /// New or empty directory for the cluster, or with --id for this node
-    #[arg(long, value_name = "DIR")]
-    data: PathBuf,
+    #[arg(long, value_name = "DIR", required = true)]
+    data: Option<PathBuf>,
     /// Number of nodes on this machine
     #[arg(long, default_value_t = 3, conflicts_with = "id")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_NODES)))]
@@ -94,7 +97,7 @@ pub(crate) struct Restore {
     quorums: Rule,
     /// Print JSON
     #[arg(long)]
-    json: bool,
+    pub json: bool,
 }
 
 const RESTORE: &str = "Examples:
@@ -108,17 +111,21 @@ const RESTORE: &str = "Examples:
 Exit code: 0 restored; 2 invalid arguments; 4 the command failed.";
 
 impl Save {
-    pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
+    /// Whether only `paxos-etcd` can run this command.
+    pub fn needs_etcd(&self) -> bool {
+        self.check && Backup::is_for_coordination(&self.file)
+    }
+
+    pub fn run(self, open: Open) -> anyhow::Result<ExitCode> {
         let refused = |error| self.refused(&error);
-        let backup = match (&self.data, self.node) {
-            _ if self.check => Backup::read(&self.file),
+        let opened = match (&self.data, self.node) {
+            _ if self.check => open(&self.file),
             _ if self.file.exists() => Err(BackupError::Exists(self.file.clone())),
-            (Some(directory), _) => Backup::of_directory(directory),
-            (None, Some(node)) => Backup::of_node(&self.target.config()?, node),
-            (None, None) => Backup::of_cluster(&self.target.config()?),
+            (Some(directory), _) => Backup::of_directory(directory).and_then(described),
+            (None, Some(node)) => Backup::of_node(&self.target.config()?, node).and_then(described),
+            (None, None) => Backup::of_cluster(&self.target.config()?).and_then(described),
         };
-        let backup = backup.map_err(refused)?;
-        let (mut fields, mut text) = describe(&backup).map_err(refused)?;
+        let (backup, Description { mut fields, mut text, .. }) = opened.map_err(refused)?;
         if let Some((knows, age)) = self.age() {
             (fields["knows"], text) = (knows, format!("{text}\n{age}"));
         }
@@ -149,8 +156,12 @@ impl Save {
     fn refused(&self, error: &BackupError) -> Reported {
         let reported = self.target.failed(error, false);
         match error {
-            BackupError::Damaged | BackupError::Format if self.check => return Reported(ExitCode::FAILURE),
-            BackupError::NoLeader(_) => output::on_stderr(
+            BackupError::Damaged | BackupError::Format | BackupError::Foreign | BackupError::Unfinished
+                if self.check =>
+            {
+                return Reported(ExitCode::FAILURE);
+            }
+            BackupError::NoLeader(_) => on_stderr(
                 "Check that you have named all nodes. If the majority is lost, add --node ID for a node that runs, or \
                  use --data DIR for a stopped one.",
             ),
@@ -161,7 +172,13 @@ impl Save {
 }
 
 impl Restore {
-    pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
+    /// Whether only `paxos-etcd` can run this command.
+    pub fn needs_etcd(&self) -> bool {
+        Backup::is_for_coordination(&self.file)
+    }
+
+    pub fn run(self, open: Open) -> anyhow::Result<ExitCode> {
+        let path = self.data.as_ref().ok_or_else(|| invalid("name the new directory with --data"))?;
         let refused = |error| match error {
             BackupError::SameName(_) | BackupError::NoMember(_) => invalid(error),
             BackupError::Protocol => invalid("a restore works only with --protocol multi or raft"),
@@ -173,15 +190,24 @@ impl Restore {
         }
         let members = if self.id.is_some() { peers } else { NodeSet::first(self.nodes) };
         let quorums = rule.of(members).map_err(|problem| invalid(format_args!("--quorums {rule}: {problem}")))?;
-        let backup = Backup::read(&self.file).map_err(refused)?;
-        let (fields, text) = describe(&backup).map_err(refused)?;
+        let (backup, Description { fields, text, .. }) = open(&self.file).map_err(refused)?;
         let protocol = self.protocol.unwrap_or(backup.summary().protocol);
         protocol.entry().allows(rule).map_err(invalid)?;
+        let machine = backup.summary().machine.as_deref();
+        if machine == Some(COORDINATION) && (protocol != Protocol::Multi || members.contains(NodeId(0))) {
+            return Err(invalid("the coordination service needs --protocol multi, and node numbers from 1").into());
+        }
         finish_despite_ctrl_c()?;
-        let (directory, is_own) = (self.data.display().to_string(), backup.summary().machine.is_some());
-        let (data, program) = (quoted(&directory), if is_own { "YOUR-PROGRAM" } else { called() });
+        let directory = path.display().to_string();
+        let data = quoted(&directory);
+        let program = match machine {
+            None => called(),
+            Some(COORDINATION) if called() == "paxos" => "paxos-etcd",
+            Some(COORDINATION) => "cargo paxos etcd",
+            Some(_) => "YOUR-PROGRAM",
+        };
         let (name, start) = if let Some((id, name)) = self.id.zip(self.name.clone()) {
-            backup.restore(&self.data, id, &name, protocol, &quorums).map_err(refused)?;
+            backup.restore(path, id, &name, protocol, &quorums).map_err(refused)?;
             let peers: Vec<_> = self.peers.iter().map(|peer| format!("{}={}", peer.id.0, peer.address)).collect();
             let start = format!(
                 "Restore the other nodes from the same file. Start this one with these options, and your --key and certificates:\n  \
@@ -193,10 +219,12 @@ impl Restore {
             );
             (name, start)
         } else {
-            let cluster = backup.restore_local(&self.data, protocol, rule, self.nodes, self.port).map_err(refused)?;
-            let start = match is_own {
-                true => format!("Start each node: {program} node --config {data}/cluster.toml --id ID"),
-                false => format!("Start it: {program} cluster --data {data}"),
+            let cluster = backup.restore_local(path, protocol, rule, self.nodes, self.port).map_err(refused)?;
+            let each = format!("Start each node: {program} node --config {data}/cluster.toml --id ID");
+            let start = match machine {
+                None => format!("Start it: {program} cluster --data {data}"),
+                Some(COORDINATION) => format!("{each}\nOr start all: {} etcd --data {data}", called()),
+                Some(_) => each,
             };
             (cluster.name, start)
         };
@@ -206,17 +234,56 @@ impl Restore {
     }
 }
 
-/// What a backup contains, as JSON and as text.
-fn describe(backup: &Backup) -> Result<(Value, String), BackupError> {
-    let (summary, keys, checksum) = (backup.summary(), backup.keys()?, backup.checksum());
-    let fields = json!({
-        "cluster": summary.cluster, "node": summary.node.to_string(), "protocol": summary.protocol.name(),
-        "machine": summary.machine, "time": summary.time, "slots": summary.slots, "keys": keys, "checksum": checksum,
-        "complete": summary.is_complete, "unconfirmed": summary.unconfirmed, "left_out": summary.left_out,
-        "behind": summary.is_behind,
-    });
-    let keys = keys.map(|keys| format!("Keys: {}. ", grouped(keys))).unwrap_or_default();
-    Ok((fields, format!("{summary}\n{keys}Checksum: {checksum}")))
+/// How a program reads the file of a backup.
+pub type Open = fn(&Path) -> Result<Opened, BackupError>;
+/// A backup that can be restored, and the description of its file.
+pub type Opened = (Backup, Description);
+
+/// Reads a backup that is restored without changes.
+pub fn open(file: &Path) -> Result<Opened, BackupError> {
+    Backup::read(file).and_then(described)
+}
+
+fn described(backup: Backup) -> Result<Opened, BackupError> {
+    Description::of(&backup).map(|description| (backup, description))
+}
+
+/// What a file contains, as JSON and as text.
+pub struct Description {
+    pub fields: Value,
+    text: String,
+    pub checksum: String,
+}
+
+impl Description {
+    pub fn of(backup: &Backup) -> Result<Self, BackupError> {
+        let (summary, keys, checksum) = (backup.summary(), backup.keys()?, backup.checksum());
+        let fields = json!({
+            "cluster": summary.cluster, "node": summary.node.to_string(), "protocol": summary.protocol.name(),
+            "machine": summary.machine, "time": summary.time, "slots": summary.slots, "keys": keys, "checksum": checksum,
+            "complete": summary.is_complete, "unconfirmed": summary.unconfirmed, "left_out": summary.left_out,
+            "behind": summary.is_behind,
+        });
+        let keys = keys.map(|keys| format!("Keys: {}. ", grouped(keys))).unwrap_or_default();
+        Ok(Self { fields, text: format!("{summary}\n{keys}Checksum: {checksum}"), checksum })
+    }
+
+    /// A file of `etcdctl snapshot save` does not say where it comes from.
+    pub fn of_etcdctl(checksum: String) -> Self {
+        let text =
+            format!("The backup has the coordination service, from `etcdctl snapshot save`.\nChecksum: {checksum}");
+        Self { fields: json!({ "machine": COORDINATION, "checksum": checksum }), text, checksum }
+    }
+
+    /// Adds what a backup of the coordination service has.
+    #[must_use]
+    pub fn with_counts(mut self, keys: usize, leases: usize, revision: i64) -> Self {
+        [self.fields["keys"], self.fields["leases"], self.fields["revision"]] =
+            [keys.into(), leases.into(), revision.into()];
+        let text =
+            format!("{}\nKeys: {}. Leases: {}. Revision: {revision}.", self.text, grouped(keys), grouped(leases));
+        Self { text, ..self }
+    }
 }
 
 /// From now on, only a second Ctrl-C ends the program, so that the first one leaves no unfinished files.
@@ -226,6 +293,6 @@ fn finish_despite_ctrl_c() -> Result<(), ctrlc::Error> {
         if mem::replace(&mut was_pressed, true) {
             process::exit(output::FAILED.into());
         }
-        output::on_stderr("The files are being written. Press Ctrl-C again to stop before they are complete.");
+        on_stderr("The files are being written. Press Ctrl-C again to stop before they are complete.");
     })
 }

@@ -5,20 +5,24 @@ use std::{
     fmt::Display,
     net::SocketAddr,
     path::{Path, PathBuf},
-    process::ExitCode,
     sync::mpsc,
     thread,
     time::{Duration, Instant},
 };
 
 use clap::{ArgMatches, FromArgMatches, error::ErrorKind, parser::ValueSource};
-use paxos_kv::client::{Client, Config, Error};
+use paxos_kv::client::{Config, Error};
 use paxos_node::{Address, Fingerprint, Key};
 use paxos_process::NodeId;
-use paxos_server::{args, cluster::LocalCluster, inspect::Operator, tls::ClientFlags};
 
-use super::Told;
-use crate::output::{self, Reported, called, invalid, quoted};
+use super::output::{self, Reported, invalid};
+use crate::{
+    args::{self, called, quoted},
+    cluster::LocalCluster,
+    inspect::Operator,
+    lines::on_stderr,
+    tls::ClientFlags,
+};
 
 /// The options that name a cluster.
 ///
@@ -26,10 +30,10 @@ use crate::output::{self, Reported, called, invalid, quoted};
 /// either of them, and the command line has priority. So the result depends on where each option comes from. The parser
 /// that clap derives does not check this, so this type does.
 #[derive(Clone)]
-pub(crate) struct Target(Options);
+pub struct Target(Options);
 
 #[derive(Clone, clap::Args)]
-pub(super) struct Options {
+struct Options {
     /// Addresses of the nodes: HOST:PORT,HOST:PORT,...
     #[arg(long, env = "PAXOS_TO", value_name = "ADDR,ADDR", value_delimiter = ',')]
     #[arg(value_parser = args::listed(str::parse::<Address>))]
@@ -99,40 +103,40 @@ fn conflict(problem: &str) -> clap::Error {
 }
 
 /// A cluster, as far as it is known.
-pub(crate) struct Named {
+pub struct Named {
     /// The name, the key and the known nodes of the cluster. A node at --to or at a host name is known if it has
     /// reported its number.
-    pub(crate) config: Config,
+    pub config: Config,
     /// The addresses whose nodes have not reported their numbers, each with the reason. They come from --to, or are
     /// host names in `cluster.toml`.
-    pub(crate) silent: BTreeMap<String, String>,
+    pub silent: BTreeMap<String, String>,
     /// Whether the cluster is given by --to.
-    pub(super) by_address: bool,
+    pub by_address: bool,
     /// The directory of the cluster. `None` if the cluster is given by --to, or if `cluster.toml` contains host names.
-    pub(crate) local: Option<LocalCluster>,
+    pub local: Option<LocalCluster>,
 }
 
 impl Target {
-    pub(crate) const fn json(&self) -> bool {
+    pub const fn json(&self) -> bool {
         self.0.json
     }
 
-    pub(crate) fn deadline(&self) -> Instant {
+    pub fn deadline(&self) -> Instant {
         Instant::now() + self.0.deadline
     }
 
     /// The value of --cluster.
-    pub(crate) fn directory(&self) -> Option<&Path> {
+    pub fn directory(&self) -> Option<&Path> {
         self.0.cluster.as_deref()
     }
 
     /// The value of --key.
-    pub(crate) fn key(&self) -> Option<&Path> {
+    pub fn key(&self) -> Option<&Path> {
         self.0.key.as_deref()
     }
 
     /// The options that name this cluster in a printed command.
-    pub(crate) fn flags(&self) -> String {
+    pub fn flags(&self) -> String {
         let path = |path: &Path| quoted(&path.display().to_string());
         if let Some(directory) = self.directory() {
             return format!("--cluster {}{}", path(directory), self.tls_flags());
@@ -144,7 +148,7 @@ impl Target {
     }
 
     /// Completes each command in backquotes that begins with `paxos`, so that it works for this cluster as it is printed.
-    pub(crate) fn advice(&self, text: impl Display) -> String {
+    pub fn advice(&self, text: impl Display) -> String {
         let complete = |part: &str| match part.strip_prefix("paxos ") {
             Some(rest) if ["members", "kv", "backup"].iter().any(|tool| rest.starts_with(tool)) => {
                 format!("{} {rest} {}", called(), self.flags())
@@ -156,7 +160,7 @@ impl Target {
     }
 
     /// The flags for TLS, each after a space, for a printed command of a client.
-    pub(crate) fn tls_flags(&self) -> String {
+    pub fn tls_flags(&self) -> String {
         let flag = |(name, file): (_, &Path)| format!(" --{name} {}", quoted(&file.display().to_string()));
         self.0.tls.options().files().map(flag).collect()
     }
@@ -166,7 +170,7 @@ impl Target {
     /// # Errors
     ///
     /// If no cluster is given, or its description cannot be read.
-    pub(crate) fn find(&self) -> Result<Named, Reported> {
+    pub fn find(&self) -> Result<Named, Reported> {
         if self.0.to.iter().flatten().next().is_none() && self.0.cluster.is_none() {
             let problem = "no cluster given: use --cluster DIR (or PAXOS_DIR), or --to ADDR,ADDR,... (or PAXOS_TO)";
             return Err(invalid(problem));
@@ -200,7 +204,7 @@ impl Target {
     /// # Errors
     ///
     /// The same as for [`find`](Self::find), and if no node is known.
-    pub(crate) fn config(&self) -> Result<Config, Reported> {
+    pub fn config(&self) -> Result<Config, Reported> {
         let Named { config, silent, .. } = self.find()?;
         if config.nodes.is_empty() {
             let why: Vec<_> = silent.iter().map(|(address, why)| format!("{address}: {why}")).collect();
@@ -210,7 +214,7 @@ impl Target {
     }
 
     /// Reports an error in the format that the user wants.
-    pub(crate) fn failed(&self, error: impl Display, is_unknown: bool) -> Reported {
+    pub fn failed(&self, error: impl Display, is_unknown: bool) -> Reported {
         output::failed(error, is_unknown, self.json())
     }
 
@@ -256,20 +260,11 @@ impl Target {
         Ok((of_one_cluster(&nodes, &mut silent)?, silent))
     }
 
-    /// Lets a client send requests, and prints the answer.
-    pub(super) fn ask(&self, asking: impl AsyncFnOnce(Client) -> Result<Told, Error>) -> anyhow::Result<ExitCode> {
-        let client = Client::new(self.config()?);
-        let told = crate::load::runtime()?.block_on(asking(client)).map_err(|error| self.unanswered(&error))?;
-        told.print(self.json())
-    }
-
     /// Reports why a client has no answer.
-    pub(super) fn unanswered(&self, error: &Error) -> Reported {
+    pub fn unanswered(&self, error: &Error) -> Reported {
         let reported = self.failed(error, matches!(error, Error::Unknown(_)));
         if matches!(error, Error::NotDone(why) if !why.contains("TLS: ")) {
-            output::on_stderr(
-                "Check that more than half of the nodes are running, and that you have named all of them.",
-            );
+            on_stderr("Check that more than half of the nodes are running, and that you have named all of them.");
         }
         reported
     }
