@@ -154,8 +154,8 @@ fn check_txn(txn: &TxnRequest, room: usize) -> Result<Vec<&Operation>, Error> {
     txn.compare.iter().try_for_each(|compare| check_key(&compare.key))?;
     let mut all: Vec<&Operation> = Vec::new();
     for branch in [&txn.success, &txn.failure] {
-        let before = all.len();
-        for operation in branch {
+        let (before, mut origins) = (all.len(), Vec::new());
+        for (origin, operation) in branch.iter().enumerate() {
             let operation = operation.request.as_ref().ok_or(Error::KeyNotFound)?;
             let writes = match operation {
                 Operation::Range(range) => check_key(&range.key).map(|()| Vec::new()),
@@ -166,23 +166,33 @@ fn check_txn(txn: &TxnRequest, room: usize) -> Result<Vec<&Operation>, Error> {
             if MAX_WRITES < all.len() + writes.len() {
                 return Err(Error::TooManyOperations);
             }
-            if writes.iter().any(|write| all[before..].iter().any(|earlier| conflict(write, earlier))) {
-                return Err(Error::DuplicateKey);
-            }
+            origins.resize(origins.len() + writes.len(), origin);
             all.extend(writes);
+        }
+        if 1 < branch.len() && conflict(&all[before..], &origins) {
+            return Err(Error::DuplicateKey);
         }
     }
     Ok(all)
 }
 
-fn conflict(one: &Operation, other: &Operation) -> bool {
-    match (one, other) {
-        (Operation::Put(one), Operation::Put(other)) => one.key == other.key,
-        (Operation::Put(put), Operation::Delete(delete)) | (Operation::Delete(delete), Operation::Put(put)) => {
-            contains(&delete.key, &delete.range_end, &put.key)
-        }
-        _ => false,
-    }
+/// Whether a key is put by one operation of a branch, and written by another one. `origins` has the operation of each write.
+fn conflict(writes: &[&Operation], origins: &[usize]) -> bool {
+    let writes = || writes.iter().zip(origins);
+    let mut puts: Vec<_> = writes()
+        .filter_map(|(write, origin)| if let Operation::Put(put) = write { Some((&put.key, origin)) } else { None })
+        .collect();
+    puts.sort_unstable();
+    // A range has puts of two origins only if it contains one of these places.
+    let borders: Vec<_> = (1..puts.len()).filter(|at| puts[at - 1].1 != puts[*at].1).collect();
+    borders.iter().any(|at| puts[at - 1].0 == puts[*at].0)
+        || writes().any(|(write, origin)| {
+            let Operation::Delete(delete) = write else { return false };
+            let first = puts.partition_point(|(key, _)| **key < delete.key);
+            let border = borders.get(borders.partition_point(|at| *at <= first));
+            let mut nearest = [first].into_iter().chain(border.copied()).filter_map(|at| puts.get(at));
+            nearest.any(|(key, other)| *other != origin && contains(&delete.key, &delete.range_end, key))
+        })
 }
 
 /// The maximum length of the message in a [`Call`]: 1.5 MiB, as in etcd.
@@ -197,5 +207,5 @@ pub(crate) const MAX_COMMAND: usize = MAX_REQUEST + 1_024;
 /// The maximum number of conditions in a transaction, and of operations in each branch. The transactions inside it have
 /// the rest of this number.
 pub const MAX_OPERATIONS: usize = 128;
-/// The maximum number of puts and deletions in a transaction, with all transactions inside it. Each is compared with all others.
+/// The maximum number of puts and deletions in a transaction, with all transactions inside it.
 const MAX_WRITES: usize = 2_048;

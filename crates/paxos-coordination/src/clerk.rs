@@ -109,7 +109,12 @@ impl Clerk {
         let Some(deadlines) = &mut self.deadlines else {
             return self.leads.clone().map(Call::Lead).into_iter().collect();
         };
-        let ended = deadlines.tick().take(ENDED_AT_ONCE);
+        let mut keys = 0;
+        let ended = deadlines.tick().take(ENDED_AT_ONCE).take_while(|id| {
+            let before = keys;
+            keys += store.history.count_of(*id);
+            before < DELETED_AT_ONCE
+        });
         let expire = |id| Some(Expire { leader: self.leads.clone(), id, number: store.lease(id)?.number });
         let mut commands: Vec<_> = ended.filter_map(expire).map(Call::Expire).collect();
         commands.extend(self.tidy(store));
@@ -142,5 +147,7 @@ impl Clerk {
 const ABANDONED: u8 = 60;
 /// How many leases the leader ends at one tick.
 const ENDED_AT_ONCE: usize = 1_000;
+/// After leases with this many keys, the next lease waits for the next tick.
+const DELETED_AT_ONCE: usize = 50_000;
 /// The ticks between a compaction and freeing its memory. A watch that is only a moment behind still gets its events.
 const GRACE: u8 = 10;

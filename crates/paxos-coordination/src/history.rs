@@ -1,33 +1,27 @@
 //! The keys with all their versions. Each change has a *revision*, and all changes of one command have the same.
 
-use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
+use alloc::vec::Vec;
 
 use paxos_kv::{Fold, Map};
 use prost::bytes::Bytes;
 
-use crate::api::{KeyValue, contains};
-
-/// A version of a key. All maps share its memory.
-pub(crate) type Version = Arc<KeyValue>;
-
-/// The versions of one key, the oldest first. There is at least one. So a write finds its key in a map whose size does not
-/// depend on the length of the history.
-pub(crate) type Versions = Arc<VecDeque<Version>>;
+use crate::{
+    api::KeyValue,
+    keys::{Entry, Keys, Place, Stamp, Version},
+};
 
 /// The versions of all keys, in the order of the keys and in the order of the changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct History {
-    /// The keys that exist now.
-    pub(crate) current: Map<Bytes, Versions>,
-    /// The keys whose newest version is a deletion. They are apart, so that a range need not skip them.
-    pub(crate) deleted: Map<Bytes, Versions>,
+    pub(crate) keys: Keys,
     /// The changes from the revision `freed` on, by their revision and their position in it. Each has the hash of the changes
     /// before it.
-    pub(crate) changes: Map<(i64, u32), (Version, u64)>,
-    /// The current keys that have a lease, by its ID.
+    pub(crate) changes: Map<Stamp, (Version, u64)>,
+    /// The current keys that have a lease, by its ID, and their number for each lease that has any.
     attached: Map<(i64, Bytes), ()>,
+    counts: Map<i64, usize>,
     /// The revision and the position of the last change.
-    last: (i64, u32),
+    last: Stamp,
     pub(crate) freed: i64,
     /// The hash of all changes, also of those that were freed.
     pub(crate) hash: u64,
@@ -36,64 +30,56 @@ pub(crate) struct History {
 }
 
 impl History {
-    /// Adds the next change, and returns the version that it replaces.
-    pub(crate) fn record(&mut self, new: KeyValue) -> Option<Version> {
-        let (new, (revision, position)) = (Arc::new(new), self.last);
-        self.last = (new.mod_revision, if new.mod_revision == revision { position + 1 } else { 0 });
-        self.changes.insert(self.last, (Arc::clone(&new), self.hash));
+    /// Adds the next change.
+    pub(crate) fn record(&mut self, new: KeyValue) {
+        self.record_at(self.keys.find(&new.key), new);
+    }
+
+    /// The same, if the place of the key is known.
+    pub(crate) fn record_at(&mut self, place: Place, new: KeyValue) {
+        let position = if new.mod_revision == self.last.0 { self.last.1 + 1 } else { 0 };
+        let new = Version { kv: new.into(), position };
+        self.last = new.stamp();
+        self.changes.insert(self.last, (new.clone(), self.hash));
         self.hash = hash(self.hash, &new);
-        self.insert(new)
+        self.insert_at(place, new);
     }
 
     /// Adds the newest version of a key without a change, because it is older than `freed`.
-    pub(crate) fn insert(&mut self, new: Version) -> Option<Version> {
-        let (is_deletion, bytes) = (new.version == 0, size(&new));
-        let old = match self.current.get_mut(&new.key).filter(|_| !is_deletion) {
-            Some(versions) => push(versions, Arc::clone(&new)),
-            None => {
-                let Self { current, deleted, .. } = self;
-                let (from, to) = if is_deletion { (current, deleted) } else { (deleted, current) };
-                let mut versions = from.remove(&new.key).unwrap_or_default();
-                let old = push(&mut versions, Arc::clone(&new));
-                to.insert(new.key.clone(), versions);
-                old.filter(|_| is_deletion)
+    pub(crate) fn insert(&mut self, new: Version) {
+        self.insert_at(self.keys.find(&new.key), new);
+    }
+
+    fn insert_at(&mut self, place: Place, new: Version) {
+        let (bytes, lease) = self.keys.entry(place).and_then(Entry::now).map_or((0, 0), |old| (size(old), old.lease));
+        self.current_bytes -= bytes;
+        self.past_bytes += bytes;
+        *(if new.version == 0 { &mut self.past_bytes } else { &mut self.current_bytes }) += size(&new);
+        if lease != new.lease && lease != 0 {
+            self.attached.remove(&(lease, new.key.clone()));
+            match self.counts.get_mut(&lease) {
+                Some(count @ 2..) => *count -= 1,
+                _ => drop(self.counts.remove(&lease)),
             }
-        };
-        if let Some(old) = &old {
-            self.current_bytes -= size(old);
-            self.past_bytes += size(old);
         }
-        if let Some(old) = old.as_ref().filter(|old| old.lease != 0) {
-            self.attached.remove(&(old.lease, old.key.clone()));
-        }
-        if new.lease != 0 {
+        if lease != new.lease && new.lease != 0 {
             self.attached.insert((new.lease, new.key.clone()), ());
+            match self.counts.get_mut(&new.lease) {
+                Some(count) => *count += 1,
+                None => drop(self.counts.insert(new.lease, 1)),
+            }
         }
-        *(if is_deletion { &mut self.past_bytes } else { &mut self.current_bytes }) += bytes;
-        old
+        self.keys.push(place, new);
     }
 
     /// The version that `key` has now, if it exists.
-    pub(crate) fn now(&self, key: &Bytes) -> Option<&Version> {
-        self.current.get(key)?.back()
-    }
-
-    /// The version that `key` had at `revision`, if it existed then.
-    pub(crate) fn at(&self, key: &Bytes, revision: i64) -> Option<&Version> {
-        let versions = self.current.get(key).or_else(|| self.deleted.get(key))?;
-        let later = versions.partition_point(|version| version.mod_revision <= revision);
-        versions.get(later.checked_sub(1)?).filter(|version| version.version != 0)
+    pub(crate) fn now(&self, key: &[u8]) -> Option<&Version> {
+        self.keys.entry(self.keys.find(key))?.now()
     }
 
     /// The keys of a range that exist now, in order.
-    pub(crate) fn range<'a>(&'a self, start: &'a [u8], end: &'a [u8]) -> impl Iterator<Item = &'a Version> {
-        let within = self.current.from(start).take_while(|(key, _)| contains(start, end, key));
-        within.filter_map(|(_, versions)| versions.back())
-    }
-
-    /// The first key from `start` on that has any version.
-    pub(crate) fn first_key(&self, start: &Bytes) -> Option<&Bytes> {
-        [&self.current, &self.deleted].into_iter().filter_map(|keys| Some(keys.from(start).next()?.0)).min()
+    pub(crate) fn range<'a>(&'a self, start: &[u8], end: &[u8]) -> impl Iterator<Item = &'a Version> + use<'a> {
+        self.keys.runs(start, end).filter(|run| run.existing != 0).flat_map(|run| run.entries).filter_map(Entry::now)
     }
 
     /// The changes from this revision on, in order.
@@ -112,6 +98,11 @@ impl History {
         attached.map(|((_, key), ())| key)
     }
 
+    /// How many keys have this lease.
+    pub(crate) fn count_of(&self, lease: i64) -> usize {
+        self.counts.get(&lease).copied().unwrap_or_default()
+    }
+
     // ANCHOR: free
     /// Removes about `count` of the changes before `revision`, and the versions that are not needed from then on. The changes
     /// *at* this revision stay, also deletions: a watch may begin there.
@@ -119,7 +110,7 @@ impl History {
         let later = self.changes.iter().nth(count).map_or(revision, |((last, _), _)| last + 1);
         self.freed = self.freed.max(revision.min(later));
         let changes = self.changes.iter().take_while(|((revision, _), _)| *revision <= self.freed);
-        for (stamp, change) in changes.map(|(stamp, (change, _))| (*stamp, Arc::clone(change))).collect::<Vec<_>>() {
+        for (stamp, change) in changes.map(|(stamp, (change, _))| (*stamp, change.clone())).collect::<Vec<_>>() {
             let is_gone = stamp.0 < self.freed && self.changes.remove(&stamp).is_some();
             self.remove_before(&change.key, stamp.0 + i64::from(is_gone && change.version == 0));
         }
@@ -131,24 +122,15 @@ impl History {
 
     /// Removes the versions of `key` that are older than `revision`. None of them is the current one.
     fn remove_before(&mut self, key: &Bytes, revision: i64) {
-        let Some(versions) = self.current.get_mut(key).or_else(|| self.deleted.get_mut(key)) else { return };
-        let versions = Arc::make_mut(versions);
-        while let Some(old) = versions.pop_front_if(|version| version.mod_revision < revision) {
-            self.past_bytes -= size(&old);
-        }
-        if versions.is_empty() {
-            self.deleted.remove(key);
-        } else if 4 * versions.len() < versions.capacity() {
-            versions.shrink_to_fit();
-        }
+        self.keys.trim(key, |versions| {
+            while let Some(old) = versions.pop_front_if(|version| version.mod_revision < revision) {
+                self.past_bytes -= size(&old);
+            }
+            if let Some(oldest) = versions.front_mut().filter(|oldest| oldest.mod_revision < self.freed) {
+                oldest.position = 0; // as after a snapshot
+            }
+        });
     }
-}
-
-/// Adds the newest version of a key, and returns the one before it.
-fn push(versions: &mut Versions, new: Version) -> Option<Version> {
-    let old = versions.back().cloned();
-    Arc::make_mut(versions).push_back(new);
-    old
 }
 
 /// The hash of a change, and of all changes before it.
@@ -164,5 +146,8 @@ pub(crate) fn size(version: &KeyValue) -> usize {
     (version.key.len() + version.value.len() + OVERHEAD) / if version.version == 0 { 2 } else { 1 }
 }
 
-/// About the memory that a version or a lease needs in the maps.
+/// About the memory that a version or a lease needs in the maps. Work is also counted in bytes, and this is the work of
+/// visiting a version.
 pub(crate) const OVERHEAD: usize = 256;
+/// The work of passing a key or a chunk without a visit to a version.
+pub(crate) const GLANCE: usize = 4;

@@ -9,12 +9,12 @@
 //! - `api` has the messages of etcd, `call` the requests to a node, and `error` the reasons for a refusal.
 //!   `envelope` explains how they travel inside the types of `paxos-kv`.
 //! - `store` is the replicated state. `range` reads it, `txn` runs transactions, `history` keeps the old versions, and
-//!   `saving` turns the state into bytes. `restoring` loads a backup.
+//!   `saving` turns the state into bytes. `keys` is the index of the history, and `changes` searches it for a watch. `restoring` loads a backup.
 //! - `halves` divides a long write, as soon as `updates` says that all members can read it.
 //! - `clerk` and `deadlines` measure the time of client leases. `state` puts the store and the clerk on the service of `paxos-kv`, which
 //!   has the batches, sessions, confirmed reads and snapshots.
 //! - `member` is a whole node. With `relay`, it lets the leader order the requests of its clients, and `watches` sends
-//!   them the changes.
+//!   them the changes. `cost` says which calls are long, and which are too long.
 //!
 //! # Example
 //!
@@ -45,8 +45,11 @@ mod call;
 mod envelope;
 mod error;
 
+mod changes;
+mod cost;
 mod halves;
 mod history;
+mod keys;
 mod range;
 mod restoring;
 mod saving;
@@ -74,3 +77,4 @@ pub use member::{Hosted, Member, Message, NEWS};
 pub use prost::{self, bytes::Bytes};
 pub use restoring::Restore;
 pub use store::{Lease, MAX_TTL, MIN_TTL, Store};
+pub use watches::WatchCounts;

@@ -2,7 +2,9 @@
 //!
 //! The service answers only on the leader. This process lets every node answer its own clients: see `relay.rs`.
 //! `member/clients.rs` takes their calls, and `member/leader.rs` is what the leader does for all nodes.
+//! `member/backlog.rs` makes long work wait for its turn.
 
+mod backlog;
 mod clients;
 mod leader;
 
@@ -18,14 +20,16 @@ use paxos_multi::Replica;
 use paxos_process::{
     Awaited, BulkId, Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Outgoing, Past, Process, Wait,
 };
-use prost::Message as _;
 
-use self::leader::{RELAYED, Serving};
+use self::{
+    backlog::{Backlog, REST},
+    leader::{RELAYED, Serving},
+};
 use crate::{
     Answer, Clerk, Error, Lead, MAX_REQUEST, Store, TICK,
     envelope::encode,
     relay::{Relay, Waiting, Work},
-    watches::Watches,
+    watches::{WatchCounts, Watches},
 };
 
 /// The state of a [`Member`]: the [`Store`], or a wrapper around it that breaks a rule for a test.
@@ -59,7 +63,8 @@ pub enum Message {
 pub struct Member<S: Hosted = Store> {
     pub(crate) service: Service<Replica<Batch>, S>,
     pub(crate) relay: Relay,
-    watches: Watches,
+    pub(crate) watches: Watches,
+    backlog: Backlog,
     /// The leader, and the last `Lead` in the store, when this node has last sent its requests.
     asked: (Option<NodeId>, Lead),
     /// The ticks since this node has had a leader, up to [`LEADERLESS`].
@@ -86,10 +91,18 @@ impl<S: Hosted> Member<S> {
         self
     }
 
+    /// Sets the time between the reports of progress to a quiet watch. It is rounded up to whole [`TICK`]s. Zero means the
+    /// default, which is ten minutes.
+    #[must_use]
+    pub const fn reporting_every(mut self, interval: Duration) -> Self {
+        self.watches.interval = interval;
+        self
+    }
+
     pub(crate) fn around(mut service: Service<Replica<Batch>, S>, keeps_history: bool) -> Self {
         service.part_mut().keeps_history = keeps_history;
-        let (relay, watches, asked, serving, told) = Default::default();
-        Self { service, relay, watches, asked, leaderless: 0, serving, told, has_news: false }
+        let (relay, watches, backlog, asked, serving, told) = Default::default();
+        Self { service, relay, watches, backlog, asked, leaderless: 0, serving, told, has_news: false }
     }
 
     /// The service, with the replica and the state.
@@ -102,6 +115,12 @@ impl<S: Hosted> Member<S> {
     #[must_use]
     pub fn store(&self) -> &Store {
         self.service.machine().state().store()
+    }
+
+    /// Numbers about the watches of this node. It takes constant time.
+    #[must_use]
+    pub fn watch_counts(&self) -> WatchCounts {
+        self.watches.counts()
     }
 
     /// The voters and learners that cannot read the newest commands: see [`Store::outdated`].
@@ -140,6 +159,7 @@ impl<S: Hosted> Member<S> {
                 self.has_news = false;
                 self.tell(self.nodes().without(self.service.replica().id()), out);
             }
+            Event::Timeout(Timer::Own(REST)) => self.on_rest(out),
             Event::Timeout(Timer::Own(_)) => self.tick(out),
             Event::Timeout(timer) => self.drive(Event::Timeout(timer), out),
         }
@@ -197,7 +217,8 @@ impl<S: Hosted> Member<S> {
         self.leaderless = if self.asked.0.is_some() { 0 } else { LEADERLESS.min(self.leaderless + 1) };
         let has_leader = self.leaderless < LEADERLESS;
         self.relay.tick(has_leader).into_iter().for_each(|(id, error)| self.finish(id, Err(error), out));
-        self.watches.tick(self.service.machine().state().store());
+        self.age_long_writes(has_leader, out);
+        self.watches.tick();
         if !has_leader {
             self.watches.without_leader().for_each(|token| answer(token, Err(Error::NoLeader), out));
         }
@@ -213,17 +234,15 @@ impl<S: Hosted> Member<S> {
             self.asked = now;
             self.relay.repeat_all();
         }
+        let written = self.relay_long_writes(out);
         self.relay.asks(self.asked.0.is_some()).into_iter().for_each(|(id, ask)| self.ask_leader(id, ask, out));
         self.serve_together(out);
         while let Some(Waiting { token, work: Work::Confirmed(call, _, seconds), .. }) =
             self.relay.next_read(self.service.machine().applied())
         {
-            answer(token, self.read(&call, seconds), out);
+            self.read_soon(token, call, seconds).into_iter().for_each(|result| answer(token, result, out));
         }
-        let store = self.service.machine().state().store();
-        while let Some((token, events)) = self.watches.next_answer(store) {
-            answer(token, Ok(events.encode_to_vec()), out);
-        }
+        self.round(written, out);
     }
 }
 

@@ -2,15 +2,13 @@
 //!
 //! While a node reads, it does not vote. So it reads a long range in pages, and the caller joins them.
 
-use alloc::vec::Vec;
-use core::iter::successors;
-
 use prost::bytes::Bytes;
 
 use crate::{
     Error, Store,
-    api::{KeyValue, RangeRequest, RangeResponse, contains, sort},
-    history::{OVERHEAD, Version, size},
+    api::{KeyValue, RangeRequest, RangeResponse, sort},
+    history::{GLANCE, OVERHEAD, size},
+    keys::{Run, Version},
 };
 
 impl Store {
@@ -20,53 +18,72 @@ impl Store {
     ///
     /// If the store does not have the revision.
     pub fn range(&self, request: &RangeRequest) -> Result<RangeResponse, Error> {
-        let mut response = self.scan(request, usize::MAX)?;
-        request.finish(&mut response);
-        Ok(response)
+        self.page(request, usize::MAX, &mut 0)
+    }
+
+    /// The first page of a range, of the usual size.
+    pub(crate) fn first_page(&self, request: &RangeRequest) -> Result<RangeResponse, Error> {
+        self.page(request, PAGE, &mut 0)
     }
 
     /// Reads the first page of a range. If it is the only one, it is the finished response.
-    pub(crate) fn page(&self, request: &RangeRequest) -> Result<RangeResponse, Error> {
-        let mut page = self.scan(request, PAGE)?;
+    pub(crate) fn page(&self, request: &RangeRequest, budget: usize, work: &mut usize) -> Result<RangeResponse, Error> {
+        let mut page = self.scan(request, budget, work)?;
         if page.next.is_empty() {
             request.finish(&mut page);
         }
         Ok(page)
     }
 
-    fn scan(&self, request: &RangeRequest, budget: usize) -> Result<RangeResponse, Error> {
-        let (revision, history) = (self.check_revision(request.revision)?, &self.history);
-        let (start, end) = (&request.key, &request.range_end);
-        let mut response = if revision == self.revision {
-            request.collect(history.range(start, end).map(|version| (&version.key, Some(version))), budget)
-        } else {
-            request.collect(self.earlier(request, revision), budget)
-        };
-        response.header = self.header();
-        Ok(response)
+    /// Reads a range until `work` reaches `budget`.
+    fn scan(&self, request: &RangeRequest, budget: usize, work: &mut usize) -> Result<RangeResponse, Error> {
+        let revision = self.check_revision(request.revision)?;
+        let mut page = RangeResponse { header: self.header(), ..RangeResponse::default() };
+        'runs: for run in self.history.keys.runs(&request.key, &request.range_end) {
+            let is_gone = run.existing == 0 && run.changed <= revision;
+            if *work < budget && (is_gone || request.has_enough(&page)) {
+                page.count += run.count_at(revision, work) as i64;
+                continue;
+            }
+            for entry in run.entries {
+                if budget <= *work {
+                    page.next = entry.key.clone();
+                    break 'runs;
+                }
+                *work += OVERHEAD + entry.at(revision).map_or(0, |version| request.add(version, &mut page));
+            }
+        }
+        if request.limit() < page.kvs.len() {
+            request.sort(&mut page);
+        }
+        Ok(page)
     }
 
-    /// About the bytes that a node visits to read a range.
+    /// About the bytes that a node visits to read a range. Transactions are refused by this number, so it must be the same in
+    /// all versions of the program.
     pub(crate) fn bytes_of(&self, request: &RangeRequest) -> Result<usize, Error> {
         let bytes = |version: Option<&Version>| version.filter(|_| !request.count_only).map_or(OVERHEAD, |it| size(it));
         Ok(match self.check_revision(request.revision)? {
             now if now == self.revision => {
                 self.history.range(&request.key, &request.range_end).map(Some).map(bytes).sum()
             }
-            revision => self.earlier(request, revision).map(|(_, version)| bytes(version)).sum(),
+            revision => {
+                let entries = self.history.keys.runs(&request.key, &request.range_end).flat_map(|run| run.entries);
+                entries.map(|entry| bytes(entry.at(revision))).sum()
+            }
         })
     }
+}
 
-    /// The keys of a range that have any version, each with the one that it had at `revision`.
-    fn earlier<'a>(
-        &'a self,
-        request: &'a RangeRequest,
-        revision: i64,
-    ) -> impl Iterator<Item = (&'a Bytes, Option<&'a Version>)> {
-        let (history, start, end) = (&self.history, &request.key, &request.range_end);
-        let after = |key: &&Bytes| history.first_key(&[key, &[0][..]].concat().into());
-        let keys = successors(history.first_key(start), after).take_while(|key| contains(start, end, key));
-        keys.map(move |key| (key, history.at(key, revision)))
+impl Run<'_> {
+    /// How many of the keys existed at `revision`.
+    fn count_at(&self, revision: i64, work: &mut usize) -> usize {
+        let entries = if self.changed <= revision { &[] } else { self.entries };
+        *work += GLANCE * (1 + entries.len());
+        entries.iter().filter(|entry| revision < entry.changed).fold(self.existing, |count, entry| {
+            *work += OVERHEAD / 4;
+            count + usize::from(entry.at(revision).is_some()) - usize::from(entry.exists)
+        })
     }
 }
 
@@ -102,33 +119,25 @@ impl RangeRequest {
         response.kvs.iter_mut().filter(|_| self.keys_only).for_each(|kv| kv.value.clear());
     }
 
-    /// Makes a page from the keys of the range, each with its version at the revision of the request.
-    fn collect<'a>(
-        &self,
-        keys: impl Iterator<Item = (&'a Bytes, Option<&'a Version>)>,
-        mut budget: usize,
-    ) -> RangeResponse {
-        let mut page = RangeResponse { kvs: Vec::new(), ..RangeResponse::default() };
-        let has_values = !self.keys_only || self.sort_target == sort::VALUE;
-        for (key, version) in keys {
-            if budget == 0 {
-                page.next = key.clone();
-                break;
-            }
-            budget = budget.saturating_sub(OVERHEAD);
-            let Some(version) = version else { continue };
-            page.count += 1; // before the filters and the limit, as in etcd
-            let is_enough = self.is_in_key_order() && self.limit() < page.kvs.len();
-            if !self.count_only && !is_enough && self.accepts(version) {
-                let value = if has_values { version.value.clone() } else { Bytes::new() };
-                budget = budget.saturating_sub(key.len() + value.len());
-                page.kvs.push(KeyValue { key: key.clone(), value, ..**version });
-            }
+    /// Adds a key of the range to a page. Returns by how many bytes the page has grown.
+    fn add(&self, version: &KeyValue, page: &mut RangeResponse) -> usize {
+        page.count += 1; // before the filters and the limit, as in etcd
+        if self.has_enough(page) || !self.accepts(version) {
+            return 0;
         }
-        if self.limit() < page.kvs.len() {
-            self.sort(&mut page);
-        }
-        page
+        let value = if self.needs_values() { version.value.clone() } else { Bytes::new() };
+        let bytes = version.key.len() + value.len();
+        page.kvs.push(KeyValue { key: version.key.clone(), value, ..*version });
+        bytes
+    }
+
+    /// Whether the further keys are only counted. One key above the limit shows that there are more.
+    fn has_enough(&self, page: &RangeResponse) -> bool {
+        self.count_only || (self.is_in_key_order() && self.limit() < page.kvs.len())
+    }
+
+    pub(crate) const fn needs_values(&self) -> bool {
+        !self.keys_only || self.sort_target == sort::VALUE
     }
 
     fn accepts(&self, kv: &KeyValue) -> bool {
@@ -153,7 +162,7 @@ impl RangeRequest {
         response.kvs.truncate(self.limit());
     }
 
-    fn limit(&self) -> usize {
+    pub(crate) fn limit(&self) -> usize {
         usize::try_from(self.limit).ok().filter(|limit| 0 < *limit).unwrap_or(usize::MAX)
     }
 
@@ -163,4 +172,4 @@ impl RangeRequest {
 }
 
 /// The size of a page in bytes. Each key that is visited counts, so a page takes a few milliseconds at most.
-const PAGE: usize = 2 << 20;
+pub(crate) const PAGE: usize = 2 << 20;

@@ -221,7 +221,7 @@ impl Relay {
 }
 
 /// The ticks after which a request has timed out: five seconds.
-const PATIENCE: u8 = 50;
+pub(crate) const PATIENCE: u8 = 50;
 /// The maximum number of waiting requests, and their bytes.
 const MAX_WAITING: usize = 1 << 14;
 const MAX_BYTES: usize = 128 << 20;

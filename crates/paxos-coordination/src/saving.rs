@@ -13,7 +13,8 @@ use crate::{
     Lead, Lease, Store,
     api::{KeyValue, Member},
     envelope::{Label, Step},
-    history::{OVERHEAD, Versions, size},
+    history::{OVERHEAD, size},
+    keys::{Entry, Keys},
     messages,
 };
 
@@ -65,12 +66,13 @@ impl Saving {
     pub(crate) fn write(&mut self, out: &mut Vec<u8>, mut budget: usize) -> bool {
         let Self(store, next) = self;
         let freed = store.history.freed;
-        let base = |versions: &Versions, out: &mut Vec<u8>| {
-            let oldest = versions.front().filter(|oldest| oldest.mod_revision < freed);
+        let base = |entry: &Entry, exists: bool, out: &mut Vec<u8>| {
+            let oldest = entry.versions.front().filter(|oldest| entry.exists == exists && oldest.mod_revision < freed);
             oldest.map_or(SKIPPED, |oldest| put_version(oldest, out))
         };
         while 0 < budget && *next != Next::End {
             let history = &store.history;
+            let keys = |first: &Bytes| history.keys.from(first).map(|entry| (&entry.key, entry));
             *next = match &*next {
                 Next::Head => {
                     put(Saved { head: Some(store.head()), ..Saved::default() }, out);
@@ -90,9 +92,9 @@ impl Saving {
                     };
                     each(store.leases.from(id), &mut budget, lease).map_or(Next::Current(Bytes::new()), Next::Lease)
                 }
-                Next::Current(key) => each(history.current.from(key), &mut budget, |_, versions| base(versions, out))
+                Next::Current(key) => each(keys(key), &mut budget, |_, entry| base(entry, true, out))
                     .map_or(Next::Deleted(Bytes::new()), Next::Current),
-                Next::Deleted(key) => each(history.deleted.from(key), &mut budget, |_, versions| base(versions, out))
+                Next::Deleted(key) => each(keys(key), &mut budget, |_, entry| base(entry, false, out))
                     .map_or(Next::Change((0, 0)), Next::Deleted),
                 Next::Change(stamp) => {
                     each(history.changes.from(stamp), &mut budget, |_, (new, _)| put_version(new, out))
@@ -103,7 +105,7 @@ impl Saving {
         }
         if let Next::Change(_) = next {
             // As long as this clone shares a key, the next write to this key copies the list of its versions.
-            (store.history.current, store.history.deleted) = Default::default();
+            store.history.keys = Keys::default();
         }
         *next == Next::End
     }
@@ -140,7 +142,7 @@ impl Store {
                 Saved { version: Some(version), .. } if version.mod_revision < freed => {
                     store.history.insert(version.into());
                 }
-                Saved { version, .. } => drop(store.history.record(version?)),
+                Saved { version, .. } => store.history.record(version?),
             }
         }
         Some(store)

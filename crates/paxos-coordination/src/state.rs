@@ -44,7 +44,7 @@ impl State for Store {
         let numbers = [self.history.hash, self.grants, self.leases.len() as u64, self.leader.round];
         let fold =
             revisions.into_iter().chain(numbers).chain(self.halves.keys().copied()).fold(Fold::new(), Fold::word);
-        [self.history.current.len() as u64, fold.finish()]
+        [self.key_count() as u64, fold.finish()]
     }
 
     fn bytes(&self) -> usize {

@@ -17,6 +17,7 @@ use crate::{
     },
     envelope::{Half, Step},
     history::{History, OVERHEAD},
+    keys::{Entry, Place},
 };
 
 /// Keys with their history, and client leases.
@@ -83,7 +84,7 @@ impl Store {
                 self.check_room(self.check_lease(put.lease).and(self.check_put(&put))?)?;
                 return Ok(encoded(&self.put(put, next), is_answered));
             }
-            Call::Delete(delete) => return Ok(encoded(&self.delete(&delete, next), is_answered)),
+            Call::Delete(delete) => return Ok(encoded(&self.delete(&delete, next, is_answered), is_answered)),
             Call::Txn(txn) => return Ok(encoded(&self.txn(&txn, is_answered)?, is_answered)),
             Call::Grant(grant) => return Ok(self.grant(&grant)?.encode_to_vec()),
             Call::Revoke(lease) => self.revoke(lease.id)?,
@@ -126,7 +127,7 @@ impl Store {
         self.admit(call)?;
         let header = self.header();
         Ok(match call {
-            Call::Range(range) => self.page(range)?.encode_to_vec(),
+            Call::Range(range) => self.first_page(range)?.encode_to_vec(),
             Call::Txn(txn) if txn.only_reads(|_| true) => self.read_txn(txn)?.encode_to_vec(),
             Call::Leases(_) => {
                 let leases = self.leases().map(|(id, lease)| LeaseStatus { id, ttl: lease.ttl }).collect();
@@ -178,6 +179,18 @@ impl Store {
         self.leases.iter().map(|(id, lease)| (*id, *lease))
     }
 
+    /// The number of keys that exist now.
+    #[must_use]
+    pub const fn key_count(&self) -> usize {
+        self.history.keys.existing
+    }
+
+    /// The number of leases.
+    #[must_use]
+    pub const fn lease_count(&self) -> usize {
+        self.leases.len()
+    }
+
     /// The size of all versions and leases. It is at most [`MAX_STORE`], except that a key can always be deleted.
     #[must_use]
     pub const fn size(&self) -> usize {
@@ -223,27 +236,38 @@ impl Store {
     /// Executes a checked put as a part of the revision `next`.
     pub(crate) fn put(&mut self, put: PutRequest, next: i64) -> PutResponse {
         let (key, mut value, mut lease, mut create_revision, mut version) = (put.key, put.value, put.lease, next, 1);
-        if let Some(old) = self.history.now(&key) {
+        let place = self.history.keys.find(&key);
+        let old = self.history.keys.entry(place).and_then(Entry::now);
+        let prev_kv = old.filter(|_| put.prev_kv).map(|old| (**old).clone());
+        if let Some(old) = old {
             (create_revision, version) = (old.create_revision, old.version + 1);
             value = if put.ignore_value { old.value.clone() } else { value };
             lease = if put.ignore_lease { old.lease } else { lease };
         }
-        let old = self.history.record(KeyValue { key, create_revision, mod_revision: next, version, value, lease });
+        self.history.record_at(place, KeyValue { key, create_revision, mod_revision: next, version, value, lease });
         self.revision = next;
-        PutResponse { header: self.header(), prev_kv: old.filter(|_| put.prev_kv).map(|old| (*old).clone()) }
+        PutResponse { header: self.header(), prev_kv }
     }
 
     /// Deletes a range as a part of the revision `next`.
-    pub(crate) fn delete(&mut self, delete: &DeleteRangeRequest, next: i64) -> DeleteRangeResponse {
-        let old: Vec<_> = self.history.range(&delete.key, &delete.range_end).cloned().collect();
-        old.iter().for_each(|old| self.remove(old.key.clone(), next));
-        let prev_kvs = old.iter().filter(|_| delete.prev_kv).map(|old| (**old).clone()).collect();
-        DeleteRangeResponse { header: self.header(), deleted: old.len() as i64, prev_kvs }
+    pub(crate) fn delete(&mut self, delete: &DeleteRangeRequest, next: i64, is_answered: bool) -> DeleteRangeResponse {
+        let (mut keys, mut prev_kvs) = (Vec::new(), Vec::new());
+        for old in self.history.range(&delete.key, &delete.range_end) {
+            keys.push(old.key.clone());
+            prev_kvs.extend((delete.prev_kv && is_answered).then(|| (**old).clone()));
+        }
+        let deleted = keys.len() as i64;
+        self.remove(keys, next);
+        DeleteRangeResponse { header: self.header(), deleted, prev_kvs }
     }
 
-    fn remove(&mut self, key: Bytes, next: i64) {
-        self.history.record(KeyValue { key, mod_revision: next, ..KeyValue::default() });
-        self.revision = next;
+    fn remove(&mut self, keys: Vec<Bytes>, next: i64) {
+        let mut place = Place::default();
+        for key in keys {
+            place = self.history.keys.find_after(place, &key);
+            self.history.record_at(place, KeyValue { key, mod_revision: next, ..KeyValue::default() });
+            self.revision = next;
+        }
     }
 
     pub(crate) fn grant(&mut self, grant: &LeaseGrantRequest) -> Result<LeaseResponse, Error> {
@@ -263,8 +287,7 @@ impl Store {
     /// Ends a lease, and deletes its keys in one revision.
     fn revoke(&mut self, id: i64) -> Result<(), Error> {
         self.leases.remove(&id).ok_or(Error::LeaseNotFound)?;
-        let (keys, next): (Vec<_>, _) = (self.history.keys_of(id).cloned().collect(), self.revision + 1);
-        keys.into_iter().for_each(|key| self.remove(key, next));
+        self.remove(self.history.keys_of(id).cloned().collect(), self.revision + 1);
         Ok(())
     }
 

@@ -59,7 +59,7 @@ impl Store {
         self.check_room(added)?;
         let response = txn.walk(&mut path.into_iter(), &mut |operation| match operation {
             Operation::Put(put) => Outcome::Put(self.put(put.clone(), next)),
-            Operation::Delete(delete) => Outcome::Delete(self.delete(delete, next)),
+            Operation::Delete(delete) => Outcome::Delete(self.delete(delete, next, is_answered)),
             _ if is_answered => self.read_operation(operation),
             _ => Outcome::Range(RangeResponse::default()),
         });

@@ -108,7 +108,7 @@ fn the_pages_of_a_long_range_are_from_one_revision() {
             |store: &Store, request| RangeResponse::decode(&store.read(&Call::Range(request)).unwrap()[..]).unwrap();
         let (whole, mut joined, mut later) =
             (store.range(&request).unwrap(), page(&store, request.clone()), store.clone());
-        assert!(!joined.next.is_empty(), "the range has several pages");
+        assert_eq!(joined.next.is_empty(), request.limit == 3, "only a count needs no further pages");
         later
             .apply(Call::Delete(DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), prev_kv: false }), false)
             .unwrap();
@@ -118,6 +118,27 @@ fn the_pages_of_a_long_range_are_from_one_revision() {
         request.finish(&mut joined);
         assert!(joined == whole && whole.count == 20_000);
     }
+}
+
+#[test]
+fn a_list_at_an_old_revision_has_exact_counts_and_needs_one_page_for_each_part() {
+    let (mut store, key) = (Store::default(), |number: i64| Bytes::from(format!("{number:05}")));
+    (0..10_000).for_each(|n| drop(store.apply(Call::Put(put(key(n * 7 % 10_000 * 2), "old", 0)), false)));
+    let revision = store.revision();
+    for first in (0..20_000).step_by(1_000) {
+        let request = RangeRequest { key: key(first), range_end: key(19_980), limit: 500, ..everything(revision) };
+        let page = RangeResponse::decode(&store.read(&Call::Range(request)).unwrap()[..]).unwrap();
+        assert_eq!((page.count, page.more, page.next.len()), (9_990 - first / 2, first < 19_000, 0));
+        assert!(page.kvs.iter().zip(0..).all(|(kv, n)| kv.key == key(first + 2 * n) && kv.value == "old"));
+        let delete = DeleteRangeRequest { key: key(19_300 - first), range_end: key(20_000 - first), prev_kv: false };
+        store.apply(Call::Delete(delete), false).unwrap();
+        (0..50).for_each(|n| drop(store.apply(Call::Put(put(key((first + n * 397) % 20_000), "new", 0)), false)));
+    }
+    let (before, revision) = (store.range(&everything(0)).unwrap(), store.revision());
+    store.apply(Call::Compact(CompactionRequest { revision, physical: false }), false).unwrap();
+    (0..20).for_each(|_| drop(store.apply(Call::Free(Free { revision }), false)));
+    assert!(store.key_count() == before.kvs.len() && store.range(&everything(0)) == Ok(before));
+    assert!(restored(&store) == store);
 }
 
 #[test]

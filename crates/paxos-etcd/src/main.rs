@@ -5,7 +5,7 @@
 //!
 //! 1. `grpc.rs` is the server, and `routes.rs` has the list of all calls. `authority.rs` mends a header of etcdctl.
 //! 2. `node.rs` passes a request to the process of the node, and `clock.rs` the time.
-//! 3. `streams.rs` has the streams of watches and of renewals.
+//! 3. `streams.rs` has the streams of watches and of renewals, and `events.rs` the responses of watches.
 //! 4. `queue.rs` builds locks and elections from keys, leases and watches, as a client could.
 //! 5. `members.rs` lists and changes the members. `backup.rs` saves all keys, and `restore.rs` restores them.
 
@@ -19,6 +19,7 @@ use paxos_server::{ending, etcd::Commands, logging, tools::output::exit_code};
 mod authority;
 mod backup;
 mod clock;
+mod events;
 mod grpc;
 mod members;
 mod node;
@@ -44,13 +45,13 @@ fn main() -> ExitCode {
     let ended = match Program::try_parse().unwrap_or_else(|error| logging::refuse(&error)).command {
         Commands::Node(node) => {
             ending::collect_orphans();
-            node.run(
-                |id, quorums, options, keeps_history| -> Member {
+            node.run_reporting(
+                |id, quorums, options, keeps_history, progress| -> Member {
                     let replica = Replica::new(id, quorums, options.log)
                         .thrifty(options.thrifty)
                         .leased(options.leases)
                         .with_receipts(true);
-                    Member::new(replica, options.store, keeps_history)
+                    Member::new(replica, options.store, keeps_history).reporting_every(progress)
                 },
                 grpc::start,
             )

@@ -10,7 +10,7 @@ use std::{
 };
 
 use paxos_coordination::{
-    Call, Error, Events, Kind, MAX_CALL, MAX_REQUEST, Request, Restore, Stream,
+    Call, Error, Kind, MAX_CALL, MAX_REQUEST, Request, Restore, Stream,
     api::{
         CompactionRequest, Done, Empty, Header, LeaseResponse, MemberListResponse, RangeRequest, RangeResponse,
         ResponseHeader, StatusResponse, Watch, WatchRequest,
@@ -244,8 +244,8 @@ impl Watches {
         self.node.insist::<Empty>(call).await.map(drop)
     }
 
-    /// Waits for the next responses. If the future is dropped, they are lost.
-    pub(crate) fn next(&self) -> impl Future<Output = Result<Events, Status>> + use<> {
+    /// Waits for the next responses, as [`paxos_coordination::Events`]. If the future is dropped, they are lost.
+    pub(crate) fn next<T: Message + Default>(&self) -> impl Future<Output = Result<T, Status>> + use<T> {
         self.node.insist(Call::Poll(Stream { stream: self.stream, request: None }))
     }
 }

@@ -2,11 +2,11 @@
 //! oldest key is first. Most clients of etcd do this themselves, with the same keys, so both ways work together.
 
 use paxos_coordination::{
-    Call,
+    Call, Error, Events,
     api::{
         Compare, DeleteRangeRequest, Done, Header, KeyValue, LeaseGrantRequest, LeaseResponse, Operation, Outcome,
-        PutRequest, RangeRequest, TxnRequest, TxnResponse, Watch, WatchCreateRequest, compare, end_of_prefix, event,
-        sort,
+        PutRequest, RangeRequest, TxnRequest, TxnResponse, Watch, WatchCreateRequest, WatchResponse, compare,
+        end_of_prefix, event, sort,
     },
     messages,
 };
@@ -14,7 +14,7 @@ use prost::bytes::Bytes;
 use tokio::{select, sync::oneshot};
 use tonic::Status;
 
-use crate::node::{Node, Responses};
+use crate::node::{Node, Responses, Watches, status};
 
 messages! {
     /// The request for a lock, a campaign, or the leader of an election.
@@ -87,7 +87,7 @@ pub(crate) async fn observe(node: &Node, request: Candidate, responses: &Respons
     let (mut leaders, mut last) = (vec![first(node, &request.name, 0).await?], None);
     let (RangeRequest { key, range_end, .. }, watches) = (oldest(&request.name), node.watches().await?);
     let start_revision = revision(&leaders[0].header) + 1;
-    let watch = WatchCreateRequest { key, range_end, start_revision, ..Default::default() };
+    let watch = WatchCreateRequest { key, range_end, start_revision, fragment: true, ..Default::default() };
     watches.request(Some(Watch::Create(watch))).await?;
     loop {
         for mut leader in leaders.drain(..) {
@@ -97,13 +97,16 @@ pub(crate) async fn observe(node: &Node, request: Candidate, responses: &Respons
                 last = leader.kv;
             }
         }
-        for response in watches.next().await?.responses {
+        for response in next(&watches).await? {
             if response.canceled {
-                return Err(crate::node::status(paxos_coordination::Error::Compacted));
+                return Err(status(Error::Compacted));
             }
-            for changed in response.events.into_iter().filter_map(|event| event.kv) {
+            let mut revisions: Vec<_> =
+                response.events.into_iter().filter_map(|it| Some(it.kv?.mod_revision)).collect();
+            revisions.dedup();
+            for revision in revisions {
                 // After a compaction, only the current leader is known.
-                let then = first(node, &request.name, changed.mod_revision).await;
+                let then = first(node, &request.name, revision).await;
                 leaders.push(if let Ok(then) = then { then } else { first(node, &request.name, 0).await? });
             }
         }
@@ -149,10 +152,17 @@ async fn wait(node: &Node, place: &Place) -> Result<Header, Status> {
             let watch = WatchCreateRequest { key, start_revision, filters: vec![event::PUT], ..Default::default() };
             watches.request(Some(Watch::Create(watch))).await?;
         }
-        while watches.next().await?.responses.iter().all(|response| response.created) {}
+        while next(&watches).await?.iter().all(|response| response.created) {}
     }
 }
 // ANCHOR_END: wait
+
+/// The next responses, unless the node had no room for a watch.
+async fn next(watches: &Watches) -> Result<Vec<WatchResponse>, Status> {
+    let Events { responses } = watches.next().await?;
+    let is_refused = responses.iter().any(|response| response.created && response.canceled);
+    if is_refused { Err(status(Error::TooManyRequests)) } else { Ok(responses) }
+}
 
 /// The oldest key of a queue at a revision. 0 is the current one.
 async fn first(node: &Node, name: &[u8], revision: i64) -> Result<LeaderResponse, Status> {

@@ -7,25 +7,28 @@ use prost::bytes::Bytes;
 use tokio::{select, sync::mpsc, try_join};
 use tonic::{Status, Streaming};
 
-use crate::node::{Node, Responses, read};
+use crate::{
+    events::{Encoded, Fragments},
+    node::{Node, Responses, read},
+};
 
 /// Asks the process for more events only when the client has taken the last ones. The watches continue after the last
 /// request, until the client cancels the call.
 pub(crate) async fn watch(node: &Node, mut requests: Streaming<Bytes>, responses: &Responses) -> Result<(), Status> {
     let (watches, mut has_requests) = (node.watches().await?, true);
-    let mut next = pin!(watches.next());
+    let (mut next, mut fragments) = (pin!(watches.next::<Encoded>()), Fragments::default());
     loop {
         select! {
             biased;
             events = &mut next => {
-                for mut response in events?.responses {
+                for mut response in events?.in_turn().await.filter_map(|response| fragments.join(response)) {
                     node.sign(&mut response.header);
                     responses.send(&response).await?;
                 }
                 next.set(watches.next());
             }
             request = requests.message(), if has_requests => match request? {
-                Some(bytes) => watches.request(read::<WatchRequest>(bytes)?.request).await?,
+                Some(bytes) => watches.request(fragments.allow(read::<WatchRequest>(bytes)?.request)).await?,
                 None => has_requests = false,
             },
         }

@@ -5,7 +5,7 @@ use std::{env, net::Ipv4Addr, path::PathBuf, process::ExitCode};
 use paxos_server::{
     IS_OPTIMISED,
     cluster::MAX_NODES,
-    etcd::{Clients, Commands, stored_options},
+    etcd::{Clients, Commands, Progress, stored_options},
 };
 
 use crate::{
@@ -43,6 +43,8 @@ pub(crate) struct Etcd {
     /// option, until you remove it from options.toml
     #[arg(long)]
     keep_history: bool,
+    #[command(flatten)]
+    progress: Progress,
     /// Each node serves its counters over HTTP at a free port, in the Prometheus text format
     #[arg(long)]
     metrics: bool,
@@ -67,15 +69,16 @@ Exit code: 0 stopped on request; 2 invalid arguments; 4 the command failed.";
 
 impl Etcd {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
-        let Self { command, data, nodes, port, release, keep_history, metrics, json, stop_with_stdin } = self;
+        let Self { command, data, nodes, port, release, keep_history, progress, metrics, json, stop_with_stdin } = self;
         if command.is_some() {
             return pass_on(2);
         }
         let (clients, has_kept) = stored_options(&data).map_err(invalid)?;
         let keep_history = keep_history || has_kept;
+        let progress = progress.for_nodes(&data).map_err(invalid)?;
         let clients = port.map_or(clients, |port| Clients::From((Ipv4Addr::LOCALHOST, port).into()));
         let mut cluster = Cluster::default();
-        cluster.etcd = Some(Nodes { clients, keep_history, is_optimised: release || IS_OPTIMISED });
+        cluster.etcd = Some(Nodes { clients, keep_history, progress, is_optimised: release || IS_OPTIMISED });
         (cluster.data, cluster.nodes, cluster.metrics) = (data, nodes, metrics);
         (cluster.json, cluster.stop_with_stdin) = (json, stop_with_stdin);
         cluster.run()

@@ -122,6 +122,21 @@ pub fn seconds(range: RangeInclusive<u64>) -> impl Fn(&str) -> Result<u64, Strin
     }
 }
 
+/// Parses a time as etcd does: `0`, `5s`, `1h30m`.
+pub(crate) fn interval(text: &str) -> Result<Duration, String> {
+    let (mut rest, mut sum) = (if text == "0" { "" } else { text }, Duration::ZERO);
+    while !rest.is_empty() {
+        let next = rest.trim_start_matches(|c: char| !c.is_alphabetic()).trim_start_matches(char::is_alphabetic);
+        let part = &rest[..rest.len() - next.len()];
+        sum += match part.strip_suffix('h') {
+            Some(hours) => 60 * duration(&format!("{hours}m"))?,
+            None => duration(part)?,
+        };
+        rest = next;
+    }
+    Ok(sum)
+}
+
 /// Parses a range `MIN..MAX`, both included: `150ms..300ms`, or in milliseconds `150..300`.
 pub fn milliseconds(text: &str) -> Result<RangeInclusive<Duration>, String> {
     // Either both times have a unit, or none of them has. With only one unit, the other time would be ambiguous.
@@ -178,6 +193,12 @@ impl FromStr for Member {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_interval_can_have_several_units() {
+        assert_eq!(["0", "250ms", "1h1m0.5s"].map(|text| interval(text).unwrap().as_millis()), [0, 250, 3_660_500]);
+        assert!(["5", "-1s", "s", "1m5"].iter().all(|text| interval(text).is_err()));
+    }
 
     #[test]
     fn durations_have_units() {

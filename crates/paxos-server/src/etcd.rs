@@ -7,6 +7,7 @@ use std::{
     path::{Path, PathBuf},
     process::ExitCode,
     str::FromStr,
+    time::Duration,
 };
 
 use paxos_catalogue::{Options, StoreNode};
@@ -14,6 +15,7 @@ use paxos_node::Address;
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
 
+pub use self::progress::Progress;
 pub use crate::serving::{Running, Start};
 use crate::{
     Protocol, args,
@@ -23,6 +25,8 @@ use crate::{
     settings::Settings,
     tools::backup::{Restore, Save},
 };
+
+mod progress;
 
 /// The commands of the program `paxos-etcd`.
 #[derive(clap::Subcommand)]
@@ -114,6 +118,8 @@ pub struct Node {
     #[arg(long)]
     keep_history: bool,
     #[command(flatten)]
+    progress: Progress,
+    #[command(flatten)]
     flags: Flags,
 }
 
@@ -140,7 +146,20 @@ impl Node {
         make: fn(NodeId, Quorums, &Options, bool) -> R,
         start: Start,
     ) -> anyhow::Result<ExitCode> {
-        let Self { clients, advertise, keep_history, flags } = self;
+        self.run_reporting(move |id, quorums, options, keep_history, _| make(id, quorums, options, keep_history), start)
+    }
+
+    /// Like [`run`](Self::run), but `make` also gets the option [`Progress`], or zero.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`run`](Self::run).
+    pub fn run_reporting<R: StoreNode>(
+        self,
+        make: impl Fn(NodeId, Quorums, &Options, bool, Duration) -> R + Copy + Send + Sync + 'static,
+        start: Start,
+    ) -> anyhow::Result<ExitCode> {
+        let Self { clients, advertise, keep_history, progress, flags } = self;
         let prepare = |settings: &Settings, given: &Given| {
             let listen = settings.client_address(clients, given.clients.as_deref())?;
             let advertised = settings.client_url(advertise.or_else(|| given.advertise.clone()), listen)?;
@@ -148,7 +167,8 @@ impl Node {
         };
         flags.run(Some(MACHINE), prepare, |host, given| {
             let (options, keep_history) = (host.settings.options(), keep_history || given.keep_history);
-            host.run(move |id, quorums| make(id, quorums, &options, keep_history))
+            let progress = progress.watch_progress_notify_interval.or(given.progress).unwrap_or_default();
+            host.run(move |id, quorums| make(id, quorums, &options, keep_history, progress))
         })
     }
 }

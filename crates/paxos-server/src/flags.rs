@@ -140,10 +140,11 @@ pub(super) struct Common {
 pub(super) struct Given {
     pub(super) config: Config,
     pub(super) log_format: LogFormat,
-    /// Only for `etcd.rs`: three options of the file.
+    /// Only for `etcd.rs`: options of the file.
     pub(super) clients: Option<String>,
     pub(super) advertise: Option<String>,
     pub(super) keep_history: bool,
+    pub(super) progress: Option<Duration>,
 }
 
 impl Flags {
@@ -173,9 +174,9 @@ impl Flags {
                     .into(),
             );
         }
-        let config = self.with_file(&written)?;
+        let (config, progress) = (self.with_file(&written)?, written.progress()?);
         let Written { clients, advertise, keep_history, .. } = written;
-        Ok(Given { config, log_format, clients, advertise, keep_history })
+        Ok(Given { config, log_format, clients, advertise, keep_history, progress })
     }
 
     fn with_file(self, written: &Written) -> Result<Config, String> {

@@ -73,15 +73,15 @@ impl<S: Hosted> Member<S> {
                 return Ok(Some(Vec::new()));
             }
             Call::Status(_) => return Ok(Some(self.status().encode_to_vec())),
-            call if call.is_local() => return store.read(&call).map(Some),
+            call if call.is_local() => return self.read_soon(token, call, 0).transpose(),
             Call::Lead(_) | Call::Expire(_) | Call::Free(_) => return Err(Error::Unreadable),
             call => call,
         };
-        self.relay_call(token, &request, bytes, call).map(|()| None)
+        self.relay_soon(token, request, bytes, call).map(|()| None)
     }
 
     /// Lets a call wait for the leader. `bytes` is the whole request.
-    fn relay_call(&mut self, token: u64, request: &Request, bytes: Bytes, call: Call) -> Result<(), Error> {
+    pub(super) fn relay_call(&mut self, token: u64, request: &Request, bytes: Bytes, call: Call) -> Result<(), Error> {
         if call.is_read() {
             return self.relay.add(token, request, bytes, Some(call));
         }
@@ -138,6 +138,7 @@ impl<S: Hosted> Member<S> {
 
     pub(super) fn finish(&mut self, id: u64, result: Answer, out: &mut EffectsOf<Self>) {
         self.service.part_mut().decoded.remove(&id);
+        self.backlog.sent.remove(&id);
         if let Some(waiting) = self.relay.remove(id) {
             answer(waiting.token, result, out);
         }

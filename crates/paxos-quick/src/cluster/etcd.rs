@@ -16,6 +16,8 @@ use crate::{output::called, whole};
 pub(crate) struct Nodes {
     pub(crate) clients: Clients,
     pub(crate) keep_history: bool,
+    /// The option for the reports of progress, with its name.
+    pub(crate) progress: Option<String>,
     pub(crate) is_optimised: bool,
 }
 
@@ -36,7 +38,7 @@ impl Nodes {
     /// The options of each node.
     pub(crate) fn options(&self) -> impl Iterator<Item = String> {
         let clients = (!matches!(self.clients, Clients::Examples)).then(|| format!("--clients={}", self.clients));
-        clients.into_iter().chain(self.keep_history.then(|| "--keep-history".into()))
+        clients.into_iter().chain(self.keep_history.then(|| "--keep-history".into())).chain(self.progress.clone())
     }
 
     /// The address at which a node serves clients.

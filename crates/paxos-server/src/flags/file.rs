@@ -3,6 +3,7 @@
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use paxos_kv::client::file::tls_options;
@@ -12,7 +13,7 @@ use serde::{Deserialize, de::IgnoredAny};
 
 use crate::{
     LogFormat, Protocol,
-    args::Member,
+    args::{Member, interval},
     cluster::{DESCRIPTION, OPTIONS},
 };
 
@@ -44,6 +45,8 @@ pub(crate) struct Written {
     pub(super) advertise: Option<String>,
     #[serde(default)]
     pub(crate) keep_history: bool,
+    #[serde(alias = "experimental-watch-progress-notify-interval")]
+    watch_progress_notify_interval: Option<String>,
     /// `members_file.rs` reads this option and the next one.
     #[serde(rename = "first-members")]
     _first_members: Option<IgnoredAny>,
@@ -72,6 +75,10 @@ pub(crate) struct Written {
 impl Written {
     pub(super) fn has_tls_for_clients(&self) -> bool {
         self.cert_file.or(self.key_file).or(self.trusted_ca_file).is_some() || self.client_cert_auth == Some(true)
+    }
+
+    pub(crate) fn progress(&self) -> Result<Option<Duration>, String> {
+        or_written(None, "watch-progress-notify-interval", self.watch_progress_notify_interval.as_deref(), interval)
     }
 }
 
@@ -128,6 +135,9 @@ pub(crate) fn read(file: &Path) -> Result<Written, String> {
         thrifty: options.thrifty || written.thrifty,
         leases: options.leases || written.leases,
         keep_history: options.keep_history || written.keep_history,
+        watch_progress_notify_interval: options
+            .watch_progress_notify_interval
+            .or(written.watch_progress_notify_interval),
         clients: options.clients.or(written.clients),
         metrics: options.metrics.or(written.metrics),
         heartbeat: options.heartbeat.or(written.heartbeat),
