@@ -85,6 +85,11 @@ mod catalogue {
             }
         }
 
+        /// The whole member, because metrics also count its watches.
+        fn state(&self) -> Option<&dyn core::any::Any> {
+            Some(self)
+        }
+
         fn counters(&self) -> Option<paxos_kv::Status> {
             Some(self.service.counters())
         }

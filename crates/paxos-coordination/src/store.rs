@@ -168,6 +168,18 @@ impl Store {
         &self.leader
     }
 
+    /// The number of all leases that were ever granted.
+    #[must_use]
+    pub const fn grants(&self) -> u64 {
+        self.grants
+    }
+
+    /// Whether a client has raised the alarm `NO_SPACE`.
+    #[must_use]
+    pub fn has_alarm(&self) -> bool {
+        !self.alarms.is_empty()
+    }
+
     /// The lease with this ID, unless it has ended.
     #[must_use]
     pub fn lease(&self, id: i64) -> Option<Lease> {

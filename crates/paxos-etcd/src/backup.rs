@@ -19,10 +19,12 @@ use paxos_coordination::{
 use paxos_server::backup::{Backup, BackupError};
 use prost::{Message as _, bytes::Bytes};
 use sha2::{Digest as _, Sha256};
-use tonic::Status;
 use tracing::warn;
 
-use crate::node::{Node, Responses};
+use crate::{
+    node::{Node, Responses},
+    status::Status,
+};
 
 messages! {
     /// A part of the file. `remaining_bytes` is an estimate, and 0 only in the last part.

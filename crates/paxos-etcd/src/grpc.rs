@@ -1,172 +1,231 @@
-//! The gRPC server. It has one thread, and passes messages as bytes: `routes.rs` knows their types. So the generic code of
-//! tonic is compiled once and not for each call, and the project needs no generated code.
+//! One call of gRPC, on a stream of HTTP/2. Messages pass as bytes, and `routes.rs` knows their types. So the project needs no
+//! generated code.
 
 use std::{
-    any::Any,
-    convert::Infallible,
-    net::TcpListener,
+    future::{pending, poll_fn},
+    pin::pin,
     sync::Arc,
-    thread::{self, JoinHandle},
+    task::{Context, Poll, Waker, ready},
     time::Duration,
 };
 
-use anyhow::Context as _;
-use paxos_server::etcd::Running;
-use prost::bytes::{Buf as _, BufMut as _, Bytes};
-use tokio::{
-    runtime::Builder,
-    select,
-    sync::{mpsc, watch},
-    time::sleep,
-};
-use tokio_stream::{StreamExt as _, wrappers::ReceiverStream};
-use tonic::{
-    Request, Response, Status, Streaming,
-    body::Body,
-    codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
-    server::Grpc,
-    transport::{Server, server::TcpIncoming},
-};
-use tower::service_fn;
-use tracing::{error, info};
+use h2::{Reason, RecvStream, SendStream, server::SendResponse};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Uri, header::CONTENT_TYPE};
+use prost::bytes::Bytes;
+use tokio::{select, sync::mpsc, time::sleep};
 
 use crate::{
-    authority::Lenient,
-    members,
-    node::{Node, Responses, Shared},
+    limits::{Account, CALL, Charge, PLACE, PLACES},
+    methods::{self, METHODS, Shape},
+    metrics::Monitor,
+    node::{Node, Responses},
+    requests::Requests,
     routes,
+    status::Status,
 };
 
-/// A running server. Dropping it lets the open calls end, and closes the port.
-struct Serving(watch::Sender<bool>, Option<JoinHandle<()>>);
-
-impl Drop for Serving {
-    fn drop(&mut self) {
-        self.0.send_replace(true);
-        let _ = self.1.take().map(JoinHandle::join); // a panic was logged when it happened
-    }
+struct Call {
+    monitor: Arc<Monitor>,
+    account: Arc<Account>,
+    node: Node,
+    uri: Uri,
+    requests: Requests,
 }
 
-pub(crate) fn start(running: Running) -> anyhow::Result<Box<dyn Any>> {
-    let (id, address) = (running.id, running.listen);
-    let listener = TcpListener::bind(address);
-    let listener = listener.with_context(|| format!("cannot serve clients at {address}: use another --clients"))?;
-    listener.set_nonblocking(true)?;
-    // The thread of the process wakes the calls that have an answer. If they run before the tasks of the connections, one
-    // write to a connection contains many answers. By default, each answer would be a write of its own.
-    let runtime = Builder::new_current_thread().global_queue_interval(1).enable_all().build()?;
-    let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
-    let (stop, mut stopped) = watch::channel(false);
-    let shared = Arc::new(Shared::new(running));
-    crate::clock::start(&shared)?;
-    let serve = async move {
-        tokio::spawn(members::introduce(Node::new(Arc::clone(&shared), false)));
-        let (mut late, service) = (stopped.clone(), service_fn(move |request| answer(Arc::clone(&shared), request)));
-        // The probes end the streams of a client whose machine has gone.
-        let incoming = TcpIncoming::from(listener).with_nodelay(Some(true)).with_keepalive(Some(PROBES));
-        let incoming = incoming.map(|stream| stream.map(Lenient::new));
-        let server = Server::builder().max_concurrent_streams(STREAMS);
-        // By default, a connection is closed if its client cancels twenty calls at once.
-        let server = server.http2_max_pending_accept_reset_streams(Some(STREAMS as usize));
-        select! {
-            ended = server.serve_with_incoming_shutdown(service, incoming, async { _ = stopped.changed().await }) => {
-                ended.unwrap_or_else(|problem| error!(target: "paxos::node", node = %id, %problem, "serves no clients"));
-            }
-            () = async { _ = late.changed().await; sleep(LAST_ANSWERS).await } => {}
-        }
-    };
-    let thread = thread::Builder::new().name(format!("{id} grpc")).spawn(move || runtime.block_on(serve))?;
-    info!(target: "paxos::node", node = %id, %address, "serves the clients of etcd");
-    Ok(Box::new(Serving(stop, Some(thread))))
-}
-
-async fn answer(shared: Arc<Shared>, request: http::Request<Body>) -> Result<http::Response<Body>, Infallible> {
-    let node = Node::new(shared, request.headers().get("hasleader").is_some_and(|value| value == "true"));
-    let (uri, mut grpc) = (request.uri().clone(), Grpc::new(Raw).max_decoding_message_size(MAX_MESSAGE));
-    let (node, path) = (&node, uri.path());
-    if !routes::WITHOUT_LEADER.contains(&path)
-        && let Err(status) = node.caught_up_once().await
-    {
-        return Ok(status.into_http());
-    }
-    if !routes::STREAMS.contains(&path) {
-        let unary = |request: Request<Bytes>| async move {
-            Box::pin(routes::unary(node, path, request.into_inner())).await.map(Response::new)
-        };
-        return Ok(grpc.unary(service_fn(unary), request).await);
-    }
-    let stream = |requests: Request<Streaming<Bytes>>| {
-        let (node, uri, (sender, receiver)) = (node.clone(), uri.clone(), mpsc::channel(BUFFERED));
-        tokio::spawn(async move {
-            let responses = Responses(sender);
-            select! {
-                ended = routes::stream(&node, uri.path(), requests.into_inner(), &responses) => {
-                    if let Err(status) = ended {
-                        let _ = responses.0.send(Err(status)).await; // the client may have gone
-                    }
+/// Answers a call in a task of its own.
+pub(crate) fn begin(
+    monitor: &Arc<Monitor>,
+    account: &Arc<Account>,
+    request: Request<RecvStream>,
+    head: SendResponse<Bytes>,
+) {
+    let (http::request::Parts { uri, headers, .. }, frames) = request.into_parts();
+    let needs_leader = headers.get(const { HeaderName::from_static("hasleader") }).is_some_and(|value| value == "true");
+    let (node, method) = (Node::new(Arc::clone(&monitor.shared), needs_leader), methods::find(uri.path()));
+    let (requests, shape) = (Requests::new(frames, account.charge(CALL + uri.path().len())), METHODS[method].1);
+    let limit = if shape == Shape::Short { None } else { time_limit(&headers) };
+    let call = Call { monitor: Arc::clone(monitor), account: Arc::clone(account), node, uri, requests };
+    monitor.started(method);
+    tokio::spawn(async move {
+        let mut out = Out { head, body: None };
+        let ended = {
+            let mut answer = pin!(async {
+                call.account.check()?;
+                out.check()?;
+                match shape {
+                    Shape::Short => call.short(&mut out).await,
+                    _ => Box::pin(call.long(shape, limit, &mut out)).await,
                 }
-                () = responses.0.closed() => {}
+            });
+            poll_fn(|cx| {
+                call.requests.collect(cx)?;
+                answer.as_mut().poll(cx)
+            })
+            .await
+        };
+        let status = ended.err().unwrap_or(Status::OK);
+        call.monitor.handled(method, status.code());
+        let _ = out.end(&status); // the client may have gone
+    });
+}
+
+impl Call {
+    /// A call keeps its places until the process has answered, also if it is cancelled. Otherwise, a client that cancels its
+    /// calls could fill the process.
+    async fn short(&self, out: &mut Out) -> Result<(), Status> {
+        let request = self.requests.only().await?;
+        let places = (1 + request.len() / PLACE).min(PLACES) as u32;
+        let _places = match self.account.places.try_acquire_many(places) {
+            Ok(places) => places,
+            Err(_) => select! {
+                places = self.account.places.acquire_many(places) => places.expect("it is never closed"),
+                status = out.cancelled() => return Err(status),
+            },
+        };
+        self.caught_up().await?;
+        let response = Box::pin(routes::unary(&self.node, self.uri.path(), request)).await?;
+        // The client of a write must learn its outcome. A read can still be refused.
+        if CALL < response.len() && self.uri.path().ends_with("/Range") {
+            self.account.check()?;
+        }
+        Ok(out.send(self.frame(&response))?)
+    }
+
+    async fn long(&self, shape: Shape, limit: Option<Duration>, out: &mut Out) -> Result<(), Status> {
+        select! {
+            biased;
+            caught_up = self.caught_up() => caught_up?,
+            status = out.cancelled() => return Err(status),
+        }
+        if shape != Shape::Long {
+            out.body()?; // some clients send their first request only after the headers
+        }
+        let (sender, mut responses) = mpsc::channel(BUFFERED);
+        let answer = async {
+            let (responses, path) = (Responses(sender), self.uri.path());
+            let last = if shape == Shape::Long {
+                Some(async { Box::pin(routes::unary(&self.node, path, self.requests.only().await?)).await }.await)
+            } else {
+                routes::stream(&self.node, &self.monitor, path, &self.requests, &responses).await.err().map(Err)
+            };
+            if let Some(last) = last {
+                let _ = responses.0.send(last).await; // the receiver lives longer
             }
-        });
-        async { Ok::<_, Status>(Response::new(ReceiverStream::new(receiver))) }
-    };
-    Ok(grpc.streaming(service_fn(stream), request).await)
-}
-
-/// Messages as bytes.
-struct Raw;
-
-impl Codec for Raw {
-    type Encode = Bytes;
-    type Decode = Bytes;
-    type Encoder = Self;
-    type Decoder = Self;
-
-    fn encoder(&mut self) -> Self {
-        Self
+            drop(responses);
+            pending().await
+        };
+        let send = async {
+            loop {
+                let response = select! {
+                    biased;
+                    response = responses.recv() => response.transpose()?,
+                    status = out.cancelled() => return Err(status),
+                };
+                let Some(frame) = response.map(|response| self.frame(&response)) else { return Ok(()) };
+                out.room().await?;
+                out.send(frame)?;
+            }
+        };
+        select! {
+            biased;
+            ended = send => ended,
+            never = answer => never,
+            () = sleep(limit.unwrap_or_default()), if limit.is_some() => Err(Status::deadline_exceeded("context deadline exceeded")),
+        }
     }
 
-    fn decoder(&mut self) -> Self {
-        Self
+    async fn caught_up(&self) -> Result<(), Status> {
+        if routes::WITHOUT_LEADER.contains(&self.uri.path()) { Ok(()) } else { self.node.caught_up_once().await }
+    }
+
+    /// A message after its length. It counts for the connection until it is sent.
+    fn frame(&self, message: &[u8]) -> Bytes {
+        let bytes = [&[0][..], &(message.len() as u32).to_be_bytes(), message].concat();
+        Bytes::from_owner(Unsent { _charge: self.account.charge(QUEUED + bytes.len()), bytes })
     }
 }
 
-impl Encoder for Raw {
-    type Item = Bytes;
-    type Error = Status;
+struct Unsent {
+    bytes: Vec<u8>,
+    _charge: Charge,
+}
 
-    fn encode(&mut self, message: Bytes, out: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        out.put(message);
+impl AsRef<[u8]> for Unsent {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// The response: headers, messages, and the status.
+struct Out {
+    head: SendResponse<Bytes>,
+    body: Option<SendStream<Bytes>>,
+}
+
+impl Out {
+    fn body(&mut self) -> Result<&mut SendStream<Bytes>, h2::Error> {
+        match &mut self.body {
+            Some(body) => Ok(body),
+            none => Ok(none.insert(self.head.send_response(head(HeaderMap::new()), false)?)),
+        }
+    }
+
+    fn send(&mut self, frame: Bytes) -> Result<(), h2::Error> {
+        self.body()?.send_data(frame, false)
+    }
+
+    /// Waits until the client can take more than the earlier messages.
+    async fn room(&mut self) -> Result<(), h2::Error> {
+        let body = self.body()?;
+        body.reserve_capacity(1);
+        while body.capacity() == 0 {
+            poll_fn(|cx| body.poll_capacity(cx)).await.ok_or(Reason::CANCEL)??;
+        }
         Ok(())
     }
 
-    fn buffer_settings(&self) -> tonic::codec::BufferSettings {
-        tonic::codec::BufferSettings::new(BUFFER, 32 * BUFFER)
+    fn end(mut self, status: &Status) -> Result<(), h2::Error> {
+        match self.body {
+            Some(mut body) => body.send_trailers(status.trailers()),
+            None => self.head.send_response(head(status.trailers()), true).map(drop),
+        }
+    }
+
+    /// Fails if the call is cancelled already.
+    fn check(&mut self) -> Result<(), Status> {
+        if let Poll::Ready(status) = self.poll_cancelled(&mut Context::from_waker(Waker::noop())) {
+            Err(status)
+        } else {
+            Ok(())
+        }
+    }
+
+    async fn cancelled(&mut self) -> Status {
+        poll_fn(|cx| self.poll_cancelled(cx)).await
+    }
+
+    fn poll_cancelled(&mut self, cx: &mut Context<'_>) -> Poll<Status> {
+        let _ = ready!(if let Some(body) = &mut self.body { body.poll_reset(cx) } else { self.head.poll_reset(cx) });
+        Poll::Ready(Status::cancelled("the client has gone"))
     }
 }
 
-impl Decoder for Raw {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn decode(&mut self, bytes: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
-        Ok(Some(bytes.copy_to_bytes(bytes.remaining())))
-    }
-
-    fn buffer_settings(&self) -> tonic::codec::BufferSettings {
-        Encoder::buffer_settings(self)
-    }
+fn head(mut headers: HeaderMap) -> Response<()> {
+    headers.insert(CONTENT_TYPE, const { HeaderValue::from_static("application/grpc") });
+    let mut head = Response::new(());
+    *head.headers_mut() = headers;
+    head
 }
 
-/// Longer messages are not read. Up to this length, the node refuses a long request with the error of etcd.
-const MAX_MESSAGE: usize = 8 << 20;
-/// The first size of the two buffers of each call. Most messages are short.
-const BUFFER: usize = 1 << 10;
+/// How long the client waits. A client that hangs cannot cancel its call, and must not get a lock after this time.
+fn time_limit(headers: &HeaderMap) -> Option<Duration> {
+    let text = headers.get("grpc-timeout")?.to_str().ok()?;
+    let (number, unit) = text.split_at(text.len().checked_sub(1)?);
+    let nanoseconds = [1, 1_000, 1_000_000, 1_000_000_000, 60_000_000_000, 3_600_000_000_000]["numSMH".find(unit)?];
+    Duration::from_nanos(nanoseconds).checked_mul(number.parse().ok()?)
+}
+
 /// The number of responses that wait for a client.
 const BUFFERED: usize = 4;
-/// The maximum number of open calls on one connection.
-const STREAMS: u32 = 1 << 14;
-/// After this time of silence, the operating system checks whether a client is still there.
-const PROBES: Duration = Duration::from_secs(30);
-/// How long the open calls may still take when the node has stopped. A node that is removed answers that request then.
-const LAST_ANSWERS: Duration = Duration::from_millis(500);
+/// About this many bytes are needed to keep a message in the queue of h2.
+const QUEUED: usize = 512;

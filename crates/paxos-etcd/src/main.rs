@@ -3,11 +3,13 @@
 //! `paxos-coordination` has all rules, and `paxos-server` runs them as a node. This program only translates. To read it,
 //! take the files in this order:
 //!
-//! 1. `grpc.rs` is the server, and `routes.rs` has the list of all calls. `authority.rs` mends a header of etcdctl.
+//! 1. `server.rs` accepts connections, within the `limits.rs`. `wire.rs` and `authority.rs` pass their bytes to the crate h2.
+//!    `grpc.rs`, `requests.rs` and `status.rs` run one call. `methods.rs` and `routes.rs` list all calls.
 //! 2. `node.rs` passes a request to the process of the node, and `clock.rs` the time.
 //! 3. `streams.rs` has the streams of watches and of renewals, and `events.rs` the responses of watches.
 //! 4. `queue.rs` builds locks and elections from keys, leases and watches, as a client could.
 //! 5. `members.rs` lists and changes the members. `backup.rs` saves all keys, and `restore.rs` restores them.
+//! 6. `health.rs`, `pages.rs` and `metrics.rs` answer probes and monitoring.
 
 use std::process::ExitCode;
 
@@ -21,12 +23,21 @@ mod backup;
 mod clock;
 mod events;
 mod grpc;
+mod health;
+mod limits;
 mod members;
+mod methods;
+mod metrics;
 mod node;
+mod pages;
 mod queue;
+mod requests;
 mod restore;
 mod routes;
+mod server;
+mod status;
 mod streams;
+mod wire;
 
 /// Each call allocates dozens of times, and one thread frees what another one has allocated.
 #[cfg(feature = "mimalloc")]
@@ -45,7 +56,7 @@ fn main() -> ExitCode {
     let ended = match Program::try_parse().unwrap_or_else(|error| logging::refuse(&error)).command {
         Commands::Node(node) => {
             ending::collect_orphans();
-            node.run_reporting(
+            node.run_with(
                 |id, quorums, options, keeps_history, progress| -> Member {
                     let replica = Replica::new(id, quorums, options.log)
                         .thrifty(options.thrifty)
@@ -53,7 +64,7 @@ fn main() -> ExitCode {
                         .with_receipts(true);
                     Member::new(replica, options.store, keeps_history).reporting_every(progress)
                 },
-                grpc::start,
+                server::start,
             )
         }
         Commands::Backup(save) => save.run(restore::open),

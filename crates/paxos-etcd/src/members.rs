@@ -18,10 +18,12 @@ use paxos_kv::{
 use paxos_node::Address;
 use paxos_process::NodeId;
 use tokio::time::sleep;
-use tonic::Status;
 use tracing::warn;
 
-use crate::node::{Node, PAUSE, status};
+use crate::{
+    node::{Node, PAUSE, status},
+    status::Status,
+};
 
 messages! {
     /// The request for all members.

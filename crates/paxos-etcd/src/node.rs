@@ -26,7 +26,8 @@ use tokio::{
     sync::mpsc,
     time::{Instant, sleep, sleep_until},
 };
-use tonic::{Code, Status};
+
+use crate::status::{Code, Status};
 
 /// What all calls share.
 pub(crate) struct Shared {

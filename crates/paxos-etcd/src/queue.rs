@@ -12,9 +12,11 @@ use paxos_coordination::{
 };
 use prost::bytes::Bytes;
 use tokio::{select, sync::oneshot};
-use tonic::Status;
 
-use crate::node::{Node, Responses, Watches, status};
+use crate::{
+    node::{Node, Responses, Watches, status},
+    status::Status,
+};
 
 messages! {
     /// The request for a lock, a campaign, or the leader of an election.

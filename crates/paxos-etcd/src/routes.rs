@@ -8,12 +8,15 @@ use paxos_coordination::{
     },
 };
 use prost::{Message, bytes::Bytes};
-use tonic::{Status, Streaming};
 
 use crate::{
-    backup, members,
+    backup, health, members,
+    metrics::Monitor,
     node::{Node, Responses, read},
-    queue, streams,
+    queue,
+    requests::Requests,
+    status::Status,
+    streams,
 };
 
 /// Answers a call with one request and one response.
@@ -69,6 +72,8 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes) -> Result<Bytes
         "/etcdserverpb.Auth/Authenticate" => {
             return Err(Status::failed_precondition("etcdserver: authentication is not enabled"));
         }
+
+        HEALTH => Box::pin(health::check(node, &read(bytes)?)).await?.encode_to_vec(),
         _ => return Err(Status::unimplemented(format!("paxos-etcd does not have this call of etcd's API: {path}"))),
     };
     Ok(response.into())
@@ -85,26 +90,28 @@ async fn auth_status(node: &Node) -> Result<AuthStatusResponse, Status> {
 }
 
 /// The calls that a node answers before it has caught up for the first time.
-pub(crate) const WITHOUT_LEADER: [&str; 3] =
-    [SNAPSHOT, "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Cluster/MemberList"];
+pub(crate) const WITHOUT_LEADER: [&str; 5] =
+    [HEALTH, HEALTH_WATCH, SNAPSHOT, "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Cluster/MemberList"];
 
-/// The calls with a stream of responses.
-pub(crate) const STREAMS: [&str; 4] = [WATCH, KEEP_ALIVE, OBSERVE, SNAPSHOT];
+const HEALTH: &str = "/grpc.health.v1.Health/Check";
+const HEALTH_WATCH: &str = "/grpc.health.v1.Health/Watch";
 const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";
 const WATCH: &str = "/etcdserverpb.Watch/Watch";
 const KEEP_ALIVE: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
 const OBSERVE: &str = "/v3electionpb.Election/Observe";
 
-/// Answers one of the [`STREAMS`].
+/// Answers a call with a stream of responses.
 pub(crate) async fn stream(
     node: &Node,
+    monitor: &Monitor,
     path: &str,
-    mut requests: Streaming<Bytes>,
+    requests: &Requests,
     responses: &Responses,
 ) -> Result<(), Status> {
     match path {
         WATCH => streams::watch(node, requests, responses).await,
-        KEEP_ALIVE => streams::keep_alive(node, requests, responses).await,
+        KEEP_ALIVE => streams::keep_alive(node, &monitor.renewals, requests, responses).await,
+        HEALTH_WATCH => health::watch(node, &read(requests.only().await?)?, responses).await,
         OBSERVE => queue::observe(node, read(requests.message().await?.unwrap_or_default())?, responses).await,
         _ => backup::save(node, responses).await,
     }

@@ -1,20 +1,23 @@
 //! The two calls with a stream of requests: watches, and the renewals of leases.
 
-use std::pin::pin;
+use std::{
+    pin::pin,
+    sync::atomic::{AtomicU64, Ordering::Relaxed},
+};
 
 use paxos_coordination::api::WatchRequest;
-use prost::bytes::Bytes;
 use tokio::{select, sync::mpsc, try_join};
-use tonic::{Status, Streaming};
 
 use crate::{
     events::{Encoded, Fragments},
     node::{Node, Responses, read},
+    requests::Requests,
+    status::Status,
 };
 
 /// Asks the process for more events only when the client has taken the last ones. The watches continue after the last
 /// request, until the client cancels the call.
-pub(crate) async fn watch(node: &Node, mut requests: Streaming<Bytes>, responses: &Responses) -> Result<(), Status> {
+pub(crate) async fn watch(node: &Node, requests: &Requests, responses: &Responses) -> Result<(), Status> {
     let (watches, mut has_requests) = (node.watches().await?, true);
     let (mut next, mut fragments) = (pin!(watches.next::<Encoded>()), Fragments::default());
     loop {
@@ -38,7 +41,8 @@ pub(crate) async fn watch(node: &Node, mut requests: Streaming<Bytes>, responses
 /// Renews many leases at the same time, and answers in the order of the requests.
 pub(crate) async fn keep_alive(
     node: &Node,
-    mut requests: Streaming<Bytes>,
+    renewed: &AtomicU64,
+    requests: &Requests,
     responses: &Responses,
 ) -> Result<(), Status> {
     let (sender, mut renewals) = mpsc::channel(RENEWALS);
@@ -51,6 +55,7 @@ pub(crate) async fn keep_alive(
     let answer = async {
         while let Some(renewal) = renewals.recv().await {
             let mut response = renewal.await?;
+            renewed.fetch_add((0 < response.ttl).into(), Relaxed);
             node.sign(&mut response.header);
             responses.send(&response).await?;
         }

@@ -210,7 +210,7 @@ pub use environment::{Disk, Observer, Outbox};
 pub use fuzzing::{Heard, heard_by_client, heard_by_node};
 pub use leases::Leases;
 pub use link::{Address, ClientError, Key, KeyError, Tls, TlsOptions};
-pub use link::{Fingerprint, Roster};
+pub use link::{Fingerprint, HttpTls, Roster};
 pub use local::Local;
 pub use metrics::MetricsServer;
 pub use node::{Config, Handle, Node, NodeError, Peers};

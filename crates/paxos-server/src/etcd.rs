@@ -2,11 +2,13 @@
 //! `paxos etcd` can check and explain them before that program is built.
 
 use std::{
+    any::Any,
     fmt,
     net::{Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
     process::ExitCode,
     str::FromStr,
+    sync::Arc,
     time::Duration,
 };
 
@@ -16,7 +18,7 @@ use paxos_process::NodeId;
 use paxos_quorums::Quorums;
 
 pub use self::progress::Progress;
-pub use crate::serving::{Running, Start};
+pub use crate::serving::{Port, Running, Start};
 use crate::{
     Protocol, args,
     cluster::DESCRIPTION,
@@ -34,8 +36,8 @@ mod progress;
 pub enum Commands {
     /// Run one node that serves the API of etcd
     ///
-    /// Nodes reach each other at the addresses in --peers, and clients reach this node at --clients. Clients need no key and
-    /// no password, so let only trusted machines reach that address.
+    /// Nodes reach each other at the addresses in --peers, and clients reach this node at --clients. Without --trusted-ca-file,
+    /// every program that reaches that address can read and change all keys.
     #[command(after_help = NODE)]
     Node(Box<Node>),
     #[expect(missing_docs, reason = "clap takes the help from `Save`")]
@@ -105,6 +107,12 @@ Exit code: 0 restored; 2 invalid arguments, or with --cluster a damaged file; 4 
 #[derive(clap::Args)]
 #[group(id = "etcd-node")]
 #[command(mut_arg("protocol", |it| it.hide(true)), mut_arg("record", |it| it.hide(true)))]
+#[command(mut_arg("cert_file", |it| it.help("Serve clients only with TLS, with this certificate in the PEM format")))]
+#[command(mut_arg("trusted_ca_file", |it| it.help("Accept only clients with a certificate from these authorities")))]
+#[command(mut_arg("client_cert_auth", |it| it.value_parser(["true", "false"]).help("Do not start without --trusted-ca-file")))]
+#[command(mut_arg("peer_cert_file", |it| it.help("Use TLS between nodes, with this certificate")))]
+#[command(mut_arg("peer_key_file", |it| it.help("Private key of this certificate")))]
+#[command(mut_arg("peer_trusted_ca_file", |it| it.help("Authorities that may sign the certificates of other nodes")))]
 pub struct Node {
     /// Serve clients at this address. With HOST:PORT+, node 2 uses the next port, and so on [default: port 2379 of
     /// 127.0.0.1; if the peers are on this machine, node 2 uses 22379, node 3 uses 32379, …]
@@ -146,24 +154,30 @@ impl Node {
         make: fn(NodeId, Quorums, &Options, bool) -> R,
         start: Start,
     ) -> anyhow::Result<ExitCode> {
-        self.run_reporting(move |id, quorums, options, keep_history, _| make(id, quorums, options, keep_history), start)
+        let start = move |running, port: Port| {
+            anyhow::ensure!(port.tls.is_none(), "this program has no TLS for clients: leave out --cert-file");
+            start(running)
+        };
+        self.run_with(move |id, quorums, options, keep_history, _| make(id, quorums, options, keep_history), start)
     }
 
-    /// Like [`run`](Self::run), but `make` also gets the option [`Progress`], or zero.
+    /// Like [`run`](Self::run), but `make` also gets the option [`Progress`], or zero, and `start` gets the [`Port`].
     ///
     /// # Errors
     ///
     /// The same as for [`run`](Self::run).
-    pub fn run_reporting<R: StoreNode>(
+    pub fn run_with<R: StoreNode>(
         self,
         make: impl Fn(NodeId, Quorums, &Options, bool, Duration) -> R + Copy + Send + Sync + 'static,
-        start: Start,
+        start: impl Fn(Running, Port) -> anyhow::Result<Box<dyn Any>> + Send + Sync + 'static,
     ) -> anyhow::Result<ExitCode> {
         let Self { clients, advertise, keep_history, progress, flags } = self;
         let prepare = |settings: &Settings, given: &Given| {
             let listen = settings.client_address(clients, given.clients.as_deref())?;
-            let advertised = settings.client_url(advertise.or_else(|| given.advertise.clone()), listen)?;
-            Ok(Some(Serve { start, listen, advertised }))
+            let tls = given.client_tls.clone();
+            let scheme = if tls.is_some() { "https" } else { "http" };
+            let advertised = settings.client_url(advertise.or_else(|| given.advertise.clone()), scheme, listen)?;
+            Ok(Some(Serve { start: Box::new(start), tls, metrics: Arc::default(), listen, advertised }))
         };
         flags.run(Some(MACHINE), prepare, |host, given| {
             let (options, keep_history) = (host.settings.options(), keep_history || given.keep_history);
@@ -175,12 +189,12 @@ impl Node {
 
 impl Settings {
     /// The URL at which clients reach this node. The error is for the user.
-    fn client_url(&self, given: Option<String>, listen: SocketAddr) -> Result<String, String> {
+    fn client_url(&self, given: Option<String>, scheme: &str, listen: SocketAddr) -> Result<String, String> {
         let own = self.own.to_string();
         let host = own.rsplit_once(':').filter(|_| listen.ip().is_unspecified());
         let default = host.map_or_else(|| listen.to_string(), |(host, _)| format!("{host}:{}", listen.port()));
         let url = given.unwrap_or(default);
-        let (scheme, address) = url.split_once("://").unwrap_or(("http", &url));
+        let (scheme, address) = url.split_once("://").unwrap_or((scheme, &url));
         match address.parse::<Address>() {
             Ok(address) if ["http", "https"].contains(&scheme) => Ok(format!("{scheme}://{address}")),
             _ => Err(format!("cannot advertise {url:?}: expected HOST:PORT, perhaps after http:// or https://")),

@@ -11,7 +11,7 @@ use std::{
 };
 
 use clap::{ValueEnum, builder::BoolishValueParser};
-use paxos_node::{DiskFaults, Key};
+use paxos_node::{DiskFaults, HttpTls, Key};
 use paxos_process::NodeId;
 use paxos_quorums::Rule;
 
@@ -140,6 +140,8 @@ pub(super) struct Common {
 pub(super) struct Given {
     pub(super) config: Config,
     pub(super) log_format: LogFormat,
+    /// The certificates for the clients of etcd.
+    pub(super) client_tls: Option<HttpTls>,
     /// Only for `etcd.rs`: options of the file.
     pub(super) clients: Option<String>,
     pub(super) advertise: Option<String>,
@@ -150,7 +152,7 @@ pub(super) struct Given {
 impl Flags {
     /// Reads missing options from the file. `machine` is the name of the state machine of this program, if it is not the
     /// key-value store. The error is for the user.
-    pub(super) fn complete(self, machine: Option<&str>) -> Result<Given, String> {
+    pub(super) fn complete(mut self, machine: Option<&str>) -> Result<Given, String> {
         let common = &self.common;
         lines::set_json(common.log_format() == Ok(Some(LogFormat::Json))); // for errors in the file
         let written = self.config.as_deref().map(read).transpose()?.unwrap_or_default();
@@ -166,17 +168,14 @@ impl Flags {
         }
         let log_format = common.log_format()?.or(written.log_format).unwrap_or(LogFormat::Text);
         lines::set_json(log_format == LogFormat::Json); // also for errors in the other options
-        // In etcd, these options protect the port of gRPC. An operator must not believe that they do so here.
-        if machine == Some("etcd/1") && (common.tls.concern_clients() || written.has_tls_for_clients()) {
-            return Err(
-                "the port for the clients of etcd has no TLS: use a proxy for it. For the links between nodes, use \
-                        only --peer-cert-file, --peer-key-file and --peer-trusted-ca-file"
-                    .into(),
-            );
+        let mut client_tls = None;
+        if machine == Some("etcd/1") {
+            let files = written.tls_for_clients(self.config.as_deref().and_then(Path::parent).unwrap_or(Path::new("")));
+            client_tls = self.common.tls.take_for_etcd(files, written.client_cert_auth)?;
         }
         let (config, progress) = (self.with_file(&written)?, written.progress()?);
         let Written { clients, advertise, keep_history, .. } = written;
-        Ok(Given { config, log_format, clients, advertise, keep_history, progress })
+        Ok(Given { config, log_format, client_tls, clients, advertise, keep_history, progress })
     }
 
     fn with_file(self, written: &Written) -> Result<Config, String> {

@@ -24,6 +24,7 @@ use tokio::{runtime::Builder, time::timeout};
 use super::{
     answering::Answering,
     comparing::Findings,
+    owner::Owner,
     probe::Probe,
     readiness::{Monitor, Obstacle, Readiness, tolerated},
     settings::Settings,
@@ -37,6 +38,7 @@ pub(super) fn serve_at<R: StoreNode>(
     handle: Handle<R, Answering>,
     answering: &Answering,
     findings: Arc<Findings>,
+    owner: Arc<dyn Owner>,
 ) -> anyhow::Result<MetricsServer> {
     let is_reserved = |port| settings.peers.values().any(|peer| peer.port() == port);
     let listener = listen(address, &settings.data, is_reserved);
@@ -44,7 +46,7 @@ pub(super) fn serve_at<R: StoreNode>(
     let roster = answering.members.as_ref().map(|members| members.roster.clone());
     let probe =
         Probe::new(settings.for_client().1, roster.unwrap_or_else(|| Roster::new(settings.id, settings.peers.clone())));
-    serve(listener, handle, answering.monitor.clone(), findings, Some(probe))
+    serve(listener, handle, answering.monitor.clone(), findings, Some(probe), move || owner.metrics())
 }
 
 /// Serves the metrics of a node at `listener`, and whether the node can vote now.
@@ -54,6 +56,7 @@ fn serve<R: StoreNode>(
     monitor: Monitor,
     findings: Arc<Findings>,
     probe: Option<Probe>,
+    more: impl Fn() -> Option<String> + Send + 'static,
 ) -> anyhow::Result<MetricsServer> {
     let waiting = Arc::new(Builder::new_current_thread().enable_time().build().context("cannot serve metrics")?);
     let (asked, runtime, measured, probe) =
@@ -71,6 +74,7 @@ fn serve<R: StoreNode>(
         if let Some(status) = status {
             write_status(&status, text);
         }
+        text.extend(more());
     };
     let ready = move || {
         let own = readiness(&monitor, runtime.block_on(status(&asked)));
@@ -247,7 +251,7 @@ mod tests {
         let monitor = config.answers.monitor.clone();
         let node = Node::start(config, service, vec![], Hung(hangs), monitor.clone()).unwrap();
         let listener = TcpListener::bind(anywhere).unwrap();
-        let server = serve(listener, node.handle(), monitor, Arc::default(), None).unwrap();
+        let server = serve(listener, node.handle(), monitor, Arc::default(), None, || None).unwrap();
         let heals = heals; // so that a failed assertion ends the sync before it drops the server
         let says = |words: &str| {
             let deadline = Instant::now() + PATIENCE;

@@ -24,6 +24,11 @@ pub(crate) trait Owner: Send + Sync {
     /// The node listens at all its addresses.
     fn ready(&self, ready: &Ready<'_>);
 
+    /// Further metrics, in the text format of Prometheus.
+    fn metrics(&self) -> Option<String> {
+        None
+    }
+
     /// These members are chosen.
     fn members(&self, _now: &Configuration) {}
 

@@ -86,6 +86,10 @@ impl Owner for Program {
         });
     }
 
+    fn metrics(&self) -> Option<String> {
+        self.serve.as_ref()?.metrics.lock().ok()?.as_ref().map(|text| text())
+    }
+
     fn members(&self, now: &Configuration) {
         if self.format == LogFormat::Json {
             lines::on_stdout(json!({ "members": now.to_string() }));

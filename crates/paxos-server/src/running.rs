@@ -161,7 +161,7 @@ impl Host {
             let metrics = settings
                 .config
                 .metrics
-                .map(|address| metrics::serve_at(address, settings, handle, &answering, findings));
+                .map(|address| metrics::serve_at(address, settings, handle, &answering, findings, Arc::clone(owner)));
             metrics.transpose().map_err(NodeError::of_server)
         })
     }

@@ -1,9 +1,13 @@
 //! What a server for clients gets from its node: see `etcd.rs`.
 
-use std::{any::Any, net::SocketAddr, sync::Arc};
+use std::{
+    any::Any,
+    net::SocketAddr,
+    sync::{Arc, Mutex},
+};
 
 use paxos_kv::{Ask, Query, Reply, client::Client};
-use paxos_node::AskError;
+use paxos_node::{AskError, HttpTls};
 use paxos_process::NodeId;
 use tokio::sync::oneshot;
 
@@ -28,9 +32,39 @@ pub struct Running {
 /// Starts a server. It stops when the result is dropped.
 pub type Start = fn(Running) -> anyhow::Result<Box<dyn Any>>;
 
+/// What a server needs for TLS and for metrics.
+pub struct Port {
+    /// The certificates, if clients must use TLS.
+    pub tls: Option<HttpTls>,
+    node: Arc<dyn Access>,
+    metrics: Metrics,
+}
+
+/// Returns the metrics of the server that runs now.
+type Metrics = Arc<Mutex<Option<Box<dyn Fn() -> String + Send>>>>;
+
+impl Port {
+    /// Calls `look` on the thread of the node. Returns `None` if its state is not an `S`, or if it is busy or has stopped.
+    pub async fn look<S: 'static, T: Send + 'static>(&self, look: fn(&S) -> T) -> Option<T> {
+        let (sender, seen) = oneshot::channel();
+        self.node.visit(Box::new(move |state| drop(sender.send(state.downcast_ref().map(look))))).ok()?;
+        seen.await.ok()?
+    }
+
+    /// Adds the result of `text` to the metrics that the node serves at `--metrics`.
+    pub fn add_metrics(&self, text: impl Fn() -> String + Send + 'static) {
+        *self.metrics.lock().expect("a panic ends the node") = Some(Box::new(text));
+    }
+}
+
+/// A [`Start`] that also gets the [`Port`].
+pub(super) type StartAt = Box<dyn Fn(Running, Port) -> anyhow::Result<Box<dyn Any>> + Send + Sync>;
+
 /// How a node serves clients.
 pub(super) struct Serve {
-    pub(super) start: Start,
+    pub(super) start: StartAt,
+    pub(super) tls: Option<HttpTls>,
+    pub(super) metrics: Metrics,
     pub(super) listen: SocketAddr,
     pub(super) advertised: String,
 }
@@ -39,7 +73,8 @@ impl Serve {
     /// Starts the server of this node.
     pub(super) fn start(&self, settings: &Settings, node: Arc<dyn Access>) -> anyhow::Result<Box<dyn Any>> {
         let (nodes, config) = settings.for_client();
-        (self.start)(Running {
+        let port = Port { tls: self.tls.clone(), node: Arc::clone(&node), metrics: Arc::clone(&self.metrics) };
+        let running = Running {
             id: settings.id,
             cluster: settings.cluster.clone(),
             listen: self.listen,
@@ -53,6 +88,7 @@ impl Serve {
                 _ => node.ask(ask.into()),
             }),
             client: Client::at(nodes, config),
-        })
+        };
+        (self.start)(running, port)
     }
 }

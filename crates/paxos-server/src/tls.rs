@@ -2,11 +2,12 @@
 
 use std::{
     io,
+    mem::take,
     path::{Path, PathBuf},
 };
 
 use clap::builder::BoolishValueParser;
-use paxos_node::{Key, Tls, TlsOptions};
+use paxos_node::{HttpTls, Key, Tls, TlsOptions};
 
 /// The certificates of a client.
 #[derive(Clone, Default, clap::Args)]
@@ -96,8 +97,14 @@ impl NodeFlags {
         is_wanted.then(|| Tls::read(options.or(written.cloned().unwrap_or_default(), Path::new("")))).transpose()
     }
 
-    /// Whether a flag is about the connections of clients.
-    pub(crate) fn concern_clients(&self) -> bool {
-        self.client_cert_auth.is_some() || !self.clients.options().is_empty()
+    /// Removes the flags that etcd uses for its port for clients, and reads their files. The remaining flags are for the links
+    /// between nodes. The arguments come from the --config file, and the error is for the user.
+    pub(crate) fn take_for_etcd(&mut self, written: TlsOptions, auth: Option<bool>) -> Result<Option<HttpTls>, String> {
+        let options = take(&mut self.clients).options().or(written, Path::new(""));
+        let auth = self.client_cert_auth.take().map(|flag| flag == "true").or(auth);
+        if auth == Some(true) && options.trusted_ca_file.is_none() {
+            return Err("--client-cert-auth needs --trusted-ca-file, with the authorities of the clients".into());
+        }
+        (!options.is_empty()).then(|| HttpTls::read(options)).transpose().map_err(|error| error.to_string())
     }
 }

@@ -24,6 +24,11 @@ struct Description {
     peers: BTreeMap<String, String>,
 }
 
+#[derive(Deserialize)]
+struct Machine {
+    machine: Option<String>,
+}
+
 /// The default name of a cluster.
 fn paxos() -> String {
     "paxos".into()
@@ -57,14 +62,19 @@ pub fn read(file: &Path) -> io::Result<(BTreeMap<NodeId, Address>, Config)> {
     Ok((nodes, Config { key, ..Config::new(resolved, cluster) }))
 }
 
-/// The options of TLS in `text`, which is the content of `file`.
+/// The options of TLS in `text`, which is the content of `file`. They apply to the addresses in `[peers]`.
 ///
 /// # Errors
 ///
 /// If they are not valid.
 pub fn tls_options(file: &Path, text: &str) -> io::Result<TlsOptions> {
     let wrong = |why| io::Error::new(ErrorKind::InvalidData, format!("{}: {why}", file.display()));
-    Ok(TlsOptions::default().or(toml::from_str(text).map_err(wrong)?, file.parent().unwrap_or(Path::new(""))))
+    let mut options: TlsOptions = toml::from_str(text).map_err(wrong)?;
+    // The coordination service uses these files for another port.
+    if toml::from_str::<Machine>(text).map_err(wrong)?.machine.as_deref() == Some("etcd/1") {
+        (options.cert_file, options.key_file, options.trusted_ca_file) = (None, None, None);
+    }
+    Ok(TlsOptions::default().or(options, file.parent().unwrap_or(Path::new(""))))
 }
 
 impl Client {

@@ -38,7 +38,7 @@ pub use fingerprint::Fingerprint;
 pub(crate) use hello::is_older;
 pub use key::{Key, KeyError};
 pub use roster::Roster;
-pub use tls::{Tls, TlsOptions};
+pub use tls::{HttpTls, Tls, TlsOptions};
 
 pub(crate) use address::{more_telling, shares};
 pub(crate) use error::ReadError;

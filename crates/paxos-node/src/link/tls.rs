@@ -10,7 +10,10 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::TcpStream,
+};
 use tracing::{info, warn};
 
 #[cfg(not(feature = "tls"))]
@@ -48,7 +51,13 @@ pub(super) use {records::Session, sessions::Sessions};
 #[derive(Clone)]
 pub struct Tls(Arc<Shared>);
 
+/// The certificates of a server of HTTP/2 and HTTP/1.1, whose clients are other programs. They may also use TLS 1.2. They need
+/// a certificate only if the options have a trusted authority. Each new connection uses the current content of the files.
+#[derive(Clone, Debug)]
+pub struct HttpTls(Tls);
+
 struct Shared {
+    read: fn(&TlsOptions) -> Result<Sessions, String>,
     options: TlsOptions,
     last: Mutex<Option<Last>>,
 }
@@ -79,7 +88,7 @@ impl Tls {
     /// Reads the files only when the first connection needs them.
     #[must_use]
     pub fn unread(options: TlsOptions) -> Self {
-        Self(Arc::new(Shared { options, last: Mutex::default() }))
+        Self(Arc::new(Shared { read: Sessions::read, options, last: Mutex::default() }))
     }
 
     /// Checks that the files can be used. The dates and the authority of a certificate are checked by the other side.
@@ -105,14 +114,14 @@ impl Tls {
         let can_read = |file| fs::metadata(file).is_ok_and(|file| file.is_file() && file.len() <= LONGEST_FILE);
         let contents = self.options().files().map(|(_, file)| can_read(file).then(|| fs::read(file).ok())?).collect();
         let Some(last) = &mut *last else {
-            let sessions = Arc::new(Sessions::read(self.options()).map_err(failure)?);
+            let sessions = Arc::new((self.0.read)(self.options()).map_err(failure)?);
             *last = Some(Last { contents, sessions: Arc::clone(&sessions) });
             return Ok(sessions);
         };
         if last.contents != contents {
             let read = match self.options().files().zip(&contents).find(|(_, content)| content.is_none()) {
                 Some(((_, file), _)) => Err(format!("cannot read {} again", file.display())),
-                None => Sessions::read(self.options()),
+                None => (self.0.read)(self.options()),
             };
             last.contents = contents;
             match read.map(|sessions| last.sessions = Arc::new(sessions)) {
@@ -121,6 +130,27 @@ impl Tls {
             }
         }
         Ok(Arc::clone(&last.sessions))
+    }
+}
+
+impl HttpTls {
+    /// Reads and checks the files.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`Tls::check`].
+    pub fn read(options: TlsOptions) -> io::Result<Self> {
+        let tls = Tls(Arc::new(Shared { read: Sessions::read_for_http, options, last: Mutex::default() }));
+        tls.check().map(|()| Self(tls))
+    }
+
+    /// Answers the handshake of a client.
+    ///
+    /// # Errors
+    ///
+    /// If the connection breaks, or one side refuses the other. The error names the cause.
+    pub async fn accept(self, socket: TcpStream) -> io::Result<impl AsyncRead + AsyncWrite + Send + Unpin> {
+        Ok(self.0.sessions()?.accept(socket).await?.0)
     }
 }
 

@@ -15,6 +15,7 @@ use crate::{
     LogFormat, Protocol,
     args::{Member, interval},
     cluster::{DESCRIPTION, OPTIONS},
+    identity::COORDINATION,
 };
 
 /// The options of a file. Texts have the same form as on the command line.
@@ -55,9 +56,9 @@ pub(crate) struct Written {
     /// Has the values of the following options, if there are any. With `flatten`, errors would lose their line numbers.
     #[serde(skip)]
     pub(crate) tls: Option<TlsOptions>,
-    cert_file: Option<IgnoredAny>,
-    key_file: Option<IgnoredAny>,
-    trusted_ca_file: Option<IgnoredAny>,
+    cert_file: Option<PathBuf>,
+    key_file: Option<PathBuf>,
+    trusted_ca_file: Option<PathBuf>,
     #[serde(rename = "peer-cert-file")]
     _peer_cert_file: Option<IgnoredAny>,
     #[serde(rename = "peer-key-file")]
@@ -68,13 +69,17 @@ pub(crate) struct Written {
     _peer_cert_allowed_cn: Option<IgnoredAny>,
     #[serde(rename = "allow-plaintext")]
     _allow_plaintext: Option<IgnoredAny>,
-    client_cert_auth: Option<bool>,
+    pub(super) client_cert_auth: Option<bool>,
     peer_client_cert_auth: Option<bool>,
 }
 
 impl Written {
-    pub(super) fn has_tls_for_clients(&self) -> bool {
-        self.cert_file.or(self.key_file).or(self.trusted_ca_file).is_some() || self.client_cert_auth == Some(true)
+    /// The files for the clients of etcd. Relative paths begin at `directory`.
+    pub(super) fn tls_for_clients(&self, directory: &Path) -> TlsOptions {
+        let mut options = TlsOptions::default();
+        [options.cert_file, options.key_file, options.trusted_ca_file] =
+            [&self.cert_file, &self.key_file, &self.trusted_ca_file].map(|file| Some(directory.join(file.as_ref()?)));
+        options
     }
 
     pub(crate) fn progress(&self) -> Result<Option<Duration>, String> {
@@ -123,7 +128,8 @@ pub(crate) fn read(file: &Path) -> Result<Written, String> {
     let text = read_file(file, MAX_TEXT).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
     let mut written: Written = toml::from_str(&text)
         .map_err(|error| format!("{} is not a valid configuration file: {error}", file.display()))?;
-    let needs_certificates = [written.client_cert_auth, written.peer_client_cert_auth].contains(&Some(true));
+    let of_clients = written.client_cert_auth.filter(|_| written.machine.as_deref() != Some(COORDINATION));
+    let needs_certificates = [of_clients, written.peer_client_cert_auth].contains(&Some(true));
     let tls = tls_options(file, &text).map_err(|error| error.to_string())?;
     written.tls = (needs_certificates || !tls.is_empty()).then_some(tls);
     let options = file.with_file_name(OPTIONS);

@@ -18,6 +18,10 @@ impl Sessions {
             .into())
     }
 
+    pub(crate) fn read_for_http(options: &TlsOptions) -> Result<Self, String> {
+        Self::read(options)
+    }
+
     pub(crate) async fn call(&self, _: TcpStream, _: &str, _: bool) -> io::Result<Box<dyn Io>> {
         match self.0 {}
     }

@@ -23,7 +23,7 @@ use tokio_rustls::{
         ClientConfig, ClientConnection, CommonState, ServerConfig,
         client::{Resumption, verify_server_cert_signed_by_trust_anchor},
         pki_types::{ServerName, UnixTime},
-        server::{Acceptor, ParsedCertificate, WebPkiClientVerifier},
+        server::{Acceptor, NoServerSessionStorage, ParsedCertificate, WebPkiClientVerifier},
         sign::SingleCertAndKey,
         version::TLS13,
     },
@@ -47,6 +47,7 @@ pub(crate) struct Sessions {
     allowed_names: Option<String>,
 }
 
+#[derive(Clone)]
 struct Configs {
     files: Arc<Files>,
     calling: Arc<ClientConfig>,
@@ -64,6 +65,26 @@ impl Sessions {
             has_peer_files: options.files().any(|(name, _)| name.starts_with("peer-")),
             allowed_names: options.peer_cert_allowed_cn.clone(),
         })
+    }
+
+    pub(crate) fn read_for_http(options: &TlsOptions) -> Result<Self, String> {
+        let (Some(cert), Some(key), ca) = (&options.cert_file, &options.key_file, &options.trusted_ca_file) else {
+            return Err("the port for clients needs both --cert-file and --key-file".into());
+        };
+        // Without an authority, no client is asked for a certificate, and the third file is not used.
+        let files = Arc::new(Files::read([cert, key, ca.as_ref().unwrap_or(cert)])?);
+        let provider = Arc::new(provider());
+        let callers = WebPkiClientVerifier::builder_with_provider(Arc::clone(&files.roots), Arc::clone(&provider));
+        let callers = callers.clear_root_hint_subjects().build().expect("there is an authority");
+        let mut accepting = ServerConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .expect("ring has TLS 1.2 and 1.3")
+            .with_client_cert_verifier(if ca.is_some() { callers } else { WebPkiClientVerifier::no_client_auth() })
+            .with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&files.certified))));
+        (accepting.session_storage, accepting.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
+        accepting.alpn_protocols = vec!["h2".into(), "http/1.1".into()];
+        let clients = Configs { accepting: Arc::new(accepting), ..Configs::new(files, Vec::new()) };
+        Ok(Self { peers: clients.clone(), clients, has_peer_files: false, allowed_names: None })
     }
 
     /// Calls a node, whose certificate must name `host`.

@@ -1,0 +1,124 @@
+//! The metrics of calls, watches, leases and revisions. They have the names of etcd where it has some, for its dashboards.
+
+use std::{
+    fmt::Write as _,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+        mpsc,
+    },
+    time::Duration,
+};
+
+use paxos_coordination::Member;
+use paxos_server::etcd::Port;
+use tokio::{runtime::Handle, time::timeout};
+
+use crate::{
+    limits::Usage,
+    methods::{METHODS, Shape},
+    node::Shared,
+    status::Code,
+};
+
+/// A node, and the counters of its server.
+pub(crate) struct Monitor {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) port: Port,
+    pub(crate) usage: Arc<Usage>,
+    pub(crate) closed: AtomicU64,
+    pub(crate) renewals: AtomicU64,
+    /// For each method: the calls that have begun, and those that have ended with each code.
+    calls: Vec<(AtomicU64, [AtomicU64; Code::ALL.len()])>,
+}
+
+impl Monitor {
+    /// Also adds the metrics to those of `--metrics`.
+    pub(crate) fn new(shared: Arc<Shared>, port: Port, runtime: Handle) -> Arc<Self> {
+        let (usage, closed, renewals) = Default::default();
+        let calls = METHODS.iter().map(|_| Default::default()).collect();
+        let this = Arc::new(Self { shared, port, usage, closed, renewals, calls });
+        let weak = Arc::downgrade(&this);
+        this.port.add_metrics(move || {
+            let (weak, (sender, text)) = (weak.clone(), mpsc::channel());
+            runtime.spawn(async move { sender.send(weak.upgrade()?.text().await).ok() });
+            text.recv_timeout(2 * MOMENT).unwrap_or_default()
+        });
+        this
+    }
+
+    pub(crate) fn started(&self, method: usize) {
+        self.calls[method].0.fetch_add(1, Relaxed);
+    }
+
+    pub(crate) fn handled(&self, method: usize, code: Code) {
+        self.calls[method].1[code as usize].fetch_add(1, Relaxed);
+    }
+
+    /// All metrics, in the text format of Prometheus. Those of the store are missing while its disk hangs.
+    pub(crate) async fn text(&self) -> String {
+        let of_member = timeout(MOMENT, self.port.look(of_member)).await.ok().flatten().unwrap_or_default();
+        let [connections, bytes] = [&self.usage.connections, &self.usage.bytes].map(|sum| sum.load(Relaxed) as u64);
+        let [closed, renewals] = [&self.closed, &self.renewals].map(|count| count.load(Relaxed));
+        let of_server = [
+            (COUNTER, "etcd_debugging_lease_renewed_total", "Renewals for the clients of this node.", renewals),
+            (GAUGE, "paxos_etcd_connections", "Connections of clients.", connections),
+            (COUNTER, "paxos_etcd_connections_closed_total", "Connections refused, or closed after an error.", closed),
+            (GAUGE, "paxos_etcd_call_bytes", "Memory of open calls and unsent responses.", bytes),
+        ];
+        let lines = |(kind, name, what, value)| format!("{}{name} {value}\n", head(kind, name, what));
+        let text: String = of_member.into_iter().chain(of_server).map(lines).collect();
+        let mut started = head(COUNTER, "grpc_server_started_total", "Calls that have begun.");
+        let mut handled = head(COUNTER, "grpc_server_handled_total", "Calls that have ended.");
+        for ((path, shape), (begun, ended)) in METHODS.iter().zip(&self.calls) {
+            let (service, method) = path[1..].split_once('/').unwrap_or_default();
+            let kind = match shape {
+                Shape::Short | Shape::Long => "unary",
+                Shape::Responses => "server_stream",
+                Shape::Streams => "bidi_stream",
+            };
+            let labels = format!(r#"grpc_method="{method}",grpc_service="{service}",grpc_type="{kind}""#);
+            let _ = writeln!(started, "grpc_server_started_total{{{labels}}} {}", begun.load(Relaxed));
+            for (code, count) in Code::ALL.iter().zip(ended) {
+                let (code, count) = match (code, count.load(Relaxed)) {
+                    (Code::Ok, count) => ("OK".into(), count),
+                    (_, 0) => continue,
+                    (code, count) => (format!("{code:?}"), count),
+                };
+                let _ = writeln!(handled, r#"grpc_server_handled_total{{grpc_code="{code}",{labels}}} {count}"#);
+            }
+        }
+        text + &started + &handled
+    }
+}
+
+fn of_member(member: &Member) -> Vec<(&'static str, &'static str, &'static str, u64)> {
+    let (store, status) = (member.store(), member.service().counters());
+    let (leases, compacted) = (store.lease_count() as u64, store.compacted().max(0) as u64);
+    let watches = member.watch_counts();
+    vec![
+        (GAUGE, "etcd_server_has_leader", "Whether this node knows a leader.", status.leader.is_some().into()),
+        (GAUGE, "etcd_server_is_leader", "Whether this node leads.", status.leads.into()),
+        (GAUGE, "etcd_debugging_mvcc_current_revision", "The revision of the last change.", store.revision() as u64),
+        (GAUGE, "etcd_debugging_mvcc_compact_revision", "The revision of the last compaction.", compacted),
+        (GAUGE, "etcd_debugging_mvcc_keys_total", "Keys that exist now.", store.key_count() as u64),
+        (GAUGE, "etcd_mvcc_db_total_size_in_bytes", "Size of all versions and leases.", store.size() as u64),
+        (GAUGE, "etcd_server_quota_backend_bytes", "The limit of this size.", paxos_kv::MAX_STORE as u64),
+        (GAUGE, "etcd_debugging_mvcc_watch_stream_total", "Streams of watches.", watches.streams as u64),
+        (GAUGE, "etcd_debugging_mvcc_watcher_total", "Watches.", watches.watches as u64),
+        (GAUGE, "etcd_debugging_mvcc_slow_watcher_total", "Watches that are catching up.", watches.behind as u64),
+        (COUNTER, "etcd_debugging_mvcc_events_total", "Events sent to watches.", watches.events),
+        (GAUGE, "paxos_etcd_leases", "Leases that exist now.", leases),
+        (COUNTER, "etcd_debugging_lease_granted_total", "Leases granted.", store.grants()),
+        (COUNTER, "etcd_debugging_lease_revoked_total", "Leases ended.", store.grants().saturating_sub(leases)),
+    ]
+}
+
+fn head(kind: &str, name: &str, what: &str) -> String {
+    format!("# HELP {name} {what}\n# TYPE {name} {kind}\n")
+}
+
+const GAUGE: &str = "gauge";
+const COUNTER: &str = "counter";
+/// How long to wait for the process.
+const MOMENT: Duration = Duration::from_millis(500);

@@ -1,0 +1,84 @@
+//! How a call of gRPC ends.
+
+use http::{HeaderMap, HeaderName, HeaderValue};
+
+macro_rules! codes {
+    ($($name:ident $(= $make:ident)?,)+) => {
+        /// The codes of gRPC, in the order of their numbers.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub(crate) enum Code { $($name),+ }
+
+        impl Code {
+            pub(crate) const ALL: &[Self] = &[$(Self::$name),+];
+        }
+
+        impl Status {
+            $($(pub(crate) fn $make(message: impl Into<String>) -> Self { Self::new(Code::$name, message) })?)+
+        }
+    };
+}
+
+codes! {
+    Ok,
+    Canceled = cancelled,
+    Unknown = unknown,
+    InvalidArgument = invalid_argument,
+    DeadlineExceeded = deadline_exceeded,
+    NotFound = not_found,
+    AlreadyExists,
+    PermissionDenied,
+    ResourceExhausted = resource_exhausted,
+    FailedPrecondition = failed_precondition,
+    Aborted,
+    OutOfRange,
+    Unimplemented = unimplemented,
+    Internal = internal,
+    Unavailable = unavailable,
+}
+
+impl Code {
+    pub(crate) fn from_i32(number: i32) -> Self {
+        Self::ALL.get(number as usize).copied().unwrap_or(Self::Unknown)
+    }
+}
+
+/// A code, and a text for the user.
+#[derive(Clone, Debug)]
+pub(crate) struct Status(Code, String);
+
+impl Status {
+    pub(crate) const OK: Self = Self(Code::Ok, String::new());
+
+    pub(crate) fn new(code: Code, message: impl Into<String>) -> Self {
+        Self(code, message.into())
+    }
+
+    pub(crate) const fn code(&self) -> Code {
+        self.0
+    }
+
+    pub(crate) fn message(&self) -> &str {
+        &self.1
+    }
+
+    /// The last headers of a response.
+    pub(crate) fn trailers(&self) -> HeaderMap {
+        let mut trailers = HeaderMap::new();
+        let code = if self.0 == Code::Ok { const { HeaderValue::from_static("0") } } else { (self.0 as u16).into() };
+        trailers.insert(const { HeaderName::from_static("grpc-status") }, code);
+        if !self.1.is_empty() {
+            let escaped = self.1.bytes().map(|byte| match byte {
+                b' '..=b'~' if byte != b'%' => char::from(byte).to_string(),
+                _ => format!("%{byte:02X}"),
+            });
+            trailers.insert("grpc-message", escaped.collect::<String>().try_into().expect("it is printable"));
+        }
+        trailers
+    }
+}
+
+impl From<h2::Error> for Status {
+    fn from(_: h2::Error) -> Self {
+        Self::cancelled("the client has gone")
+    }
+}

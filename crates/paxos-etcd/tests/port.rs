@@ -1,0 +1,194 @@
+//! The port for clients, on one real node: bursts, too many connections, probes and TLS.
+#![cfg(unix)]
+
+use std::{
+    env, fs,
+    io::{BufReader, Read as _, Write as _},
+    net::{SocketAddr, TcpStream},
+    process::{Child, Command, Stdio},
+    thread,
+    time::{Duration, Instant},
+};
+
+use paxos_node::free_addresses;
+use paxos_process::NodeSet;
+use tempfile::TempDir;
+
+struct Node {
+    process: Child,
+    clients: SocketAddr,
+    metrics: SocketAddr,
+    directory: TempDir,
+}
+
+impl Node {
+    /// Runs `before` in a shell, and then the first of this many nodes.
+    fn start(before: &str, nodes: usize, options: &str) -> Self {
+        let addresses: Vec<_> = free_addresses(NodeSet::first(4)).unwrap().into_values().collect();
+        let (clients, metrics, directory) = (addresses[0], addresses[1], tempfile::tempdir().unwrap());
+        let peers: String = (1..=nodes).map(|id| format!("peers.{id} = '{}'\n", addresses[1 + id])).collect();
+        fs::write(directory.path().join("cluster.toml"), format!("machine = 'etcd/1'\n{peers}")).unwrap();
+        let script = format!(
+            "exec >log 2>&1; {before}\nexec \"$0\" node --config cluster.toml --id 1 --new-cluster --stop-with-stdin \
+             --clients {clients} --metrics {metrics} {options}"
+        );
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &script, env!("CARGO_BIN_EXE_paxos-etcd")]).current_dir(&directory).stdin(Stdio::piped());
+        let node = Self { process: shell.spawn().unwrap(), clients, metrics, directory };
+        node.logs("is ready");
+        node
+    }
+
+    fn logs(&self, words: &str) {
+        until(words, || fs::read_to_string(self.directory.path().join("log")).unwrap_or_default());
+    }
+
+    fn shell(&self, command: &str) -> String {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &format!("{command} 2>&1")]).current_dir(&self.directory);
+        String::from_utf8_lossy(&shell.output().unwrap().stdout).into()
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        let _ = (self.process.kill(), self.process.wait());
+    }
+}
+
+fn until(words: &str, text: impl Fn() -> String) {
+    let deadline = Instant::now() + PATIENCE;
+    while let Some(text) = Some(text()).filter(|text| !text.contains(words)) {
+        assert!(Instant::now() < deadline, "no {words:?} in {text}");
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
+fn connect(address: SocketAddr, first: &[u8]) -> TcpStream {
+    let mut socket = TcpStream::connect(address).unwrap();
+    let _ = (socket.set_read_timeout(Some(PATIENCE)), socket.write_all(first)); // the node may refuse it
+    socket
+}
+
+fn get(address: SocketAddr, path: &str) -> String {
+    std::io::read_to_string(connect(address, format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes())).unwrap_or_default()
+}
+
+fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
+    [&(payload.len() as u32).to_be_bytes()[1..], &[kind, flags], &stream.to_be_bytes(), payload].concat()
+}
+
+/// Connects with large windows for the responses.
+fn http2(node: &Node) -> TcpStream {
+    let windows = [frame(SETTINGS, 0, 0, &[0, 4, 1, 0, 0, 0]), frame(WINDOW, 0, 0, &[1, 0, 0, 0])].concat();
+    connect(node.clients, &[&b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"[..], &windows].concat())
+}
+
+/// Begins a call with an empty request.
+fn call(stream: u32, path: &str) -> Vec<u8> {
+    let headers = [&[0x83, 0x86, 1, 1, b'x', 4, path.len() as u8], path.as_bytes()].concat();
+    [frame(HEADERS, 4, stream, &headers), frame(DATA, 0, stream, &[0; 5])].concat()
+}
+
+/// Sends `bytes`, and returns the last of this many responses on `stream`.
+fn exchange(socket: &TcpStream, bytes: Vec<u8>, stream: u32, mut responses: usize) -> Vec<u8> {
+    let (mut writer, mut reader) = (socket.try_clone().unwrap(), BufReader::new(socket));
+    thread::spawn(move || writer.write_all(&bytes));
+    loop {
+        let mut head = [0; 9];
+        reader.read_exact(&mut head).unwrap();
+        let mut payload = vec![0; u16::from_be_bytes([head[1], head[2]]).into()];
+        reader.read_exact(&mut payload).unwrap();
+        assert_ne!(head[3], GO_AWAY, "{}", payload.escape_ascii());
+        responses -= usize::from(head[3] == DATA && head[5..] == stream.to_be_bytes());
+        if responses == 0 {
+            return payload.split_off(5);
+        }
+    }
+}
+
+#[test]
+fn no_burst_costs_a_connection() {
+    let node = Node::start("", 1, "");
+    until("200 OK", || get(node.clients, "/health"));
+    let renewal = frame(DATA, 0, 1, &[0; 5]);
+    let mut burst = call(1, "/etcdserverpb.Lease/LeaseKeepAlive");
+    burst.extend(renewal.repeat(5_000));
+    burst.extend(
+        [frame(PING, 0, 0, &[0; 8]), frame(SETTINGS, 0, 0, &[]), frame(DATA, 0, 1, &[])].concat().repeat(2_000),
+    );
+    for stream in (3..).step_by(4).take(1_500) {
+        let (cancelled, invalid) = (frame(RESET, 0, stream, &[0, 0, 0, 8]), frame(HEADERS, 5, stream + 2, &[0x83]));
+        burst.extend([call(stream, "/etcdserverpb.Watch/Watch"), cancelled, invalid].concat());
+    }
+    burst.extend(renewal);
+    exchange(&http2(&node), burst, 1, 5_002);
+    until("\npaxos_etcd_call_bytes 0\n", || get(node.clients, "/metrics"));
+    let mut broken = http2(&node);
+    broken.write_all(&frame(DATA, 0, 0, &[0])).unwrap();
+    node.logs("has closed the connection of a client");
+}
+
+#[test]
+fn clients_leave_files_for_the_node() {
+    let node = Node::start("ulimit -n 128", 1, "");
+    let all: Vec<_> = (0..150).map(|_| http2(&node)).collect();
+    node.logs("their limit of 32 connections");
+    until("\npaxos_etcd_connections_closed_total 118\n", || get(node.metrics, "/metrics"));
+    until("200 OK", || get(node.metrics, "/ready"));
+    exchange(&all[0], call(1, "/etcdserverpb.Lease/LeaseGrant"), 1, 1);
+    drop(all);
+    until("\netcd_debugging_lease_granted_total 1\n", || get(node.clients, "/metrics"));
+}
+
+#[test]
+fn a_node_is_healthy_only_with_a_quorum() {
+    for (nodes, health, code) in [(1, r#""health":"true""#, 1), (2, "RAFT NO LEADER", 2)] {
+        let node = Node::start("", nodes, "");
+        until(health, || get(node.clients, "/health"));
+        for path in ["/livez", "/health?serializable=true", "/version"] {
+            until("200 OK", || get(node.clients, path));
+        }
+        for path in ["/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/Watch"] {
+            until(&format!("[8, {code}]"), || format!("{:?}", exchange(&http2(&node), call(1, path), 1, 1)));
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(not(feature = "tls"), ignore = "needs the feature tls")]
+fn clients_need_a_certificate_if_the_node_has_an_authority() {
+    if ["etcdctl", "openssl"].iter().any(|tool| Command::new(tool).arg("version").output().is_err()) {
+        return assert!(env::var_os("PAXOS_FULL").is_none(), "install etcdctl and openssl");
+    }
+    let before = "new() { name=$1; shift; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
+            -subj /CN=$name -keyout $name.key -out $name.pem \"$@\"; }
+        leaf='-addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1'
+        new ca; new other $leaf; for it in node client; do new $it $leaf -CA ca.pem -CAkey ca.key; done
+        echo 'cert-file = \"node.pem\"' >>cluster.toml";
+    for authority in ["--client-cert-auth=false", "--client-cert-auth --trusted-ca-file ca.pem"] {
+        let node = Node::start(before, 1, &format!("--key-file node.key {authority}"));
+        let url = format!("https://{}", node.clients);
+        let etcdctl = format!("etcdctl --endpoints {url} --cacert ca.pem --cert client.pem --key client.key");
+        until("OK", || node.shell(&format!("{etcdctl} put colour blue")));
+        until(&format!("{url}, 1, "), || node.shell(&format!("{etcdctl} endpoint status --cluster")));
+        let client =
+            format!("printf 'GET /version HTTP/1.1\\r\\n\\r\\n' | openssl s_client -quiet -connect {}", node.clients);
+        let is_served = |options| node.shell(&format!("{client} {options}")).contains("etcdserver");
+        assert!(is_served("-tls1_2 -cert client.pem -key client.key"));
+        assert_eq!(["", "-cert other.pem -key other.key"].map(is_served), [authority.ends_with("false"); 2]);
+        assert!(!get(node.clients, "/version").contains("etcdserver"));
+        node.logs("does not use TLS");
+    }
+}
+
+// The kinds of frames.
+const DATA: u8 = 0;
+const HEADERS: u8 = 1;
+const RESET: u8 = 3;
+const SETTINGS: u8 = 4;
+const PING: u8 = 6;
+const GO_AWAY: u8 = 7;
+const WINDOW: u8 = 8;
+/// Only a test that hangs waits this long.
+const PATIENCE: Duration = Duration::from_secs(60);
