@@ -1,0 +1,215 @@
+//! Measures three nodes of this program and three of etcd in turns, with the same client. Each turn has new nodes.
+
+use std::{
+    fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    process::{Child, Command, Stdio},
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use clap::Parser;
+use h2::client::SendRequest;
+use paxos_coordination::api::{Done, Empty, PutRequest, RangeRequest, RangeResponse, StatusResponse};
+use paxos_node::free_addresses;
+use paxos_process::NodeSet;
+use prost::{Message, bytes::Bytes};
+use tokio::{net::TcpStream, runtime::Builder, task::JoinSet, time};
+
+/// Compares the speed of paxos-etcd with that of etcd, on this machine
+#[derive(Parser)]
+#[command(after_help = "Example:\n  cargo bench -p paxos-etcd --features mimalloc --bench beside_etcd -- --rounds 9")]
+struct Options {
+    /// The server of etcd
+    #[arg(long, default_value = "etcd")]
+    etcd: PathBuf,
+    /// A build of paxos-etcd. Repeat the option to compare several builds
+    #[arg(long, default_value = env!("CARGO_BIN_EXE_paxos-etcd"))]
+    program: Vec<PathBuf>,
+    /// The number of turns of each program
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..))]
+    rounds: u8,
+    /// `cargo bench` passes this option.
+    #[arg(long, hide = true)]
+    bench: bool,
+}
+
+fn main() -> Result<()> {
+    let options = Options::parse();
+    let mut rounds = Vec::new();
+    for round in 1..=options.rounds {
+        eprintln!("round {round} of {}", options.rounds);
+        let turns = [(&options.etcd, true)].into_iter().chain(options.program.iter().map(|program| (program, false)));
+        rounds.push(turns.map(|(program, is_etcd)| turn(program, is_etcd)).collect::<Result<Vec<_>>>()?);
+    }
+    for (column, program) in (1..).zip(&options.program) {
+        println!("\n{}\n\n| per second | etcd | these nodes | ratio: median (range) |", program.display());
+        println!("|---|---:|---:|---:|");
+        for (row, (name, _)) in rounds[0][0].iter().enumerate() {
+            let [etcd, own] = [0, column].map(|column| spread(rounds.iter().map(|round| round[column][row].1))[1]);
+            let [least, median, most] = spread(rounds.iter().map(|round| round[column][row].1 / round[0][row].1));
+            println!("| {name} | {etcd:.0} | {own:.0} | {median:.2} ({least:.2} to {most:.2}) |");
+        }
+    }
+    Ok(())
+}
+
+/// The least value, the median and the greatest value.
+fn spread(values: impl Iterator<Item = f64>) -> [f64; 3] {
+    let mut values: Vec<_> = values.collect();
+    values.sort_by(f64::total_cmp);
+    [0, (values.len() - 1) / 2, values.len() - 1].map(|index| values[index])
+}
+
+/// Starts three nodes, and returns the name and the rate of each row.
+fn turn(program: &Path, is_etcd: bool) -> Result<Vec<(String, f64)>> {
+    // The temporary directory of the system can be in memory, where a sync costs nothing.
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
+    let addresses: Vec<_> = free_addresses(NodeSet::first(6))?.into_values().collect();
+    let ((clients, peers), mut nodes) = (addresses.split_at(3), Vec::new());
+    fs::write(directory.path().join("key"), "5a".repeat(32))?;
+    let scheme = if is_etcd { "http://" } else { "" };
+    let all = (1..).zip(peers).map(|(id, at)| format!("{id}={scheme}{at}")).collect::<Vec<_>>().join(",");
+    for (id, (client, peer)) in (1..).zip(clients.iter().zip(peers)) {
+        let arguments = if is_etcd {
+            format!(
+                "--name {id} --initial-cluster {all} --listen-client-urls http://{client} --advertise-client-urls \
+                 http://{client} --listen-peer-urls http://{peer} --initial-advertise-peer-urls http://{peer}"
+            )
+        } else {
+            format!("node --new-cluster --id {id} --peers {all} --data n{id} --key key --clients {client}")
+        };
+        let mut node = Command::new(program.canonicalize().as_deref().unwrap_or(program));
+        node.args(arguments.split(' ')).current_dir(&directory).stdout(Stdio::null()).stderr(Stdio::null());
+        let advice = || format!("cannot start {}: install it, or use --etcd and --program", program.display());
+        nodes.push(Node(node.spawn().with_context(advice)?));
+    }
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(async { time::timeout(Duration::from_secs(600), measure(clients)).await })?
+}
+
+/// A process that is killed when it is dropped.
+struct Node(Child);
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        let _ = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
+async fn measure(addresses: &[SocketAddr]) -> Result<Vec<(String, f64)>> {
+    let (mut all, mut rows) = (Vec::new(), Vec::new());
+    for address in addresses.iter().cycle().take(CONNECTIONS) {
+        all.push(Client::when_ready(*address).await?);
+    }
+    work(&all, 500, true, |number, _| number < KEYS).await?;
+    let mut leader = None;
+    for (index, client) in all[..3].iter().enumerate() {
+        let status: StatusResponse = client.call("Maintenance/Status", Empty {}).await?;
+        leader = leader.or(status.header.filter(|header| header.member_id == status.leader).map(|_| index));
+    }
+    all.rotate_left(leader.context("no node leads")?);
+    rows.push(("listed keys, in pages of 500".into(), list(&all[0]).await?));
+    for (what, writes) in [("writes", true), ("linearizable reads", false)] {
+        for (who, connections, clients) in [
+            ("1 client at the leader", &all[..1], 1),
+            ("1 client at a follower", &all[1..2], 1),
+            ("64 clients", &all[..], 64),
+            ("1,024 clients", &all[..], 1_024),
+        ] {
+            rows.push((format!("{what}, {who}"), work(connections, clients, writes, |_, time| time < LENGTH).await?));
+        }
+    }
+    Ok(rows)
+}
+
+/// Returns the requests per second. Each client sends its next request when it has the answer, while it `goes_on`.
+async fn work(
+    connections: &[Client],
+    clients: usize,
+    writes: bool,
+    goes_on: fn(usize, Duration) -> bool,
+) -> Result<f64> {
+    let (start, mut tasks) = (Instant::now(), JoinSet::new());
+    for (first, client) in (0..clients).zip(connections.iter().cycle().cloned()) {
+        tasks.spawn(async move {
+            let mut answers = 0.0;
+            for number in (first..).step_by(clients).take_while(|number| goes_on(*number, start.elapsed())) {
+                let key = format!("key/{:06}", number * 7_919 % KEYS).into(); // a prime, so that each key gets its turn
+                if writes {
+                    let value = Bytes::from_static(&[b'x'; 256]);
+                    client.call::<Done>("KV/Put", PutRequest { key, value, ..Default::default() }).await?;
+                } else {
+                    ensure!(
+                        client.range(RangeRequest { key, ..Default::default() }).await?.count == 1,
+                        "a key is lost"
+                    );
+                }
+                answers += 1.0;
+            }
+            Ok(answers)
+        });
+    }
+    Ok(tasks.join_all().await.into_iter().sum::<Result<f64>>()? / start.elapsed().as_secs_f64())
+}
+
+/// Reads all keys at one revision, as Kubernetes does. Returns the keys per second.
+async fn list(client: &Client) -> Result<f64> {
+    let start = Instant::now();
+    let mut request = RangeRequest { key: "key/".into(), range_end: "key0".into(), limit: 500, ..Default::default() };
+    for listed in (0..KEYS).step_by(500) {
+        let page = client.range(request.clone()).await?;
+        ensure!((page.kvs.len(), page.count as usize) == (500, KEYS - listed), "the page after {listed} keys is wrong");
+        request.key = [&page.kvs[499].key[..], &[0]].concat().into();
+        request.revision = page.header.context("a page has no header")?.revision;
+    }
+    Ok(KEYS as f64 / start.elapsed().as_secs_f64())
+}
+
+#[derive(Clone)]
+struct Client(SendRequest<Bytes>);
+
+impl Client {
+    async fn when_ready(address: SocketAddr) -> Result<Self> {
+        for _ in 0..300 {
+            if let Ok(socket) = TcpStream::connect(address).await {
+                socket.set_nodelay(true)?;
+                let mut http = h2::client::Builder::new();
+                http.initial_window_size(1 << 20).initial_connection_window_size(1 << 24);
+                let (client, driver) = http.handshake(socket).await.map(|(sender, driver)| (Self(sender), driver))?;
+                tokio::spawn(driver);
+                if client.range(RangeRequest { key: "key".into(), ..Default::default() }).await.is_ok() {
+                    return Ok(client);
+                }
+            }
+            time::sleep(Duration::from_millis(100)).await;
+        }
+        bail!("the node at {address} does not answer")
+    }
+
+    async fn range(&self, request: RangeRequest) -> Result<RangeResponse> {
+        self.call("KV/Range", request).await
+    }
+
+    async fn call<T: Message + Default>(&self, path: &str, request: impl Message) -> Result<T> {
+        let head = http::Request::post(format!("http://localhost/etcdserverpb.{path}"));
+        let head = head.header("content-type", "application/grpc").header("te", "trailers").body(())?;
+        let (response, mut sender) = self.0.clone().ready().await?.send_request(head, false)?;
+        let request = request.encode_to_vec();
+        sender.send_data([&[0][..], &u32::try_from(request.len())?.to_be_bytes(), &request].concat().into(), true)?;
+        let ((head, mut body), mut bytes) = (response.await?.into_parts(), Vec::new());
+        while let Some(data) = body.data().await.transpose()? {
+            body.flow_control().release_capacity(data.len())?;
+            bytes.extend_from_slice(&data);
+        }
+        ensure!(5 <= bytes.len(), "{path} has failed: {:?}", head.headers);
+        Ok(T::decode(Bytes::from(bytes).slice(5..))?)
+    }
+}
+
+const KEYS: usize = 100_000;
+/// The clients share these connections, a third of them to each node.
+const CONNECTIONS: usize = 63;
+/// The time of one measurement.
+const LENGTH: Duration = Duration::from_millis(1_500);
