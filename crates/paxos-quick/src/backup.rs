@@ -183,8 +183,9 @@ impl Restore {
         let (name, start) = if let Some((id, name)) = self.id.zip(self.name.clone()) {
             backup.restore(&self.data, id, &name, protocol, &quorums).map_err(refused)?;
             let peers: Vec<_> = self.peers.iter().map(|peer| format!("{}={}", peer.id.0, peer.address)).collect();
+            let others = if peers.len() == 1 { "" } else { "Restore the other nodes from the same file. " };
             let start = format!(
-                "Restore the other nodes from the same file. Start this one with these options, and your --key and certificates:\n  \
+                "{others}Start this node with these options, and your --key and certificates:\n  \
                  {program} node --data {data} --id {} --peers {} --cluster {} --protocol {} --quorums {rule}",
                 id.0,
                 quoted(&peers.join(",")),

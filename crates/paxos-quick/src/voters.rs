@@ -76,11 +76,13 @@ pub(crate) fn summary(now: &Configuration, overview: &Overview) -> String {
         count => format!("{count} failures"),
     };
     let mut text = format!("Voters: {}. They tolerate {failures}", names(voters));
-    if count < at_best {
+    if overview.leader.is_none() {
+        text = format!("Voters: {}. They accept no writes without a leader", names(voters));
+    } else if count < at_best {
         _ = write!(text, " now, and {at_best} when all can vote");
     }
     match quorums.rule() {
-        Rule::Majority if voters.len() % 2 == 0 => {
+        Rule::Majority if voters.len() % 2 == 0 && overview.leader.is_some() => {
             _ = write!(text, ": an even number tolerates no more than one voter less.");
         }
         Rule::Majority => text.push('.'),
@@ -126,6 +128,10 @@ pub(crate) fn with_vote(mut fields: Value, node: NodeId, overview: &Overview) ->
 fn failures(now: &Configuration, overview: &Overview) -> [usize; 2] {
     let able = overview.leader.map_or(NodeSet::EMPTY, |_| overview.can_vote(now.nodes()));
     [able, now.nodes()].map(|nodes| tolerated(now, nodes).unwrap_or(0))
+}
+
+pub(crate) fn slots(count: u64) -> String {
+    format!("{count} slot{}", if count == 1 { "" } else { "s" })
 }
 
 pub(crate) fn names(nodes: NodeSet) -> String {

@@ -91,18 +91,33 @@ pub(super) fn remembered(protocol: Protocol, node: NodeId, target: &str) -> Stri
 }
 
 /// The error message for a node that finds no data and was started without --new-cluster. Its protocol has no recovery
-/// rule.
-pub(super) fn forgotten(protocol: Protocol, node: NodeId, directory: &Path, target: &str) -> String {
+/// rule. The cluster `may_be_new` unless the node has reached it.
+pub(super) fn forgotten(protocol: Protocol, node: NodeId, directory: &Path, target: &str, may_be_new: bool) -> String {
+    let new = if may_be_new { " If this is a new cluster, use --new-cluster and an empty directory." } else { "" };
     let two = if protocol == Protocol::Raft { "two nodes could lead" } else { "another value could be chosen" };
     format!(
         "{node} finds no data in {}. {} has no recovery rule for a node that has lost its votes: it could vote again, \
-         and {two}. If this is a new cluster, use --new-cluster and an empty directory. If the data is in \
+         and {two}.{new} If the data is in \
          another directory, use that directory for --data. If it is on a disk that is not mounted, mount this disk. If \
          the data is lost, this node must stay down permanently. \
          The other nodes continue as long as they are a majority{}",
         directory.display(),
         protocol.title(),
         replacement(protocol, node, target)
+    )
+}
+
+/// Corrects the advice in the error of --expect-data, if the protocol has no recovery rule.
+pub(super) fn unexpected(error: String, protocol: Protocol) -> String {
+    if protocol.recalls() {
+        return error;
+    }
+    let replace =
+        if protocol.has_leader() { ". Replace it by a node with a new ID: see `paxos members --help`" } else { "" };
+    format!(
+        "{}. If the data is lost, this node cannot return, because {} has no recovery rule{replace}",
+        error.replace("If the data is lost, or if", "If"),
+        protocol.title()
     )
 }
 

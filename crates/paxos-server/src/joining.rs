@@ -64,7 +64,7 @@ impl Host {
     /// This node has no data, and its options do not fit the cluster of `other`. Makes it [`join`](Self::join) if this cluster
     /// expects it at its address. With another address, it could take the place of a running node of another cluster.
     pub(super) fn correct(&mut self, other: Sighting) -> Result<(), NodeError> {
-        let (Settings { config, id, own, peers, .. }, Sighting { node, address, first, now, .. }) =
+        let (Settings { config, id, own, peers, protocol, .. }, Sighting { node, address, first, now, .. }) =
             (&mut self.settings, &other);
         if now.may_stop().contains(*id) && config.start != Start::NewCluster {
             return Err(NodeError::Removed);
@@ -78,6 +78,9 @@ impl Host {
         }
         let advice = if now.nodes().contains(*id) && !other.has_changed() {
             "give it these members in --peers, and the same --quorums"
+        } else if now.all_voters().contains(*id) && !protocol.recalls() {
+            "it needs an unused --id, because a voter cannot return without its data. Then start it with --join, and without \
+             --new-cluster"
         } else {
             "start it with --join, and without --new-cluster"
         };
@@ -112,7 +115,7 @@ impl Host {
             )));
         }
         if !is_learner && !protocol.recalls() {
-            return Err(NodeError::LostData(forgotten(protocol, id, data, &target)));
+            return Err(NodeError::LostData(forgotten(protocol, id, data, &target, false)));
         }
         if now.members.number == 0 {
             return Err(NodeError::Config(format!("{id} is one of the first members: start it without --join")));

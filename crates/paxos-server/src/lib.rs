@@ -103,6 +103,7 @@ mod restoring;
 mod running;
 mod samples;
 mod scouting;
+mod second_cluster;
 mod serving;
 mod settings;
 pub mod states;

@@ -12,7 +12,7 @@ use std::{
 use paxos_catalogue::{Make, StoreNode, Visitor, enter, enter_with};
 use paxos_kv::{Custom, NodePart, Program, Reply, StateMachine};
 use paxos_messages::{Timed as _, Timeouts};
-use paxos_node::{AskError, Beginning, Durations, Handle, Identity, Leases, NodeData, Origin, known_nodes};
+use paxos_node::{AskError, Beginning, Durations, Handle, Identity, KnownNodes, Leases, NodeData, Origin, known_nodes};
 use tokio::sync::oneshot;
 use tracing::warn;
 
@@ -57,6 +57,7 @@ impl Host {
     /// lost its data, starts the node again with the recovery rule of its protocol. If the protocol has no such rule, this
     /// is an error.
     pub(super) fn run<R: StoreNode>(mut self, make: impl Make<R>) -> Result<(), NodeError> {
+        self.settings.refuse_second_cluster()?;
         self.settings.restore()?;
         self.find_first_members()?;
         loop {
@@ -73,7 +74,7 @@ impl Host {
         let Settings { ref config, ref data, protocol, id, quorums, .. } = self.settings;
         // All this is checked before anything is written, so that a refused command leaves nothing behind.
         if config.start != Start::NewCluster && !protocol.recalls() && cluster::is_empty(data) {
-            return Err(NodeError::LostData(forgotten(protocol, id, data, &target)));
+            return Err(NodeError::LostData(forgotten(protocol, id, data, &target, true)));
         }
         let can_record = config.record.iter().try_for_each(|file| record::check(file, data, &quorums));
         can_record.map_err(|error| NodeError::Config(error.to_string()))?;
@@ -81,6 +82,9 @@ impl Host {
         let explained = |error| if_old_copy(error, &without_data(protocol, id, data, &target));
         let mut watch = None;
         while let Some(why) = self.run_once(make(id, quorums), listen, is_lost, &mut watch).map_err(explained)? {
+            if self.settings.founds_alone() {
+                return Err(self.settings.stop_second_cluster(&why));
+            }
             if !protocol.recalls() {
                 return Err(NodeError::LostData(format!("{}: {why}", remembered(protocol, id, &target))));
             }
@@ -133,6 +137,7 @@ impl Host {
         // Peers may know a learner with an earlier disk. And a new learner cannot know which of its peers are new.
         let known = known_nodes(&settings.data, id, if settings.is_new_learner { Origin::Lost } else { origin });
         let (known, durations) = (known.map_err(NodeError::of_known_nodes)?, settings.durations::<R>(leases.clone()));
+        known.iter().filter(|_| records.is_empty() && settings.founds_alone()).for_each(KnownNodes::founds_alone);
         members.iter_mut().for_each(|members| members.known.clone_from(&known));
         let event_log = EventLog::new(id, recovery, members, Arc::clone(owner), monitor.clone(), bookmark);
         let observer = settings.recording(records.len(), event_log)?;
@@ -253,8 +258,9 @@ impl Settings {
     fn without_memory<R: StoreNode>(&self, service: R) -> Result<R, NodeError> {
         let start = RandomState::new().hash_one(self.id);
         let service = service.without_memory(start);
-        let service = service
-            .ok_or_else(|| NodeError::LostData(forgotten(self.protocol, self.id, &self.data, &self.target(None))))?;
+        let service = service.ok_or_else(|| {
+            NodeError::LostData(forgotten(self.protocol, self.id, &self.data, &self.target(None), true))
+        })?;
         warn!(
             target: "paxos::node",
             node = %self.id,

@@ -15,6 +15,7 @@ use paxos_quorums::Quorums;
 
 use crate::{
     Config, NodeError, Protocol, Start,
+    advice::unexpected,
     args::{self, quoted},
     cluster::DESCRIPTION,
     members_file::{MEMBERS, MembersFile},
@@ -139,7 +140,8 @@ impl Settings {
     /// Fails if the node must have data, and has none.
     pub(super) fn expect_data(&self) -> Result<(), NodeError> {
         if self.config.expect_data {
-            paxos_node::expect_data(&self.data, self.id).map_err(NodeError::LostData)
+            paxos_node::expect_data(&self.data, self.id)
+                .map_err(|error| NodeError::LostData(unexpected(error, self.protocol)))
         } else {
             Ok(())
         }

@@ -12,13 +12,24 @@ use std::{
 };
 
 use clap::{ArgMatches, FromArgMatches, error::ErrorKind, parser::ValueSource};
-use paxos_kv::client::{Client, Config, Error};
+use paxos_kv::{
+    Ask, Reply,
+    client::{Client, Config, Error},
+};
 use paxos_node::{Address, Fingerprint, Key};
 use paxos_process::NodeId;
-use paxos_server::{args, cluster::LocalCluster, inspect::Operator, tls::ClientFlags};
+use paxos_server::{
+    args,
+    cluster::LocalCluster,
+    inspect::{Operator, ask},
+    tls::ClientFlags,
+};
 
 use super::Told;
-use crate::output::{self, Reported, called, invalid, quoted};
+use crate::{
+    output::{self, Reported, called, invalid, quoted},
+    voters::names,
+};
 
 /// The options that name a cluster.
 ///
@@ -66,7 +77,11 @@ impl FromArgMatches for Target {
         let both_exported = ["to", "cluster"].into_iter().all(|option| is_from(ValueSource::EnvVariable, option));
         let mut options = Options::from_arg_matches_mut(matches)?;
         match (by_address, by_directory) {
-            (true, true) => return Err(conflict("--cluster cannot be used with --to or --key")),
+            (true, true) => {
+                return Err(conflict(
+                    "--cluster cannot be used with --to or --key: it names a directory. For the name of the cluster, use --name",
+                ));
+            }
             (false, false) if both_exported && by_name => options.cluster = None,
             (false, false) if both_exported => {
                 return Err(conflict("PAXOS_DIR and PAXOS_TO are both set: choose one with --cluster or --to"));
@@ -253,7 +268,7 @@ impl Target {
                 Err(error) => drop(silent.insert(name, error.to_string())),
             }
         }
-        Ok((of_one_cluster(&nodes, &mut silent)?, silent))
+        Ok((of_one_cluster(&nodes, cluster, &mut silent)?, silent))
     }
 
     /// Lets a client send requests, and prints the answer.
@@ -270,6 +285,10 @@ impl Target {
             output::on_stderr(
                 "Check that more than half of the nodes are running, and that you have named all of them.",
             );
+            output::on_stderr(self.advice(
+                "`paxos members` shows what to do if a store has lost its leader. `kv get --stale` needs no quorum, but its \
+                 value can be old.",
+            ));
         }
         reported
     }
@@ -279,12 +298,19 @@ impl Target {
 /// member can have a new owner.
 fn of_one_cluster(
     found: &[(NodeId, SocketAddr, Fingerprint)],
+    cluster: &Config,
     silent: &mut BTreeMap<String, String>,
 ) -> anyhow::Result<BTreeMap<NodeId, SocketAddr>> {
     let mut nodes = BTreeMap::new();
     for (node, address, own) in found {
         if found.len() <= 2 * found.iter().filter(|(.., other)| own.is_foreign(other)).count() {
-            silent.insert(address.to_string(), "the addresses belong to different clusters: name only one".into());
+            let one = Config { nodes: [(*node, *address)].into(), ..cluster.clone() };
+            let members = match ask(&one, *node, &Ask::Members, Instant::now() + LATER) {
+                Ok(Reply::Members(report)) => format!(", with the members {}", names(report.configuration.nodes())),
+                _ => String::new(),
+            };
+            let why = format!("the addresses belong to different clusters: name only one. This is {node}{members}");
+            silent.insert(address.to_string(), why);
         } else if let Some((other, run)) = nodes.insert(*node, (*address, own.run())) {
             anyhow::ensure!(run == own.run(), "{node} runs at {other}, and a copy at {address}: name only one cluster");
         }

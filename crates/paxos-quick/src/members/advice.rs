@@ -34,6 +34,11 @@ pub(super) fn remedy(objection: &Objection, goal: &Goal, now: &Configuration) ->
         (Objection::Address(member, _), Some((node, address))) if member == node => {
             format!("If the address of {node} is wrong, use `paxos members move {}={address}`.", node.0)
         }
+        (Objection::Address(member, _), Some((node, address))) if goal.leaves == Some(*member) => format!(
+            "Give {node} another port. Or, if {member} has failed, use `paxos members remove {}` first, and then \
+             `paxos members add {}={address}`.",
+            member.0, node.0
+        ),
         (Objection::InvalidAddress(address), _) => {
             let (node, _) = now.members.addresses.iter().find(|(_, at)| *at == address)?;
             format!(
@@ -49,7 +54,7 @@ pub(super) fn remedy(objection: &Objection, goal: &Goal, now: &Configuration) ->
             let unused = now.unused().iter().min_by_key(|node| node.0.wrapping_sub(1))?; // 0 comes last
             format!("The ID {} is unused.", unused.0)
         }
-        (Objection::Unreachable { .. }, Some(_)) => "Then repeat this command.".into(),
+        (Objection::Unreachable { .. }, Some(_)) => "Then repeat this command, with the right address.".into(),
         _ => return None,
     })
 }

@@ -10,7 +10,7 @@ use paxos_kv::{
     client::{ChangeError, Client, Config, Error},
     members::{Configuration, Goal, Objection, Report},
 };
-use paxos_node::{Address, free_addresses};
+use paxos_node::{Address, ClientError, free_addresses};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_server::{
@@ -24,18 +24,18 @@ use serde_json::json;
 use super::{
     How, New,
     advice::{advise, remedy},
-    show::NO_LEADER,
+    show::{NO_LEADER, REFUSES},
 };
 use crate::{
     kv::Target,
     output::{self, Reported, called, invalid, on_stderr, quoted, say},
-    voters::{after_change, names, summary, to_json},
+    voters::{after_change, names, slots, summary, to_json},
 };
 
 /// Reaches `goal`, with the node `new` as a member. With `is_member`, this node must be a member already.
 pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> anyhow::Result<ExitCode> {
     let (target, config, runtime) = (&how.target, how.target.config()?, crate::load::runtime()?);
-    let (name, client) = (config.cluster.clone(), Client::new(config.clone()));
+    let client = Client::new(config.clone());
     let asked = runtime.block_on(async { Ok((client.founding().await?, client.members().await?.configuration)) });
     let ((first, protocol), before) = asked.map_err(|error| failed(&error, target))?;
     if let (Some(old), Some((node, _))) = (goal.leaves, &new)
@@ -48,7 +48,8 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
     if let Some((node, Some(address))) = &new
         && let Some(other) = member_at(address, &before, target).filter(|other| other != node)
     {
-        return Err(failed(&ChangeError::Refused(Objection::Address(other, address.to_string())), target).into());
+        let (objection, joins) = (Objection::Address(other, address.to_string()), Some((*node, address.to_string())));
+        return Err(failed_at(&ChangeError::Refused(objection), &Goal { joins, ..goal }, &before, target).into());
     }
     let joins = match new {
         Some((node, _)) if is_member && !before.members.nodes().contains(node) => {
@@ -70,7 +71,7 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
         target.directory().iter().try_for_each(|it| update_addresses(&it.join("cluster.toml"), &addresses))?;
     }
     let (first, last, told) = (first.quorums, before.clone(), None);
-    let mut steps = Steps { target, name, protocol, first, last, told };
+    let mut steps = Steps { target, config: config.clone(), protocol, first, last, told };
     let reached = runtime.block_on(client.change_members(&goal, how.wait, |report, waits| steps.see(report, waits)));
     let now = &steps.last;
     let is_stale = target.directory().is_some_and(|directory| {
@@ -145,11 +146,7 @@ pub(super) fn failed(error: &ChangeError, target: &Target) -> Reported {
         ChangeError::Refused(objection) => {
             let advice =
                 if matches!(objection, Objection::Quorums(_)) { ". Give other ones with --quorums" } else { "" };
-            on_stderr(format_args!("error: {}{advice}", target.advice(error)));
-            if target.json() {
-                say(json!({ "error": target.advice(objection), "outcome": "refused" }));
-            }
-            Reported(ExitCode::from(1))
+            refused(&target.advice(objection), advice, target)
         }
         ChangeError::Unanswered(Error::Unknown(why)) => {
             output::failed(format_args!("outcome unknown; repeating is harmless: {why}"), true, target.json())
@@ -158,11 +155,18 @@ pub(super) fn failed(error: &ChangeError, target: &Target) -> Reported {
     }
 }
 
+pub(super) fn refused(why: &str, advice: &str, target: &Target) -> Reported {
+    on_stderr(format_args!("error: refused: {why}{advice}"));
+    if target.json() {
+        say(json!({ "error": why, "outcome": "refused" }));
+    }
+    Reported(ExitCode::from(1))
+}
+
 /// Tells the user about the steps of a change.
 struct Steps<'a> {
     target: &'a Target,
-    /// The name of the cluster.
-    name: String,
+    config: Config,
     /// The protocol in the identity of the nodes.
     protocol: String,
     first: Quorums,
@@ -194,14 +198,27 @@ impl Steps<'_> {
         }
         if let Some(&Objection::Behind(node)) = waits.filter(|_| self.told.is_none_or(|told| AGAIN <= told.elapsed())) {
             let is_first = self.told.replace(Instant::now()).is_none();
+            if let Some(why) = self.refusal(node, now) {
+                return self.tell(&format!("Waiting for {node}, which {REFUSES}: {why}."));
+            }
             self.tell(&match report.progress.get(&node).filter(|slot| 0 < slot.0) {
-                Some(_) => format!("Waiting for {node}, which lacks {} slots.", report.lag(node)),
+                Some(_) => format!("Waiting for {node}, which lacks {}.", slots(report.lag(node))),
                 None if is_first => format!("Waiting for {node}. {}", self.start(node, now)),
                 None => format!(
                     "Waiting for {node}, which has not started, is receiving a snapshot, or cannot be reached at {}.",
                     now.members.addresses.get(&node).map_or("?", String::as_str)
                 ),
             });
+        }
+    }
+
+    /// Why the handshake with `node` fails, if a node runs at its address.
+    fn refusal(&self, node: NodeId, now: &Configuration) -> Option<String> {
+        let address: Address = now.members.addresses.get(&node)?.parse().ok()?;
+        let connect = |at, until| Operator::operate(at, &self.config.cluster, self.config.key.as_ref(), until);
+        match address.reach(Instant::now() + self.config.attempt, connect) {
+            Err(ClientError::Refused(why)) => Some(why),
+            _ => None,
         }
     }
 
@@ -226,7 +243,7 @@ impl Steps<'_> {
         _ = write!(
             command,
             " --join --data {node} --cluster {} --peers {}",
-            quoted(&self.name),
+            quoted(&self.config.cluster),
             quoted(&peers.join(","))
         );
         let protocol = Protocol::ALL.into_iter().find(|protocol| protocol.words() == words);

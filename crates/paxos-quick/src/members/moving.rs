@@ -2,13 +2,16 @@
 
 use std::{collections::BTreeMap, process::ExitCode};
 
-use paxos_kv::{client::Client, members::Goal};
+use paxos_kv::{
+    client::{ChangeError, Client},
+    members::{Goal, Objection},
+};
 use paxos_server::{args::Member, update_addresses, update_members};
 use serde_json::json;
 
 use super::{
     How,
-    change::{FIRST_CHANGE, failed, failed_at},
+    change::{FIRST_CHANGE, failed, failed_at, refused},
 };
 use crate::{
     output::{invalid, on_stderr, say},
@@ -27,7 +30,16 @@ pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
     let asked = runtime.block_on(async { Ok((client.founding().await?.0, client.members().await?.configuration)) });
     let (first, before) = asked.map_err(|error| failed(&error, target))?;
     let moved = runtime.block_on(client.move_members(&addresses, how.wait));
-    let now = moved.map_err(|error| failed_at(&error, &Goal::default(), &before, target))?.configuration;
+    let now = moved
+        .map_err(|error| match error {
+            ChangeError::Refused(Objection::Address(other, address)) => refused(
+                &format!("{other} has the address {address}: choose another one, or move both in one command"),
+                "",
+                target,
+            ),
+            error => failed_at(&error, &Goal::default(), &before, target),
+        })?
+        .configuration;
     let is_stale = target.directory().map(|directory| directory.join("cluster.toml")).is_some_and(|file| {
         let updated = update_members(&file, &first.quorums, &now).and_then(|()| update_addresses(&file, &addresses));
         updated.map_err(|error| on_stderr(format_args!("warning: {error:#}. Repeat the command"))).is_err()
@@ -40,6 +52,12 @@ pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
         let runs = runtime.block_on(client.status(*node)).is_ok();
         let start = if runs { "" } else { " It does not answer: start it with this address in its --peers." };
         tell(&format!("Done. The address of {node} is {address}.{start}"));
+        if now.members.learners.contains(*node) {
+            tell(&format!(
+                "{node} is still a learner. If it should vote, repeat your `add` or `replace` with {}={address}.",
+                node.0
+            ));
+        }
     }
     if target.json() {
         let all: BTreeMap<_, _> = now.members.addresses.iter().map(|(node, at)| (node.to_string(), at)).collect();

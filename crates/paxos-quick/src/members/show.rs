@@ -6,9 +6,10 @@ use paxos_kv::{
     Ask, Reply,
     members::{Configuration, Objection},
 };
+use paxos_node::ClientError;
 use paxos_process::{NodeId, NodeSet};
 use paxos_server::{
-    inspect::{ask, strays},
+    inspect::{Inspected, ask, strays},
     overview::Overview,
     readiness::{Obstacle, Readiness, tolerated},
     update_members,
@@ -20,7 +21,7 @@ use crate::{
     knowledge,
     kv::Target,
     output::{on_stderr, say},
-    voters::{find, in_use, names, summary, to_json, with_vote},
+    voters::{find, in_use, names, slots, summary, to_json, with_vote},
 };
 
 /// Shows the members. This needs no leader, because the user needs it most when there is none.
@@ -47,12 +48,12 @@ pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
         on_stderr(format_args!("warning: {error:#}"));
     }
     let now = in_use(now, &overview);
-    print(&now, &overview, target);
+    print(&now, &overview, &inspected, target);
     advise(&now, &strays(&config, &inspected, deadline), overview.leader.is_some(), target);
     Ok(ExitCode::from(u8::from(overview.leader.is_none())))
 }
 
-fn print(now: &Configuration, overview: &Overview, target: &Target) {
+fn print(now: &Configuration, overview: &Overview, inspected: &Inspected, target: &Target) {
     let applied = |node| Some(overview.nodes.get(&node)?.applied.0);
     let (leader, most) = (overview.leader, now.nodes().iter().filter_map(applied).max().unwrap_or(0));
     let address = |node| now.members.addresses.get(&node).map_or("?", String::as_str);
@@ -60,7 +61,7 @@ fn print(now: &Configuration, overview: &Overview, target: &Target) {
     if target.json() {
         let node = |node: NodeId| json!({ "node": node.to_string(), "address": address(node), "role": role(node, now), "behind": behind(node) });
         let mut fields = to_json(now, overview);
-        fields["advice"] = advice(now, overview, target).into();
+        fields["advice"] = advice(now, overview, inspected, target).into();
         fields["leader"] = leader.map(|leader| leader.to_string()).into();
         fields["nodes"] = now.nodes().iter().map(|id| with_vote(node(id), id, overview)).collect();
         return say(fields);
@@ -69,10 +70,11 @@ fn print(now: &Configuration, overview: &Overview, target: &Target) {
     say(format_args!("node  {:width$}  role     state", "address"));
     for node in now.nodes() {
         let state = match (overview.obstacle(node), behind(node)) {
-            (Some(Obstacle::Behind), Some(slots)) => {
-                format!("cannot vote now: it is catching up, {slots} slots behind")
+            (Some(Obstacle::Behind), Some(count)) => {
+                format!("cannot vote now: it is catching up, {} behind", slots(count))
             }
             (Some(Obstacle::Silent), Some(_)) => "runs, but does not answer the leader".into(),
+            (Some(Obstacle::Silent), None) if refusal(node, inspected).is_some() => REFUSES.into(),
             (Some(obstacle), _) => obstacle.to_string(),
             (None, _) if leader == Some(node) => "leads".into(),
             (None, None) => "answers the leader, but not this command".into(),
@@ -85,23 +87,31 @@ fn print(now: &Configuration, overview: &Overview, target: &Target) {
         say(format_args!("Removed, and may be stopped: {}.", names(now.may_stop())));
     }
     overview.nodes.values().filter(|_| leader.is_none()).for_each(say);
-    advice(now, overview, target).into_iter().for_each(say);
+    advice(now, overview, inspected, target).into_iter().for_each(say);
 }
 
 /// What to do about the voters that cannot vote.
-fn advice(now: &Configuration, overview: &Overview, target: &Target) -> Vec<String> {
+fn advice(now: &Configuration, overview: &Overview, inspected: &Inspected, target: &Target) -> Vec<String> {
     let (voters, mut lines) = (now.all_voters(), Vec::new());
     let able = overview.can_vote(voters);
     let is_down =
         |node: &NodeId| !overview.nodes.contains_key(node) && overview.obstacle(*node) == Some(Obstacle::Silent);
     let down: NodeSet = voters.iter().filter(is_down).collect();
-    if let Some(node) = down.iter().next() {
+    lines.extend(
+        now.nodes().iter().filter_map(|node| Some(format!("{node} {REFUSES}: {}.", refusal(node, inspected)?))),
+    );
+    // Another refusal can come from a node of another cluster, at the address of a dead member.
+    let has_failed = |node: &NodeId| refusal(*node, inspected).is_none_or(|why| !why.starts_with("TLS: "));
+    let failed: NodeSet = down.iter().filter(has_failed).collect();
+    if let Some(node) = failed.iter().next() {
+        let learner = now.members.learners.iter().find(|learner| overview.obstacle(*learner).is_none());
+        let new = learner.map_or_else(|| "NEW=HOST:PORT".into(), |learner| learner.0.to_string());
         let can_change = overview.leader.is_some() && now.old.is_none() && tolerated(now, able).is_some();
-        let replace = format!("Start a failed node, or use `paxos members replace {} NEW=HOST:PORT`", node.0);
+        let replace = format!("Start a failed node, or use `paxos members replace {} {new}`", node.0);
         let advice = if can_change { target.advice(replace) } else { "Start failed nodes first".into() };
-        lines.push(format!("Failed now: {}. {advice}.", names(down)));
+        lines.push(format!("Failed now: {}. {advice}.", names(failed)));
     }
-    let unable = voters.difference(able).difference(down);
+    let unable = voters.difference(able).difference(failed);
     let with_data = voters.difference(down).iter().filter(|node| overview.obstacle(*node) != Some(Obstacle::Recovers));
     let stored = |node: &&Readiness| node.applied.0 + node.unconfirmed;
     if overview.leader.is_some() {
@@ -123,6 +133,10 @@ fn advice(now: &Configuration, overview: &Overview, target: &Target) -> Vec<Stri
     lines
 }
 
+fn refusal(node: NodeId, inspected: &Inspected) -> Option<&str> {
+    if let Err(ClientError::Refused(why)) = inspected.get(&node)? { Some(why) } else { None }
+}
+
 fn role(node: NodeId, now: &Configuration) -> &'static str {
     match (now.members.voters().contains(node), now.members.learners.contains(node)) {
         (true, _) => "voter",
@@ -131,6 +145,8 @@ fn role(node: NodeId, now: &Configuration) -> &'static str {
     }
 }
 
+/// The state of a node that refuses this command, or is refused by it.
+pub(super) const REFUSES: &str = "answers, but the handshake fails";
 /// What to do without a leader.
 pub(super) const NO_LEADER: &str = "The members cannot change without a leader. If the majority is lost, start enough \
     voters with their data again: they may have other addresses. If their data is gone, save what a remaining node knows with \

@@ -18,10 +18,14 @@ struct Machines {
 }
 
 impl Machines {
+    fn empty(protocol: &'static str) -> Self {
+        let (addresses, place) = (free_addresses(NodeSet::first(9)).unwrap(), tempfile::tempdir().unwrap());
+        Self { protocol, addresses, running: BTreeMap::new(), place }
+    }
+
     /// Creates a cluster on the first three machines.
     fn new(protocol: &'static str) -> Self {
-        let (addresses, place) = (free_addresses(NodeSet::first(9)).unwrap(), tempfile::tempdir().unwrap());
-        let mut machines = Self { protocol, addresses, running: BTreeMap::new(), place };
+        let mut machines = Self::empty(protocol);
         machines.start("1 2 3", "1 2 3", "--new-cluster");
         (1..=3).for_each(|machine| machines.done("kv put first 1", machine));
         machines
@@ -86,12 +90,21 @@ fn a_mistyped_address_gets_no_vote_and_a_dead_node_is_replaced_only_once() {
         let mut all = Machines::new(protocol);
         all.stop(3);
         all.start("4", "1 4", "--join");
+        ends_with(
+            &mut all.tool(&format!("members replace 3 4={}", all.at(3)), 1),
+            1,
+            &["another port", "members remove 3"],
+        );
+        ends_with(&mut all.tool(&format!("members move 3={}", all.at(2)), 1), 1, &["n2 has the address"]);
         all.done(&format!("members add --learner 5={}", all.at(5)), 1);
         all.follow(
             &format!("members replace 3 4={} --wait 1s", all.at(9)),
             1,
             &format!("members move 4={}", all.at(4)),
         );
+        eventually("the learner is advised", || {
+            run(&mut all.tool("members", 1)).1.contains("members replace 3 4 --to")
+        });
         (0..2).for_each(|_| all.done(&format!("members replace 3 4={}", all.at(4)), 1));
         ends_with(&mut all.tool("members replace 3 5", 1), 1, &["already replaced or removed n3"]);
         all.follow("members replace 3 5", 1, "members remove 5");
@@ -122,6 +135,28 @@ fn a_node_moves_while_the_others_keep_their_options() {
         all.stop(6);
         all.start("1", "1 2 3", "");
         all.done("kv put third 3", 5);
+    }
+}
+
+#[test]
+fn an_emptied_founder_stops_its_second_cluster() {
+    for (protocol, advice) in [("multi", "with --join"), ("raft", "members replace 1")] {
+        let mut all = Machines::empty(protocol);
+        all.start("1", "1", "--new-cluster");
+        all.start("2", "1 2", "--join");
+        all.done(&format!("members add 2={}", all.at(2)), 1);
+        all.stop(1);
+        let data = all.place.path().join("1");
+        fs::remove_dir_all(&data).unwrap();
+        for _ in 0..2 {
+            all.start("1", "1", "--new-cluster");
+            assert_ne!(all.running.get_mut(&1).unwrap().exit_code(), Some(0));
+            let log = fs::read_to_string(data.with_extension("log")).unwrap();
+            assert!(log.contains("It stops") && log.contains(advice), "{log}");
+        }
+        fs::remove_file(data.join("second-cluster")).unwrap();
+        all.start("1", "1", "");
+        all.done("kv put separate 1", 1);
     }
 }
 
@@ -169,6 +204,8 @@ fn a_client_avoids_another_cluster_at_the_address_of_a_dead_member() {
     fs::remove_dir_all(all.place.path().join("3")).unwrap();
     all.start("3", "3", "--new-cluster");
     all.done("kv put other 1", 3);
+    let mut both = paxos(&format!("kv get other --to {},{}", all.at(1), all.at(3)));
+    eventually("the members of each", || run(&mut both).2.contains("This is n1, with the members n1 n2 n3"));
     let alias = format!("members move 3=localhost:{}", all.at(3).port());
     ends_with(&mut all.tool(&alias, 3), 1, &["first restart it with 3=localhost"]);
     eventually("no node leads", || run(&mut all.tool("members", 1)).0 == 1);

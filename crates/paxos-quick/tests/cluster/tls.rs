@@ -58,6 +58,8 @@ fn a_running_cluster_turns_tls_on_node_by_node() {
         logs(&cluster, 3, "accepts only TLS");
         logs(&cluster, 3, "this node was started without certificates");
         logs(&cluster, 1, "the node does not use TLS");
+        let mut members = files.using("client", key)(paxos(&format!("members --to {}", cluster.addresses.join(","))));
+        eventually("the cause", || run(&mut members).1.contains("n3 answers, but the handshake fails: TLS: "));
         assert!(!cluster.log(3).contains("a peer has connected"));
     }
 }
@@ -79,7 +81,11 @@ fn a_wrong_certificate_in_the_first_round_costs_no_quorum_and_needs_no_restart()
         });
     };
     works(cluster.kv("put colour blue"));
-    logs(&cluster, 1, "not valid for the name 127.0.0.1");
+    logs(
+        &cluster,
+        1,
+        "not valid for the name 127.0.0.1: its subjectAltName has only DNS:localhost. It needs IP:127.0.0.1",
+    );
     shows("paxos_peer_encrypted{peer=\"n2\"} 0");
     assert!(!cluster.log(1).contains("all connections use TLS"));
     files.issue("second", "ca", NODE, VALID);
@@ -146,6 +152,7 @@ fn the_certificate_of_a_client_does_not_make_a_peer() {
         works(files.using(client, "")(cluster.kv("put colour blue")));
         start(&mut cluster, 3, files.using(client, &format!("--new-cluster --peer-trusted-ca-file {trusted}.pem")));
         (1..=3).for_each(|node| logs(&cluster, node, cause));
+        assert_eq!(cluster.log(3).contains("lacks the extendedKeyUsage serverAuth"), client == "client");
         assert!(!cluster.log(3).contains("tls=true") && !cluster.log(3).contains("a peer has connected"));
     }
 }

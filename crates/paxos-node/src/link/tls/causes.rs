@@ -3,7 +3,7 @@
 //!
 //! The texts do not contain the current time, because a log repeats only those that differ.
 
-use std::io;
+use std::{io, net::IpAddr};
 
 use tokio_rustls::rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
 
@@ -53,9 +53,13 @@ fn invalid(error: &CertificateError, own: &Files) -> String {
         CertificateError::NotValidForNameContext { expected, presented } => {
             // rustls writes `DnsName("n1")` and `IpAddress(10.0.0.1)`.
             let hosts = presented.iter().filter_map(|name| name.split_once('('));
-            let hosts: Vec<_> =
-                hosts.map(|(_, host)| host.trim_matches(['"', ')']).escape_debug().to_string()).collect();
-            format!("is not valid for the name {}: {}", expected.to_str(), names(&hosts))
+            let written = |(kind, host): (&str, &str)| {
+                let kind = kind.replace("DnsName", "DNS").replace("IpAddress", "IP");
+                format!("{kind}:{}", host.trim_matches(['"', ')']).escape_debug())
+            };
+            let (hosts, name) = (hosts.map(written).collect::<Vec<_>>(), expected.to_str());
+            let kind = if name.parse::<IpAddr>().is_ok() { "IP" } else { "DNS" };
+            format!("is not valid for the name {name}: {}. It needs {kind}:{name}", names(&hosts))
         }
         CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => PURPOSE.into(),
         CertificateError::Other(error) if error.to_string().contains("CaUsedAsEndEntity") => {

@@ -7,8 +7,10 @@ pub(super) struct Certificate {
     pub(super) begin: u64,
     pub(super) end: u64,
     pub(super) common_name: Option<String>,
-    /// The host names and IP addresses in its `subjectAltName`.
+    /// The host names and IP addresses in its `subjectAltName`, each after `DNS:` or `IP:`.
     pub(super) hosts: Vec<String>,
+    /// Whether it has an `extendedKeyUsage` without `serverAuth`.
+    pub(super) lacks_server_auth: bool,
 }
 
 impl Certificate {
@@ -24,7 +26,9 @@ impl Certificate {
         let extensions = rest.iter().find(|(tag, _)| *tag == EXTENSIONS).and_then(|(_, list)| first(list));
         let names = value_of(ALTERNATIVE_NAMES, elements(extensions.unwrap_or_default())).and_then(first);
         let hosts = elements(names.unwrap_or_default()).filter_map(host).collect();
-        Some(Self { begin: times.next()??, end: times.next()??, common_name, hosts })
+        let usages = value_of(USAGES, elements(extensions.unwrap_or_default())).and_then(first);
+        let lacks_server_auth = usages.is_some_and(|list| elements(list).all(|(_, usage)| usage != SERVER_AUTH));
+        Some(Self { begin: times.next()??, end: times.next()??, common_name, hosts, lacks_server_auth })
     }
 }
 
@@ -69,8 +73,8 @@ fn value_of<'a>(identifier: &[u8], list: impl Iterator<Item = (u8, &'a [u8])>) -
 fn host((tag, name): (u8, &[u8])) -> Option<String> {
     let short = <[u8; 4]>::try_from(name).map(IpAddr::from);
     match tag {
-        DNS_NAME => Some(name.escape_ascii().to_string()),
-        IP_ADDRESS => Some(short.or(<[u8; 16]>::try_from(name).map(IpAddr::from)).ok()?.to_string()),
+        DNS_NAME => Some(format!("DNS:{}", name.escape_ascii())),
+        IP_ADDRESS => Some(format!("IP:{}", short.or(<[u8; 16]>::try_from(name).map(IpAddr::from)).ok()?)),
         _ => None,
     }
 }
@@ -102,6 +106,10 @@ const IP_ADDRESS: u8 = 0x87;
 const COMMON_NAME: &[u8] = &[0x55, 4, 3];
 /// The identifier 2.5.29.17.
 const ALTERNATIVE_NAMES: &[u8] = &[0x55, 29, 17];
+/// The identifier 2.5.29.37.
+const USAGES: &[u8] = &[0x55, 29, 37];
+/// The identifier 1.3.6.1.5.5.7.3.1.
+const SERVER_AUTH: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 1];
 
 #[cfg(test)]
 mod tests {

@@ -108,9 +108,12 @@ impl Sessions {
         self.clients.files.expiry().min(self.peers.files.expiry())
     }
 
-    /// Why one of the own certificates is not valid now.
+    /// Why one of the own certificates is not valid for a node now.
     pub(crate) fn warning(&self) -> Option<String> {
-        let warning = |files: &Files| Some(format!("the certificate in {} {}", files.cert_file, files.untimely()?));
+        let warning = |files: &Files| {
+            let purpose = || files.own.lacks_server_auth.then(|| "lacks the extendedKeyUsage serverAuth".into());
+            Some(format!("the certificate in {} {}", files.cert_file, files.untimely().or_else(purpose)?))
+        };
         warning(&self.peers.files).or_else(|| warning(&self.clients.files))
     }
 

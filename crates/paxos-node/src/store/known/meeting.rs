@@ -59,9 +59,17 @@ pub(super) struct Cluster {
     waiting: NodeSet,
     /// From this time on, a node that has lost its data accepts callers that it cannot call.
     patient_until: Instant,
+    /// See [`KnownNodes::founds_alone`].
+    founds_alone: bool,
 }
 
 impl KnownNodes {
+    /// Call this if the node creates a cluster without other members in this run. It calls no peer, so a caller that knows
+    /// earlier data of it is enough for [`lost`](Self::lost). Keep its data in this case: it may have accepted writes.
+    pub fn founds_alone(&self) {
+        self.cluster().founds_alone = true;
+    }
+
     /// The cluster ID that this node sends to its peers.
     pub(crate) fn cluster_id(&self) -> ClusterId {
         self.cluster().id.clone()
@@ -91,8 +99,12 @@ impl KnownNodes {
         if cluster.is_too_early(node, &self.known(), contact) {
             let is_first = cluster.waiting.insert(peer);
             let knows_other_data = introduction.is_some_and(|it| matches!(it.receiver, Knowledge::Known(_)));
-            // The only member of a new cluster calls no peer, and already serves clients. So only its operator can decide.
-            if is_first && knows_other_data && !contact.can_be_called && self.known().is_new() {
+            let may_be_second = knows_other_data && !contact.can_be_called && self.known().is_new();
+            if may_be_second && cluster.founds_alone {
+                let why = format!("{node} was started with --new-cluster, but {peer} knows earlier data of it");
+                let _ = self.0.lost.set(why); // the first explanation is enough
+            } else if may_be_second && is_first {
+                // The cluster may be in use since an earlier run, so only its operator can decide.
                 warn!(
                     target: "paxos::link", %node, from = %peer,
                     "this node was started with --new-cluster, but a caller knows earlier data of it. If it has lost its disk, \
@@ -143,7 +155,8 @@ impl Cluster {
         let (stored, nobody) = (ClusterId::read(directory)?, NodeSet::EMPTY);
         let (is_stored, id) = (stored.is_some(), stored.unwrap_or_default());
         let (directory, patient_until) = (directory.to_owned(), Instant::now() + PATIENCE);
-        let mut cluster = Self { id, directory, know_other_data: nobody, waiting: nobody, patient_until };
+        let mut cluster =
+            Self { id, directory, know_other_data: nobody, waiting: nobody, patient_until, founds_alone: false };
         if !is_stored {
             let peers = known.peers.iter().filter_map(|(id, peer)| Some((*id, peer.data?)));
             peers.for_each(|(id, data)| cluster.id.add(id, data));

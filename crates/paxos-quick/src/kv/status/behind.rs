@@ -117,7 +117,7 @@ impl Behind {
 impl fmt::Display for Behind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, slots, .. } = self;
-        write!(f, "{node} is catching up: it lacks {slots} slots")?;
+        write!(f, "{node} is catching up: it lacks {}", crate::voters::slots(*slots))?;
         if let Some((received, total)) = self.snapshot {
             let [received, total] = [received, total].map(|bytes| bytes as f64 / 1e6);
             write!(f, ", and has received {received:.1} of {total:.1} MB of a snapshot")?;
