@@ -85,6 +85,12 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
     }
     advise(now, &[].into(), true, target);
     let (is_changed, overview) = (*now != before, after_change(config, now));
+    // An interrupted command may have added the learner without saying how it is started.
+    if let Some((node, _)) = goal.joins.as_ref().filter(|(node, _)| !is_changed && !overview.nodes.contains_key(node))
+        && now.members.learners.contains(*node)
+    {
+        steps.tell(&format!("{node} is a learner, but does not answer. {}", steps.start(*node, now)));
+    }
     if target.json() {
         let mut fields = to_json(now, &overview);
         (fields["changed"], fields["file_is_stale"]) = (is_changed.into(), is_stale.into());
