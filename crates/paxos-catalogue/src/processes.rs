@@ -69,6 +69,10 @@ impl Graph for epaxos::Replica<epaxos::Note> {}
 
 impl<S: State> Subject for Service<multi::Replica<Batch>, S> {}
 impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
+    fn measured(self) -> Self {
+        self.measured().map_replica(multi::Replica::measured)
+    }
+
     fn counters(&self) -> Option<Status> {
         Some(self.counters())
     }
@@ -149,6 +153,10 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
 
 impl<S: State> Subject for Service<raft::Replica<Batch>, S> {}
 impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
+    fn measured(self) -> Self {
+        self.measured()
+    }
+
     fn counters(&self) -> Option<Status> {
         Some(self.counters())
     }

@@ -216,6 +216,13 @@ pub trait StoreNode:
         0
     }
 
+    /// For a driver that measures which nodes can vote now, and refuses changes and transfers by this. The node then no
+    /// longer guesses by the number of slots.
+    #[must_use]
+    fn measured(self) -> Self {
+        self
+    }
+
     /// How far the log is chosen, if the records do not show this.
     fn bookmark(&self) -> Option<Position> {
         None

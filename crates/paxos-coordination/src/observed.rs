@@ -98,6 +98,11 @@ mod catalogue {
             if let Message::Log(message) = message { Inner::<S>::progress_in(message) } else { None }
         }
 
+        fn measured(mut self) -> Self {
+            self.service = StoreNode::measured(self.service);
+            self
+        }
+
         fn unconfirmed(&self) -> u64 {
             self.service.unconfirmed()
         }

@@ -61,6 +61,8 @@ pub struct Service<R, S: State = Store> {
     replica: R,
     /// `None` if the members cannot change.
     pub(crate) report: Option<Reporter<R>>,
+    /// The nodes that a change may rely on.
+    ready: Function<fn(&Report) -> NodeSet>,
     machine: Machine<S>,
     part: S::Part,
     queue: Queue,
@@ -118,6 +120,7 @@ impl<R: Log, S: State> Service<R, S> {
         Self {
             replica,
             report: None,
+            ready: Function(Report::ready),
             machine: Machine::with(state),
             part,
             queue: Queue::new(),

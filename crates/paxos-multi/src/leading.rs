@@ -201,7 +201,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn on_transfer(&mut self, node: NodeId, out: &mut Effects<V>) {
         let is_voter = self.proposer.voters().first.members().contains(node);
         let lacks = self.learner.learned().0.saturating_sub(self.progress.of(node).0);
-        let near = lacks <= self.options.window.max(self.options.retain.min(NEAR));
+        let near = lacks <= self.options.window.max(self.options.retain.min(self.near.slots()));
         if self.proposer.leads().is_some() && is_voter && self.detector.is_alive(node) && near {
             out.send(NodeSet::only(node), Message::Campaign);
             self.step_down(out);
@@ -216,7 +216,3 @@ impl<V: Value> Replica<V> {
         }
     }
 }
-
-/// A node that lacks more slots than this does not become the leader at request, because clients would wait until it has
-/// them. The last report of the node may be old, so a few slots do not matter.
-const NEAR: u64 = 1_024;

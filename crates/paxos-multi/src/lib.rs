@@ -38,6 +38,7 @@
 //! | `extensions.rs` | where the paper meets the extensions below |
 //! | `reads.rs`, `replica/leases.rs` | reads that take no slot, and reads without messages: [`Replica::leased`] |
 //! | `joined.rs` | one message and one record for commands that arrive together |
+//! | `replica/near.rs` | which nodes can become the leader at request: [`Replica::measured`] |
 //! | `replica/repeats.rs` | no copies of values that still wait for a full link: [`Replica::with_receipts`] |
 //! | `replica/thrifty.rs` | proposals to a quorum instead of all nodes: [`Replica::thrifty`] |
 //! | `replica/change.rs` | changes of members: [`Replica::changeable`] |

@@ -3,6 +3,7 @@
 // The extensions that have fields in a node.
 pub(crate) mod change;
 pub(crate) mod leases;
+pub(crate) mod near;
 pub(crate) mod recovery;
 pub(crate) mod repeats;
 pub(crate) mod thrifty;
@@ -53,6 +54,8 @@ pub struct Replica<V> {
     pub(crate) unanswered: leases::Unanswered,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) in_flight: repeats::InFlight,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) near: near::Near,
 }
 
 impl<V: Value> Replica<V> {
@@ -65,6 +68,7 @@ impl<V: Value> Replica<V> {
             quorums,
             members: change::Members::FIXED,
             settles: change::Settles::NONE,
+            near: near::Near::Guessed,
             followed: leases::Followed::NONE,
             options,
             thrifty: thrifty::Thrifty::OFF,

@@ -245,3 +245,19 @@ fn only_a_quorum_makes_progress() {
         }
     }
 }
+
+#[test]
+fn an_old_report_prevents_a_transfer_unless_the_driver_measures() {
+    let (old, new) = (NodeId(1), NodeId(2));
+    for is_measured in [false, true] {
+        let mut cluster = Cluster::of(majority(2), |id| {
+            let replica = Replica::new(id, majority(2), Options::default());
+            if is_measured { replica.measured() } else { replica }
+        });
+        cluster.request(old, Request::Campaign).settle();
+        cluster.fire(old, Timer::Heartbeat);
+        (0..1_030).for_each(|command| cluster.request(old, Request::Propose(command)).settle());
+        cluster.request(old, Request::Transfer(new)).settle();
+        assert_eq!(cluster.node(new).serves(), is_measured);
+    }
+}

@@ -1,49 +1,11 @@
 //! What a single node knows, and how old this may be. For all commands that answer without a leader.
 
-use std::time::{Duration, Instant};
-
-use paxos_kv::client::Config;
-use paxos_server::{overview::readiness, readiness::Readiness};
+use paxos_server::readiness::Readiness;
 use serde_json::{Value, json};
 
-use crate::{kv::Target, output::Reported};
-
-/// Selects the node for a stale read: the first one that answers. Returns a configuration with only this node.
-pub(crate) fn one_node(target: &Target) -> Result<(Config, Readiness), Reported> {
-    let (mut config, deadline) = (target.config()?, target.deadline());
-    let mut patience = Duration::from_secs(1);
-    loop {
-        let mut failures = Vec::new();
-        for node in config.nodes.clone().into_keys() {
-            match readiness(&config, node, deadline.min(Instant::now() + patience)) {
-                Ok(knows) => {
-                    config.nodes.retain(|other, _| *other == node);
-                    return Ok((config, knows));
-                }
-                Err(error) => failures.push(format!("{node}: {error}")),
-            }
-        }
-        if deadline <= Instant::now() + PAUSE {
-            return Err(target.failed(format_args!("not done: {}", failures.join("; ")), false));
-        }
-        patience = config.deadline / 2;
-        std::thread::sleep(PAUSE);
-    }
-}
-
-/// The warning for a stale read. `None` if the node keeps up with its cluster.
-pub(crate) fn warning(knows: &Readiness, target: &Target) -> Option<String> {
-    let rest = if 0 < knows.unconfirmed && knows.leader.is_none() {
-        format!(" To save them too, use {}.", backup(knows, target))
-    } else {
-        String::new()
-    };
-    knows.obstacle.map(|_| format!("warning: {knows}{rest}"))
-}
-
-/// The command that saves what this node knows.
-pub(crate) fn backup(Readiness { node, .. }: &Readiness, target: &Target) -> String {
-    target.advice(format_args!("`paxos backup {node}.backup --node {}`", node.0))
+/// The command that saves what this node knows, without the options that name the cluster.
+pub(crate) fn backup(Readiness { node, .. }: &Readiness) -> String {
+    format!("`paxos backup {node}.backup --node {}`", node.0)
 }
 
 pub(crate) fn to_json(knows: &Readiness) -> Value {
@@ -54,6 +16,3 @@ pub(crate) fn to_json(knows: &Readiness) -> Value {
         "last_write_seconds": last_write, "warning": knows.obstacle.map(|_| knows.to_string()),
     })
 }
-
-/// The pause before the nodes are asked again.
-const PAUSE: Duration = Duration::from_millis(100);

@@ -28,6 +28,8 @@ use crate::{
 
 mod target;
 
+mod stale;
+
 mod range;
 
 mod status;
@@ -196,12 +198,12 @@ impl Kv {
 }
 
 fn read_stale(key: &str, raw: bool, target: &Target) -> anyhow::Result<ExitCode> {
-    let (config, knows) = knowledge::one_node(target)?;
+    let (config, knows) = stale::one_node(target)?;
     let found = crate::load::runtime()?.block_on(Client::new(config).read_stale(Query::Get { key: bytes(key) }));
     let value = if let Found::Value(value) = found.map_err(|error| target.unanswered(&error))? { value } else { None };
     let mut told = Told { raw, ..Told::value(key, value) };
     told.json["knows"] = knowledge::to_json(&knows);
-    knowledge::warning(&knows, target).into_iter().for_each(output::on_stderr);
+    stale::warning(&knows, target).into_iter().for_each(output::on_stderr);
     told.print(target.json())
 }
 

@@ -1,6 +1,7 @@
 //! The members of a store as text and as JSON, and how many of them may fail. For `members` and `kv status`.
 
 use std::{
+    collections::BTreeMap,
     fmt::Write as _,
     thread,
     time::{Duration, Instant},
@@ -19,25 +20,34 @@ use serde_json::{Value, json};
 use crate::knowledge;
 
 /// Asks all members that the nodes of `config` know, and those that these know. So a node that has missed changes still
-/// leads to the present members. Returns the newest chosen ones.
-pub(crate) fn find(config: &mut Config) -> (Inspected, Option<Configuration>, Overview) {
+/// leads to the present members. Returns the newest chosen ones, and the [`strays`].
+pub(crate) fn find(config: &mut Config) -> (Inspected, Option<Configuration>, BTreeMap<NodeId, String>, Overview) {
     let (mut asked, mut moved) = (NodeSet::EMPTY, NodeSet::EMPTY);
     loop {
         asked = asked.union(config.nodes.keys().copied().collect());
         let (mut inspected, chosen) = inspect_members(config, Instant::now() + config.deadline);
-        let overview = Overview::of(config, &inspected);
+        let (overview, strays) =
+            both(|| Overview::of(config, &inspected), || strays(config, &inspected, Instant::now() + config.deadline));
         let silent: NodeSet = inspected.iter().filter(|(_, found)| found.is_err()).map(|(node, _)| *node).collect();
         if let Some(mut now) = chosen.clone().map(|chosen| in_use(chosen, &overview)) {
-            now.members.addresses.extend(strays(config, &inspected, Instant::now() + config.deadline));
+            now.members.addresses.extend(strays.clone());
             inspect_others(config, &mut inspected, &now, Instant::now() + config.deadline);
         }
         // A node that is found at another address is missing in the overview. This repeats the round once for each node.
         let found = silent.difference(moved).iter().filter(|node| inspected[node].is_ok()).collect();
         moved = moved.union(found);
         if found.is_empty() && inspected.iter().all(|(node, found)| found.is_err() || asked.contains(*node)) {
-            return (inspected, chosen, overview);
+            return (inspected, chosen, strays, overview);
         }
     }
+}
+
+/// Asks two questions at the same time, because each takes seconds if the nodes are far.
+pub(crate) fn both<A, B: Send>(one: impl FnOnce() -> A, other: impl FnOnce() -> B + Send) -> (A, B) {
+    thread::scope(|scope| {
+        let other = scope.spawn(other);
+        (one(), other.join().expect("asking does not panic"))
+    })
 }
 
 /// Which nodes can vote after a change to the members `now`. A removed leader may still be handing over.

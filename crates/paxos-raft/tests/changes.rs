@@ -7,7 +7,7 @@ use paxos_raft::{
         Slot,
         multi::{Entry, Output, Request, SnapshotPart, Timer},
     },
-    process::{NodeId, NodeSet, Process},
+    process::{Effects, Event, NodeId, NodeSet, Process},
     quorums::Quorums,
 };
 use paxos_sim::{Bounds, Choice, Disk, Invariant, Loopback, Random, Setting, World};
@@ -59,11 +59,12 @@ fn random_changes_keep_all_invariants_and_complete_after_healing() {
     let seeds = if std::env::var_os("PAXOS_FULL").is_some() { 600 } else { 150 };
     let faults = Bounds { fires: 400, duplicates: 50, drops: 50, cuts: 60, ..Bounds::requests(Vec::new()) };
     let faults = Bounds { crashes: 8, may_crash: ALL, ..faults };
-    let (mut changes, mut removed, mut installed, mut reads) = (0, 0, 0, 0);
+    let (mut changes, mut removed, mut installed, mut reads, mut marked) = (0, 0, 0, 0, 0);
     for seed in 0..seeds {
         let mut world = cluster(1 + (seed % 4) as u8, false, Disk::Manual);
         let (mut random, mut path, mut outputs) = (Random::new(seed).ticking(), Vec::new(), Vec::new());
         let (mut bits, blank) = (seed, world.process(NodeId(6)).clone());
+        let mut older = blank.clone();
         for round in 0..60 {
             for id in ALL {
                 bits = bits.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1); // Knuth's linear congruence
@@ -82,6 +83,13 @@ fn random_changes_keep_all_invariants_and_complete_after_healing() {
             let (id, mut restarted) = (NodeId(1 + (round % 6) as u8), blank.clone());
             world.process(id).checkpoint().into_iter().for_each(|record| restarted.replay(record));
             assert_eq!(restarted.configuration(), Some(newest(&world, id)), "seed {seed}: a checkpoint of {id}");
+            for other in ALL {
+                marked += start_with_bookmark(restarted.clone(), world.process(other), seed);
+                marked += start_with_bookmark(older.clone(), world.process(other), seed);
+            }
+            if round % 7 == 0 {
+                older = restarted;
+            }
         }
         random.heal(&mut world, |world| healed(world).is_some(), &Invariant::ALL, 20_000, &mut path, &mut outputs);
         assert_eq!(world.violated(&Invariant::ALL), None, "seed {seed}");
@@ -91,8 +99,29 @@ fn random_changes_keep_all_invariants_and_complete_after_healing() {
         installed += outputs.iter().filter(|(_, output)| matches!(output, Output::Installed { .. })).count() as u64;
         reads += outputs.iter().filter(|(_, output)| matches!(output, Output::Readable(_))).count() as u64;
     }
-    let counts = [changes, removed, installed, reads];
-    assert!(counts.iter().all(|count| seeds <= *count), "too few changes, removals, snapshots or reads: {counts:?}");
+    let counts = [changes, removed, installed, reads, marked];
+    assert!(
+        counts.iter().all(|count| seeds <= *count),
+        "too few changes, removals, snapshots, reads or bookmarks: {counts:?}"
+    );
+}
+
+/// A bookmark is not synced with the log, so it can be older or newer than the log of `restarted`. Checks that the node learns
+/// only what the `source` of the bookmark knows to be chosen. Returns the number of delivered entries.
+fn start_with_bookmark(restarted: Replica<String>, source: &Replica<String>, seed: u64) -> u64 {
+    let (before, mut out) = (restarted.chosen(), Effects::new());
+    let mut restarted = restarted.with_bookmark(source.bookmark().unwrap());
+    restarted.step(Event::Start, &mut out);
+    let delivered = out.outputs.iter().filter(|output| matches!(output, Output::Chosen { .. })).count() as u64;
+    assert_eq!(before.0 + delivered, restarted.chosen().0, "seed {seed}");
+    if 0 < delivered {
+        for slot in (before.max(source.log().first()).0..restarted.chosen().0).map(Slot) {
+            assert_eq!(restarted.log().entry(slot), source.log().entry(slot), "seed {seed}");
+        }
+        let [own, its] = [&restarted, source].map(|it| (it.bookmark(), it.report().unwrap().configuration));
+        assert_eq!(own, its, "seed {seed}");
+    }
+    delivered
 }
 
 /// Makes a choice and delivers all messages.

@@ -153,10 +153,16 @@ fn inspect_until(config: &Config, nodes: NodeSet, deadline: Instant) -> Inspecte
 /// Asks all nodes for their state like [`inspect`], and for the members. Returns the newest members that a node knows, or
 /// `None` if none can tell. If they have changed, `config` and the result have the new nodes, and not the removed ones.
 pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Option<Configuration>) {
-    let mut inspected = inspect_patiently(config, deadline);
-    let running = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node);
-    let answers = ask_until(config, running, &Ask::Members, deadline.min(Instant::now() + SLOW_NODE)).into_values();
+    let (mut inspected, mut answers) = thread::scope(|scope| {
+        let members = scope.spawn(|| ask_all(config, config.nodes.keys().copied(), &Ask::Members, deadline));
+        (inspect_patiently(config, deadline), members.join().expect("asking does not panic"))
+    });
+    let is_slow =
+        |node: &NodeId| inspected[node].is_ok() && !matches!(answers[node], Ok(_) | Err(ClientError::Dismissed(_)));
+    let slow: NodeSet = inspected.keys().copied().filter(is_slow).collect();
+    answers.extend(ask_until(config, slow, &Ask::Members, deadline.min(Instant::now() + SLOW_NODE)));
     let all = answers
+        .into_values()
         .filter_map(|answer| if let Ok(Reply::Members(report)) = answer { Some(report.configuration) } else { None });
     let newest = all.max_by_key(|now| (now.members.number, now.old.is_none()));
     if let Some(now) = newest.as_ref().filter(|now| 0 < now.members.number) {

@@ -41,12 +41,14 @@ impl Overview {
                 answer => Some((node, answer.ok()?)),
             }
         };
-        // The leader comes first, so that the followers have caught up with its measurement.
         let first = leader(inspected);
-        let mut nodes: BTreeMap<_, _> = first.and_then(ask).into_iter().collect();
-        let others = inspected.keys().copied().filter(|node| Some(*node) != first);
-        nodes.extend(each(others.collect(), ask).into_values().flatten());
+        let mut nodes: BTreeMap<_, _> =
+            each(inspected.keys().copied().collect(), ask).into_values().flatten().collect();
         if let Some(leader) = first.and_then(|leader| nodes.get(&leader).cloned()) {
+            // A follower may have caught up while the leader has measured it.
+            let view = |it: &Readiness| (it.obstacle, it.applied, it.connected.with(it.node));
+            let late = nodes.values().filter(|it| view(it) != view(&leader)).map(|it| it.node).collect();
+            nodes.extend(each(late, ask).into_values().flatten());
             nodes.values_mut().for_each(|node| node.correct(&leader));
         }
         let serves = |node: &NodeId| nodes.get(node).is_some_and(|it| it.leads() && it.obstacle.is_none());

@@ -118,9 +118,9 @@ impl Host {
             settings.members_file.is_none() && records.iter().all(|record| R::recovers(record) == Some(true));
         let mut process = if origin == Origin::Lost { settings.without_memory(service)? } else { service };
         let (bookmark, found) = BookmarkFile::open(&settings.data, !records.is_empty()).map_err(NodeError::disk)?;
-        // A recording has no bookmark, so its replay would differ.
-        if let Some(found) = found.filter(|_| settings.config.record.is_none()) {
-            process = process.with_bookmark(found);
+        // A recording has neither of these settings, so its replay would differ.
+        if settings.config.record.is_none() {
+            process = found.into_iter().fold(process.measured(), R::with_bookmark);
         }
         let recovery = Recovery::default();
         records.iter().for_each(|record| recovery.see::<R>(record));

@@ -12,6 +12,7 @@ use paxos_process::NodeId;
 
 use crate::{
     inspect::{Inspected, Operator, leader, patience, question},
+    reaching::each,
     samples::Samples,
     wire::Question,
 };
@@ -66,11 +67,12 @@ fn collect(config: &Config, applied: &BTreeMap<NodeId, Slot>, deadline: Instant)
     let (begin, newest) = (Instant::now(), applied.values().max().copied().unwrap_or(Slot(0)));
     let (mut wanted, mut all) = (applied.clone(), BTreeMap::new());
     loop {
+        let mut answers = each(wanted.keys().copied().collect(), |node| {
+            let asked = Question::Samples { wanted: Some(wanted[&node]) };
+            question::<Option<Samples>>(config, node, asked, deadline.min(Instant::now() + patience(config)))
+        });
         wanted.retain(|node, slot| {
-            let asked = Question::Samples { wanted: Some(*slot) };
-            let answer =
-                question::<Option<Samples>>(config, *node, asked, deadline.min(Instant::now() + patience(config)));
-            let Ok(Some(samples)) = answer else { return false };
+            let Some(Ok(Some(samples))) = answers.remove(node) else { return false };
             *slot = samples.applied;
             all.insert(*node, samples);
             true

@@ -16,6 +16,13 @@ impl<R: Log + Changeable, S: State> Service<R, S> {
 }
 
 impl<R: Log, S: State> Service<R, S> {
+    /// For a driver that measures which nodes can vote now, and itself refuses a change that needs others. Without this
+    /// call, the service [guesses](paxos_members::Report::ready) by the slots that a node lacks.
+    #[must_use]
+    pub fn measured(self) -> Self {
+        Self { ready: Function(|report| report.alive), ..self }
+    }
+
     /// The answer to [`Ask::Members`](crate::Ask::Members).
     pub(super) fn members(&self) -> Reply {
         let report = self.report.and_then(|report| report.0(&self.replica));
@@ -31,8 +38,7 @@ impl<R: Log, S: State> Service<R, S> {
         if self.leads.is_none() {
             return Some(Reply::NotLeader { leader: self.leader });
         }
-        // The service has no clock. Its driver refuses the change before, if a needed node is far behind.
-        if let Err(objection) = report.check_with(&members, report.alive) {
+        if let Err(objection) = report.check_with(&members, self.ready.0(&report)) {
             return Some(Reply::Objection(objection));
         }
         (!self.queue.push_alone(token, Batch::of_change(&Change::To(members)))).then_some(Reply::Busy)

@@ -4,6 +4,7 @@ mod cluster;
 mod custom;
 mod guards;
 mod machine;
+mod members;
 mod nodes;
 mod scripted;
 mod service;

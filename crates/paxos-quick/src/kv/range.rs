@@ -16,7 +16,7 @@ use paxos_kv::{
 use paxos_messages::Bytes;
 use serde_json::json;
 
-use super::{Target, bytes, insert};
+use super::{Target, bytes, insert, stale};
 use crate::{knowledge, load::runtime, output::on_stderr};
 
 /// Print keys and their values, in the order of the keys
@@ -52,7 +52,7 @@ pub(super) struct RangeCommand {
 
 impl RangeCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let (config, knows) = self.stale.then(|| knowledge::one_node(&self.target)).transpose()?.unzip();
+        let (config, knows) = self.stale.then(|| stale::one_node(&self.target)).transpose()?.unzip();
         let (client, runtime) = (Client::new(config.map_or_else(|| self.target.config(), Ok)?), runtime()?);
         // A store has fewer keys than `u32::MAX`: see `MAX_STORE`.
         let (mut next, mut left, mut is_first) = (Some(bytes(&self.start)), self.limit.unwrap_or(u32::MAX), true);
@@ -70,7 +70,7 @@ impl RangeCommand {
             }
         }
         if let Some(knows) = knows
-            && let Some(warning) = knowledge::warning(&knows, &self.target)
+            && let Some(warning) = stale::warning(&knows, &self.target)
         {
             on_stderr(warning);
             if self.target.json() {

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use super::{Target, target::Named};
 use crate::{
     output::{Reported, invalid, say, tell},
-    voters,
+    voters::{self, both},
 };
 
 mod behind;
@@ -84,15 +84,17 @@ impl StatusCommand {
         let (mut inspected, members) = inspect_members(&mut named.config, deadline);
         let config = &named.config;
         named.silent.retain(|silent, _| config.nodes.values().all(|known| known.to_string() != *silent));
-        let overview = Overview::of(config, &inspected);
-        let (members, deadline) = (members.map(|chosen| voters::in_use(chosen, &overview)), self.target.deadline());
-        let behind = behind(config, &mut inspected, &overview, deadline);
+        let running = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
+        // A silent node can use up a deadline. The others would then seem silent too, so each round gets its own.
+        let deadline = self.target.deadline();
+        let ((overview, mut warnings), (states, versions)) = both(
+            || both(|| Overview::of(config, &inspected), || warnings(&named, &inspected, deadline)),
+            || both(|| compare(config, &inspected, deadline), || versions(config, running, deadline)),
+        );
+        let members = members.map(|chosen| voters::in_use(chosen, &overview));
+        let behind = behind(config, &mut inspected, &overview, self.target.deadline());
         let leader = leader(&inspected);
-        let mut warnings = warnings(&named, &inspected, deadline);
-        let states = compare(config, &inspected, deadline);
         warnings.splice(..0, alarm(&inspected, &states));
-        let running = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node);
-        let versions = versions(config, running.collect(), deadline);
         if self.target.json() {
             let silent = |(address, why)| json!({ "node": null, "address": address, "error": why });
             let known = inspected.iter().map(|(node, found)| {

@@ -9,7 +9,7 @@ use paxos_kv::{
 use paxos_node::ClientError;
 use paxos_process::{NodeId, NodeSet};
 use paxos_server::{
-    inspect::{Inspected, ask, strays},
+    inspect::{Inspected, ask},
     overview::Overview,
     readiness::{Obstacle, Readiness, tolerated},
     update_members,
@@ -27,7 +27,7 @@ use crate::{
 /// Shows the members. This needs no leader, because the user needs it most when there is none.
 pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
     let mut config = target.config()?;
-    let ((inspected, now, overview), deadline) = (find(&mut config), target.deadline());
+    let ((inspected, now, strays, overview), deadline) = (find(&mut config), target.deadline());
     let running: NodeSet = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
     let Some(now) = now else {
         let why = match inspected.values().flatten().next() {
@@ -49,7 +49,7 @@ pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
     }
     let now = in_use(now, &overview);
     print(&now, &overview, &inspected, target);
-    advise(&now, &strays(&config, &inspected, deadline), overview.leader.is_some(), target);
+    advise(&now, &strays, overview.leader.is_some(), target);
     Ok(ExitCode::from(u8::from(overview.leader.is_none())))
 }
 
@@ -125,7 +125,7 @@ fn advice(now: &Configuration, overview: &Overview, inspected: &Inspected, targe
             "No node leads. If the majority is lost, start enough voters with their data again: they may have other \
              addresses. If their data is gone, save what {} knows with {}, and restore a new cluster from this file.",
             best.node,
-            knowledge::backup(best, target)
+            target.advice(knowledge::backup(best))
         ));
     } else {
         lines.push("No node leads, and no running node has data. Start the voters that have them.".into());

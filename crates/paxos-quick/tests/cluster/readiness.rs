@@ -63,7 +63,7 @@ fn catches_up_on_a_slow_link(protocol: &'static str) {
     eventually("n3 knows the leader", || http(&cluster, 3, "metrics").contains("\npaxos_has_leader 1"));
     assert!(http(&cluster, 3, "ready").starts_with("HTTP/1.1 503"));
     ends_with(&mut command("members remove 2 --wait 1s --deadline 20s"), 1, &["would have no quorum", "n3"]);
-    ends_with(&mut command("kv transfer 3 --deadline 1s"), 4, &["n3 does not lead"]);
+    ends_with(&mut command("kv transfer 3 --deadline 3s"), 4, &["n3 does not lead"]);
     eventually("n3 counts as a failure", || {
         let members = json_in(&format!("members --to {to}"));
         assert_eq!((&members["tolerates"], &members["tolerates_at_best"]), (&json!(0), &json!(1)), "{members}");

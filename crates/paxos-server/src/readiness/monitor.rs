@@ -113,11 +113,15 @@ impl Monitor {
         }
     }
 
-    /// The answer of a leader that must not propose the members `next` now. It is busy until enough nodes have shown that
+    /// The answer of a node that must not propose the members `next` now. A leader is busy until enough nodes have shown that
     /// they have all slots from before the first request.
     pub(crate) fn refusal(&self, mut report: Report, next: &Members) -> Option<Reply> {
         let (mut measured, now) = (self.lock(), Instant::now());
-        let readiness = Some(measured.readiness(now)).filter(Readiness::leads)?;
+        let readiness = measured.readiness(now);
+        if !readiness.leads() {
+            // The process could become the leader before it gets the request, and would then propose without a measurement.
+            return Some(Reply::NotLeader { leader: readiness.leader });
+        }
         let earlier =
             measured.requested.take().filter(|(same, time)| same == next && now - *time <= 2 * measured.limit);
         report.alive = readiness.can_vote().with(report.node);
