@@ -145,7 +145,11 @@ impl Cluster {
     /// The certificates of the flags and of `cluster.toml`. The nodes of `etcd` are another program, and check their own.
     fn certificates(&self, existing: Option<&LocalCluster>) -> std::io::Result<Option<Tls>> {
         let key = existing.filter(|_| self.etcd.is_none()).and_then(|cluster| cluster.config().key);
-        self.tls.read(key.as_ref().and_then(Key::tls).map(Tls::options))
+        let written = key.as_ref().and_then(Key::tls).map(Tls::options);
+        if written.is_some_and(|options| options.allow_plaintext) {
+            crate::output::on_stderr("warning: TLS is not required until you remove allow-plaintext from cluster.toml");
+        }
+        self.tls.read(written)
     }
 
     /// The name of the state machine, if it is not the key-value store.

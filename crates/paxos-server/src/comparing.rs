@@ -24,10 +24,10 @@ use tracing::{error, info};
 
 use crate::{
     answering::Answering,
-    inspect::{ask, question},
+    inspect::{SLOW_NODE, ask, question},
     samples::{Sampler, Samples},
     settings::Settings,
-    states::{ADVICE, PATIENCE, confirmed_end},
+    states::{ADVICE, confirmed_end},
     wire::{Question, unpack},
 };
 
@@ -126,14 +126,16 @@ impl Comparing {
     /// The newest slot at which this node can be compared with `peer`, and whether their states are equal there.
     fn compare(&self, own: &Samples, peer: NodeId) -> Result<Option<(Slot, bool)>, ClientError> {
         let Some(address) = self.roster.address(peer) else { return Ok(None) };
-        address.reach(Instant::now() + PATIENCE, |address, deadline| {
+        // Each request has its own handshake, which takes up to four round trips.
+        let next = || Instant::now() + SLOW_NODE;
+        address.reach(next(), |address, deadline| {
             let config = Config { nodes: [(peer, address)].into(), ..self.cluster.clone() };
             let other: Option<Samples> = question(&config, peer, Question::Samples { wanted: None }, deadline)?;
             let Some(other) = other else { return Ok(None) };
             // If a majority has started with old copies, it may never reach the slots of this node again.
             let is_ahead = other.applied < own.applied
-                && matches!(ask(&config, peer, &Ask::Status, deadline)?, Reply::Status(status) if status.leads)
-                && confirmed_end(&config, peer, deadline).is_some_and(|end| end < own.applied);
+                && matches!(ask(&config, peer, &Ask::Status, next())?, Reply::Status(status) if status.leads)
+                && confirmed_end(&config, peer, next()).is_some_and(|end| end < own.applied);
             Ok(if is_ahead { Some((own.applied, false)) } else { own.compare(&other) })
         })
     }

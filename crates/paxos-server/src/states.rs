@@ -104,6 +104,6 @@ pub(crate) fn confirmed_end(config: &Config, node: NodeId, deadline: Instant) ->
 pub const ADVICE: &str = "This must never happen, and clients can read wrong values. Stop all nodes, and copy their data \
     directories before you do anything else. They show which node is wrong. With a state machine of your own, first check \
     that its `apply` depends only on the state and the command";
-/// How long to wait for one node.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
+/// How long to wait for new digests.
+const PATIENCE: Duration = Duration::from_secs(1);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(50);

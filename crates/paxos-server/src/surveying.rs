@@ -206,4 +206,4 @@ fn connections(stats: &Stats) -> impl Iterator<Item = (NodeId, u64)> {
 const PROGRAMS: &str = "programs";
 const BETWEEN_LOOKS: Duration = Duration::from_millis(100);
 /// The time limit for the answer of a peer. It includes the handshake, on a slow network.
-const PATIENCE: Duration = Duration::from_secs(5);
+const PATIENCE: Duration = Duration::from_secs(6);

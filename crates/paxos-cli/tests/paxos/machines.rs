@@ -24,10 +24,16 @@ fn follow(protocol: &str, skipped: &str) {
         return eprintln!("skipped: {why}");
     }
     let mut script = format!("{}\nset -x\n", include_str!("../machines/machines.sh"));
-    for section in fs::read_to_string(PAGE).unwrap().split("\n#") {
+    let mut definitions = String::new();
+    for section in fs::read_to_string(PAGE).unwrap().split("\n##") {
         let title = section.lines().next().unwrap().trim_start_matches(['#', ' ']);
+        if title == "Replace a machine" {
+            script += &definitions; // as in a later shell
+        }
         if title != skipped {
-            script.extend(section.split("```sh").skip(1).map(|block| block.split_once("```").unwrap().0));
+            let blocks = section.split("```sh").skip(1).map(|block| block.split_once("```").unwrap().0);
+            definitions.extend(blocks.clone().filter(|block| block.contains("# each shell")));
+            script.extend(blocks);
             script += &format!("after '{title}'\n");
         }
     }

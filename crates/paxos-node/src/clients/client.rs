@@ -70,8 +70,10 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
+        let host = host_at(address); // while this call waits, another thread can find the address under another name
         let attempt = |key| {
-            let call = |fields| Self::call(&Caller::new(cluster, key, role.clone(), fields)?, address, key, deadline);
+            let call =
+                |fields| Self::call(&Caller::new(cluster, key, role.clone(), fields)?, address, &host, key, deadline);
             match call(Some(Fields::default())) {
                 Err(ClientError::Refused(reason)) if is_older(&reason) => call(None),
                 connected => connected,
@@ -86,10 +88,16 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         }
     }
 
-    fn call(caller: &Caller, address: SocketAddr, key: Option<&Key>, deadline: Instant) -> Result<Self, ClientError> {
+    fn call(
+        caller: &Caller,
+        address: SocketAddr,
+        host: &str,
+        key: Option<&Key>,
+        deadline: Instant,
+    ) -> Result<Self, ClientError> {
         let stream = TcpStream::connect_timeout(&address, left(deadline)?).map_err(ClientError::Unreachable)?;
         stream.set_nodelay(true)?;
-        let mut stream = Blocking::call(stream, &host_at(address), key, deadline)?;
+        let mut stream = Blocking::call(stream, host, key, deadline)?;
         let mut inbound = Inbound::new();
         write(&mut stream, caller.hello(), deadline)?;
         let greeting = loop {

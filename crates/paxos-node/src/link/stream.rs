@@ -17,7 +17,7 @@ use tokio::{
 use super::{
     hello::Hello,
     key::Key,
-    tls::{Io, Session, failure},
+    tls::{Io, Rights, Session, failure},
 };
 
 /// An asynchronous connection.
@@ -25,14 +25,6 @@ pub(crate) struct Stream {
     /// Reading and writing share the state of TLS. One task does both, so it never waits for this lock.
     io: Mutex<Box<dyn Io>>,
     pub(crate) is_encrypted: bool,
-}
-
-/// What a caller may do on its stream. The texts are the reasons for a refusal.
-pub(crate) enum Rights {
-    Nothing(&'static str),
-    Plaintext,
-    Client(String),
-    Peer,
 }
 
 impl Stream {
@@ -54,14 +46,13 @@ impl Stream {
         let rights = match (first == [TLS_HANDSHAKE], key.and_then(Key::tls)) {
             (true, Some(tls)) => {
                 let sessions = tls.sessions()?;
-                let (io, as_peer) = Box::pin(sessions.accept(socket)).await?;
-                let rights = as_peer.map_or_else(Rights::Client, |()| Rights::Peer);
+                let (io, rights) = Box::pin(sessions.accept(socket)).await?;
                 return Ok((Self { io: Mutex::new(io), is_encrypted: true }, rights));
             }
-            (true, None) => Rights::Nothing("the caller uses TLS, but this node was started without certificates"),
+            (true, None) => Rights::Nothing("the caller uses TLS, but this node was started without certificates".into()),
             (false, Some(tls)) if !tls.options().allow_plaintext => Rights::Nothing(
                 "this node accepts only TLS, but the caller does not use it. The caller needs --cert-file, --key-file and \
-                 --trusted-ca-file",
+                 --trusted-ca-file".into(),
             ),
             (false, _) => Rights::Plaintext,
         };
@@ -182,7 +173,7 @@ mod tests {
     fn tls_allows_only_the_newest_handshake_and_the_role_of_the_certificate() {
         let peer = Role::Peer { id: NodeId(2), to: NodeId(1), membership: String::new(), protocol: String::new() };
         for (rights, expected) in [
-            (Rights::Nothing(""), [[false, false], [false, false]]),
+            (Rights::Nothing(String::new()), [[false, false], [false, false]]),
             (Rights::Plaintext, [[true, true], [true, true]]),
             (Rights::Client(String::new()), [[false, true], [false, false]]),
             (Rights::Peer, [[false, true], [false, true]]),

@@ -60,6 +60,15 @@ struct Last {
     sessions: Arc<Sessions>,
 }
 
+/// What a caller may do on its stream. The texts are the reasons for a refusal.
+#[cfg_attr(not(feature = "tls"), allow(dead_code, reason = "only a certificate makes a client or a peer"))]
+pub(crate) enum Rights {
+    Nothing(String),
+    Plaintext,
+    Client(String),
+    Peer,
+}
+
 /// A stream of bytes, with or without TLS.
 pub(super) trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
 

@@ -7,6 +7,7 @@ use std::{
     io::{Read as _, Write as _},
     net::TcpStream,
     process::{Command, Stdio},
+    time::UNIX_EPOCH,
 };
 
 use authority::{Authority, CA, CLIENT, NAMED, NODE, VALID};
@@ -155,6 +156,39 @@ fn the_certificate_of_a_client_does_not_make_a_peer() {
         assert_eq!(cluster.log(3).contains("lacks the extendedKeyUsage serverAuth"), client == "client");
         assert!(!cluster.log(3).contains("tls=true") && !cluster.log(3).contains("a peer has connected"));
     }
+}
+
+#[test]
+fn a_refused_peer_is_no_client_unless_the_authority_of_clients_has_signed_it() {
+    let Some(files) = Authority::new() else { return };
+    files.issue("clients", "clients", CA, VALID);
+    files.issue("other", "ca", NODE, VALID);
+    let peers = "--new-cluster --peer-cert-file node.pem --peer-key-file node.key --peer-trusted-ca-file ca.pem \
+                 --peer-cert-allowed-cn node";
+    files.write("secret", &"7".repeat(64));
+    for (clients, prefix) in [("--trusted-ca-file clients.pem", "peer-"), ("", "")] {
+        let cluster = single(files.using("", &format!("{peers} {clients} --key secret")));
+        let put = |name: &str, allowed: &str| {
+            let text = format!(
+                "cluster = 'paxos'\nkey = 'secret'\n{prefix}cert-file = '{name}.pem'\n{prefix}key-file = '{name}.key'\n\
+                 trusted-ca-file = 'ca.pem'\npeer-cert-allowed-cn = '{allowed}'\n[peers]\n1 = '{}'",
+                cluster.addresses[0]
+            );
+            files.write("cluster.toml", &text);
+            files.using("", "")(paxos("kv put a b --cluster . --deadline 20s"))
+        };
+        works(put("node", "node"));
+        ends_with(&mut put("other", "node"), 4, &["the caller has the common name"]);
+        ends_with(&mut put("node", "other"), 4, &["the node has the common name"]);
+    }
+}
+
+#[test]
+fn a_node_warns_before_its_certificate_expires() {
+    let Some(files) = Authority::new() else { return };
+    let year = 1970 + u32::try_from(UNIX_EPOCH.elapsed().unwrap().as_secs() / 31_556_952).unwrap();
+    files.issue("node", "ca", NODE, [1971, year + 2]);
+    logs(&single(files.using("node", "--new-cluster")), 1, &format!("node.pem expires at {}-01-01", year + 2));
 }
 
 #[test]

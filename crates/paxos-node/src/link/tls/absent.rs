@@ -4,7 +4,7 @@ use std::{io, net, time::Instant};
 
 use tokio::net::TcpStream;
 
-use super::{Io, TlsOptions};
+use super::{Io, Rights, TlsOptions};
 
 pub(crate) struct Sessions(Session);
 
@@ -26,7 +26,7 @@ impl Sessions {
         match self.0 {}
     }
 
-    pub(crate) async fn accept(&self, _: TcpStream) -> io::Result<(Box<dyn Io>, Result<(), String>)> {
+    pub(crate) async fn accept(&self, _: TcpStream) -> io::Result<(Box<dyn Io>, Rights)> {
         match self.0 {}
     }
 

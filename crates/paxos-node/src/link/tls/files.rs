@@ -66,6 +66,13 @@ impl Files {
         let (now, begin, end) = (UnixTime::now().as_secs(), self.own.begin, self.expiry());
         (end < now).then(|| expired(end)).or_else(|| (now < begin).then(|| early(begin)))
     }
+
+    /// The same during the last tenth of its time. Tools that renew certificates do so earlier.
+    pub(super) fn ending(&self) -> Option<String> {
+        let (now, end) = (UnixTime::now().as_secs(), self.expiry());
+        let is_near = end.saturating_sub(now) < end.saturating_sub(self.own.begin) / 10;
+        is_near.then(|| format!("expires at {}: renew it before", date(end)))
+    }
 }
 
 /// The algorithms. The default provider of the process is not used, because it belongs to the program that embeds a node.

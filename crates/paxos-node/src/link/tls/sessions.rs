@@ -30,7 +30,7 @@ use tokio_rustls::{
 };
 
 use super::{
-    Io, TlsOptions,
+    Io, Rights, TlsOptions,
     causes::{CALLER, NODE, explained},
     certificate::Certificate,
     failure,
@@ -45,6 +45,8 @@ pub(crate) struct Sessions {
     /// A node asks other nodes with its files for peers, because those for clients may not let it call.
     has_peer_files: bool,
     allowed_names: Option<String>,
+    /// Without an authority for clients, the allowed names apply to all callers, as on the peer port of etcd.
+    has_client_authority: bool,
 }
 
 struct Configs {
@@ -63,6 +65,7 @@ impl Sessions {
             peers: Configs::new(peers, vec![PEER.into()]),
             has_peer_files: options.files().any(|(name, _)| name.starts_with("peer-")),
             allowed_names: options.peer_cert_allowed_cn.clone(),
+            has_client_authority: options.trusted_ca_file.is_some(),
         })
     }
 
@@ -71,9 +74,7 @@ impl Sessions {
         let Configs { files, calling, .. } = self.configs(is_peer || self.has_peer_files);
         let stream = TlsConnector::from(Arc::clone(calling)).connect(name(host)?, buffered(socket)).await;
         let stream = stream.map_err(|error| explained(error, files, NODE))?;
-        if is_peer {
-            self.check_common_name(stream.get_ref().1, NODE).map_err(failure)?;
-        }
+        self.check_common_name(stream.get_ref().1, NODE).map_err(failure)?;
         Ok(Box::new(Records(stream.into(), Arc::clone(files))))
     }
 
@@ -81,19 +82,20 @@ impl Sessions {
         let Configs { files, calling, .. } = self.configs(self.has_peer_files);
         let connection = ClientConnection::new(Arc::clone(calling), name(host)?).map_err(failure)?;
         let mut session = Session(connection, Arc::clone(files));
-        session.begin(socket, deadline).map(|()| session)
+        session.begin(socket, deadline)?;
+        self.check_common_name(&session.0, NODE).map(|()| session).map_err(failure)
     }
 
-    /// Accepts a caller. Also returns whether its certificate lets it act as a peer, or why not.
-    pub(crate) async fn accept(&self, socket: TcpStream) -> io::Result<(Box<dyn Io>, Result<(), String>)> {
+    /// Accepts a caller, and returns what its certificate allows.
+    pub(crate) async fn accept(&self, socket: TcpStream) -> io::Result<(Box<dyn Io>, Rights)> {
         let begun = LazyConfigAcceptor::new(Acceptor::default(), buffered(socket)).await;
         let begun = begun.map_err(|error| explained(error, &self.clients.files, CALLER))?;
         let is_peer = begun.client_hello().alpn().is_some_and(|mut names| names.any(|name| name == PEER));
         let Configs { files, accepting, .. } = self.configs(is_peer);
         match begun.into_stream(Arc::clone(accepting)).into_fallible().await {
             Ok(stream) => {
-                let as_peer = if is_peer { self.check_peer(stream.get_ref().1) } else { Err(ONLY_CLIENT.into()) };
-                Ok((Box::new(Records(stream.into(), Arc::clone(files))), as_peer))
+                let rights = self.rights(stream.get_ref().1, is_peer);
+                Ok((Box::new(Records(stream.into(), Arc::clone(files))), rights))
             }
             Err((error, socket)) => {
                 // To close a connection with unread data causes a reset, which can hide the alert from the caller.
@@ -108,17 +110,34 @@ impl Sessions {
         self.clients.files.expiry().min(self.peers.files.expiry())
     }
 
-    /// Why one of the own certificates is not valid for a node now.
+    /// Why one of the own certificates is not valid for a node now, or will soon be invalid.
     pub(crate) fn warning(&self) -> Option<String> {
-        let warning = |files: &Files| {
-            let purpose = || files.own.lacks_server_auth.then(|| "lacks the extendedKeyUsage serverAuth".into());
-            Some(format!("the certificate in {} {}", files.cert_file, files.untimely().or_else(purpose)?))
+        let first = |why: fn(&Files) -> Option<String>| {
+            let mut both = [&self.peers.files, &self.clients.files].into_iter();
+            both.find_map(|files| Some(format!("the certificate in {} {}", files.cert_file, why(files)?)))
         };
-        warning(&self.peers.files).or_else(|| warning(&self.clients.files))
+        let purpose =
+            |files: &Files| files.own.lacks_server_auth.then(|| "lacks the extendedKeyUsage serverAuth".into());
+        first(Files::untimely).or_else(|| first(purpose)).or_else(|| first(Files::ending))
     }
 
     const fn configs(&self, is_peer: bool) -> &Configs {
         if is_peer { &self.peers } else { &self.clients }
+    }
+
+    fn rights(&self, connection: &CommonState, is_peer: bool) -> Rights {
+        if let (false, Err(reason)) = (self.has_client_authority, self.check_common_name(connection, CALLER)) {
+            return Rights::Nothing(reason);
+        }
+        match is_peer.then(|| self.check_peer(connection)) {
+            None => Rights::Client(ONLY_CLIENT.into()),
+            Some(Ok(())) => Rights::Peer,
+            Some(Err(reason)) if self.peers.files.roots.roots == self.clients.files.roots.roots => {
+                Rights::Client(reason)
+            }
+            // The caller has chosen the authorities for peers, so those for clients have not checked it.
+            Some(Err(reason)) => Rights::Nothing(reason),
+        }
     }
 
     /// A node also accepts connections with the certificate that it calls with. So a certificate that is not valid for a
