@@ -199,8 +199,9 @@ impl Leader {
 
     async fn exchange(&self, node: NodeId, link: &Link, ask: &Ask, deadline: Instant) -> Result<Reply, FailedAttempt> {
         let (failure, connection) = (|error| FailedAttempt::of(&error, false), link.connection());
+        // A node that reports its run knows these requests. The test would cost another handshake.
         if matches!(ask, Ask::Members | Ask::Change(_) | Ask::Founding)
-            && connection.is_some()
+            && connection.is_some_and(|connection| connection.fingerprint().run().is_none())
             && !self.connections.knows_members(node, deadline).await.map_err(failure)?
         {
             return Ok(Reply::Objection(Objection::Version(NodeSet::only(node))));

@@ -54,9 +54,11 @@ pub(super) struct Options {
     /// With --to: file with the cluster key, if the cluster has one
     #[arg(id = "key_file", long = "key", env = "PAXOS_KEY", value_name = "FILE")]
     key: Option<PathBuf>,
-    /// How long to try, such as 500ms, 5s or 2m
+    /// How long to try, such as 500ms, 5s or 2m. The default grows if the nodes at --to are far
     #[arg(long, default_value = "10s", value_name = "TIME", value_parser = args::duration)]
     deadline: Duration,
+    #[arg(skip)]
+    has_default_deadline: bool,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -75,7 +77,8 @@ impl FromArgMatches for Target {
         let (by_address, by_directory) = (typed("to") || typed("key_file"), typed("cluster"));
         let by_name = typed("name"); // a name is needed only with addresses
         let both_exported = ["to", "cluster"].into_iter().all(|option| is_from(ValueSource::EnvVariable, option));
-        let mut options = Options::from_arg_matches_mut(matches)?;
+        let has_default_deadline = is_from(ValueSource::DefaultValue, "deadline");
+        let mut options = Options { has_default_deadline, ..Options::from_arg_matches_mut(matches)? };
         match (by_address, by_directory) {
             (true, true) => {
                 return Err(conflict(
@@ -187,7 +190,9 @@ impl Target {
             return Err(invalid(problem));
         }
         let mut named = self.named().map_err(|error| self.failed(format_args!("{error:#}"), false))?;
-        named.config.deadline = self.0.deadline;
+        // A request can need a handshake with each node until it has found the leader.
+        let needed = if self.0.has_default_deadline { 3 * named.config.attempt } else { Duration::ZERO };
+        named.config.deadline = self.0.deadline.max(needed);
         Ok(named)
     }
 
