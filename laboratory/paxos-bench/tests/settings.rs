@@ -221,11 +221,14 @@ fn clients_of_registers_use_their_nearest_node() {
     assert!((350.0..356.0).contains(&slowest), "{slowest} ms");
 }
 
-/// Raft elects no leader for a long time, or never, but it loses nothing.
+/// The Raft of the paper elects no leader for a long time, or never, but it loses nothing. A back-off ends such a tie.
 #[test]
 fn timeouts_without_randomness_do_not_make_a_run_void() {
     let changes = "nodes=5 network=7.5ms timing.heartbeat=75ms timing.election=150ms..150ms rate=200 length=3s";
-    let measured = measure(vec![point("crash", &["raft", changes])], 25).points.remove(0);
     let is_down = |run: &Run| 2_000.0 < statistic("gap")(&[run]);
-    assert!(measured.holds() && measured.runs.iter().any(is_down), "{}", measured.why());
+    for (protocol, stays_down) in [("raft-2014", true), ("raft", false)] {
+        let measured = measure(vec![point("crash", &[protocol, changes])], 25).points.remove(0);
+        assert!(measured.holds(), "{}", measured.why());
+        assert_eq!(measured.runs.iter().any(is_down), stays_down, "{protocol}");
+    }
 }
