@@ -1,6 +1,7 @@
 //! The members of a store as text and as JSON, and how many of them may fail. For `members` and `kv status`.
 
 use std::{
+    collections::BTreeMap,
     fmt::Write as _,
     thread,
     time::{Duration, Instant},
@@ -9,6 +10,7 @@ use std::{
 use paxos_kv::{client::Config, members::Configuration};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
+pub(crate) use paxos_server::tools::target::names;
 use paxos_server::{
     inspect::{Inspected, inspect_members, inspect_others, resolved, strays},
     overview::Overview,
@@ -19,25 +21,34 @@ use serde_json::{Value, json};
 use crate::knowledge;
 
 /// Asks all members that the nodes of `config` know, and those that these know. So a node that has missed changes still
-/// leads to the present members. Returns the newest chosen ones.
-pub(crate) fn find(config: &mut Config) -> (Inspected, Option<Configuration>, Overview) {
+/// leads to the present members. Returns the newest chosen ones, and the [`strays`].
+pub(crate) fn find(config: &mut Config) -> (Inspected, Option<Configuration>, BTreeMap<NodeId, String>, Overview) {
     let (mut asked, mut moved) = (NodeSet::EMPTY, NodeSet::EMPTY);
     loop {
         asked = asked.union(config.nodes.keys().copied().collect());
         let (mut inspected, chosen) = inspect_members(config, Instant::now() + config.deadline);
-        let overview = Overview::of(config, &inspected);
+        let (overview, strays) =
+            both(|| Overview::of(config, &inspected), || strays(config, &inspected, Instant::now() + config.deadline));
         let silent: NodeSet = inspected.iter().filter(|(_, found)| found.is_err()).map(|(node, _)| *node).collect();
         if let Some(mut now) = chosen.clone().map(|chosen| in_use(chosen, &overview)) {
-            now.members.addresses.extend(strays(config, &inspected, Instant::now() + config.deadline));
+            now.members.addresses.extend(strays.clone());
             inspect_others(config, &mut inspected, &now, Instant::now() + config.deadline);
         }
         // A node that is found at another address is missing in the overview. This repeats the round once for each node.
         let found = silent.difference(moved).iter().filter(|node| inspected[node].is_ok()).collect();
         moved = moved.union(found);
         if found.is_empty() && inspected.iter().all(|(node, found)| found.is_err() || asked.contains(*node)) {
-            return (inspected, chosen, overview);
+            return (inspected, chosen, strays, overview);
         }
     }
+}
+
+/// Asks two questions at the same time, because each takes seconds if the nodes are far.
+pub(crate) fn both<A, B: Send>(one: impl FnOnce() -> A, other: impl FnOnce() -> B + Send) -> (A, B) {
+    thread::scope(|scope| {
+        let other = scope.spawn(other);
+        (one(), other.join().expect("asking does not panic"))
+    })
 }
 
 /// Which nodes can vote after a change to the members `now`. A removed leader may still be handing over.
@@ -76,11 +87,13 @@ pub(crate) fn summary(now: &Configuration, overview: &Overview) -> String {
         count => format!("{count} failures"),
     };
     let mut text = format!("Voters: {}. They tolerate {failures}", names(voters));
-    if count < at_best {
+    if overview.leader.is_none() {
+        text = format!("Voters: {}. They accept no writes without a leader", names(voters));
+    } else if count < at_best {
         _ = write!(text, " now, and {at_best} when all can vote");
     }
     match quorums.rule() {
-        Rule::Majority if voters.len() % 2 == 0 => {
+        Rule::Majority if voters.len() % 2 == 0 && overview.leader.is_some() => {
             _ = write!(text, ": an even number tolerates no more than one voter less.");
         }
         Rule::Majority => text.push('.'),
@@ -128,6 +141,6 @@ fn failures(now: &Configuration, overview: &Overview) -> [usize; 2] {
     [able, now.nodes()].map(|nodes| tolerated(now, nodes).unwrap_or(0))
 }
 
-pub(crate) fn names(nodes: NodeSet) -> String {
-    nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>().join(" ")
+pub(crate) fn slots(count: u64) -> String {
+    format!("{count} slot{}", if count == 1 { "" } else { "s" })
 }

@@ -12,6 +12,7 @@ use paxos_process::NodeId;
 
 use crate::{
     inspect::{Inspected, Operator, leader, patience, question},
+    reaching::each,
     samples::Samples,
     wire::Question,
 };
@@ -66,11 +67,12 @@ fn collect(config: &Config, applied: &BTreeMap<NodeId, Slot>, deadline: Instant)
     let (begin, newest) = (Instant::now(), applied.values().max().copied().unwrap_or(Slot(0)));
     let (mut wanted, mut all) = (applied.clone(), BTreeMap::new());
     loop {
+        let mut answers = each(wanted.keys().copied().collect(), |node| {
+            let asked = Question::Samples { wanted: Some(wanted[&node]) };
+            question::<Option<Samples>>(config, node, asked, deadline.min(Instant::now() + patience(config)))
+        });
         wanted.retain(|node, slot| {
-            let asked = Question::Samples { wanted: Some(*slot) };
-            let answer =
-                question::<Option<Samples>>(config, *node, asked, deadline.min(Instant::now() + patience(config)));
-            let Ok(Some(samples)) = answer else { return false };
+            let Some(Ok(Some(samples))) = answers.remove(node) else { return false };
             *slot = samples.applied;
             all.insert(*node, samples);
             true
@@ -102,6 +104,6 @@ pub(crate) fn confirmed_end(config: &Config, node: NodeId, deadline: Instant) ->
 pub const ADVICE: &str = "This must never happen, and clients can read wrong values. Stop all nodes, and copy their data \
     directories before you do anything else. They show which node is wrong. With a state machine of your own, first check \
     that its `apply` depends only on the state and the command";
-/// How long to wait for one node.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
+/// How long to wait for new digests.
+const PATIENCE: Duration = Duration::from_secs(1);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(50);

@@ -11,15 +11,18 @@ use std::{
 };
 
 use clap::{ArgMatches, FromArgMatches, error::ErrorKind, parser::ValueSource};
-use paxos_kv::client::{Config, Error};
+use paxos_kv::{
+    Ask, Reply,
+    client::{Config, Error},
+};
 use paxos_node::{Address, Fingerprint, Key};
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
 
 use super::output::{self, Reported, invalid};
 use crate::{
     args::{self, called, quoted},
     cluster::LocalCluster,
-    inspect::Operator,
+    inspect::{Operator, ask},
     lines::on_stderr,
     tls::ClientFlags,
 };
@@ -47,9 +50,11 @@ struct Options {
     /// With --to: file with the cluster key, if the cluster has one
     #[arg(id = "key_file", long = "key", env = "PAXOS_KEY", value_name = "FILE")]
     key: Option<PathBuf>,
-    /// How long to try, such as 500ms, 5s or 2m
+    /// How long to try, such as 500ms, 5s or 2m. The default grows if the nodes at --to are far
     #[arg(long, default_value = "10s", value_name = "TIME", value_parser = args::duration)]
     deadline: Duration,
+    #[arg(skip)]
+    has_default_deadline: bool,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -68,9 +73,14 @@ impl FromArgMatches for Target {
         let (by_address, by_directory) = (typed("to") || typed("key_file"), typed("cluster"));
         let by_name = typed("name"); // a name is needed only with addresses
         let both_exported = ["to", "cluster"].into_iter().all(|option| is_from(ValueSource::EnvVariable, option));
-        let mut options = Options::from_arg_matches_mut(matches)?;
+        let has_default_deadline = is_from(ValueSource::DefaultValue, "deadline");
+        let mut options = Options { has_default_deadline, ..Options::from_arg_matches_mut(matches)? };
         match (by_address, by_directory) {
-            (true, true) => return Err(conflict("--cluster cannot be used with --to or --key")),
+            (true, true) => {
+                return Err(conflict(
+                    "--cluster cannot be used with --to or --key: it names a directory. For the name of the cluster, use --name",
+                ));
+            }
             (false, false) if both_exported && by_name => options.cluster = None,
             (false, false) if both_exported => {
                 return Err(conflict("PAXOS_DIR and PAXOS_TO are both set: choose one with --cluster or --to"));
@@ -96,6 +106,11 @@ impl clap::Args for Target {
     fn augment_args_for_update(command: clap::Command) -> clap::Command {
         Options::augment_args_for_update(command)
     }
+}
+
+/// A text such as `n1 n2 n3`.
+pub fn names(nodes: NodeSet) -> String {
+    nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>().join(" ")
 }
 
 fn conflict(problem: &str) -> clap::Error {
@@ -176,7 +191,9 @@ impl Target {
             return Err(invalid(problem));
         }
         let mut named = self.named().map_err(|error| self.failed(format_args!("{error:#}"), false))?;
-        named.config.deadline = self.0.deadline;
+        // A request can need a handshake with each node until it has found the leader.
+        let needed = if self.0.has_default_deadline { 3 * named.config.attempt } else { Duration::ZERO };
+        named.config.deadline = self.0.deadline.max(needed);
         Ok(named)
     }
 
@@ -257,7 +274,7 @@ impl Target {
                 Err(error) => drop(silent.insert(name, error.to_string())),
             }
         }
-        Ok((of_one_cluster(&nodes, &mut silent)?, silent))
+        Ok((of_one_cluster(&nodes, cluster, &mut silent)?, silent))
     }
 
     /// Reports why a client has no answer.
@@ -265,6 +282,10 @@ impl Target {
         let reported = self.failed(error, matches!(error, Error::Unknown(_)));
         if matches!(error, Error::NotDone(why) if !why.contains("TLS: ")) {
             on_stderr("Check that more than half of the nodes are running, and that you have named all of them.");
+            on_stderr(self.advice(
+                "`paxos members` shows what to do if a store has lost its leader. `kv get --stale` needs no quorum, but its \
+                 value can be old.",
+            ));
         }
         reported
     }
@@ -274,12 +295,19 @@ impl Target {
 /// member can have a new owner.
 fn of_one_cluster(
     found: &[(NodeId, SocketAddr, Fingerprint)],
+    cluster: &Config,
     silent: &mut BTreeMap<String, String>,
 ) -> anyhow::Result<BTreeMap<NodeId, SocketAddr>> {
     let mut nodes = BTreeMap::new();
     for (node, address, own) in found {
         if found.len() <= 2 * found.iter().filter(|(.., other)| own.is_foreign(other)).count() {
-            silent.insert(address.to_string(), "the addresses belong to different clusters: name only one".into());
+            let one = Config { nodes: [(*node, *address)].into(), ..cluster.clone() };
+            let members = match ask(&one, *node, &Ask::Members, Instant::now() + LATER) {
+                Ok(Reply::Members(report)) => format!(", with the members {}", names(report.configuration.nodes())),
+                _ => String::new(),
+            };
+            let why = format!("the addresses belong to different clusters: name only one. This is {node}{members}");
+            silent.insert(address.to_string(), why);
         } else if let Some((other, run)) = nodes.insert(*node, (*address, own.run())) {
             anyhow::ensure!(run == own.run(), "{node} runs at {other}, and a copy at {address}: name only one cluster");
         }
