@@ -87,7 +87,13 @@ impl Sessions {
         (accepting.session_storage, accepting.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
         accepting.alpn_protocols = vec!["h2".into(), "http/1.1".into()];
         let clients = Configs { accepting: Arc::new(accepting), ..Configs::new(files, Vec::new()) };
-        Ok(Self { peers: clients.clone(), clients, has_peer_files: false, allowed_names: None })
+        Ok(Self {
+            peers: clients.clone(),
+            clients,
+            has_peer_files: false,
+            has_client_authority: false,
+            allowed_names: None,
+        })
     }
 
     /// Calls a node, whose certificate must name `host`.
