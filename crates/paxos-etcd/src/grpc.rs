@@ -15,7 +15,7 @@ use prost::bytes::Bytes;
 use tokio::{select, sync::mpsc, time::sleep};
 
 use crate::{
-    limits::{Account, CALL, Charge, PLACE, PLACES},
+    limits::{Account, CALL, Charge, PLACE, PLACES, turn_to_end},
     methods::{self, METHODS, Shape},
     metrics::Monitor,
     node::{Node, Responses},
@@ -57,11 +57,15 @@ pub(crate) fn begin(
                     _ => Box::pin(call.long(shape, limit, &mut out)).await,
                 }
             });
-            poll_fn(|cx| {
+            let ended = poll_fn(|cx| {
                 call.requests.collect(cx)?;
                 answer.as_mut().poll(cx)
             })
-            .await
+            .await;
+            if shape == Shape::Streams {
+                turn_to_end().await;
+            }
+            ended
         };
         let status = ended.err().unwrap_or(Status::OK);
         call.monitor.handled(method, status.code());

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::sync::Semaphore;
+use tokio::{sync::Semaphore, task::yield_now};
 
 use crate::status::Status;
 
@@ -60,6 +60,14 @@ pub(crate) fn connections() -> usize {
         }
     }
     CONNECTIONS
+}
+
+/// When a client ends, thousands of streams or connections can end together. Each waits here before it frees what it has, so
+/// that the other clients are served in between.
+pub(crate) async fn turn_to_end() {
+    static ENDING: Semaphore = Semaphore::const_new(64);
+    let _place = ENDING.acquire().await;
+    yield_now().await;
 }
 
 /// What all connections use.

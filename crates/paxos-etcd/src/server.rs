@@ -140,14 +140,16 @@ impl Server {
             HTTP2 => {
                 let wire = Wire::new(io);
                 let mut calls = Box::pin(self.calls(wire.clone(), account));
-                poll_fn(|cx| {
+                let ended = poll_fn(|cx| {
                     let ended = calls.as_mut().poll(cx);
                     if ended.is_pending() {
                         wire.end_turn(cx)?;
                     }
                     ended
                 })
-                .await
+                .await;
+                limits::turn_to_end().await;
+                ended
             }
             [22, 3, ..] => Err(io::Error::other("the client uses TLS, but this node was started without --cert-file")),
             _ => Box::pin(in_time(pages::http1(&self.monitor, io, first.into()))).await,
