@@ -23,7 +23,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_server::etcd::Running;
 use prost::{Message, bytes::Bytes};
 use tokio::{
-    sync::mpsc,
+    sync::{Mutex, mpsc},
     time::{Instant, sleep, sleep_until},
 };
 
@@ -36,13 +36,15 @@ pub(crate) struct Shared {
     /// The ID of the next request or stream. It begins at a random number, so no other node or start uses the same.
     next: AtomicU64,
     has_caught_up: AtomicBool,
+    /// Long ranges take turns for their further pages, so that the server handles other calls between any two of them.
+    paging: Mutex<()>,
 }
 
 impl Shared {
     pub(crate) fn new(running: Running) -> Self {
         let cluster_id = Fold::new().bytes(running.cluster.as_bytes()).finish();
         let next = AtomicU64::new(RandomState::new().hash_one(running.id));
-        Self { running, cluster_id, next, has_caught_up: AtomicBool::new(false) }
+        Self { running, cluster_id, next, has_caught_up: AtomicBool::new(false), paging: Mutex::new(()) }
     }
 }
 
@@ -193,6 +195,7 @@ impl Node {
             }
             let request: RangeRequest = read(message.clone())?;
             while let Some(next) = request.after(&response) {
+                let _turn = self.shared.paging.lock().await;
                 match self.call(Call::Range(next)).await {
                     Err(status) if status.code() == Code::OutOfRange && request.revision <= 0 => continue 'again,
                     page => request.join(&mut response, page?),
