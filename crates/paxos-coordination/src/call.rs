@@ -118,10 +118,7 @@ impl Request {
     pub(crate) fn checked(bytes: &[u8]) -> Result<Self, Error> {
         let request = Self::decode(bytes).map_err(|_| Error::Unreadable)?;
         let call = request.call.as_ref().ok_or(Error::Unreadable)?;
-        // A version in a backup is a few bytes longer than the request that has written it.
-        if MAX_CALL + if matches!(call, Call::Load(_)) { 1_024 } else { AROUND_CALL } < bytes.len() {
-            return Err(Error::TooLarge);
-        }
+        request.check_length(bytes.len())?;
         match call {
             Call::Range(RangeRequest { key, .. }) | Call::Delete(DeleteRangeRequest { key, .. }) => check_key(key)?,
             Call::Put(put) => check_put(put)?,
@@ -129,6 +126,13 @@ impl Request {
             _ => {}
         }
         Ok(request)
+    }
+
+    /// Checks the length of an encoded form of this request.
+    pub(crate) const fn check_length(&self, bytes: usize) -> Result<(), Error> {
+        // A version in a backup is a few bytes longer than the request that has written it.
+        let around = if matches!(self.call, Some(Call::Load(_))) { 1_024 } else { AROUND_CALL };
+        if MAX_CALL + around < bytes { Err(Error::TooLarge) } else { Ok(()) }
     }
 }
 

@@ -3,12 +3,13 @@
 use alloc::vec::Vec;
 use core::ops::Range;
 
-use paxos_kv::{Actions, Failure, Fold, Found, Operation, Outcome, Query, State, Timer};
+use paxos_kv::{Actions, Failure, Fold, Found, Operation, Outcome, Query, Reply, State, Timer};
 use paxos_messages::{Ballot, Bytes};
 use prost::Message as _;
 
 use crate::{
     Answer, Call, Clerk, Error, Request, Store,
+    api::LeaseResponse,
     call::MAX_COMMAND,
     envelope::{Label, encode, is_confirmation},
     halves::removal,
@@ -26,7 +27,9 @@ impl State for Store {
     fn check(operation: &Operation<&[u8]>) -> Result<(), Failure> {
         match operation {
             Operation::Read(query) if is_confirmation(query) => Ok(()),
-            Operation::Custom { command } => checked(command).map(drop),
+            Operation::Custom { command: bytes } | Operation::Read(Query::Custom { query: bytes }) => {
+                checked(bytes).map(drop)
+            }
             _ => Err(Failure::Unreadable),
         }
     }
@@ -95,6 +98,26 @@ impl State for Store {
         Outcome::Found(outcome)
     }
 
+    /// Answers a question about the time of a lease that was sent straight to the service. After `Busy`, ask again.
+    fn read_on_node(
+        &self,
+        query: &Query<&[u8]>,
+        token: u64,
+        is_confirmed: bool,
+        clerk: &mut Clerk,
+        out: &mut Actions<Timer>,
+    ) -> Option<Result<Found, Failure>> {
+        let Query::Custom { query } = query else { return Some(State::read(self, query)) };
+        let seconds = match Request::decode(*query).ok().and_then(|request| request.call) {
+            _ if self.why_closed().is_some() => None,
+            Some(Call::KeepAlive(lease)) if is_confirmed => clerk.renew(lease.id, self),
+            Some(Call::TimeToLive(lease)) if is_confirmed => clerk.time_to_live(lease.id),
+            _ => return Some(Err(Failure::Unreadable)),
+        };
+        out.answers.push((token, seconds.map_or(Reply::Busy, about_lease)));
+        None
+    }
+
     fn leads(&self, ballot: Option<Ballot>, clerk: &mut Clerk, out: &mut Actions<Timer>) {
         propose(clerk.leads(ballot), out);
     }
@@ -148,6 +171,11 @@ pub(crate) fn checked(command: &[u8]) -> Result<Request, Failure> {
         label => label.and_then(|_| Request::checked(command).ok()),
     };
     request.ok_or(Failure::Unreadable)
+}
+
+/// The leader's reply to a question about the time of a lease.
+pub(crate) fn about_lease(ttl: i64) -> Reply {
+    Reply::Found(encode(Ok(LeaseResponse { ttl, ..Default::default() }.encode_to_vec())))
 }
 
 fn propose(commands: impl IntoIterator<Item = Call>, out: &mut Actions<Timer>) {

@@ -4,10 +4,11 @@ use std::{collections::BTreeMap, mem::take, time::Duration};
 
 use paxos_coordination::{
     Call, Error, Kind, MAX_CALL, MAX_REQUEST, Member, Message, Request, Store, TICK,
-    api::{self, Done, Id, LeaseGrantRequest, LeaseResponse, PutRequest},
+    api::{self, Done, Id, LeaseGrantRequest, LeaseResponse, Operation, PutRequest, TxnRequest},
     clock_reading, decode,
+    prost::Message as _,
 };
-use paxos_kv::{Machine, Options, Output, Reply, Request::Campaign, Timer};
+use paxos_kv::{Ask, Machine, Options, Output, Query, Reply, Request::Campaign, Timer};
 use paxos_messages::multi;
 use paxos_multi::Replica;
 use paxos_process::{Effects, Event, EventOf, NodeId, NodeSet, Outgoing, Process as _};
@@ -62,6 +63,31 @@ fn a_long_write_needs_updated_members() {
 }
 
 #[test]
+fn a_write_that_grows_above_the_limit_when_it_is_encoded_again_is_refused() {
+    let put = PutRequest { key: "key".into(), value: value(MAX_CALL - 150).into(), ..PutRequest::default() };
+    let txn = TxnRequest { failure: vec![Operation::Put(put).into()], ..TxnRequest::default() };
+    let message = [GROWING.repeat(10), txn.encode_to_vec()].concat();
+    assert!(message.len() <= MAX_CALL);
+    let (mut cluster, ask) = (Cluster::new(), Request { id: 1, ..Request::default() }.ask_with(Kind::Txn, &message));
+    cluster.run(N2, [Event::Request(paxos_kv::Request::client(1, ask))]);
+    assert_eq!([N1, N2].map(|node| cluster.members[&node].store().revision()), [1, 1]);
+    assert_eq!(cluster.revision(1), Err(Error::TooLarge));
+}
+
+#[test]
+fn a_field_beside_a_call_does_not_reach_the_log() {
+    let put = PutRequest { key: "key".into(), ..PutRequest::default() };
+    let txn = TxnRequest { failure: vec![Operation::Put(put).into()], ..TxnRequest::default() };
+    let ask = Request { id: 1, ..Request::default() }.ask_with(Kind::Txn, &[GROWING, &txn.encode_to_vec()].concat());
+    let Ask::ReadStale(Query::Custom { query }) = ask else { panic!("{ask:?}") };
+    // A number with the tag of a half. It has as many bytes as the condition lacks.
+    let query = [query.as_slice(), b"\xb0\x06\x80\x80\x01"].concat().into();
+    let mut cluster = Cluster::new();
+    cluster.run(N1, [Event::Request(paxos_kv::Request::client(1, Ask::ReadStale(Query::Custom { query })))]);
+    assert_eq!(cluster.revision(1), Ok(2));
+}
+
+#[test]
 fn a_half_outlasts_a_snapshot_and_a_leader_and_the_write_is_executed_once() {
     for arrives in 0..2 {
         let mut cluster = Cluster::new();
@@ -95,6 +121,14 @@ fn no_renewal_of_a_burst_has_to_be_repeated() {
     cluster.run(N1, [ask(1, GRANT)]);
     cluster.run(N2, (2..3_000).map(|id| ask(id, RENEWAL)));
     assert!((2..3_000).all(|id| decode::<LeaseResponse>(&cluster.answers[&id]).is_ok_and(|lease| lease.ttl == 100)));
+}
+
+#[test]
+fn the_service_of_the_leader_also_renews_a_lease() {
+    let (mut cluster, query) = (Cluster::new(), Request::new(2, RENEWAL).encode_to_vec().into());
+    cluster.run(N1, [ask(1, GRANT)]);
+    cluster.run(N1, [Event::Request(paxos_kv::Request::client(2, Ask::Read(Query::Custom { query })))]);
+    assert_eq!(decode::<LeaseResponse>(&cluster.answers[&2]).map(|lease| lease.ttl), Ok(100));
 }
 
 /// The ticks take twice their time, and the reading of second 1 arrives after a renewal in second 5.
@@ -187,6 +221,8 @@ const N2: NodeId = NodeId(2);
 const N3: NodeId = NodeId(3);
 /// The longest value of [`put`].
 const LONGEST: usize = MAX_CALL - 9;
+/// An encoded condition that does not hold. Its `result` is -1 in five bytes, where a node writes ten.
+const GROWING: &[u8] = b"\x0a\x09\x08\xff\xff\xff\xff\x0f\x1a\x01k";
 const GRANT: Call = Call::Grant(LeaseGrantRequest { ttl: 100, id: 7 });
 const RENEWAL: Call = Call::KeepAlive(Id { id: 7 });
 const TICKED: EventOf<Member> = Event::Timeout(Timer::Own(TICK));

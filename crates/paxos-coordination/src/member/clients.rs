@@ -53,9 +53,13 @@ impl<S: Hosted> Member<S> {
         {
             grant.id = (request.id.cast_signed() & i64::MAX).max(1);
             bytes = request.encode_to_vec().into();
-        } else if request.encoded_len() != bytes.len() {
+        } else if request.encoded_len() != bytes.len()
+            || Label::decode(bytes.as_slice()) != Ok(Label { id: request.id, ..Label::default() })
+        {
             // A field that this program skips must not reach the log, where a newer program could read it.
             bytes = request.encode_to_vec().into();
+            // A negative number can be longer now. The other nodes check these bytes when they join the halves.
+            request.check_length(bytes.len())?;
         }
         let store = self.service.machine().state().store();
         let call = match request.call.take().ok_or(Error::Unreadable)? {

@@ -12,10 +12,9 @@ use prost::Message as _;
 use super::{Hosted, Member, Message};
 use crate::{
     Call, Request,
-    api::LeaseResponse,
     clerk::Decoded,
-    envelope::{confirmation, encode},
-    state::checked,
+    envelope::confirmation,
+    state::{about_lease, checked},
 };
 
 /// The relayed requests without an answer.
@@ -134,7 +133,7 @@ impl<S: Hosted> Member<S> {
             Read::Renewal(lease) => self.with_clerk(|clerk, store| clerk.renew(lease, store))?,
             Read::TimeToLive(lease) => self.service.part().time_to_live(lease)?,
         };
-        Some(Reply::Found(encode(Ok(LeaseResponse { ttl, ..Default::default() }.encode_to_vec()))))
+        Some(about_lease(ttl))
     }
 
     fn reply(&mut self, node: NodeId, id: u64, reply: Option<Reply>, out: &mut EffectsOf<Self>) {
