@@ -21,10 +21,7 @@ use prost::{Message as _, bytes::Bytes};
 use sha2::{Digest as _, Sha256};
 use tracing::warn;
 
-use crate::{
-    node::{Node, Responses},
-    status::Status,
-};
+use crate::{node::Node, responses::Responses, status::Status};
 
 messages! {
     /// A part of the file. `remaining_bytes` is an estimate, and 0 only in the last part.

@@ -10,16 +10,21 @@ use std::{
 };
 
 use h2::{Reason, RecvStream, SendStream, server::SendResponse};
-use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Uri, header::CONTENT_TYPE};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Uri, header::CONTENT_TYPE};
 use prost::bytes::Bytes;
-use tokio::{select, sync::mpsc, time::sleep};
+use tokio::{
+    select,
+    sync::mpsc,
+    time::{Instant, sleep_until},
+};
 
 use crate::{
-    limits::{Account, CALL, Charge, PLACE, PLACES, turn_to_end},
+    limits::{Account, CALL, PLACE, PLACES, turn_to_end},
     methods::{self, METHODS, Shape},
     metrics::Monitor,
-    node::{Node, Responses},
+    node::Node,
     requests::Requests,
+    responses::{Responses, Unsent},
     routes,
     status::Status,
 };
@@ -30,6 +35,13 @@ struct Call {
     node: Node,
     uri: Uri,
     requests: Requests,
+    deadline: Option<Instant>,
+}
+
+/// gRPC reports errors with the status 200 of HTTP, which a client that sends JSON would take for a success.
+pub(crate) fn is_call(request: &Request<RecvStream>) -> bool {
+    request.method() == Method::POST
+        && request.headers().get(CONTENT_TYPE).is_none_or(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
 /// Answers a call in a task of its own.
@@ -43,8 +55,8 @@ pub(crate) fn begin(
     let needs_leader = headers.get(const { HeaderName::from_static("hasleader") }).is_some_and(|value| value == "true");
     let (node, method) = (Node::new(Arc::clone(&monitor.shared), needs_leader), methods::find(uri.path()));
     let (requests, shape) = (Requests::new(frames, account.charge(CALL + uri.path().len())), METHODS[method].1);
-    let limit = if shape == Shape::Short { None } else { time_limit(&headers) };
-    let call = Call { monitor: Arc::clone(monitor), account: Arc::clone(account), node, uri, requests };
+    let deadline = time_limit(&headers).and_then(|limit| Instant::now().checked_add(limit));
+    let call = Call { monitor: Arc::clone(monitor), account: Arc::clone(account), node, uri, requests, deadline };
     monitor.started(method);
     tokio::spawn(async move {
         let mut out = Out { head, body: None };
@@ -54,7 +66,7 @@ pub(crate) fn begin(
                 out.check()?;
                 match shape {
                     Shape::Short => call.short(&mut out).await,
-                    _ => Box::pin(call.long(shape, limit, &mut out)).await,
+                    _ => Box::pin(call.long(shape, &mut out)).await,
                 }
             });
             let ended = poll_fn(|cx| {
@@ -77,28 +89,31 @@ impl Call {
     /// A call keeps its places until the process has answered, also if it is cancelled. Otherwise, a client that cancels its
     /// calls could fill the process.
     async fn short(&self, out: &mut Out) -> Result<(), Status> {
-        let request = self.requests.only().await?;
-        let places = (1 + request.len() / PLACE).min(PLACES) as u32;
-        let _places = match self.account.places.try_acquire_many(places) {
-            Ok(places) => places,
-            Err(_) => select! {
-                places = self.account.places.acquire_many(places) => places.expect("it is never closed"),
-                status = out.cancelled() => return Err(status),
-            },
+        let admitted = async {
+            let request = self.requests.only().await?;
+            let places = (1 + request.len() / PLACE).min(PLACES) as u32;
+            let places = self.account.places.acquire_many(places).await.expect("it is never closed");
+            self.caught_up().await.map(|()| (request, places))
         };
-        self.caught_up().await?;
+        let (request, _places) = select! {
+            biased;
+            admitted = admitted => admitted?,
+            status = out.cancelled() => return Err(status),
+            status = self.expired() => return Err(status),
+        };
         let response = Box::pin(routes::unary(&self.node, self.uri.path(), request)).await?;
         // The client of a write must learn its outcome. A read can still be refused.
         if CALL < response.len() && self.uri.path().ends_with("/Range") {
             self.account.check()?;
         }
-        Ok(out.send(self.frame(&response))?)
+        Ok(out.send(Unsent::message(&self.account, &response))?)
     }
 
-    async fn long(&self, shape: Shape, limit: Option<Duration>, out: &mut Out) -> Result<(), Status> {
+    async fn long(&self, shape: Shape, out: &mut Out) -> Result<(), Status> {
         select! {
             biased;
             caught_up = self.caught_up() => caught_up?,
+            status = self.expired() => return Err(status),
             status = out.cancelled() => return Err(status),
         }
         if shape != Shape::Long {
@@ -106,13 +121,14 @@ impl Call {
         }
         let (sender, mut responses) = mpsc::channel(BUFFERED);
         let answer = async {
-            let (responses, path) = (Responses(sender), self.uri.path());
+            let (responses, path) = (Responses(sender, Arc::clone(&self.account)), self.uri.path());
             let last = if shape == Shape::Long {
                 Some(async { Box::pin(routes::unary(&self.node, path, self.requests.only().await?)).await }.await)
             } else {
                 routes::stream(&self.node, &self.monitor, path, &self.requests, &responses).await.err().map(Err)
             };
             if let Some(last) = last {
+                let last = last.map(|response| Unsent::message(&self.account, &response));
                 let _ = responses.0.send(last).await; // the receiver lives longer
             }
             drop(responses);
@@ -125,16 +141,16 @@ impl Call {
                     response = responses.recv() => response.transpose()?,
                     status = out.cancelled() => return Err(status),
                 };
-                let Some(frame) = response.map(|response| self.frame(&response)) else { return Ok(()) };
+                let Some(response) = response else { return Ok(()) };
                 out.room().await?;
-                out.send(frame)?;
+                out.send(response)?;
             }
         };
         select! {
             biased;
             ended = send => ended,
             never = answer => never,
-            () = sleep(limit.unwrap_or_default()), if limit.is_some() => Err(Status::deadline_exceeded("context deadline exceeded")),
+            status = self.expired() => Err(status),
         }
     }
 
@@ -142,21 +158,10 @@ impl Call {
         if routes::WITHOUT_LEADER.contains(&self.uri.path()) { Ok(()) } else { self.node.caught_up_once().await }
     }
 
-    /// A message after its length. It counts for the connection until it is sent.
-    fn frame(&self, message: &[u8]) -> Bytes {
-        let bytes = [&[0][..], &(message.len() as u32).to_be_bytes(), message].concat();
-        Bytes::from_owner(Unsent { _charge: self.account.charge(QUEUED + bytes.len()), bytes })
-    }
-}
-
-struct Unsent {
-    bytes: Vec<u8>,
-    _charge: Charge,
-}
-
-impl AsRef<[u8]> for Unsent {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
+    async fn expired(&self) -> Status {
+        let Some(deadline) = self.deadline else { return pending().await };
+        sleep_until(deadline).await;
+        Status::deadline_exceeded("context deadline exceeded")
     }
 }
 
@@ -174,8 +179,8 @@ impl Out {
         }
     }
 
-    fn send(&mut self, frame: Bytes) -> Result<(), h2::Error> {
-        self.body()?.send_data(frame, false)
+    fn send(&mut self, message: Unsent) -> Result<(), h2::Error> {
+        self.body()?.send_data(message.into(), false)
     }
 
     /// Waits until the client can take more than the earlier messages.
@@ -223,7 +228,7 @@ fn head(mut headers: HeaderMap) -> Response<()> {
 
 /// How long the client waits. A client that hangs cannot cancel its call, and must not get a lock after this time.
 fn time_limit(headers: &HeaderMap) -> Option<Duration> {
-    let text = headers.get("grpc-timeout")?.to_str().ok()?;
+    let text = headers.get(const { HeaderName::from_static("grpc-timeout") })?.to_str().ok()?;
     let (number, unit) = text.split_at(text.len().checked_sub(1)?);
     let nanoseconds = [1, 1_000, 1_000_000, 1_000_000_000, 60_000_000_000, 3_600_000_000_000]["numSMH".find(unit)?];
     Duration::from_nanos(nanoseconds).checked_mul(number.parse().ok()?)
@@ -231,5 +236,3 @@ fn time_limit(headers: &HeaderMap) -> Option<Duration> {
 
 /// The number of responses that wait for a client.
 const BUFFERED: usize = 4;
-/// About this many bytes are needed to keep a message in the queue of h2.
-const QUEUED: usize = 512;

@@ -6,7 +6,8 @@ use paxos_coordination::{Error, messages};
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    node::{Node, Responses, status},
+    node::{Node, status},
+    responses::Responses,
     status::Status,
 };
 

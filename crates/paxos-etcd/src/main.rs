@@ -4,7 +4,7 @@
 //! take the files in this order:
 //!
 //! 1. `server.rs` accepts connections, within the `limits.rs`. `wire.rs` and `authority.rs` pass their bytes to the crate h2.
-//!    `grpc.rs`, `requests.rs` and `status.rs` run one call. `methods.rs` and `routes.rs` list all calls.
+//!    `grpc.rs`, `requests.rs`, `responses.rs` and `status.rs` run one call. `methods.rs` and `routes.rs` list all calls.
 //! 2. `node.rs` passes a request to the process of the node, and `clock.rs` the time.
 //! 3. `streams.rs` has the streams of watches and of renewals, and `events.rs` the responses of watches.
 //! 4. `queue.rs` builds locks and elections from keys, leases and watches, as a client could.
@@ -32,6 +32,7 @@ mod node;
 mod pages;
 mod queue;
 mod requests;
+mod responses;
 mod restore;
 mod routes;
 mod server;

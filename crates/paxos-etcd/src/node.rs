@@ -23,7 +23,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_server::etcd::Running;
 use prost::{Message, bytes::Bytes};
 use tokio::{
-    sync::{Mutex, mpsc},
+    sync::Mutex,
     time::{Instant, sleep, sleep_until},
 };
 
@@ -260,15 +260,6 @@ impl Drop for Watches {
         let close = Call::Close(Stream { stream: self.stream, request: None });
         // Without a runtime, the node has stopped.
         let _ = tokio::runtime::Handle::try_current().map(|runtime| runtime.spawn(node.insist::<Empty>(close)));
-    }
-}
-
-/// The responses of a stream. Sending waits while the client does not read.
-pub(crate) struct Responses(pub(crate) mpsc::Sender<Result<Bytes, Status>>);
-
-impl Responses {
-    pub(crate) async fn send(&self, response: &impl Message) -> Result<(), Status> {
-        self.0.send(Ok(response.encode_to_vec().into())).await.map_err(|_| Status::cancelled("the client has gone"))
     }
 }
 

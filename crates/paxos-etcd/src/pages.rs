@@ -16,6 +16,7 @@ use crate::{
     limits::{Account, CALL, HEADERS},
     metrics::Monitor,
     node::{Node, PAUSE},
+    responses::Unsent,
     wire::Io,
 };
 
@@ -63,7 +64,8 @@ pub(crate) fn http2(
         let _place = charge.0.places.acquire().await;
         let (status, kind, body) = page(&monitor, method.as_str(), &target).await;
         let head = Response::builder().status(status).header(CONTENT_TYPE, kind).body(()).expect("the head is valid");
-        out.send_response(head, false)?.send_data(if method == "HEAD" { Bytes::new() } else { body.into() }, true)
+        let body = Unsent::new(&charge.0, if method == "HEAD" { Vec::new() } else { body.into() });
+        out.send_response(head, false)?.send_data(body.into(), true)
     });
 }
 

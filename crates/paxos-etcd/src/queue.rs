@@ -14,7 +14,8 @@ use prost::bytes::Bytes;
 use tokio::{select, sync::oneshot};
 
 use crate::{
-    node::{Node, Responses, Watches, status},
+    node::{Node, Watches, status},
+    responses::Responses,
     status::Status,
 };
 

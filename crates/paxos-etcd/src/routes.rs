@@ -12,9 +12,10 @@ use prost::{Message, bytes::Bytes};
 use crate::{
     backup, health, members,
     metrics::Monitor,
-    node::{Node, Responses, read},
+    node::{Node, read},
     queue,
     requests::Requests,
+    responses::Responses,
     status::Status,
     streams,
 };

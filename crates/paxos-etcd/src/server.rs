@@ -14,7 +14,6 @@ use std::{
 };
 
 use anyhow::Context as _;
-use http::Method;
 use paxos_node::HttpTls;
 use paxos_server::etcd::{Port, Running};
 use socket2::{SockRef, TcpKeepalive};
@@ -164,7 +163,7 @@ impl Server {
             select! {
                 biased;
                 next = connection.accept() => match next.transpose().map_err(cause)? {
-                    Some((request, out)) if request.method() == Method::POST => grpc::begin(&self.monitor, account, request, out),
+                    Some((request, out)) if grpc::is_call(&request) => grpc::begin(&self.monitor, account, request, out),
                     Some((request, out)) => pages::http2(&self.monitor, account, &request, out),
                     None => return Ok(()),
                 },

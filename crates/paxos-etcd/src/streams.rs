@@ -10,8 +10,9 @@ use tokio::{select, sync::mpsc, try_join};
 
 use crate::{
     events::{Encoded, Fragments},
-    node::{Node, Responses, read},
+    node::{Node, read},
     requests::Requests,
+    responses::Responses,
     status::Status,
 };
 

@@ -86,8 +86,14 @@ fn http2(node: &Node) -> TcpStream {
 
 /// Begins a call with an empty request.
 fn call(stream: u32, path: &str) -> Vec<u8> {
-    let headers = [&[0x83, 0x86, 1, 1, b'x', 4, path.len() as u8], path.as_bytes()].concat();
-    [frame(HEADERS, 4, stream, &headers), frame(DATA, 0, stream, &[0; 5])].concat()
+    call_with(stream, path, ["content-type", "application/grpc"], &[])
+}
+
+fn call_with(stream: u32, path: &str, [name, value]: [&str; 2], request: &[u8]) -> Vec<u8> {
+    let text = |text: &str| [&[text.len() as u8], text.as_bytes()].concat();
+    let headers = [vec![0x83, 0x86, 1, 1, b'x', 4], text(path), vec![0], text(name), text(value)].concat();
+    let message = [&[0][..], &(request.len() as u32).to_be_bytes(), request].concat();
+    [frame(HEADERS, 4, stream, &headers), frame(DATA, 0, stream, &message)].concat()
 }
 
 /// Sends `bytes`, and returns the last of this many responses on `stream`.
@@ -127,6 +133,41 @@ fn no_burst_costs_a_connection() {
     let mut broken = http2(&node);
     broken.write_all(&frame(DATA, 0, 0, &[0])).unwrap();
     node.logs("has closed the connection of a client");
+}
+
+#[test]
+fn a_watch_that_is_not_read_keeps_one_long_response() {
+    let node = Node::start("", 1, "");
+    until("200 OK", || get(node.clients, "/health"));
+    let (mut watcher, header) = (http2(&node), ["te", "trailers"]);
+    let no_window = frame(SETTINGS, 0, 0, &[0, 4, 0, 0, 0, 0]);
+    let watch = call_with(1, "/etcdserverpb.Watch/Watch", header, &[10, 3, 10, 1, b'k']);
+    watcher.write_all(&[no_window, watch].concat()).unwrap();
+    until("\netcd_debugging_mvcc_watcher_total 1\n", || get(node.clients, "/metrics"));
+    let put = [&[10, 1, b'k', 18, 0x80, 40][..], &[0; 40 << 7]].concat();
+    for _ in 0..3 {
+        exchange(&http2(&node), call_with(1, "/etcdserverpb.KV/Put", header, &put), 1, 1);
+        until("\netcd_debugging_mvcc_events_total 1\n", || get(node.clients, "/metrics"));
+    }
+    exchange(&watcher, frame(WINDOW, 0, 1, &[1, 0, 0, 0]), 1, 3);
+    until("\netcd_debugging_mvcc_events_total 3\n", || get(node.clients, "/metrics"));
+}
+
+#[test]
+fn a_call_that_has_not_begun_ends_at_its_deadline() {
+    let node = Node::start("", 2, "");
+    for (service, method) in [("etcdserverpb.KV", "Put"), ("v3lockpb.Lock", "Lock")] {
+        let mut client = http2(&node);
+        client.write_all(&call_with(1, &format!("/{service}/{method}"), ["grpc-timeout", "1m"], &[])).unwrap();
+        until(&format!(r#""DeadlineExceeded",grpc_method="{method}""#), || get(node.clients, "/metrics"));
+    }
+}
+
+#[test]
+fn json_is_not_taken_for_a_call() {
+    let node = Node::start("", 1, "");
+    let answer = exchange(&http2(&node), call_with(1, "/v3/kv/put", ["content-type", "application/json"], &[]), 1, 1);
+    assert!(String::from_utf8_lossy(&answer).contains("no JSON gateway"));
 }
 
 #[test]
