@@ -1,14 +1,14 @@
 //! The messages of three members. `paxos-models` simulates them with random faults.
 
-use std::{collections::BTreeMap, mem::take, time::Duration};
+use std::{collections::BTreeMap, mem::take, num::NonZeroU64, time::Duration};
 
 use paxos_coordination::{
-    Call, Error, Kind, MAX_CALL, MAX_REQUEST, Member, Message, Request, Store, TICK,
+    Call, Error, Kind, MAX_CALL, MAX_REQUEST, Member, Message, Request, Restore, Store, TICK,
     api::{self, Done, Id, LeaseGrantRequest, LeaseResponse, Operation, PutRequest, TxnRequest},
     clock_reading, decode,
     prost::Message as _,
 };
-use paxos_kv::{Ask, Machine, Options, Output, Query, Reply, Request::Campaign, Timer};
+use paxos_kv::{Ask, Command, Machine, Options, Outcome, Output, Query, Reply, Request::Campaign, Timer};
 use paxos_messages::multi;
 use paxos_multi::Replica;
 use paxos_process::{Effects, Event, EventOf, NodeId, NodeSet, Outgoing, Process as _};
@@ -129,6 +129,21 @@ fn the_service_of_the_leader_also_renews_a_lease() {
     cluster.run(N1, [ask(1, GRANT)]);
     cluster.run(N1, [Event::Request(paxos_kv::Request::client(2, Ask::Read(Query::Custom { query })))]);
     assert_eq!(decode::<LeaseResponse>(&cluster.answers[&2]).map(|lease| lease.ttl), Ok(100));
+}
+
+#[test]
+fn a_follower_serves_as_soon_as_the_leader_has_ended_a_restore() {
+    let execute = |command| Event::Request(paxos_kv::Request::client(0, Ask::Execute(command)));
+    for call in [put(0), Call::Range(api::RangeRequest { key: "key".into(), ..Default::default() })] {
+        let (mut cluster, restore) = (Cluster::new(), Restore::of(NonZeroU64::MIN));
+        cluster.run(N1, [execute(Command::Open { nonce: 1 })]);
+        let Reply::Done(Outcome::Opened(session)) = cluster.answers[&0] else { panic!("no session") };
+        for (sequence, operation) in (1..).zip([restore.begin(5), restore.end(Duration::from_secs(1))]) {
+            cluster.run(N1, [execute(Command::Do { session, sequence, acknowledged: 0, operation })]);
+            cluster.run(N2, [ask(sequence, call.clone())]);
+        }
+        assert_eq!([1, 2].map(|id| cluster.revision(id).err()), [Some(Error::NoLeader), None]);
+    }
 }
 
 /// The ticks take twice their time, and the reading of second 1 arrives after a renewal in second 5.

@@ -47,7 +47,10 @@ impl<S: Hosted> Member<S> {
         if request.needs_leader && self.leaderless == LEADERLESS {
             return Err(Error::NoLeader);
         }
-        request.call.iter().try_for_each(|call| self.store().admit(call))?;
+        // A follower may not know yet that a restore has ended. The store checks a relayed call when it executes it.
+        let follows = self.asked.0.is_some_and(|leader| leader != self.service.replica().id());
+        let decided_here = request.call.as_ref().filter(|call| !follows || matches!(call, Call::Watch(_)));
+        decided_here.map_or(Ok(()), |call| self.store().admit(call))?;
         if let Some(Call::Grant(grant)) = &mut request.call
             && grant.id == 0
         {
