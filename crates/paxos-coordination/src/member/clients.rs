@@ -47,15 +47,22 @@ impl<S: Hosted> Member<S> {
         if request.needs_leader && self.leaderless == LEADERLESS {
             return Err(Error::NoLeader);
         }
-        request.call.iter().try_for_each(|call| self.store().admit(call))?;
+        // A follower may not know yet that a restore has ended. The store checks a relayed call when it executes it.
+        let follows = self.asked.0.is_some_and(|leader| leader != self.service.replica().id());
+        let decided_here = request.call.as_ref().filter(|call| !follows || matches!(call, Call::Watch(_)));
+        decided_here.map_or(Ok(()), |call| self.store().admit(call))?;
         if let Some(Call::Grant(grant)) = &mut request.call
             && grant.id == 0
         {
             grant.id = (request.id.cast_signed() & i64::MAX).max(1);
             bytes = request.encode_to_vec().into();
-        } else if request.encoded_len() != bytes.len() {
+        } else if request.encoded_len() != bytes.len()
+            || Label::decode(bytes.as_slice()) != Ok(Label { id: request.id, ..Label::default() })
+        {
             // A field that this program skips must not reach the log, where a newer program could read it.
             bytes = request.encode_to_vec().into();
+            // A negative number can be longer now. The other nodes check these bytes when they join the halves.
+            request.check_length(bytes.len())?;
         }
         let store = self.service.machine().state().store();
         let call = match request.call.take().ok_or(Error::Unreadable)? {
