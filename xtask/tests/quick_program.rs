@@ -51,15 +51,14 @@ fn a_node_does_not_need_the_simulator() {
 }
 
 /// Cargo builds a package again if it gets other features, and then also all packages that use it. With other features of
-/// `syn`, these would be serde, clap and tokio. So `Cargo.lock` has versions of `pin-project` and `tracing-attributes` that
-/// use another major version of `syn`.
+/// `syn`, these would be serde, clap and tokio.
 #[test]
 fn the_nodes_of_etcd_reuse_the_build_of_the_quick_program() {
     let (quick, etcd) = (tree("paxos-quick", "{p} {f}"), tree("paxos-etcd", "{p} {f}"));
     let package = |line: &str| line.split_whitespace().take(2).collect::<Vec<_>>().join(" ");
     let is_again = |line: &&String| quick.iter().any(|built| package(built) == package(line));
     let again: Vec<_> = etcd.difference(&quick).filter(is_again).filter_map(|line| line.split(' ').next()).collect();
-    assert_eq!(again, ["paxos-kv", "tracing"], "the first build of `cargo paxos etcd` builds these again");
+    assert_eq!(again, ["paxos-kv"], "the first build of `cargo paxos etcd` builds these again");
 }
 
 const LIST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quick_program.txt");
