@@ -7,9 +7,11 @@ use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use core::{
     cmp::Ordering,
     hash::{Hash, Hasher},
+    mem::take,
     ops::Deref,
 };
 
+use paxos_kv::Fold;
 use prost::bytes::Bytes;
 
 use crate::api::KeyValue;
@@ -28,6 +30,8 @@ struct Chunk {
     existing: usize,
     changed: i64,
     entries: Arc<Vec<Entry>>,
+    /// One byte of the hash of each key. In a large store, each step of a binary search would wait for the memory.
+    tags: Vec<u8>,
 }
 
 /// A key with its versions.
@@ -71,7 +75,7 @@ pub(crate) struct Place {
 impl Keys {
     pub(crate) fn find(&self, key: &[u8]) -> Place {
         let chunk = self.chunks.partition_point(|chunk| *chunk.first <= *key).saturating_sub(1);
-        let found = self.chunks.get(chunk).map_or(Err(0), |it| it.entries.binary_search_by(|it| (*it.key).cmp(key)));
+        let found = self.chunks.get(chunk).map_or(Err(0), |chunk| chunk.find(key));
         Place { chunk, index: found.unwrap_or_else(|index| index), is_taken: found.is_ok() }
     }
 
@@ -119,6 +123,7 @@ impl Keys {
         if !place.is_taken {
             let versions = Arc::new(VecDeque::with_capacity(2));
             entries.insert(place.index, Entry { key: new.key.clone(), changed, exists: false, versions });
+            chunk.tags.insert(place.index, tag(&new.key));
         }
         let entry = &mut entries[place.index];
         for count in [&mut self.existing, &mut chunk.existing] {
@@ -127,8 +132,8 @@ impl Keys {
         (entry.changed, entry.exists, chunk.changed) = (changed, exists, chunk.changed.max(changed));
         Arc::make_mut(&mut entry.versions).push_back(new);
         if entries.len() == FULL {
-            let upper = Chunk::of(entries.split_off(FULL / 2));
-            *chunk = Chunk::of(core::mem::take(entries));
+            let upper = Chunk::of(entries.split_off(FULL / 2), chunk.tags.split_off(FULL / 2));
+            *chunk = Chunk::of(take(entries), take(&mut chunk.tags));
             self.chunks.insert(place.chunk + 1, upper);
         }
     }
@@ -136,11 +141,13 @@ impl Keys {
     /// Lets `trim` remove old versions of a key. It may remove the newest one only if that is a deletion.
     pub(crate) fn trim(&mut self, key: &[u8], trim: impl FnOnce(&mut VecDeque<Version>)) {
         let Place { chunk, index, is_taken: true } = self.find(key) else { return };
-        let entries = Arc::make_mut(&mut self.chunks[chunk].entries);
+        let Chunk { entries, tags, .. } = &mut self.chunks[chunk];
+        let entries = Arc::make_mut(entries);
         let versions = Arc::make_mut(&mut entries[index].versions);
         trim(versions);
         if versions.is_empty() {
             entries.remove(index);
+            tags.remove(index);
         } else if 4 * versions.len() < versions.capacity() {
             versions.shrink_to_fit();
         }
@@ -153,12 +160,26 @@ impl Keys {
 }
 
 impl Chunk {
-    fn of(mut entries: Vec<Entry>) -> Self {
+    fn of(mut entries: Vec<Entry>, tags: Vec<u8>) -> Self {
         entries.shrink_to_fit();
         let existing = entries.iter().filter(|entry| entry.exists).count();
         let changed = entries.iter().fold(0, |last, entry| entry.changed.max(last));
-        Self { first: entries[0].key.clone(), existing, changed, entries: Arc::new(entries) }
+        Self { first: entries[0].key.clone(), existing, changed, entries: Arc::new(entries), tags }
     }
+
+    /// The index of a key, or the index at which it belongs. A client can choose keys with equal tags, so only two are tried.
+    fn find(&self, key: &[u8]) -> Result<usize, usize> {
+        let wanted = tag(key);
+        let mut likely = (0..self.tags.len()).filter(|index| self.tags[*index] == wanted).take(2);
+        match likely.find(|index| self.entries[*index].key == key) {
+            Some(index) => Ok(index),
+            None => self.entries.binary_search_by(|entry| (*entry.key).cmp(key)),
+        }
+    }
+}
+
+fn tag(key: &[u8]) -> u8 {
+    Fold::new().bytes(key).finish().to_be_bytes()[0]
 }
 
 impl Entry {

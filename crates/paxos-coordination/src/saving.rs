@@ -26,7 +26,7 @@ messages! {
         head: Option<Head> = [message],
         /// This and the next field are not in the head, where an older program would skip them without an error.
         half: Option<Label> = [message],
- restore: Option<Step> = [message],
+        restore: Option<Step> = [message],
     }
     /// A lease with its ID.
     SavedLease { id: i64 = [int64], ttl: i64 = [int64], number: u64 = [uint64] }

@@ -19,7 +19,7 @@ use tokio::{net::TcpStream, runtime::Builder, task::JoinSet, time};
 
 /// Compares the speed of paxos-etcd with that of etcd, on this machine
 #[derive(Parser)]
-#[command(after_help = "Example:\n  cargo bench -p paxos-etcd --features mimalloc --bench beside_etcd -- --rounds 9")]
+#[command(after_help = "Example:\n  cargo bench -p paxos-etcd --bench beside_etcd -- --rounds 9")]
 struct Options {
     /// The server of etcd
     #[arg(long, default_value = "etcd")]

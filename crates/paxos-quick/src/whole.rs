@@ -80,7 +80,6 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<PathBuf> {
     }
     let mut build = cargo();
     build.args(["build", "--profile", program.profile, "--package", program.package, "--manifest-path"]).arg(manifest);
-    build.args((program.profile == FAST_ETCD.profile).then_some("--features=mimalloc"));
     build.args((program.path == ETCD.path).then_some("--no-default-features"));
     build.arg("--message-format=json-render-diagnostics").stdin(Stdio::null()).stderr(Stdio::inherit());
     let built = build.output().with_context(|| format!("cannot start cargo, which builds {}", program.package))?;
