@@ -67,6 +67,7 @@ Exit code: 0 the backup is saved, or valid; 1 with --check: the file is damaged,
 /// the clients of the old one. If the command is interrupted, repeat it.
 #[derive(clap::Args)]
 #[command(after_help = RESTORE)]
+#[group(skip)] // the variant that contains these options has a group with the same name
 pub struct Restore {
     /// File of `cargo paxos backup`, or of `etcdctl snapshot save` from the coordination service
     pub file: PathBuf,
