@@ -36,7 +36,10 @@ impl Backup {
     pub fn of_cluster(config: &Config) -> Result<Self, BackupError> {
         let (mut config, deadline, mut answers) = (config.clone(), Instant::now() + config.deadline, BTreeMap::new());
         while Instant::now() < deadline {
-            let (inspected, _) = inspect_members(&mut config, deadline);
+            let (mut inspected, members) = inspect_members(&mut config, deadline);
+            if let (None, Some(now)) = (inspect::leader(&inspected), members) {
+                inspect::inspect_others(&mut config, &mut inspected, &now, deadline); // only followers may be named
+            }
             if inspected.values().flatten().any(|found| found.status.leaderless) {
                 return Err(BackupError::Protocol);
             }
