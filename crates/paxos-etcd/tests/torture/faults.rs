@@ -148,11 +148,12 @@ impl Cluster {
         }
     }
 
-    /// How many snapshots the nodes have received. Before a process follows a leader, it installs the one on its own disk.
+    /// How many snapshots the nodes have received. A process installs the one on its own disk at its start. A returning node
+    /// can get one from its peers as a candidate, before it has followed a leader.
     pub(crate) fn installed(&self) -> usize {
         let logs: String = NODES.iter().map(|node| self.log(node)).collect();
-        let following = logs.split(START).filter_map(|process| process.split_once("follows"));
-        following.map(|(_, log)| log.matches("has installed a snapshot").count()).sum()
+        let connected = logs.split(START).filter_map(|process| process.split_once("a peer has connected"));
+        connected.map(|(_, log)| log.matches("has installed a snapshot").count()).sum()
     }
 
     /// Waits until `is_done`. Meanwhile, no client may fail, and no node may end by itself.
