@@ -21,7 +21,7 @@ use crate::status::Status;
 pub(crate) fn http2() -> h2::server::Builder {
     let mut limits = h2::server::Builder::new();
     limits
-        // [No limit; 200] Each waiting lock needs a stream. So many calls need half of `MEMORY`.
+        // [No limit; 200] Each waiting lock needs a stream. At this limit, one connection uses half of `MEMORY`.
         .max_concurrent_streams(1 << 16)
         // [64 KiB; 1 MiB] The longest request needs two round trips.
         .initial_window_size(1 << 20)

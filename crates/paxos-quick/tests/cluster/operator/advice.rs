@@ -1,4 +1,4 @@
-//! An operator who does what nodes and commands print. A failure without advice that helps is a failure of the test.
+//! The operator follows the advice that nodes and commands print. The test fails if an error has no advice that helps.
 
 use std::collections::BTreeSet;
 
