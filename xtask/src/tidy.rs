@@ -5,8 +5,8 @@
 //! calls cargo, once per run.
 
 mod circles;
+mod default_members;
 mod direction;
-mod floors;
 mod purity;
 
 mod architecture;
@@ -51,8 +51,8 @@ fn check(Workspace { crates, files }: &Workspace) -> Vec<Failure> {
         direction::check(crates),
         direction::stale_rows(crates),
         circles::check(crates, files),
-        floors::arrows(crates),
-        floors::defaults(crates),
+        default_members::arrows(crates),
+        default_members::defaults(crates),
         purity::dependencies(crates),
         purity::built_without_std(files),
         purity::lints(crates, files),

@@ -10,8 +10,8 @@ use super::workspace::Crate;
 /// All allowed dependencies. Each row is one crate: its layer, its name, and the workspace crates that it may depend
 /// on, without the prefix `paxos-`.
 ///
-/// The table does not restrict dev-dependencies, because a test may use protocols and drivers. Only `floors.rs`
-/// restricts them.
+/// The table does not restrict dev-dependencies, because a test may use protocols and drivers. Only
+/// `default_members.rs` restricts them.
 const ALLOWED: &[(Layer, &str, &str)] = &[
     (Pure, "paxos-process", ""),
     (Pure, "paxos-quorums", "process"),
@@ -58,7 +58,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Both, "paxos-catalogue", "protocols kv registers run"),
     // paxos-judge checks client histories. It does not depend on the stores that produced them.
     (Both, "paxos-judge", "text"),
-    // paxos-workload simulates the state machine of a user, so it is on the ground floor.
+    // paxos-workload simulates the state machine of a user, so it is a default member.
     (Both, "paxos-workload", "process messages quorums members multi kv sim"),
     // paxos-mistakes contains only texts.
     (Both, "paxos-mistakes", ""),

@@ -114,16 +114,16 @@ fn a_circle_fails_and_names_its_files() {
 }
 
 #[test]
-fn the_ground_floor_is_built_by_default_and_without_the_laboratory() {
-    let above = |is_default| Crate { folder: "laboratory/mutants".into(), is_default, ..a_crate("mutants", &[]) };
+fn the_crates_for_users_are_built_by_default_and_without_the_laboratory() {
+    let mutants = |is_default| Crate { folder: "laboratory/mutants".into(), is_default, ..a_crate("mutants", &[]) };
     for for_tests in [false, true] {
-        let mut crates = [a_crate("paxos-kv", &["mutants"]), a_crate("paxos-cli", &["mutants"]), above(false)];
+        let mut crates = [a_crate("paxos-kv", &["mutants"]), a_crate("paxos-cli", &["mutants"]), mutants(false)];
         crates[0].dependencies[0].for_tests = for_tests;
-        expect(floors::arrows(&crates), &["paxos-kv is on the ground floor and may not depend on mutants"]);
+        expect(default_members::arrows(&crates), &["paxos-kv is a default member and may not depend on mutants"]);
     }
-    let ground = |is_default| Crate { is_default, ..a_crate("paxos-kv", &[]) };
-    expect(floors::defaults(&[ground(true), above(false)]), &[]);
-    expect(floors::defaults(&[ground(false), above(true)]), &["add it to", "take it out of"]);
+    let store = |is_default| Crate { is_default, ..a_crate("paxos-kv", &[]) };
+    expect(default_members::defaults(&[store(true), mutants(false)]), &[]);
+    expect(default_members::defaults(&[store(false), mutants(true)]), &["add it to", "take it out of"]);
 }
 
 #[test]
