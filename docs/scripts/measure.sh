@@ -1,0 +1,95 @@
+#!/bin/bash
+# Measures the figures of docs/src/what-it-costs.md. Run it in the root of the checkout, on a quiet Linux machine.
+#
+#     docs/scripts/measure.sh                    all sections
+#     docs/scripts/measure.sh store fail-over    only these
+#
+# It needs jq and openssl, and etcd for the section of that name. PAXOS and PAXOS_ETCD can name programs that are already built.
+set -euo pipefail
+sections=(store fail-over etcd simulator builds)
+rounds=${ROUNDS:-3}
+median='def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;'
+
+measure-store() {
+    local new=(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc)
+    "${new[@]}" -subj /CN=ca -keyout "$work/ca.key" -out "$work/ca.pem"
+    "${new[@]}" -subj /CN=node -keyout "$work/node.key" -out "$work/node.pem" -CA "$work/ca.pem" -CAkey "$work/ca.key" \
+        -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1 -addext extendedKeyUsage=serverAuth,clientAuth
+    echo '| clients | writes/s | median, ms | 99 %, ms | writes/s with TLS |'
+    for clients in 1 64 1024; do
+        # The two kinds take turns, so that other work on the machine slows down both.
+        for _ in $(seq "$rounds"); do
+            load $clients >>"$work/plain-$clients"
+            load $clients --cert-file "$work/node.pem" --key-file "$work/node.key" --trusted-ca-file "$work/ca.pem" >>"$work/tls-$clients"
+        done
+        jq -rs --slurpfile tls "$work/tls-$clients" "$median"'
+            def rate: map(.operations_per_second) | median | round;
+            def ms(field): map(field) | median * 100 | round / 100;
+            "| \(.[0].clients) | \(rate) | \(ms(.p50_ms)) | \(ms(.p99_ms)) | \($tls | rate) |"' "$work/plain-$clients"
+    done
+}
+
+# load CLIENTS [OPTIONS OF THE CLUSTER]: measures a new cluster. The cluster stops when the pipe closes, also after an error.
+load() {
+    local data=$work/cluster
+    {
+        for _ in $(seq 200); do [ -e "$data/cluster.toml" ] || sleep 0.1; done
+        paxos kv put --cluster "$data" first write >/dev/null
+        paxos kv load --cluster "$data" --puts --seconds 3 --clients "$1" --json >"$work/load"
+    } | paxos cluster --data "$data" --stop-with-stdin "${@:2}" >/dev/null
+    cat "$work/load"
+    rm -r "$data"
+}
+
+measure-fail-over() {
+    paxos demo --kills 20 --json | jq -r "$median"'.fail_over_ms | "median \(median | round) ms, at most \(max | round) ms"'
+}
+
+measure-etcd() {
+    etcd --version | sed -n 1p
+    cargo bench --quiet --profile release -p paxos-etcd --bench beside_etcd -- --rounds "$rounds" \
+        ${PAXOS_ETCD:+--program "$(realpath "$PAXOS_ETCD")"}
+}
+
+measure-simulator() {
+    # Exit code 1 can mean that a prediction has missed, which is a result too.
+    paxos bench run machine --quick --out "$work/report" || [ $? = 1 ]
+}
+
+measure-builds() {
+    cargo fetch --quiet --locked
+    echo '| command | seconds | processor seconds |'
+    first cargo paxos demo
+    first cargo test
+    first cargo paxos bench compare --protocols multi,raft --quick
+    first cargo build --release -p paxos-cli
+    echo "The program has $(($(wc -c <"$work/target/release/paxos") / 1000000)) MB."
+}
+
+# Times a command with an empty target directory.
+first() {
+    local TIMEFORMAT='%R %U %S'
+    rm -rf "$work/target"
+    { time CARGO_TARGET_DIR=$work/target "$@" >"$work/log" 2>&1; } 2>"$work/time" || { tail -n 30 "$work/log" >&2; exit 1; }
+    awk -v command="$*" '{ printf "| `%s` | %.0f | %.0f |\n", command, $1, $2 + $3 }' "$work/time"
+}
+
+paxos() { TMPDIR=$work command "${PAXOS:-${CARGO_TARGET_DIR:-target}/release/paxos}" "$@"; }
+
+[ $# != 0 ] || set -- "${sections[@]}"
+for section; do
+    declare -F "measure-$section" >/dev/null || { echo "invalid section $section: expected one of ${sections[*]}" >&2; exit 2; }
+done
+
+# The temporary directory of the system can be in memory, where a sync costs nothing.
+mkdir -p target
+work=$(mktemp -d "$PWD/target/measure.XXXX")
+trap 'rm -rf "$work"' EXIT
+
+echo "$(nproc) cores of$(grep -m1 'model name' /proc/cpuinfo | cut -d: -f2), $(free -h | awk 'NR == 2 { print $2 }') of memory," \
+    "$(df --output=fstype "$work" | tail -n 1), $(uname -sr), $(rustc --version), commit $(git rev-parse --short HEAD)"
+for section; do
+    echo -e "\n## $section (load average $(cut -d' ' -f1 /proc/loadavg))\n"
+    if [[ -z ${PAXOS:-} && $section != etcd && $section != builds ]]; then cargo build --quiet --release -p paxos-cli; fi
+    "measure-$section"
+done
