@@ -95,7 +95,6 @@ fn the_expected_results_appear() {
         }
     }
     if full {
-        page += "\n**Next:** [Three results of papers](papers.md): their numbers beside ours.\n";
         compare("expected.md", &page, &mut wrong);
     }
     assert!(wrong.is_empty(), "{wrong:#?}");

@@ -127,8 +127,8 @@ pub(super) fn claims(flags: &Claims) -> anyhow::Result<ExitCode> {
 
 fn heading(flags: &Claims) {
     if flags.markdown {
-        say("| every run of | states | depth | seconds | MiB | `cargo paxos check claims` |");
-        say("|---|---:|---:|---:|---:|---|");
+        say("| every run of | states | depth | `cargo paxos check claims` |");
+        say("|---|---:|---:|---|");
     } else if !flags.json {
         say(format_args!(
             "{:<67} {:>12} {:>5} {:>8} {:>10} {:>5}  {:<28} verdict",
@@ -165,14 +165,12 @@ fn row(flags: &Claims, claim: &Claim, progress: &Progress, kept: Option<bool>) -
     })
 }
 
-/// The row of a claim in the book.
+/// The row of a claim in the book. It has only numbers that are the same on every machine.
 fn markdown(claim: &Claim, progress: &Progress) -> String {
     let limit =
         claim.depth.map_or_else(String::new, |depth| format!(": **not exhaustive**, runs of up to {depth} choices"));
     let (Claim { what, name, .. }, Progress { depth, .. }) = (claim, progress);
-    let (states, seconds) = (grouped(progress.states), progress.elapsed.as_secs_f64());
-    let mebibytes = progress.bytes.div_ceil(1 << 20);
-    format!("| {what}{limit} | {states} | {depth} | {seconds:.1} | {mebibytes} | `{name}` |")
+    format!("| {what}{limit} | {} | {depth} | `{name}` |", grouped(progress.states))
 }
 
 /// Replaces the row of a claim in a file. The row is the one that has the name of the claim in its last cell.
