@@ -52,8 +52,9 @@ measure-etcd() {
 }
 
 measure-simulator() {
-    # Exit code 1 can mean that a prediction has missed, which is a result too.
-    paxos bench run machine --quick --out "$work/report" || [ $? = 1 ]
+    paxos bench run machine --quick --out "$work/report" | sed -n '/Condition not met/p; /void/p'
+    jq -r '.sections[].figures[] | select(.name == "machine-foretold") | .. | objects | select(has("hue"))
+        | [.bars[].value * 100 | round / 100] as $ratios | "| \(.name) | \($ratios | min) to \($ratios | max) |"' "$work/report/report.json"
 }
 
 measure-builds() {
