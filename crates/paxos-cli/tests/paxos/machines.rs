@@ -18,10 +18,8 @@ fn the_page_works_with_a_key_and_raft() {
 
 /// Runs all sections of the page, except the one with the title `skipped`.
 fn follow(protocol: &str, skipped: &str) {
-    let (code, _, why) = run(&mut in_namespaces("hash ip curl openssl nsenter setpriv systemd-analyze"));
-    if code != 0 {
-        assert!(env::var_os("PAXOS_FULL").is_none(), "this test needs namespaces, and the packages in .ci/run: {why}");
-        return eprintln!("skipped: {why}");
+    if !can_run("hash ip curl openssl nsenter setpriv systemd-analyze") {
+        return;
     }
     let mut script = format!("{}\nset -x\n", include_str!("../machines/machines.sh"));
     let mut definitions = String::new();
@@ -45,8 +43,18 @@ fn follow(protocol: &str, skipped: &str) {
     assert_eq!((code, out.matches("checked: ").count()), (0, 6), "{out}{err}");
 }
 
+/// Whether this machine has namespaces, and `condition` succeeds in them. In CI, it must.
+pub(crate) fn can_run(condition: &str) -> bool {
+    let (code, _, why) = run(&mut in_namespaces(condition));
+    if code != 0 {
+        assert!(env::var_os("PAXOS_FULL").is_none(), "this test needs namespaces, and the packages in .ci/run: {why}");
+        eprintln!("skipped: {why}");
+    }
+    code == 0
+}
+
 /// A shell that reaches no other machine. All its processes end with it, at the latest after ten minutes.
-fn in_namespaces(script: &str) -> Command {
+pub(crate) fn in_namespaces(script: &str) -> Command {
     let is_root = run(Command::new("id").arg("-u")).1.trim() == "0";
     let mut shell = Command::new("timeout");
     shell.args("--signal KILL 600 unshare --net --pid --mount-proc --kill-child".split(' '));

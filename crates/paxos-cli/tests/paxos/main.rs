@@ -10,6 +10,7 @@ mod lenses;
 mod local;
 mod machines;
 mod maelstrom;
+mod manual;
 mod recorded;
 mod saved;
 mod stored;

@@ -1,0 +1,92 @@
+# The shell of one page. `manual.rs` starts it in new namespaces, with the variables PLACE (an empty directory), CHECKOUT and
+# PROGRAM. It reads calls of its functions. For each call, it writes the file `output`, and prints the exit code.
+set -eo pipefail
+export HOME=$PLACE TMPDIR=$PLACE PATH=$PLACE/bin:$PATH CARGO=no-cargo-in-tests
+mkdir -p "$PLACE"/{bin,work/target/release} && cd "$PLACE/work"
+ln -s "$CHECKOUT"/{crates,docs,examples,fuzz,laboratory} .
+ln -s "${PROGRAM%/*}"/{paxos,paxos-etcd,bank} "$PLACE/bin"
+ln -s "$PROGRAM" target/release
+install "$CHECKOUT/crates/paxos-cli/tests/manual/cargo" "$PLACE/bin"
+ip link set lo up
+ip address add 10.0.0.1/24 dev lo # the machines of the pages
+set +e
+
+# PROGRAM…: these programs do nothing.
+without() { for name; do ln -s /bin/true "$PLACE/bin/$name"; done; }
+without xdg-open
+
+# COMMAND: also an error in an earlier line of a block counts.
+whole() {
+    local failure=0
+    trap 'failure=$?' ERR
+    eval "$1"
+    local last=$?
+    trap - ERR
+    return $((last ? last : failure))
+}
+
+# COMMAND "OPTION VALUE"
+shorter() { whole "$(sed -E "s/ ${2% *} [^ ]+//" <<< "$1") $2"; }
+
+# COMMAND: its process, `$!`, leads a group that also has its children.
+start() { eval "exec setsid env $1" & }
+
+# COMMAND: the bound is processor time, so a slow machine gets as far. A command that mostly waits gets 100 rounds.
+bounded() {
+    local round stat
+    start "$1"
+    for round in {1..100}; do
+        { read -ra stat < /proc/$!/stat; } 2> /dev/null || { wait $!; return; }
+        ((stat[13] + stat[14] < 30)) || break
+        sleep 0.03
+    done
+    kill -KILL -- -$!
+    wait $!
+    stat=$?
+    return $((stat == 137 ? 200 : stat))
+}
+
+# COMMAND TEXT: waits until the server prints the text, or ends. As a reader would, it first stops the servers whose ports or data it
+# may need: a cluster stops all servers, and a node stops a cluster and the node with its ID.
+declare -A servers
+server() {
+    local name=$1
+    case "$1 " in
+        *' --id '*) name=${1#* --id } && name=${name%% *} && stop cluster "$name" ;;
+        *' cluster '* | *' etcd '*) name=cluster && stop "${!servers[@]}" ;;
+    esac
+    start "$1"
+    servers[$name]=$!
+    until [[ $(< "$PLACE/output") = *"$2"* ]]; do
+        kill -0 $! 2> /dev/null || { wait $!; return; }
+        sleep 0.03
+    done
+}
+
+# NAME…
+stop() {
+    local name
+    for name; do
+        [ -z "${servers[$name]}" ] || { kill "${servers[$name]}"; wait "${servers[$name]}"; } 2> /dev/null
+        servers[$name]=
+    done
+}
+
+# PAGE LANGUAGE TEXT: prints the block of a page that contains the text.
+block() { awk -v start="\`\`\`$2" -v text="$3" '/^```/ { if (on && index(all, text)) { printf "%s", all; exit } on = $0 == start; all = ""; next }
+    { all = all $0 "\n" }' "docs/src/$1.md"; }
+
+certificates() {
+    local name new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc"
+    $new -subj /CN=ca -keyout ca.key -out ca.pem
+    for name in node client; do
+        $new -CA ca.pem -CAkey ca.key -addext basicConstraints=CA:FALSE -subj /CN=$name -keyout $name.key -out $name.pem \
+            -addext subjectAltName=IP:127.0.0.1,IP:10.0.0.1 -addext extendedKeyUsage=serverAuth,clientAuth
+    done
+}
+
+while IFS=$'\x1f' read -rd '' -a call; do
+    rm -f "$PLACE/output" # a server still writes to the old file
+    "${call[@]}" < /dev/null &> "$PLACE/output"
+    echo $?
+done

@@ -1,0 +1,182 @@
+//! Runs the commands of the README and of the book, and compares the output that the pages show.
+//!
+//! Each page runs from top to bottom in one shell, with its own directory and its own network. A page writes:
+//!
+//! - **A command** after `$ ` in a `console` block, or inline if it begins with `cargo`. Its exit code must be 0, unless
+//!   its comment says `exit code N`. An `sh` block runs as one command.
+//! - **Output** below its command: any passage of it. A line `…` skips lines, and `…` within a line skips text.
+//! - **A mention**: any other inline command, or one with a `PLACEHOLDER` or `…`. Its subcommands and options must exist.
+//!
+//! `tests/manual/exceptions.txt` lists the commands that do not simply run to their end. `PAXOS_PAGES="tls backups"` selects
+//! pages.
+
+mod page;
+mod shell;
+
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+    sync::Mutex,
+    thread,
+    time::{Duration, Instant},
+};
+
+use self::{
+    page::{Step, fits, shows},
+    shell::{STOPPED, Shell},
+};
+use crate::machines::can_run;
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: namespaces")]
+fn each_command_works_and_prints_what_its_page_shows() {
+    // `cargo test --workspace` builds the two programs.
+    let [etcd, bank] = ["paxos-etcd", "bank"].map(|name| Path::new(crate::PROGRAM).with_file_name(name));
+    if !can_run(&format!("hash ip curl openssl etcdctl && ls {etcd:?} {bank:?}")) {
+        return;
+    }
+    let mut pages = pages();
+    if let Ok(names) = env::var("PAXOS_PAGES") {
+        pages.retain(|(name, _)| names.split(' ').any(|it| it == name));
+    }
+    assert!(!pages.is_empty());
+    let (checkout, pages) = (shell::copy_checkout(), Mutex::new(pages));
+    let work = || -> Vec<String> {
+        let pages = std::iter::from_fn(|| pages.lock().unwrap().pop());
+        pages.flat_map(|(name, text)| follow(&name, &text, checkout.path())).collect()
+    };
+    let failures = thread::scope(|scope| [(); 3].map(|()| scope.spawn(work)).map(|it| it.join().unwrap())).concat();
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: namespaces")]
+fn a_wrong_page_fails() {
+    let wrong = [
+        "```console\n$ paxoss demo\n```",
+        "```console\n$ cargo paxos sim basic --seed 1\n12,345 runs\n```",
+        "```console\n$ cargo paxos sim basic --seed 1   # exit code 1\n```",
+        "```text\ncargo paxos --version\n```",
+        "`cargo paxos run\nmissing.script`",
+        "`cargo paxos cluster --nodes 0`",
+        "`cargo paxos sweep --sedes 0..9`",
+        "`paxos kv stauts`",
+        "`paxos backup FILE --chek`",
+        "`cargo test -p paxos-wal --test missing`",
+        "`cargo test -p paxos-wal no_such_name`",
+        "`cargo run -p examples --example missing`",
+    ];
+    if can_run("hash ip") {
+        let failures = follow("wrong", &wrong.join("\n\n"), shell::copy_checkout().path());
+        assert_eq!(failures.len(), wrong.len(), "{failures:#?}");
+    }
+}
+
+#[test]
+fn each_exception_is_needed() {
+    let steps: Vec<Step> = pages().iter().flat_map(|(name, text)| page::steps(name, text)).collect();
+    let unused: Vec<_> = exceptions().filter(|[_, pattern, _]| !steps.iter().any(|step| step.is(pattern))).collect();
+    assert!(unused.is_empty(), "no page has these commands of exceptions.txt: {unused:?}");
+}
+
+/// A `text` block can show a part of a run without its command. A stored script or an example must print these lines.
+#[test]
+fn parts_of_runs_are_real() {
+    let is_run = |path: &PathBuf| {
+        path.extension().is_some_and(|it| it == "script") || path.parent().unwrap().ends_with("examples/tests/output")
+    };
+    let runs = ["docs/scripts", "crates", "laboratory/paxos-mutants/scripts", "examples/tests"].map(files).concat();
+    let runs: Vec<String> = runs.into_iter().filter(is_run).map(|path| fs::read_to_string(path).unwrap()).collect();
+    let mut parts: Vec<String> = pages().iter().flat_map(|(_, text)| page::parts_of_runs(text)).collect();
+    assert!(!parts.is_empty());
+    parts.retain(|part| !runs.iter().any(|run| shows(run, part)));
+    assert!(parts.is_empty(), "no example and no script prints this:\n{}", parts.join("\n"));
+}
+
+/// Runs the commands of a page, and returns the failures.
+fn follow(name: &str, text: &str, checkout: &Path) -> Vec<String> {
+    let (mut shell, mut failures) = (Shell::new(checkout), Vec::new());
+    for step in page::steps(name, text) {
+        let start = Instant::now();
+        let before = exceptions().filter(|[how, pattern, _]| *how == "before" && step.is(pattern));
+        let before: Vec<Step> = before.map(|[_, _, command]| Step::new(name, command)).collect();
+        if let Err(why) = before.iter().chain([&step]).try_for_each(|step| check(step, &mut shell)) {
+            failures.push(format!("{name}.md: $ {}\n{why}", step.command));
+        }
+        println!("{:5.2} s  {name}: {}", start.elapsed().as_secs_f64(), step.command);
+    }
+    failures
+}
+
+fn check(step: &Step, shell: &mut Shell) -> Result<(), String> {
+    let exception = |kind| exceptions().find(|[how, pattern, _]| *how == kind && step.is(pattern)).map(|[.., it]| it);
+    if step.is_misplaced {
+        return Err("write this command after `$ ` in a `console` block".into());
+    }
+    check_names(step, shell)?;
+    if step.is_mention || exception("names").is_some() {
+        return if step.shown.is_empty() { Ok(()) } else { Err("this command does not run: show no output".into()) };
+    }
+    let may_be_cut = step.shown.is_empty() && step.code == 0;
+    let command = &*step.command;
+    let call = match (exception("server"), exception("shorter"), exception("bounded")) {
+        (Some(ready), ..) => vec!["server", command, ready],
+        (_, Some(option), _) if may_be_cut => vec!["shorter", command, option],
+        (.., Some(_)) if may_be_cut => vec!["bounded", command],
+        _ => vec!["whole", command],
+    };
+    // A client can come before the election, or a slow machine can exceed its deadline.
+    let deadline = Instant::now() + Duration::from_secs(if exception("repeat").is_some() { 60 } else { 0 });
+    loop {
+        let (code, output) = shell.call(&call);
+        let has_found = code == 1 && exception("finds").is_some_and(|text| output.contains(text));
+        if (code == step.code || code == STOPPED || has_found) && shows(&output, &step.shown) {
+            return Ok(());
+        }
+        if code == 2 || deadline <= Instant::now() {
+            return Err(format!("{}-- but it has exit code {code}, and prints:\n{output}", step.shown));
+        }
+        thread::sleep(Duration::from_millis(200));
+    }
+}
+
+/// The subcommands must exist, and their help must show each option. So a page cannot use an old spelling.
+fn check_names(step: &Step, shell: &mut Shell) -> Result<(), String> {
+    let words = step.words().into_iter().take_while(|word| !["|", "&&", "--"].contains(word));
+    let is_name = |word: &&str| !word.starts_with('-') && word.chars().all(|it| it.is_ascii_lowercase() || it == '-');
+    let names: Vec<&str> = words.clone().take_while(is_name).collect();
+    if !matches!(names.first(), Some(&("paxos" | "paxos-etcd" | "etcdctl"))) || step.command.contains('\n') {
+        return Ok(());
+    }
+    let (code, help) = shell.call(&["whole", &format!("{} --help", names.join(" "))]);
+    let mut options = words.filter(|word| word.starts_with("--")).filter_map(|word| word.split('=').next());
+    match options.find(|option| !help.split([' ', '\n', '=', '[', ',']).any(|word| word == *option)) {
+        _ if code != 0 => Err(help),
+        Some(option) => Err(format!("its help has no option {option}")),
+        None => Ok(()),
+    }
+}
+
+/// The three columns of each line in `exceptions.txt`.
+fn exceptions() -> impl Iterator<Item = [&'static str; 3]> {
+    let lines = include_str!("../manual/exceptions.txt").lines().filter(|line| !line.is_empty() && !fits(line, "#…"));
+    lines.map(|line| {
+        let mut columns = line.splitn(3, " | ");
+        [(); 3].map(|()| columns.next().unwrap_or_default().trim())
+    })
+}
+
+/// The name and the text of each page.
+fn pages() -> Vec<(String, String)> {
+    let pages = files("docs/src").into_iter().filter(|path| path.extension().is_some_and(|it| it == "md"));
+    let read = |path: PathBuf| (path.file_stem().unwrap().display().to_string(), fs::read_to_string(path).unwrap());
+    pages.chain([Path::new(ROOT).join("README.md")]).map(read).collect()
+}
+
+/// The files in a folder of the checkout, and below it.
+fn files(folder: impl AsRef<Path>) -> Vec<PathBuf> {
+    let paths = fs::read_dir(Path::new(ROOT).join(folder)).unwrap().map(|entry| entry.unwrap().path());
+    paths.flat_map(|path| if path.is_dir() { files(path) } else { vec![path] }).collect()
+}
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
