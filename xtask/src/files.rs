@@ -62,7 +62,11 @@ fn read_folder(root: &Path, folder: &Path, files: &mut Vec<TextFile>) -> Result<
         }
         match fs::read_to_string(&path) {
             Ok(text) => files.push(TextFile { path: relative(root, &path), text }),
-            // Pictures are skipped, because they are not text. The lock file of an editor is skipped too: it can
+            // A page can link to a picture.
+            Err(_) if path.extension().is_some_and(|it| it == "png") => {
+                files.push(TextFile { path: relative(root, &path), text: String::new() });
+            }
+            // Other files are skipped if they are not text. The lock file of an editor is skipped too: it can
             // disappear, or it can be a link to a file that does not exist.
             Err(error) if matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::NotFound) => {}
             Err(error) => return Err(error).with_context(|| format!("{} cannot be read", path.display())),

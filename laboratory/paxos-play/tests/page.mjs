@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
@@ -651,3 +652,19 @@ test("other sites are refused", async () => {
   assert.equal(await status({ host }, `http://${host}/`), 200);
   assert.equal(await status({ host }, "http://example.com/"), 403);
 });
+
+const TAKEOVER = `${log("small")}request n1 propose red\nstabilize\nrequest n1 propose blue\ndeliver n1 n2 Accept\ncrash n1\ndrop n1 n3 Accept
+request n2 campaign\ndeliver n2 n3 Prepare\ndeliver n3 n2 Promise\n`;
+
+// Pixels depend on the fonts of the machine. So the test compares the text and the style from which the picture was made.
+test("the README's picture shows this page", () => inPage(url + hash(TAKEOVER, 11), async (page) => {
+  await page.until(isAt(11));
+  await page.value(DRAWN);
+  const text = await page.value(`["header", "#now", "#picture", "#log", "#guide"].map((it) => document.querySelector(it).textContent).join()`);
+  const digest = `${createHash("sha256").update(text).update(readFileSync("page/style.css")).digest("hex")}\n`;
+  if (process.env.UPDATE_GOLDEN) {
+    writeFileSync("../../docs/play.png", (await page.send("Page.captureScreenshot")).data, "base64");
+    writeFileSync("tests/picture.sha256", digest);
+  }
+  assert.equal(readFileSync("tests/picture.sha256", "utf8"), digest, "`UPDATE_GOLDEN=1 cargo xtask page` takes the picture again");
+}, { width: 1100, height: 520, still: true }));
