@@ -2,8 +2,8 @@
 //! platform on which the project builds.
 //!
 //! - `tidy` checks the rules of `ARCHITECTURE.md` that no compiler checks. They are about the dependencies between
-//!   crates and between modules, the content of the pure crates, the length of files, and the excerpts and links
-//!   of the book.
+//!   crates and between modules, the content of the pure crates, the length of files, and the excerpts, links,
+//!   length and figures of the book.
 //! - `excerpts` copies code, scripts and output from their files into the pages of the book.
 //! - `book` builds the book in `docs/`, and installs mdbook, the one tool that it needs.
 //! - `page` checks the page of `paxos play`: its types, its style, and its behaviour in a browser.

@@ -13,6 +13,7 @@ mod architecture;
 mod assertions;
 mod book_links;
 mod byte_format;
+mod figures;
 mod leftovers;
 mod length;
 
@@ -62,7 +63,10 @@ fn check(Workspace { crates, files }: &Workspace) -> Vec<Failure> {
         book_links::excerpts(files),
         book_links::links(files),
         book_links::path(files),
+        book_links::length(files),
+        book_links::next(files),
         byte_format::check(files),
+        figures::check(files),
         leftovers::check(files),
         leftovers::short_spelling(files),
         length::check(files),

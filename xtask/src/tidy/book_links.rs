@@ -38,17 +38,49 @@ pub(crate) fn links(files: &[TextFile]) -> Vec<Failure> {
 
 /// Checks that the student's path, the first part of the summary, is short enough to be read from top to bottom.
 pub(crate) fn path(files: &[TextFile]) -> Vec<Failure> {
-    let Some(summary) = find(files, SUMMARY) else {
+    if find(files, SUMMARY).is_none() {
         return vec![Failure::new(SUMMARY, "the book has no summary: write it")];
-    };
-    let pages = markdown::links(summary.text.split("\n# ").nth(1).unwrap_or_default());
-    let pages = pages.filter_map(|(page, _)| find(files, &resolve(SUMMARY, page)));
+    }
     let count =
         |page: &TextFile| markdown::prose(&without_excerpts(&page.text)).flat_map(str::split_whitespace).count();
-    let words: usize = pages.map(count).sum();
+    let words: usize = pages_of_path(files).map(count).sum();
     let repair = || Failure::new(SUMMARY, format!("the student's path has {words} words: shorten it to {PATH}"));
     (PATH < words).then(repair).into_iter().collect()
 }
+
+/// Checks the length of the whole book. Fenced blocks and generated pages do not count.
+pub(crate) fn length(files: &[TextFile]) -> Vec<Failure> {
+    let pages = files.iter().filter(|file| file.is_page() && !GENERATED.contains(&file.name()));
+    // A block inside a list is indented, and counts.
+    let outside = pages.flat_map(|page| page.text.split("\n```").step_by(2));
+    let words = outside.flat_map(str::split_whitespace).count();
+    let repair = || Failure::new(SUMMARY, format!("the book has {words} words: shorten it to {BOOK}"));
+    (BOOK < words).then(repair).into_iter().collect()
+}
+
+/// Checks that each page of the path leads to the following one, and that no other page has a line "Next".
+pub(crate) fn next(files: &[TextFile]) -> Vec<Failure> {
+    let check = |page: &TextFile| {
+        let following = pages_of_path(files).skip_while(|it| it.path != page.path).nth(1).map(TextFile::name);
+        let lines = markdown::prose(&page.text).filter(|line| line.starts_with("**Next"));
+        let targets = lines.map(|line| markdown::links(line).next().unwrap_or_default().0);
+        let repair =
+            following.map_or("remove its line `**Next:**`".into(), |it| format!("`**Next:**` must lead to {it}"));
+        targets.ne(following).then(|| Failure::new(&page.path, repair))
+    };
+    files.iter().filter(|file| file.is_page()).filter_map(check).collect()
+}
+
+fn pages_of_path(files: &[TextFile]) -> impl Iterator<Item = &TextFile> {
+    let part = find(files, SUMMARY).and_then(|summary| summary.text.split("\n# ").nth(1));
+    markdown::links(part.unwrap_or_default()).filter_map(|(page, _)| find(files, &resolve(SUMMARY, page)))
+}
+
+/// The pages whose results tests write.
+pub(crate) const GENERATED: [&str; 3] = ["mistakes.md", "claims.md", "expected.md"];
+
+/// The maximum number of words of the book.
+const BOOK: usize = 52_000;
 
 /// The maximum number of words of the student's path, as `wc -w` counts them. Fenced blocks and excerpts do not count.
 const PATH: usize = 25_000;

@@ -40,6 +40,34 @@ fn a_missing_chapter_and_a_long_path_fail() {
 }
 
 #[test]
+fn a_long_book_fails() {
+    let page = |name, words| file(name, &format!("{}\n```text\nb\n```\n", "a ".repeat(words)));
+    expect(book_links::length(&[page("docs/src/a.md", 52_000), page("docs/src/claims.md", 1)]), &[]);
+    expect(book_links::length(&[page("docs/src/a.md", 52_000), page("docs/src/b.md", 1)]), &["has 52001 words"]);
+}
+
+#[test]
+fn only_the_path_leads_to_its_next_page() {
+    let summary = || file("docs/src/SUMMARY.md", "# Summary\n# Path\n[](a.md) [](b.md)\n# Manual\n[](c.md)");
+    let check = |a, c| {
+        book_links::next(&[summary(), file("docs/src/a.md", a), file("docs/src/b.md", ""), file("docs/src/c.md", c)])
+    };
+    expect(check("**Next:** [](b.md)", ""), &[]);
+    expect(check("", ""), &["must lead to b.md"]);
+    expect(check("**Next:** [](c.md)", "**Next:** [](a.md)"), &["must lead to b.md", "c.md: remove"]);
+}
+
+#[test]
+fn a_figure_without_a_source_fails() {
+    let claims = || file("docs/src/claims.md", "| 1,234 |");
+    let check = |page, given| figures::check(&[file("docs/src/a.md", page), claims(), file("docs/given.txt", given)]);
+    expect(check("3 nodes, b1.1, `--seed 99`, section 2.3 of 2001, [1,234 states](claims.md)", ""), &[]);
+    expect(check("[](claims.md)\n\n1,234 states, 2.5, 5% and 7 ms.", ""), &["1,234 has", "2.5 has", "5 has", "7 has"]);
+    expect(check("7 ms\n```console\n$ a\n7 ms\n```\n```text\n8 ms\n```", ""), &["8 has no source"]);
+    expect(check("300 ms", "a.md 300 400 # 2 timeouts"), &["remove 400 of a.md"]);
+}
+
+#[test]
 fn a_link_to_a_missing_file_or_heading_fails() {
     let other = || file("docs/src/b.md", "## The `mark`: no-ops\n```sh\n# comment\n```\n");
     let check = |path, text| book_links::links(&[file(path, text), other()]);

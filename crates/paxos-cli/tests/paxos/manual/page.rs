@@ -55,7 +55,8 @@ pub(super) fn steps(page: &str, text: &str) -> Vec<Step> {
             None => {
                 let spans = text.split("\n\n").flat_map(|paragraph| paragraph.split('`').skip(1).step_by(2));
                 let spans = spans.map(|span| Step::new(page, &span.replace('\n', " "))).filter(Step::is_of_a_program);
-                steps.extend(spans.map(|it| Step { is_mention: it.is_mention || !it.command.contains("cargo "), ..it }));
+                steps
+                    .extend(spans.map(|it| Step { is_mention: it.is_mention || !it.command.contains("cargo "), ..it }));
             }
             Some("console") => {
                 assert!(text.trim_start().starts_with("$ "), "{page}.md: this block must begin with `$ `:\n{text}");

@@ -46,7 +46,8 @@ impl Drop for Shell {
 /// Commands get a copy, so that they cannot change the checkout.
 pub(super) fn copy_checkout() -> TempDir {
     let copy = tempfile::tempdir().unwrap();
-    let script = "tar -c --exclude=target --exclude=docs/book Cargo.toml benches crates docs examples fuzz laboratory xtask |
+    let script =
+        "tar -c --exclude=target --exclude=docs/book Cargo.toml benches crates docs examples fuzz laboratory xtask |
                   tar -x -C \"$0\"";
     assert!(Command::new("sh").args(["-c", script]).arg(copy.path()).current_dir(ROOT).status().unwrap().success());
     copy
