@@ -132,6 +132,7 @@ fn the_book_has_the_numbers_of_the_matrix() {
         let shown = [4, 5, 6].map(|column| count(&row[column]).unwrap_or(0));
         assert_eq!(shown, counted, "{layer}: the mutants that it kills, spares, and is blind to");
     }
+    assert!(read("README.md").contains(&format!("{} wrong versions", Mutant::all().count())));
 }
 
 /// If no rule is wrong, the mutants' replicas must replay every golden script without options, except two. In these

@@ -62,7 +62,7 @@ pub(crate) fn length(files: &[TextFile]) -> Vec<Failure> {
 pub(crate) fn next(files: &[TextFile]) -> Vec<Failure> {
     let check = |page: &TextFile| {
         let following = pages_of_path(files).skip_while(|it| it.path != page.path).nth(1).map(TextFile::name);
-        let lines = markdown::prose(&page.text).filter(|line| line.starts_with("**Next"));
+        let lines = markdown::prose(&page.text).filter(|line| line.starts_with("**Next:"));
         let targets = lines.map(|line| markdown::links(line).next().unwrap_or_default().0);
         let repair =
             following.map_or("remove its line `**Next:**`".into(), |it| format!("`**Next:**` must lead to {it}"));

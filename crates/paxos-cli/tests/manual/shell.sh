@@ -1,7 +1,7 @@
 # The shell of one page. `manual.rs` starts it in new namespaces, with the variables PLACE (an empty directory), CHECKOUT and
 # PROGRAM. It reads calls of its functions. For each call, it writes the file `output`, and prints the exit code.
 set -eo pipefail
-export HOME=$PLACE TMPDIR=$PLACE PATH=$PLACE/bin:$PATH CARGO=no-cargo-in-tests
+export HOME=$PLACE TMPDIR=$PLACE PATH=$PLACE/bin:$PATH CARGO=no-cargo-in-tests ETCDCTL_COMMAND_TIMEOUT=30s
 mkdir -p "$PLACE"/{bin,work/target/release} && cd "$PLACE/work"
 ln -s "$CHECKOUT"/{crates,docs,examples,fuzz,laboratory} .
 ln -s "${PROGRAM%/*}"/{paxos,paxos-etcd,bank} "$PLACE/bin"
@@ -24,9 +24,6 @@ whole() {
     trap - ERR
     return $((last ? last : failure))
 }
-
-# COMMAND "OPTION VALUE"
-shorter() { whole "$(sed -E "s/ ${2% *} [^ ]+//" <<< "$1") $2"; }
 
 # COMMAND: its process, `$!`, leads a group that also has its children.
 start() { eval "exec setsid env $1" & }
@@ -71,10 +68,6 @@ stop() {
         servers[$name]=
     done
 }
-
-# PAGE LANGUAGE TEXT: prints the block of a page that contains the text.
-block() { awk -v start="\`\`\`$2" -v text="$3" '/^```/ { if (on && index(all, text)) { printf "%s", all; exit } on = $0 == start; all = ""; next }
-    { all = all $0 "\n" }' "docs/src/$1.md"; }
 
 certificates() {
     local name new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc"

@@ -61,6 +61,7 @@ fn a_wrong_page_fails() {
         "`cargo paxos cluster --nodes 0`",
         "`cargo paxos sweep --sedes 0..9`",
         "`paxos kv stauts`",
+        "`measure.sh missing`",
         "`paxos backup FILE --chek`",
         "`cargo test -p paxos-wal --test missing`",
         "`cargo test -p paxos-wal no_such_name`",
@@ -117,11 +118,12 @@ fn check(step: &Step, shell: &mut Shell) -> Result<(), String> {
     if step.is_mention || exception("names").is_some() {
         return if step.shown.is_empty() { Ok(()) } else { Err("this command does not run: show no output".into()) };
     }
-    let may_be_cut = step.shown.is_empty() && step.code == 0;
+    let may_be_cut = step.shown.is_empty() && step.code == 0 && exception("whole").is_none();
     let command = &*step.command;
-    let call = match (exception("server"), exception("shorter"), exception("bounded")) {
+    let shorter = exception("shorter").map(|option| format!("{command} {option}"));
+    let call = match (exception("server"), &shorter, exception("bounded")) {
         (Some(ready), ..) => vec!["server", command, ready],
-        (_, Some(option), _) if may_be_cut => vec!["shorter", command, option],
+        (_, Some(shorter), _) if may_be_cut => vec!["whole", shorter],
         (.., Some(_)) if may_be_cut => vec!["bounded", command],
         _ => vec!["whole", command],
     };
@@ -143,6 +145,11 @@ fn check(step: &Step, shell: &mut Shell) -> Result<(), String> {
 /// The subcommands must exist, and their help must show each option. So a page cannot use an old spelling.
 fn check_names(step: &Step, shell: &mut Shell) -> Result<(), String> {
     let words = step.words().into_iter().take_while(|word| !["|", "&&", "--"].contains(word));
+    if step.is("…measure.sh …") {
+        let script = fs::read_to_string(format!("{ROOT}/docs/scripts/measure.sh")).unwrap();
+        let missing = words.skip(1).find(|section| !script.contains(&format!("\nmeasure-{section}()")));
+        return missing.map_or(Ok(()), |section| Err(format!("the script has no section {section}")));
+    }
     let is_name = |word: &&str| !word.starts_with('-') && word.chars().all(|it| it.is_ascii_lowercase() || it == '-');
     let names: Vec<&str> = words.clone().take_while(is_name).collect();
     if !matches!(names.first(), Some(&("paxos" | "paxos-etcd" | "etcdctl"))) || step.command.contains('\n') {

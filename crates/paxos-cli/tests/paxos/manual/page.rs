@@ -43,7 +43,9 @@ impl Step {
     }
 
     fn is_of_a_program(&self) -> bool {
-        ["cargo …", "paxos", "paxos …", "paxos-etcd …", "etcdctl …"].iter().any(|pattern| self.is(pattern))
+        ["cargo …", "paxos", "paxos …", "paxos-etcd …", "etcdctl …", "…measure.sh …"]
+            .iter()
+            .any(|pattern| self.is(pattern))
     }
 }
 
