@@ -11,6 +11,7 @@ use std::{
 };
 
 use paxos_coordination::Member;
+use paxos_node::HttpTls;
 use paxos_server::etcd::Port;
 use tokio::{runtime::Handle, time::timeout};
 
@@ -66,8 +67,11 @@ impl Monitor {
             (COUNTER, "paxos_etcd_connections_closed_total", "Connections refused, or closed after an error.", closed),
             (GAUGE, "paxos_etcd_call_bytes", "Memory of open calls and unsent responses.", bytes),
         ];
+        let expiry = self.port.tls.as_ref().and_then(HttpTls::expiry).map(|end| {
+            (GAUGE, "paxos_etcd_certificate_expiry_timestamp_seconds", "When the certificate for clients ends.", end)
+        });
         let lines = |(kind, name, what, value)| format!("{}{name} {value}\n", head(kind, name, what));
-        let text: String = of_member.into_iter().chain(of_server).map(lines).collect();
+        let text: String = of_member.into_iter().chain(of_server).chain(expiry).map(lines).collect();
         let mut started = head(COUNTER, "grpc_server_started_total", "Calls that have begun.");
         let mut handled = head(COUNTER, "grpc_server_handled_total", "Calls that have ended.");
         for ((path, shape), (begun, ended)) in METHODS.iter().zip(&self.calls) {

@@ -70,6 +70,7 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
     let (mut serving, mut tls) = (Serving(stop, Vec::new()), None);
     if let Some(files) = port.tls.clone() {
         let (runtime, mut stopped) = (Builder::new_current_thread().enable_time().build()?, stopped.clone());
+        runtime.spawn(files.clone().watch(id));
         tls = Some((files, runtime.handle().clone()));
         let run = move || _ = runtime.block_on(stopped.changed());
         serving.1.push(thread::Builder::new().name(format!("{id} tls")).spawn(run)?);

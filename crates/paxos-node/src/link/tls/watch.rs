@@ -6,21 +6,35 @@ use paxos_process::NodeId;
 use tokio::{join, time::sleep};
 use tracing::{info, warn};
 
-use super::Tls;
+use super::{HttpTls, Tls};
 use crate::Stats;
+
+impl HttpTls {
+    /// Warns in the log before the certificate ends. Runs until it is dropped.
+    pub async fn watch(self, node: NodeId) {
+        self.0.watch_files(node, |_| {}).await;
+    }
+
+    /// When the certificate ends, in seconds since 1970.
+    #[must_use]
+    pub fn expiry(&self) -> Option<u64> {
+        self.0.sessions().ok().map(|sessions| sessions.expiry())
+    }
+}
 
 impl Tls {
     /// Runs until the node ends.
     pub(crate) async fn watch(self, node: NodeId, stats: Stats) {
-        join!(self.watch_files(node, &stats), self.watch_connections(node, &stats));
+        let report = |expiry| stats.lock().certificate_expiry = expiry;
+        join!(self.watch_files(node, report), self.watch_connections(node, &stats));
     }
 
     /// Open connections outlive their certificates, so an expiry would otherwise be noticed only at the next restart.
-    async fn watch_files(&self, node: NodeId, stats: &Stats) {
+    async fn watch_files(&self, node: NodeId, report: impl Fn(Option<u64>)) {
         let mut logged = None;
         loop {
             let sessions = self.sessions();
-            stats.lock().certificate_expiry = sessions.as_ref().ok().map(|sessions| sessions.expiry());
+            report(sessions.as_ref().ok().map(|sessions| sessions.expiry()));
             let warning = sessions.map_or_else(|error| Some(error.to_string()), |sessions| sessions.warning());
             if let Some(warning) = warning.as_ref().filter(|_| warning != logged) {
                 warn!(target: "paxos::node", %node, "new connections with TLS will fail, because {warning}");
