@@ -15,5 +15,5 @@
 #SBATCH --output=sweep-%a.txt
 # Not SLURM_ARRAY_TASK_COUNT: it is the number of tasks in this submission, so a part that runs again would get other seeds.
 exec target/release/paxos sweep --protocol "${PROTOCOL:-multi}" --seeds "${SEEDS:-0..100000}" \
-    --jobs "${SLURM_CPUS_PER_TASK:-1}" --shard "$SLURM_ARRAY_TASK_ID/${PARTS:-4}" \
+    --threads "${SLURM_CPUS_PER_TASK:-1}" --shard "$SLURM_ARRAY_TASK_ID/${PARTS:-4}" \
     --out "sweep-$SLURM_ARRAY_TASK_ID.json"

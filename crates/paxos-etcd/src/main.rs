@@ -16,7 +16,11 @@ use std::process::ExitCode;
 use clap::Parser;
 use paxos_coordination::Member;
 use paxos_multi::Replica;
-use paxos_server::{ending, etcd::Commands, logging, tools::output::exit_code};
+use paxos_server::{
+    ending,
+    etcd::Commands,
+    tools::{command_line, output::exit_code},
+};
 
 mod authority;
 mod backup;
@@ -54,7 +58,7 @@ struct Program {
 }
 
 fn main() -> ExitCode {
-    let ended = match Program::try_parse().unwrap_or_else(|error| logging::refuse(&error)).command {
+    let ended = match command_line::parse::<Program>().command {
         Commands::Node(node) => {
             ending::collect_orphans();
             node.run_with(
@@ -68,11 +72,14 @@ fn main() -> ExitCode {
                 server::start,
             )
         }
-        Commands::Backup(save) => save.run(restore::open),
-        Commands::Restore { options, cluster: None } => options.run(restore::open),
-        Commands::Restore { options, cluster: Some(cluster) } => {
-            restore::into_running(&options.file, &cluster, options.json)
+        Commands::Backup(mut save) => {
+            save.target.default_to(&[command_line::ETCD_DIRECTORY]);
+            save.run(restore::open)
         }
+        Commands::Restore(options) => match options.existing() {
+            Some(cluster) => restore::into_running(&options.file, cluster, &options.tls, options.json),
+            None => options.run(restore::open),
+        },
         _ => unreachable!("this program has all commands"),
     };
     exit_code(ended)

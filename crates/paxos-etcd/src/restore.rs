@@ -19,6 +19,7 @@ use paxos_server::{
     backup::{Backup, BackupError},
     etcd::{MACHINE, is_other_cluster},
     lines::on_stderr,
+    tls::ClientFlags,
     tools::{
         backup::{Description, Opened},
         output::{failed, invalid, tell},
@@ -34,15 +35,17 @@ pub(crate) fn open(file: &Path) -> Result<Opened, BackupError> {
     Ok((Backup::prepared(source.as_deref(), store)?, description))
 }
 
-/// The command `restore --cluster`. It checks the whole file before it sends the first part.
-pub(crate) fn into_running(file: &Path, cluster: &Path, json: bool) -> anyhow::Result<ExitCode> {
+/// The command `restore --cluster` for a cluster that exists. It checks the whole file before it sends the first part.
+pub(crate) fn into_running(file: &Path, cluster: &Path, tls: &ClientFlags, json: bool) -> anyhow::Result<ExitCode> {
     let name = cluster.display();
     if is_other_cluster(cluster) {
         bail!(invalid(format_args!("the cluster in {name} does not serve the API of etcd")));
     }
     let (content, _, description) =
         read(file).map_err(|error| invalid(format_args!("cannot restore {}: {error}", file.display())))?;
-    let client = Client::open(cluster).map_err(invalid)?;
+    let (nodes, mut config) = client::file::read(&cluster.join("cluster.toml")).map_err(invalid)?;
+    config.key = tls.added_to(config.key).map_err(invalid)?;
+    let client = Client::at(nodes, config);
     let (keys, leases, revision) = (content.kvs.len(), content.leases.len(), content.revision);
     let checksum = NonZeroU64::new(u64::from_str_radix(&description.checksum[..16], 16)?).unwrap_or(NonZeroU64::MIN);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -109,4 +112,4 @@ fn read(file: &Path) -> Result<(Load, Option<String>, Description), BackupError>
 }
 
 const OLD_NODES: &str = "warning: a node has an older program. So this cluster serves clients while it loads the keys, and \
-    uses the revisions after the backup again. For a safe restore, update all nodes, and use `restore --data`.";
+    uses the revisions after the backup again. For a safe restore, update all nodes, and restore into a new directory.";

@@ -59,7 +59,8 @@ struct Server {
 pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>> {
     let (id, address, connections) = (running.id, running.listen, limits::connections());
     let listener = net::TcpListener::bind(address);
-    let listener = listener.with_context(|| format!("cannot serve clients at {address}: use another --clients"))?;
+    let listener =
+        listener.with_context(|| format!("cannot serve clients at {address}: use another --listen-clients"))?;
     listener.set_nonblocking(true)?;
     SockRef::from(&listener).listen(BACKLOG)?;
     // The thread of the process wakes the calls that have an answer. If they run before the tasks of the connections, one

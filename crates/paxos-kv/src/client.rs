@@ -8,7 +8,7 @@
 //! use paxos_kv::client::Client;
 //!
 //! async fn paint() -> Result<(), Box<dyn std::error::Error>> {
-//!     let client = Client::open("here")?; // the directory of `cargo paxos cluster --data here`
+//!     let client = Client::open("here")?; // the directory of `cargo paxos cluster --cluster here`
 //!     client.put("colour", "blue").await?;
 //!     assert_eq!(client.get("colour").await?, Some("blue".into()));
 //!     Ok(())

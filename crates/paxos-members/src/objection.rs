@@ -134,7 +134,7 @@ impl fmt::Display for Objection {
             Self::NoIdLeft => write!(
                 f,
                 "all {} IDs are used up, because an ID is never used again. A new cluster has all IDs: stop the clients, save \
-                 the store with `paxos backup store.backup`, and create the cluster with `paxos restore store.backup --data \
+                 the store with `paxos backup store.backup`, and create the cluster with `paxos restore store.backup --cluster \
                  restored`",
                 NodeId::LIMIT
             ),

@@ -2,13 +2,14 @@
 
 use std::{
     io,
+    path::PathBuf,
     process::ExitCode,
     time::{Duration, Instant},
 };
 
 use anyhow::{Context, bail};
 use paxos_messages::single::{Output, Request};
-use paxos_node::{Address, ClientError};
+use paxos_node::{Address, ClientError, Key};
 use paxos_server::{Decree, args, tls::ClientFlags};
 use paxos_text::{MAX_TEXT, read};
 use serde_json::json;
@@ -18,10 +19,10 @@ use crate::output::{self, Reported, invalid, tell};
 /// A client of a node that decides a [`Decree`].
 pub(crate) type Asker = paxos_node::Client<Request<Decree>, Output<Decree>>;
 
-/// Propose a value to a running cluster, and print the chosen value
+/// Propose a value to the nodes of `node basic`, and print the chosen value
 ///
 /// The cluster chooses exactly one value, which never changes. It is your value, or a value that another client
-/// proposed.
+/// proposed. The nodes of `paxos cluster` have a store instead: use `paxos kv put` for them.
 #[derive(clap::Args)]
 #[command(after_help = PROPOSE_EXAMPLES)]
 pub(crate) struct Propose {
@@ -34,14 +35,14 @@ pub(crate) struct Propose {
     asking: Asking,
 }
 
-/// Print the value that a running cluster has chosen, without proposing one
+/// Print the value that the nodes of `node basic` have chosen, without proposing one
 ///
 /// If the node that you ask does not know the chosen value, it asks the other nodes for their votes.
 #[derive(clap::Args)]
 #[command(after_help = LEARN_EXAMPLES)]
 pub(crate) struct Learn {
     /// Address of the node to ask, as HOST:PORT
-    #[arg(long, value_name = "ADDR")]
+    #[arg(long = "to", alias = "from", value_name = "ADDR")]
     from: Address,
     #[command(flatten)]
     asking: Asking,
@@ -51,11 +52,14 @@ pub(crate) struct Learn {
 #[derive(clap::Args)]
 struct Asking {
     /// How long to wait for the answer, such as 500ms, 5s or 2m
-    #[arg(long, default_value = "5s", value_name = "TIME", value_parser = args::duration)]
+    #[arg(long = "deadline", alias = "timeout", default_value = "5s", value_name = "TIME", value_parser = args::duration)]
     timeout: Duration,
     /// Name of the cluster
-    #[arg(long, default_value = "paxos", value_name = "NAME")]
+    #[arg(long = "name", alias = "cluster", default_value = "paxos", value_name = "NAME")]
     cluster: String,
+    /// File with the cluster key, if the cluster has one
+    #[arg(long, value_name = "FILE")]
+    key: Option<PathBuf>,
     /// Print the answer as one JSON object
     #[arg(long)]
     json: bool,
@@ -64,16 +68,18 @@ struct Asking {
 }
 
 const PROPOSE_EXAMPLES: &str = "Examples:
+  cargo paxos node basic --help    shows how to start the nodes
   cargo paxos propose --to 127.0.0.1:7001 blue
-  cargo paxos propose --to 127.0.0.1:7001 --timeout 500ms --json blue
+  cargo paxos propose --to 127.0.0.1:7001 --deadline 500ms --json blue
   printf blue | cargo paxos propose --to 127.0.0.1:7001 -
 
 Exit code: 0 a value is chosen, yours or another one; 2 invalid arguments; 3 no answer: the outcome is unknown; 4 the \
 command failed: the request was not sent.";
 
 const LEARN_EXAMPLES: &str = "Examples:
-  cargo paxos learn --from 127.0.0.1:7003
-  cargo paxos learn --from 127.0.0.1:7003 --json
+  cargo paxos node basic --help    shows how to start the nodes
+  cargo paxos learn --to 127.0.0.1:7003
+  cargo paxos learn --to 127.0.0.1:7003 --json
 
 Exit code: 0 the node answered, with a value or that none is chosen yet; 2 invalid arguments; 3 no answer: it is \
 unknown whether a value is chosen; 4 the command failed: the request was not sent.";
@@ -129,15 +135,19 @@ impl Asking {
     /// If there is no answer.
     fn ask(&self, node: &Address, request: &Request<Decree>, unknown: &str) -> Result<Output<Decree>, Reported> {
         let failed = |why: String, is_unknown| output::failed(why, is_unknown, self.json);
-        let key = self.tls.added_to(None).map_err(|error| failed(error.to_string(), false))?;
+        let key = self.key.as_ref().map(Key::read).transpose().map_err(|error| failed(error.to_string(), false))?;
+        let key = self.tls.added_to(key).map_err(|error| failed(error.to_string(), false))?;
         let deadline = Instant::now() + self.timeout;
+        let store =
+            format!("This command needs a node of `{0} node basic`. For a store, use `{0} kv`", output::called());
         let mut client = node
             .reach(deadline, |address, until| Asker::connect(address, &self.cluster, key.as_ref(), until))
-            .map_err(|error| failed(format!("the request was not sent to {node}: {error}"), false))?;
+            .map_err(|error| failed(format!("the request was not sent to {node}: {error}. {store}"), false))?;
         client.ask(request, deadline).map_err(|error| match error {
             ClientError::TimedOut => {
                 failed(format!("no answer from {} in {:?}: {unknown}", client.node(), self.timeout), true)
             }
+            ClientError::Dismissed(_) => failed(format!("{error}. {store}. Otherwise, {unknown}"), true),
             error if error.is_unknown() => failed(format!("{error}: {unknown}"), true),
             error => failed(error.to_string(), false),
         })

@@ -10,6 +10,7 @@ use paxos_server::{
     cluster::{Events, LocalCluster, MAX_NODES, NodeEvent, Restarter, Supervisor, has_old_copy, is_port_taken},
     lines::on_stdout,
     tls::NodeFlags,
+    tools::command_line::{STORE_DIRECTORY, any_case, cluster_directory, needs_leader, protocols},
 };
 use serde_json::{Value, json};
 
@@ -37,27 +38,26 @@ pub(crate) struct Cluster {
     #[arg(long, value_enum, value_name = "PROTOCOL")]
     protocol: Option<Protocol>,
     /// Directory of the cluster. A new cluster needs a new or empty directory
-    #[arg(long, default_value = "paxos-cluster", value_name = "DIR")]
+    #[arg(long = "cluster", alias = "data", default_value = STORE_DIRECTORY, value_name = "DIR", value_parser = cluster_directory())]
     pub(crate) data: PathBuf,
     /// Port of the first node of a new cluster. The other nodes use the next ports [default: free ports]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
     /// Quorums of a new cluster: majority, flexible:P1,P2, grid:COLUMNS, weighted:P1,P2:W,W,... or fast [default: what
     /// the protocol needs]
-    #[arg(long, value_name = "RULE")]
+    #[arg(long, value_name = "RULE", value_parser = any_case::<Rule>)]
     quorums: Option<Rule>,
     /// The leader asks only as many nodes for votes as it needs. Only with Multi-Paxos
     #[arg(long)]
     thrifty: bool,
-    /// The leader answers most reads without asking other nodes. Only with Multi-Paxos and Raft
-    #[arg(long)]
+    #[arg(long, help = needs_leader("The leader answers most reads without asking other nodes"))]
     leases: bool,
     /// Each node serves its counters over HTTP at a free port, in the Prometheus text format
     #[arg(long)]
     pub(crate) metrics: bool,
     /// Record the run of each node in this directory, for `cargo paxos trace`. The files are n1.run, n2.run, … in the
     /// format paxos-run/1. Use this option from the first start of a new cluster
-    #[arg(long, value_name = "DIR", visible_alias = "trace")]
+    #[arg(long, value_name = "DIR", alias = "trace")]
     record: Option<PathBuf>,
     /// Print each event as one JSON object
     #[arg(long)]
@@ -73,20 +73,21 @@ pub(crate) struct Cluster {
 }
 
 const EXAMPLES: &str = "Examples:
-  cargo paxos cluster                                   run three nodes in ./paxos-cluster
-  cargo paxos cluster --nodes 5 --data /tmp/five --port 7001
-  cargo paxos cluster --data /tmp/five                  start the same five nodes again
-  cargo paxos cluster --protocol raft --data /tmp/raft  use Raft; or without a leader: basic or fast
-  cargo paxos cluster --protocol cas --data /tmp/cas    use no log and no leader: any node answers
-  cargo paxos cluster --nodes 5 --quorums flexible:4,2 --thrifty --data /tmp/two
-                                                        two nodes decide, and four elect a leader
-  cargo paxos kv put --cluster /tmp/five colour blue    write a value, from another terminal
-  kill -9 PID                                           kill a node (the output shows its PID):
-                                                        the cluster restarts it
-  kill PID                                              stop a node: it stays down. To start it:
-  cargo paxos node --config /tmp/five/cluster.toml --id 2
-  cargo paxos cluster --data here --record here-runs    record the run. When it has stopped:
-  cargo paxos trace here-runs/*.run --to script -o here.script
+  cargo paxos cluster                                 run three nodes in ./paxos-cluster
+  cargo paxos kv put colour blue                      write a value, from another terminal
+  kill -9 PID                                         kill a node (the output shows its PID):
+                                                      the cluster restarts it
+  kill PID                                            stop a node: it stays down. To start it:
+  cargo paxos node --config paxos-cluster/cluster.toml --id 2
+  cargo paxos cluster --cluster five --nodes 5 --port 7001
+  cargo paxos cluster --cluster five                  start the same five nodes again
+  cargo paxos kv put --cluster five colour blue
+  cargo paxos cluster --cluster raft --protocol raft  use Raft
+  cargo paxos cluster --cluster cas --protocol cas    use no log and no leader: any node answers
+  cargo paxos cluster --cluster two --nodes 5 --quorums flexible:4,2 --thrifty
+                                                      two nodes decide, and four elect a leader
+  cargo paxos cluster --cluster here --record runs    record the run. When it has stopped:
+  cargo paxos trace runs/*.run --format script -o here.script
 
 Exit code: 0 stopped on request; 2 invalid arguments; 4 the command failed.";
 
@@ -167,7 +168,10 @@ impl Cluster {
         } else if self.thrifty && protocol != Protocol::Multi {
             "--thrifty works only with --protocol multi: the other protocols always ask all nodes"
         } else if self.leases && !protocol.has_leader() {
-            "--leases works only with --protocol multi or raft: the other protocols have no leader"
+            &format!(
+                "--leases works only with --protocol {}: the others have no leader",
+                protocols(Protocol::has_leader)
+            )
         } else {
             return Ok(());
         };
@@ -177,7 +181,7 @@ impl Cluster {
     /// Checks that no option would change an existing cluster. The error is for the user.
     fn check_unchanged(&self, cluster: &LocalCluster) -> Result<(), String> {
         let (size, protocol, rule) = (cluster.members.len(), cluster.protocol, cluster.rule);
-        let other = "or use another directory for --data";
+        let other = "or use another directory for --cluster";
         let first = cluster.quorums().map_or(size, |first| first.members().len());
         let change = if cluster.machine.as_deref() != self.machine() {
             let start = match cluster.machine.as_deref() {

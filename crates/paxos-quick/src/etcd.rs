@@ -6,6 +6,7 @@ use paxos_server::{
     IS_OPTIMISED,
     cluster::MAX_NODES,
     etcd::{Clients, Commands, Progress, stored_options},
+    tools::command_line::{ETCD_DIRECTORY, cluster_directory},
 };
 
 use crate::{
@@ -27,7 +28,7 @@ pub(crate) struct Etcd {
     #[command(subcommand)]
     command: Option<Commands>,
     /// Directory of the cluster. A new cluster needs a new or empty directory
-    #[arg(long, default_value = "paxos-etcd", value_name = "DIR")]
+    #[arg(long = "cluster", alias = "data", default_value = ETCD_DIRECTORY, value_name = "DIR", value_parser = cluster_directory())]
     data: PathBuf,
     /// Number of nodes of a new cluster [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_NODES)))]
@@ -57,13 +58,13 @@ pub(crate) struct Etcd {
 }
 
 const EXAMPLES: &str = "Examples:
-  cargo paxos etcd --data here              run three nodes. Then, in another terminal:
+  cargo paxos etcd                          run three nodes. Then, in another terminal:
   etcdctl put colour blue
   etcdctl --endpoints 127.0.0.1:22379 watch colour
   etcdctl lock printer echo mine
   etcdctl endpoint status --cluster -w table
-  cargo paxos etcd --data here --release    the same nodes with optimisation, for measurements
-  cargo paxos etcd --data two --port 4001   a second cluster, at the ports 4001 to 4003
+  cargo paxos etcd --release                 the same nodes with optimisation, for measurements
+  cargo paxos etcd --cluster two --port 4001  a second cluster, at the ports 4001 to 4003
 
 Exit code: 0 stopped on request; 2 invalid arguments; 4 the command failed.";
 

@@ -8,6 +8,7 @@
 use std::{fs, path::Path};
 
 use clap::Subcommand;
+use paxos_server::tools::command_line::either;
 
 pub mod bench;
 pub mod check;
@@ -55,6 +56,11 @@ impl Lens {
             Self::Mutants(_) | Self::Corrupt(_) => Ok(()),
         }
     }
+}
+
+/// A help text with the names of the catalogue instead of the word `PROTOCOLS`.
+pub(crate) fn with_protocols(text: &str) -> String {
+    text.replace("PROTOCOLS", &either(&paxos_catalogue::ENTRIES.iter().map(|entry| entry.name).collect::<Vec<_>>()))
 }
 
 fn is_there(file: &Path) -> Result<(), String> {

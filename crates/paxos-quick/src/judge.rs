@@ -38,7 +38,7 @@ impl Judge {
             Kind::Trace => ("paxos-trace/1", trace(judge_trace(whole))),
             Kind::History => ("paxos-history/1", history(read_history(whole))),
             Kind::Run => {
-                let other = format!("`paxos trace {name}` checks it, and `--to tla` converts it to a trace");
+                let other = format!("`paxos trace {name}` checks it, and `--format tla` converts it to a trace");
                 return Err(invalid(format_args!("{name} is a recorded run (paxos-run/1): {other}")).into());
             }
         };

@@ -38,7 +38,8 @@ pub(crate) use paxos_server::tools::target::{Named, Target};
 
 /// Read and write a replicated key-value store
 ///
-/// Name the cluster with --cluster, the directory of `paxos cluster`, or with --to, the addresses of its nodes. With
+/// Without options, this is the store that `paxos cluster` runs in the current directory. For another store, give its
+/// directory with --cluster, or the addresses of its nodes with --to. With
 /// --to, name several nodes: one of them must run, and tells the client the others.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
@@ -51,9 +52,9 @@ pub(crate) struct Kv {
 enum What {
     /// Print the value of a key
     #[command(after_help = "Examples:
-  cargo paxos kv get --cluster here colour
-  cargo paxos kv get --cluster here --stale colour
-  cargo paxos kv get --cluster here --raw licence > LICENSE-MIT
+  cargo paxos kv get colour
+  cargo paxos kv get --stale colour
+  cargo paxos kv get --raw licence > LICENSE-MIT
 
 Exit code: 0 the key has a value; 1 it has none; 2 invalid arguments; 4 the command failed: no answer.")]
     Get {
@@ -70,7 +71,7 @@ Exit code: 0 the key has a value; 1 it has none; 2 invalid arguments; 4 the comm
     },
     /// Set the value of a key
     #[command(after_help = "Examples:
-  cargo paxos kv put --cluster here colour blue
+  cargo paxos kv put colour blue
   cargo paxos kv put --to 127.0.0.1:7001,127.0.0.1:7002 licence - < LICENSE-MIT
 
 Exit code: 0 done; 2 invalid arguments; 3 the outcome is unknown; 4 the command failed: nothing was written.")]
@@ -85,8 +86,8 @@ Exit code: 0 done; 2 invalid arguments; 3 the outcome is unknown; 4 the command 
     },
     /// Set the value of a key if the key has the expected value
     #[command(after_help = "Examples:
-  cargo paxos kv cas --cluster here colour green --expect blue
-  cargo paxos kv cas --cluster here lock me --absent
+  cargo paxos kv cas colour green --expect blue
+  cargo paxos kv cas lock me --absent
 
 Exit code: 0 swapped; 1 not swapped: the key has another value, or none; 2 invalid arguments; 3 the outcome is \
 unknown; 4 the command failed: nothing was written.")]
@@ -108,7 +109,7 @@ unknown; 4 the command failed: nothing was written.")]
     },
     /// Append text to the value of a key
     #[command(after_help = "Examples:
-  cargo paxos kv append --cluster here diary 'Monday: nothing. '
+  cargo paxos kv append diary 'Monday: nothing. '
 
 Exit code: 0 done; 2 invalid arguments; 3 the outcome is unknown; 4 the command failed: nothing was written.")]
     Append {
@@ -122,7 +123,7 @@ Exit code: 0 done; 2 invalid arguments; 3 the outcome is unknown; 4 the command 
     },
     /// Delete a key and its value
     #[command(after_help = "Examples:
-  cargo paxos kv delete --cluster here colour
+  cargo paxos kv delete colour
 
 Exit code: 0 the key has no value now, whether it had one before or not; 2 invalid arguments; 3 the outcome is \
 unknown; 4 the command failed: nothing was deleted.")]
@@ -141,12 +142,12 @@ unknown; 4 the command failed: nothing was deleted.")]
 }
 
 const EXAMPLES: &str = "Examples:
-  cargo paxos kv put --cluster paxos-cluster colour blue
-  cargo paxos kv get --cluster paxos-cluster colour
-  cargo paxos kv cas --cluster paxos-cluster colour green --expect blue
-  cargo paxos kv status --cluster paxos-cluster
-  cargo paxos kv load --cluster paxos-cluster --clients 64 --seconds 5
-  PAXOS_DIR=paxos-cluster cargo paxos kv range
+  cargo paxos kv put colour blue
+  cargo paxos kv get colour
+  cargo paxos kv cas colour green --expect blue
+  cargo paxos kv status
+  cargo paxos kv load --clients 64 --seconds 5
+  cargo paxos kv range --cluster here    for `cargo paxos cluster --cluster here`
 
 Exit code: 0 done; 1 the answer is no: the key has no value, or not the expected one, or there is no leader; 2 invalid \
 arguments; 3 the outcome is unknown: the write may have been done, or may still be done; 4 the command failed: nothing \

@@ -21,14 +21,15 @@
 //!    backups are in `paxos-server`, because `paxos-etcd` has them too.
 //! 5. `judge.rs` checks client histories and traces.
 //! 6. `flags.rs` has the flags of the laboratory's commands, and `help.rs` has the overview of all commands.
+//!    `protocol.rs` lets all commands take the protocol in the same way.
 
-use std::process::ExitCode;
+use std::{env, ffi::OsString, process::ExitCode};
 
 use clap::{FromArgMatches as _, Subcommand};
 use output::invalid;
 use paxos_server::{
     ending, logging,
-    tools::{backup, knowledge, output::exit_code},
+    tools::{backup, command_line::lower_subcommands, knowledge, output::exit_code},
 };
 
 pub mod cargo;
@@ -46,12 +47,14 @@ pub mod load;
 mod members;
 pub mod output;
 pub mod progress;
+mod protocol;
 pub mod replay;
 mod voters;
 pub mod whole;
 pub mod worlds;
 
 pub use flags::Lens;
+pub use help::command;
 
 /// The first commands to try.
 #[derive(Subcommand)]
@@ -120,9 +123,21 @@ pub fn run(laboratory: &Laboratory) -> ExitCode {
 #[must_use]
 pub fn run_with_labs(laboratory: &Laboratory, lab: RunLab) -> ExitCode {
     ending::not_with_the_terminal();
-    let matches = help::command(laboratory).try_get_matches().unwrap_or_else(|error| logging::refuse(&error));
+    let matches =
+        parse(&mut command(laboratory), env::args_os().collect()).unwrap_or_else(|error| logging::refuse(&error));
     let command = Command::from_arg_matches(&matches).unwrap_or_else(|error| logging::refuse(&error));
     exit_code(execute(command, laboratory, lab))
+}
+
+/// Reads a command line with the definitions of [`command`]. Its first word is the name of the program.
+///
+/// # Errors
+///
+/// If the command line is invalid, or asks for the help.
+pub fn parse(program: &mut clap::Command, mut words: Vec<OsString>) -> Result<clap::ArgMatches, clap::Error> {
+    lower_subcommands(program, &mut words);
+    protocol::rearrange(program, &mut words);
+    program.try_get_matches_from_mut(words)
 }
 
 /// Runs the command `lab` with these flags.

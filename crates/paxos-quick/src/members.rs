@@ -7,7 +7,10 @@ use paxos_kv::members::Goal;
 use paxos_node::Address;
 use paxos_process::NodeId;
 use paxos_quorums::Rule;
-use paxos_server::args::{self, Member};
+use paxos_server::{
+    args::{self, Member},
+    tools::command_line::{any_case, needs_leader},
+};
 
 use crate::kv::Target;
 
@@ -18,14 +21,15 @@ mod show;
 
 /// Show the members of a replicated store, and add, replace or remove nodes while clients work
 ///
-/// This works with Multi-Paxos and Raft. A new node first gets the log as a learner, and votes when it has caught up. Each
-/// node needs a new ID: that of a removed node is never used again. The leader refuses a change that would cost the quorum.
+/// A new node first gets the log as a learner, and votes when it has caught up. Each
+/// node needs a new ID: that of a removed node is never used again. The leader refuses a change after which too few
+/// nodes would run for a quorum.
 /// It is harmless to interrupt a command, and to repeat it.
 ///
-/// With --cluster, the command writes the new members to cluster.toml. If `paxos cluster` runs there, it starts the new
-/// nodes of this machine. After the first change, older versions of this program cannot open the data.
+/// Without --to, the command writes the new members to cluster.toml. If `paxos cluster` runs there, it starts the new
+/// nodes of this machine. After the first change, version 0.2.0 and earlier cannot open the data.
 #[derive(clap::Args)]
-#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
+#[command(after_help = format!("{}.\n\n{EXAMPLES}", needs_leader("A change needs a leader")), args_conflicts_with_subcommands = true)]
 pub(crate) struct Members {
     #[command(subcommand)]
     what: Option<What>,
@@ -38,7 +42,7 @@ enum What {
     /// Add a node. It is a learner until it has caught up, and then a voter
     #[command(after_help = EXAMPLES)]
     Add {
-        /// The new node. With --cluster, a node on this machine needs no address
+        /// The new node. Without --to, a node on this machine needs no address
         #[arg(value_name = "ID[=HOST:PORT]", value_parser = new_node)]
         new: New,
         /// The node stays a learner: it gets the log, but its votes do not count
@@ -62,7 +66,7 @@ enum What {
         /// The node that leaves
         #[arg(value_name = "ID", value_parser = args::node_id)]
         old: NodeId,
-        /// The new node. With --cluster, a node on this machine needs no address
+        /// The new node. Without --to, a node on this machine needs no address
         #[arg(value_name = "ID[=HOST:PORT]", value_parser = new_node)]
         new: New,
         #[command(flatten)]
@@ -93,7 +97,7 @@ enum What {
 struct How {
     /// Change the quorums to this rule: majority, flexible:P1,P2, grid:COLUMNS or weighted:P1,P2:W,W,... [default: the same
     /// rule as before]
-    #[arg(long, value_name = "RULE")]
+    #[arg(long, value_name = "RULE", value_parser = any_case::<Rule>)]
     quorums: Option<Rule>,
     /// How long a change may take, including the time in which a new node starts and catches up. --deadline is the time
     /// for each answer of the leader
@@ -107,13 +111,13 @@ struct How {
 type New = (NodeId, Option<Address>);
 
 const EXAMPLES: &str = "Examples:
-  cargo paxos members --cluster here                  show the members
-  cargo paxos members add --cluster here 4            `cargo paxos cluster` starts the new node
-  cargo paxos members add --cluster here 5 --learner
-  cargo paxos members promote --cluster here 5
-  cargo paxos members remove --cluster here 1
-  cargo paxos members move --cluster here 2=10.0.0.9:7001
-  cargo paxos members --cluster here --quorums flexible:3,2
+  cargo paxos members                                 show the members
+  cargo paxos members add 4                           `cargo paxos cluster` starts the new node
+  cargo paxos members add 5 --learner
+  cargo paxos members promote 5
+  cargo paxos members remove 1
+  cargo paxos members move 2=10.0.0.9:7001
+  cargo paxos members --quorums flexible:3,2
   cargo paxos members replace --to 10.0.0.1:7001,10.0.0.2:7001 3 4=10.0.0.4:7001
                                                       prints the command that starts n4
 

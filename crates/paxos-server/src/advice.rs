@@ -6,7 +6,7 @@ use std::path::Path;
 use paxos_node::{Identity, StoreError, WalError};
 use paxos_process::NodeId;
 
-use crate::{NodeError, Protocol};
+use crate::{NodeError, Protocol, identity::COORDINATION, tools::command_line::program_of};
 
 /// Adds advice to the error, if there is any. For damaged data, this is what the protocol allows. For the data of another
 /// protocol, this is the value of --protocol with which it was written.
@@ -30,6 +30,14 @@ pub(super) fn advised(
                  that member first"
             ))
         }
+        StoreError::Foreign { found, expected, .. } if is_coordination(found) != is_coordination(expected) => {
+            let machine = found.protocol.split_once(' ').map(|(_, machine)| machine);
+            let owner = if is_coordination(found) { "the coordination service" } else { "another state machine" };
+            let (directory, program) = (directory.display(), program_of(machine));
+            NodeError::ForeignData(format!(
+                "{directory} has data of {owner}: use `{program} node`, or another directory"
+            ))
+        }
         StoreError::Foreign { found, .. } => {
             let mut others = Protocol::ALL.into_iter().filter(|other| *other != protocol);
             match others.find(|other| other.words() == found.protocol) {
@@ -41,6 +49,10 @@ pub(super) fn advised(
         }
         _ => NodeError::of_store(&error),
     }
+}
+
+fn is_coordination(identity: &Identity) -> bool {
+    identity.protocol.split_once(' ').is_some_and(|(_, machine)| machine == COORDINATION)
 }
 
 /// If the node has failed because it has an old copy of its data, adds what to do `otherwise`: without the newer data.

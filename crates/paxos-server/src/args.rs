@@ -26,7 +26,7 @@ use crate::lines::on_stderr;
 pub fn called() -> &'static str {
     // When cargo runs a program, it sets this variable to the name of the package.
     match env::var("CARGO_PKG_NAME").as_deref() {
-        Ok("paxos-quick" | "paxos-cli" | "paxos-lenses") => "cargo paxos",
+        Ok("paxos-quick" | "paxos-cli" | "paxos-lenses" | "paxos-bench") => "cargo paxos",
         _ => "paxos",
     }
 }

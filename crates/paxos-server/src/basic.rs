@@ -3,7 +3,7 @@
 use std::{ops::RangeInclusive, process::ExitCode, time::Duration};
 
 use clap::Arg;
-use paxos_catalogue::{Decision, Make, Options, Visitor, enter};
+use paxos_catalogue::{Decision, ENTRIES, Make, Options, Purpose, Visitor, enter};
 use paxos_messages::single::{Output, Request, Timer};
 use paxos_node::{KnownNodes, Leases, Matching, Origin, Store, known_nodes};
 use paxos_quorums::Rule;
@@ -13,6 +13,7 @@ use crate::{
     flags::{Common, Flags},
     host::{Host, Hosted},
     settings::Settings,
+    tools::command_line::{adapted_option, as_called, one_of},
 };
 
 mod log;
@@ -25,24 +26,31 @@ mod log;
 ///
 /// Do not start a node again that has lost its data: it could vote again, and another value could be chosen.
 #[derive(clap::Args)]
-#[command(after_help = include_str!("basic.txt"), mut_args(for_one_decision))]
+#[command(after_help = as_called(include_str!("basic.txt")), mut_args(adapted_option), mut_args(for_one_decision))]
 pub(crate) struct Basic {
     #[command(flatten)]
     common: Common,
-    /// Use Fast Paxos: a node that proposes a value asks all nodes for votes immediately. The same on every node
-    #[arg(long)]
+    /// Protocol of the decision. It must be the same on every node
+    #[arg(long, default_value = "basic", value_parser = one_of(protocols()))]
+    protocol: String,
+    /// The released spelling of --protocol fast
+    #[arg(long, hide = true, conflicts_with = "protocol")]
     fast: bool,
     /// How long to wait for a decision before trying again: a random time in this range
     #[arg(long, default_value = "150ms..300ms", value_name = "MIN..MAX", value_parser = args::milliseconds)]
     retry: RangeInclusive<Duration>,
 }
 
+fn protocols() -> Vec<(&'static str, String)> {
+    ENTRIES.iter().filter(|it| it.purpose == Purpose::Decision).map(|it| (it.name, it.about.into())).collect()
+}
+
 /// Changes an option of the store for a single decision. There is no file with options, and the environment variables
 /// belong to the store, except those that protect the user from a mistake.
 fn for_one_decision(option: Arg) -> Arg {
     match option.get_id().as_str() {
-        "expect_data" => args::without_empty_variable(option),
-        "record" => args::without_empty_variable(option).hide(true),
+        "expect_data" => option,
+        "record" => option.hide(true),
         "id" | "peers" | "data" => option.env(None::<&str>).required(true),
         _ => option.env(None::<&str>),
     }
@@ -50,7 +58,8 @@ fn for_one_decision(option: Arg) -> Arg {
 
 impl Basic {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
-        let Self { mut common, fast, retry } = self;
+        let Self { mut common, protocol, fast, retry } = self;
+        let fast = fast || protocol == "fast";
         let (protocol, words) = if fast { ("fast", FAST) } else { ("basic", PROTOCOL) };
         if fast {
             common.quorums.get_or_insert(Rule::Fast);

@@ -40,7 +40,7 @@ use crate::{Protocol, StateMachine, lines::on_stderr};
 
 pub use create::{MAX_NODES, is_empty};
 pub use description::LocalCluster;
-pub(crate) use description::{DESCRIPTION, OPTIONS};
+pub(crate) use description::{DESCRIPTION, OPTIONS, description_at};
 pub use process::{ChildProcess, Nodes};
 pub use restarter::{NodeEvent, Restarter};
 pub use supervisor::{Event, Events, Interrupted, Remote, Supervisor, has_old_copy, is_port_taken, must_stay_down};

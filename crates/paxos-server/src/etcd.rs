@@ -36,7 +36,7 @@ mod progress;
 pub enum Commands {
     /// Run one node that serves the API of etcd
     ///
-    /// Nodes reach each other at the addresses in --peers, and clients reach this node at --clients. Without --trusted-ca-file,
+    /// Nodes reach each other at the addresses in --peers, and clients reach this node at --listen-clients. Without --trusted-ca-file,
     /// every program that reaches that address can read and change all keys.
     #[command(after_help = NODE)]
     Node(Box<Node>),
@@ -45,19 +45,10 @@ pub enum Commands {
     /// Create the data of a new cluster from a backup, before its nodes run
     ///
     /// The keys keep their revisions and leases. New revisions continue far above all old ones, which count as compacted.
-    /// Without --id, this creates a whole cluster on this machine. For several machines, run the command on each with its
-    /// --id, and with the same file, --peers and --name. If the command is interrupted, repeat it.
-    #[command(after_help = RESTORE, mut_arg("data", |it| it.required(false)))]
-    #[command(group = clap::ArgGroup::new("into").args(["data", "cluster"]).required(true))]
-    Restore {
-        #[expect(missing_docs, reason = "clap takes the help from `Restore`")]
-        #[command(flatten)]
-        options: Box<Restore>,
-        /// Instead, load the keys into the new, running cluster whose cluster.toml is in this directory. No client may have
-        /// written to it. It refuses clients until all keys are loaded
-        #[arg(long, value_name = "DIR", conflicts_with_all = ["nodes", "port", "id", "peers", "name", "protocol", "quorums"])]
-        cluster: Option<PathBuf>,
-    },
+    /// With --cluster, this creates a whole cluster on this machine. For several machines, run the command on each with its
+    /// --id and --data, and with the same file, --peers and --name. If the command is interrupted, repeat it.
+    #[command(after_help = RESTORE)]
+    Restore(Box<Restore>),
 }
 
 /// The commands of the first release. [`Commands`] has all.
@@ -76,8 +67,8 @@ pub enum Command {
 }
 
 const NODE: &str = "Examples:
-  To start a stopped node of `cargo paxos etcd --data here`, use its file:
-    cargo paxos etcd node --config here/cluster.toml --id 2
+  To start a stopped node of `cargo paxos etcd`, use its file:
+    cargo paxos etcd node --config paxos-etcd/cluster.toml --id 2
   To start the first of three machines for the first time:
     cargo paxos etcd node --config cluster.toml --id 1 --new-cluster
   Each machine has this cluster.toml, and the same key from `openssl rand -hex 32`:
@@ -93,15 +84,15 @@ const NODE: &str = "Examples:
 Exit code: 0 stopped on request, or removed from the cluster; 2 invalid arguments; 4 the node failed.";
 
 const RESTORE: &str = "Examples:
-  cargo paxos etcd restore backup --data new       three nodes on this machine. To start them:
-  cargo paxos etcd --data new
+  cargo paxos etcd restore backup --cluster new    three nodes on this machine. To start them:
+  cargo paxos etcd --cluster new
   cargo paxos etcd restore backup --cluster empty  into a new cluster that already runs
   On the first of three machines:
     PEERS=1=10.0.0.1:2380,2=10.0.0.2:2380,3=10.0.0.3:2380
     paxos-etcd restore backup --data n1 --id 1 --peers $PEERS --name shop-2
-    paxos-etcd node --data n1 --id 1 --peers $PEERS --cluster shop-2 --key key
+    paxos-etcd node --data n1 --id 1 --peers $PEERS --name shop-2 --key key
 
-Exit code: 0 restored; 2 invalid arguments, or with --cluster a damaged file; 4 the command failed.";
+Exit code: 0 restored; 2 invalid arguments, or a damaged file for a running cluster; 4 the command failed.";
 
 /// The options of a node.
 #[derive(clap::Args)]
@@ -116,9 +107,9 @@ Exit code: 0 restored; 2 invalid arguments, or with --cluster a damaged file; 4 
 pub struct Node {
     /// Serve clients at this address. With HOST:PORT+, node 2 uses the next port, and so on [default: port 2379 of
     /// 127.0.0.1; if the peers are on this machine, node 2 uses 22379, node 3 uses 32379, …]
-    #[arg(long, env = "PAXOS_CLIENTS", value_name = "ADDR")]
+    #[arg(long = "listen-clients", alias = "clients", env = "PAXOS_CLIENTS", value_name = "ADDR")]
     clients: Option<Clients>,
-    /// Tell clients to use this address or URL, for example that of a proxy [default: that of --clients; instead of 0.0.0.0, the
+    /// Tell clients to use this address or URL, for example that of a proxy [default: that of --listen-clients; instead of 0.0.0.0, the
     /// host in --peers]
     #[arg(long, env = "PAXOS_ADVERTISE", value_name = "URL")]
     advertise: Option<String>,

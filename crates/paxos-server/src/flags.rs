@@ -20,6 +20,7 @@ use crate::{
     args::{self, Member},
     lines,
     tls::NodeFlags,
+    tools::command_line::{adapted_option, any_case, needs_leader},
 };
 
 pub(super) mod file;
@@ -28,7 +29,7 @@ use file::{Written, WrittenId, in_file, members, or_written, read};
 
 /// The options of a store. What is not given here is looked up in the file.
 #[derive(Default, clap::Args)]
-#[command(mut_args(args::without_empty_variable))]
+#[command(mut_args(adapted_option))]
 pub(super) struct Flags {
     /// File with options, in TOML
     #[arg(long, env = "PAXOS_CONFIG", value_name = "FILE")]
@@ -51,17 +52,15 @@ pub(super) struct Flags {
     /// wait for the slowest of these nodes. Only with Multi-Paxos
     #[arg(long)]
     thrifty: bool,
-    /// A leader answers most reads at once, without asking other nodes. This is only correct if no clock runs more than
-    /// a quarter faster than another, and if no machine is suspended. Use this option on every node: while a node
-    /// without it is connected, the leader asks a quorum for each read. Only with Multi-Paxos and Raft
-    #[arg(long)]
+    #[arg(long, help = needs_leader(
+        "A leader answers most reads at once, without asking other nodes. This is only correct if no clock runs more than \
+         a quarter faster than another, and if no machine is suspended. Use this option on every node: while a node \
+         without it is connected, the leader asks a quorum for each read"
+    ))]
     leases: bool,
     /// Maximum number of batches in progress. `paxos bench` sets it
     #[arg(long, hide = true, value_parser = clap::value_parser!(u8).range(1..=64))]
     pipeline: Option<u8>,
-    /// File with the cluster key, 64 hexadecimal digits. Nodes and clients without this key are refused
-    #[arg(long, env = "PAXOS_KEY", value_name = "FILE")]
-    key: Option<PathBuf>,
     /// Serve counters at this address over HTTP, in the Prometheus text format. The path is /metrics, and /ready reports
     /// whether the node can vote now
     #[arg(long, env = "PAXOS_METRICS", value_name = "ADDR", value_parser = args::address)]
@@ -81,7 +80,7 @@ pub(super) struct Flags {
     /// sync. With fsync, a sync fails. With full, the disk is full. With short, it becomes full in the middle of a
     /// write. With slow, a sync takes up to half a second. With lie, the disk reports a sync that it has not done, and
     /// data can be lost
-    #[arg(long, value_name = "FAULTS")]
+    #[arg(long, value_name = "FAULTS", value_parser = any_case::<DiskFaults>)]
     disk_faults: Option<DiskFaults>,
 }
 
@@ -110,14 +109,17 @@ pub(super) struct Common {
     /// Quorums: majority, flexible:P1,P2 (number of nodes in each phase), grid:COLUMNS or weighted:P1,P2:W,W,...
     /// (weight in each phase, and the weight of each node). The same on every node [default: majority, or fast for
     /// Fast Paxos]
-    #[arg(long, env = "PAXOS_QUORUMS", value_name = "RULE")]
+    #[arg(long, env = "PAXOS_QUORUMS", value_name = "RULE", value_parser = any_case::<Rule>)]
     pub(super) quorums: Option<Rule>,
     /// Name of the cluster. Nodes and clients of other clusters are refused [default: paxos]
-    #[arg(long, env = "PAXOS_CLUSTER", value_name = "NAME")]
+    #[arg(long = "name", alias = "cluster", env = "PAXOS_CLUSTER", value_name = "NAME")]
     cluster: Option<String>,
+    /// File with the cluster key, 64 hexadecimal digits. Nodes and clients without this key are refused
+    #[arg(long, env = "PAXOS_KEY", value_name = "FILE")]
+    key: Option<PathBuf>,
     /// Record the run of this node at the end of this file, in the format paxos-run/1, for `cargo paxos trace`. Use
     /// this option from the first start of the node. The file grows without limit
-    #[arg(long, env = "PAXOS_RECORD", value_name = "FILE", visible_alias = "trace")]
+    #[arg(long, env = "PAXOS_RECORD", value_name = "FILE", alias = "trace")]
     record: Option<PathBuf>,
     /// Format of the log, and of the line that the node prints when it is ready [default: text] [env:
     /// PAXOS_LOG_FORMAT]
@@ -192,7 +194,7 @@ impl Flags {
         let beside = self.config.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
         let default_data = self.config.is_some().then(|| PathBuf::from(id.to_string()));
         let data = common.data.or_else(|| written.data.clone().or(default_data).map(|data| beside.join(data)));
-        let key = self.key.or_else(|| written.key.as_ref().map(|key| beside.join(key)));
+        let key = common.key.or_else(|| written.key.as_ref().map(|key| beside.join(key)));
         let tls = common.tls.read(written.tls.as_ref()).map_err(|error| error.to_string())?;
         let heartbeat = or_written(self.heartbeat, "heartbeat", written.heartbeat.as_deref(), args::duration)?;
         let election = or_written(self.election, "election", written.election.as_deref(), args::milliseconds)?;

@@ -144,7 +144,7 @@ pub const IS_OPTIMISED: bool = !matches!(env!("OPT_LEVEL").as_bytes(), b"0" | b"
 /// Options can come from the command line, from environment variables, and from the file that --config names. The
 /// command line overrides the environment, and the environment overrides the file.
 #[derive(clap::Args)]
-#[command(after_help = EXAMPLES, subcommand_negates_reqs = true)]
+#[command(after_help = tools::command_line::as_called(EXAMPLES), subcommand_negates_reqs = true)]
 pub struct Node {
     #[command(subcommand)]
     other: Option<Other>,
@@ -167,15 +167,15 @@ const EXAMPLES: &str = "Examples:
     cargo paxos node --new-cluster --id 3 --peers $PEERS --data n3
   In a fourth terminal, write a value:
     cargo paxos kv put --to 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 colour blue
-  To start a stopped node of `cargo paxos cluster --data here`, use its file:
-    cargo paxos node --config here/cluster.toml --id 2
-  To start a fourth node, which `cargo paxos members add 4=127.0.0.1:7004` adds:
+  To start a stopped node of `cargo paxos cluster`, use its file:
+    cargo paxos node --config paxos-cluster/cluster.toml --id 2
+  To start a fourth node, first add it, and then start it in another terminal:
+    cargo paxos members add --to 127.0.0.1:7001 4=127.0.0.1:7004
     cargo paxos node --join --id 4 --peers $PEERS,4=127.0.0.1:7004 --data n4
   Options can come from the environment:
-    PAXOS_ID=1 PAXOS_CONFIG=here/cluster.toml cargo paxos node --metrics 127.0.0.1:9001
+    PAXOS_ID=1 PAXOS_CONFIG=paxos-cluster/cluster.toml cargo paxos node --metrics 127.0.0.1:9001
   To use the same store with Raft, add this to each node:
     --protocol raft                        (or PAXOS_PROTOCOL=raft, or `protocol` in the file)
-  With basic or fast, there is no leader: each slot is decided separately. With cas or epaxos, there is no log.
   For a single decision, see:
     cargo paxos node basic --help
   With a state machine of your own, use the name of your program instead of `cargo paxos`.

@@ -49,8 +49,8 @@ pub fn start(format: LogFormat) -> Result<(), String> {
 /// is a node with a log in JSON, the message is JSON too. `clap` has not read the options of the node at this point, so
 /// this function looks for the format itself.
 pub fn refuse(error: &clap::Error) -> ! {
-    let arguments: Vec<_> = env::args_os().skip(1).collect();
-    let exported = env::var_os("PAXOS_LOG_FORMAT").is_some_and(|format| format == "json");
+    let arguments: Vec<_> = env::args_os().skip(1).map(|argument| argument.to_ascii_lowercase()).collect();
+    let exported = env::var_os("PAXOS_LOG_FORMAT").is_some_and(|format| format.eq_ignore_ascii_case("json"));
     let is_given = arguments.iter().any(|argument| argument == "--json" || argument == "--log-format=json")
         || arguments.windows(2).any(|pair| pair[0] == "--log-format" && pair[1] == "json");
     if error.use_stderr() && arguments.first().is_some_and(|command| command == "node") && (exported || is_given) {

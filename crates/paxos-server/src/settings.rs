@@ -127,9 +127,13 @@ impl Settings {
                 + &flag("key-file", tls.key_file.as_ref().or(tls.peer_key_file.as_ref()))
                 + &flag("trusted-ca-file", tls.trusted_ca_file.as_ref().or(tls.peer_trusted_ca_file.as_ref()))
         });
-        // A command needs the lines `key` and `cluster` in this file, but a node does not.
-        let is_complete = self.config.key_file.is_some() && self.cluster != "paxos";
-        if let Some(file) = self.config.file.as_ref().filter(|file| file.ends_with(DESCRIPTION) && is_complete) {
+        // The name and the key of this node can also come from its flags.
+        let is_complete = |file: &Path| {
+            paxos_kv::client::file::read(file).is_ok_and(|(_, written)| {
+                written.cluster == self.cluster && (written.key.is_some() || self.config.key_file.is_none())
+            })
+        };
+        if let Some(file) = self.config.file.as_ref().filter(|file| file.ends_with(DESCRIPTION) && is_complete(file)) {
             let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
             return format!("--cluster {}{tls}", quoted(&directory.display().to_string()));
         }

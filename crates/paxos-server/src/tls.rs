@@ -101,7 +101,7 @@ impl NodeFlags {
     /// between nodes. The arguments come from the --config file, and the error is for the user.
     pub(crate) fn take_for_etcd(&mut self, written: TlsOptions, auth: Option<bool>) -> Result<Option<HttpTls>, String> {
         let options = take(&mut self.clients).options().or(written, Path::new(""));
-        let auth = self.client_cert_auth.take().map(|flag| flag == "true").or(auth);
+        let auth = self.client_cert_auth.take().map(|flag| flag.eq_ignore_ascii_case("true")).or(auth);
         if auth == Some(true) && options.trusted_ca_file.is_none() {
             return Err("--client-cert-auth needs --trusted-ca-file, with the authorities of the clients".into());
         }

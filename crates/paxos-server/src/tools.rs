@@ -2,6 +2,7 @@
 //! a client. This module is not a part of the library's interface, and can change in any release.
 
 pub mod backup;
+pub mod command_line;
 pub mod knowledge;
 pub mod output;
 pub mod target;

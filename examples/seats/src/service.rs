@@ -18,7 +18,7 @@ struct Flags {
     http: String,
     /// ID=HOST:PORT of the first members, and of this node
     peers: Vec<Member>,
-    #[arg(long, default_value = "paxos")]
+    #[arg(long = "name", alias = "cluster", value_name = "NAME", default_value = "paxos")]
     cluster: String,
     #[arg(long, group = "start")]
     new_cluster: bool,

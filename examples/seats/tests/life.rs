@@ -58,7 +58,7 @@ fn no_acknowledged_seat_is_lost() {
     Backup::of_directory(cluster.data(4)).unwrap().save(&file).unwrap();
     fs::remove_dir_all(cluster.data(3)).unwrap();
     cluster.answers = guest(&cluster.http, 1 << 30);
-    (1..=3).for_each(|id| cluster.start(NEW, id, &["--cluster=second", "--from-backup", file.to_str().unwrap()]));
+    (1..=3).for_each(|id| cluster.start(NEW, id, &["--name=second", "--from-backup", file.to_str().unwrap()]));
     cluster.check("the restore");
     assert!(until("the seats", || cluster.ask(3, "GET /seats", "")).contains("bob"));
 }

@@ -179,14 +179,14 @@ impl Results {
         let seeds = || self.runs().map(|run| run.seed);
         let (first, last) = (seeds().min().unwrap_or(0), seeds().max().unwrap_or(0));
         let protocols = if self.whole { String::new() } else { format!(" --protocols {}", protocols.join(",")) };
-        let first_seed = if first == 0 { String::new() } else { format!(" --first-seed {first}") };
-        format!("{}{protocols} --seeds {}{first_seed}", conditions(&self.options), last + 1 - first)
+        let first_seed = if first == 0 { String::new() } else { format!(" --seed {first}") };
+        format!("{}{protocols} --runs {}{first_seed}", conditions(&self.options), last + 1 - first)
     }
 }
 
 /// The options that change what is measured, without those that select protocols and seeds.
 fn conditions(options: &str) -> String {
-    let selects = ["protocols ", "seeds ", "first-seed "];
+    let selects = ["protocols ", "runs ", "seed "];
     let parts = options.split(" --").filter(|part| !selects.iter().any(|name| part.starts_with(name)));
     parts.collect::<Vec<_>>().join(" --")
 }

@@ -48,7 +48,7 @@ impl Change {
             Self::Better => "better",
             Self::Worse => "worse",
             Self::None => "no change",
-            Self::Unknown => "unknown: use more runs (--seeds)",
+            Self::Unknown => "unknown: use more runs (--runs)",
         }
     }
 }

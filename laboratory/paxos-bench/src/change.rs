@@ -279,8 +279,8 @@ fn parse(text: &str) -> Value {
         return [parse(least), parse(most)].into_iter().collect();
     }
     match text.split_once(':') {
-        Some((name, value)) => Value::Object(Map::from_iter([(name.to_owned(), parse(value))])),
-        None => text.into(),
+        Some((name, value)) => Value::Object(Map::from_iter([(name.to_ascii_lowercase(), parse(value))])),
+        None => text.to_ascii_lowercase().into(),
     }
 }
 

@@ -32,7 +32,7 @@ struct Flags {
     #[arg(long)]
     quick: bool,
     /// Number of runs for each point [default: as many as the scenario needs]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=10_000))]
+    #[arg(long = "runs", alias = "seeds", value_name = "RUNS", value_parser = clap::value_parser!(u64).range(1..=10_000))]
     seeds: Option<u64>,
     /// Also write a report with figures and CSV files into this directory
     #[arg(long, value_name = "DIR")]
@@ -62,15 +62,16 @@ impl Flags {
         let unknown =
             |name: &str, known: Vec<&str>| format!("invalid name {name:?}: expected one of {}", known.join(", "));
         let names = || scenarios().iter().map(|scenario| &*scenario.name).collect();
-        let scenario = scenario(&self.scenario).ok_or_else(|| unknown(&self.scenario, names()))?;
+        let scenario = scenario(&self.scenario.to_lowercase()).ok_or_else(|| unknown(&self.scenario, names()))?;
         let names = || contenders().iter().map(|contender| contender.name).collect();
-        let others = self.protocols.iter().map(|name| contender(name).ok_or_else(|| unknown(name, names())));
+        let others =
+            self.protocols.iter().map(|name| contender(&name.to_lowercase()).ok_or_else(|| unknown(name, names())));
         let protocols = others.chain(own.iter().copied().map(Ok)).collect::<Result<Vec<_>, _>>()?;
         let (effort, seeds) =
             if self.quick { (Effort::Quick, scenario.seeds.0) } else { (Effort::Full, scenario.seeds.1) };
         let cells = Question::new(&self.changes, None)?.points(scenario, scenario.cells_of(effort, &protocols))?;
         let changes = self.changes.iter().map(|change| format!(" --set '{change}'"));
-        let options = [self.quick.then(|| " --quick".to_owned()), self.seeds.map(|seeds| format!(" --seeds {seeds}"))];
+        let options = [self.quick.then(|| " --quick".to_owned()), self.seeds.map(|seeds| format!(" --runs {seeds}"))];
         let options: String = options.into_iter().flatten().chain(changes).collect();
         let options = format!(" --protocols {}{options}", self.protocols.join(","));
         let mut results = Results::new(cells, Backend::Simulator, self.seeds.unwrap_or(seeds), false, &options);

@@ -36,7 +36,7 @@ impl Experiment {
         let is_usual = ["", " --quick"].contains(&&**options) && !backend.is_real();
         for figure in &mut experiment.shown.figures {
             let (command, name) = if is_usual { ("reproduce", &*figure.name) } else { ("run", &*scenario.name) };
-            figure.command = format!("cargo paxos bench {command} {name}{options}");
+            figure.command = format!("{} bench {command} {name}{options}", paxos_server::args::called());
             figure.notes.clone_from(&notes);
             // The theoretical values are for the costs of the simulator.
             if backend.is_real() && !scenario.for_real {

@@ -160,7 +160,8 @@ impl Results {
 
     /// The options that changed the scenario, as the user typed them. Empty if there were none.
     pub(crate) fn changed(&self) -> String {
-        let changes = self.options.split(" --").filter(|part| part.starts_with("faults ") || part.starts_with("set "));
+        let names = ["set ", "schedule ", "faults "]; // reports of 0.3.0 have the last one
+        let changes = self.options.split(" --").filter(|part| names.iter().any(|name| part.starts_with(name)));
         changes.map(|part| format!("--{part}")).collect::<Vec<_>>().join(" ")
     }
 

@@ -48,7 +48,7 @@ impl Setting {
                 workload.read = read.map_err(|_| "expected confirmed, leased, logged or stale")?;
             }
             "value" => workload.payload = whole()?,
-            "network" if value == "regions" => changed = self.in_regions(),
+            "network" if value.eq_ignore_ascii_case("regions") => changed = self.in_regions(),
             "network" if value.starts_with('{') => return Ok(None),
             "network" if let Some(network) = Network::from_file(value) => {
                 changed = Self { network: Network { jitter: self.network.jitter, ..network? }, ..changed }.spread();

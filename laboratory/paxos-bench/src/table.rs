@@ -98,7 +98,7 @@ impl Experiment {
         };
         let has_few = |it: &Measured| it.runs.iter().map(|run| run.latency.len()).sum::<u64>() < FEW;
         let fails_early = |it: &Measured| it.cell.setting.failures().any(|at| at < it.cell.setting.warm_up);
-        let few = format!("Fewer than {FEW} operations, so 99 % is uncertain (use more --seeds, or a longer length)");
+        let few = format!("Fewer than {FEW} operations, so 99 % is uncertain (use more --runs, or a longer length)");
         let all: [Warning<'_>; 4] = [
             ("Overloaded, so the numbers depend on the length of the run", &is_overloaded),
             (&few, &has_few),

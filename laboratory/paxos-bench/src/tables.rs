@@ -14,7 +14,7 @@
 //! - `scenario`, and `panel`: a part of the scenario.
 //! - `series`: the name of the curve. `contender`: the short name of the protocol.
 //! - `x` and `label`: the position of the point on the horizontal axis, and the name of this position.
-//! - `changed`: the changes with `--set` and `--faults`.
+//! - `changed`: the changes with `--set` and `--schedule`.
 //!
 //! Some metrics of `runs.csv` need an explanation:
 //!

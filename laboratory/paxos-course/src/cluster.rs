@@ -63,7 +63,7 @@ pub(super) fn run(flags: &Flags, folder: &Folder) -> anyhow::Result<ExitCode> {
         Ok(node) => {
             let place = folder.path.join("runs/cluster");
             empty(&place).with_context(|| format!("cannot create {}", place.display()))?;
-            let nodes = Nodes::new(node, &place, Duration::from_secs(flags.patience.into()), stop)?;
+            let nodes = Nodes::new(node, &place, Duration::from_secs(flags.patience), stop)?;
             run_story(&Story::new(nodes, tell), &place, &mut result)?
         }
         Err(_) => Some("your answers do not compile: see the messages of the compiler".to_owned()),

@@ -54,7 +54,7 @@ pub(crate) const OFFER: Offer = Offer {
     texts: |_| None,
     protocols: || vec![("basic", KIND.about)],
     rules: Vec::new,
-    search: |_, _, _, _| Err("`cargo paxos lab check` searches for a run that breaks your rule.".to_owned()),
+    search: |_, _, _, _| Err("`paxos lab check` searches for a run that breaks your rule.".to_owned()),
 };
 
 /// With the name of a protocol, the page would give reasons for what correct nodes do.
@@ -71,7 +71,7 @@ const KIND: Kind = Kind {
 fn board(head: &str) -> Result<Box<dyn Board>, String> {
     let header = Script::parse(head).map_err(|error| error.to_string())?.header;
     if header.protocol != "basic" || header.mutant.is_some() {
-        return Err("this page shows only your own nodes of Basic Paxos: use `cargo paxos play` for others".to_owned());
+        return Err("this page shows only your own nodes of Basic Paxos: use `paxos play` for others".to_owned());
     }
     if header.quorums.rule() != Rule::Majority {
         return Err("your nodes wait for a majority: remove the line `quorums`".to_owned());

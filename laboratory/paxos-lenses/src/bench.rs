@@ -174,7 +174,9 @@ fn reproduce(name: &str, check: Option<&Path>, quick: bool, bare: bool) -> anyho
         return Ok(ExitCode::SUCCESS);
     };
     let known = fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
-    let same = known.trim_end() == svg.trim_end();
+    // The command below a figure depends on how the program was started.
+    let [known, svg] = [known, svg].map(|text| text.trim_end().replace("cargo paxos", "paxos"));
+    let same = known == svg;
     say(format!("{}: {}", file.display(), if same { "identical, byte for byte" } else { "different" }));
     Ok(ExitCode::from(u8::from(!same)))
 }

@@ -25,11 +25,11 @@ use crate::trace::judge_nodes;
 
 pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
     let events = Events::with_signals(false)?;
-    for (named, option) in [(&flags.keep, "--keep"), (&flags.trace, "--trace")] {
+    for (named, option) in [(&flags.keep, "--data"), (&flags.trace, "--record")] {
         named.iter().try_for_each(|named| Directory::check(named, option))?;
     }
     let seed = flags.seed.unwrap_or_else(|| RandomState::new().hash_one(0) >> 32);
-    let mut directory = Directory::new(flags.keep.as_deref(), "--keep", "paxos-torture-", false)?;
+    let mut directory = Directory::new(flags.keep.as_deref(), "--data", "paxos-torture-", false)?;
     let (plan, combination) = select(flags, seed);
     let selected = Selected { seed, combination, faults: plan.faults.clone() };
     if !flags.json {
@@ -118,7 +118,7 @@ impl Selected {
         words.extend(given.into_iter().filter_map(|(name, is_on)| Some(format!("--{name}={}", is_on?))));
         words.extend(quorums.map(|rule| format!("--quorums {}", quoted(&rule.to_string()))));
         let runs = kept.join("runs-again").display().to_string();
-        words.extend(flags.trace.as_ref().map(|_| format!("--trace {}", quoted(&runs))));
+        words.extend(flags.trace.as_ref().map(|_| format!("--record {}", quoted(&runs))));
         words.join(" ")
     }
 }

@@ -53,7 +53,7 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
     // requests. So these formats cannot contain a run with the correct protocol.
     let is_of_the_mutant = form == Form::Run || (form == Form::Script && header.protocol == "kv");
     if flags.correct && header.mutant.is_some() && is_of_the_mutant {
-        let problem = "--correct cannot be used with this format: use it with --to svg, text, mermaid or tla";
+        let problem = "--correct cannot be used with this format: use it with --format svg, text, mermaid or tla";
         return Err(invalid(problem).into());
     }
     let make = Make { form, header: &header, source, about, first, correct: flags.correct };
@@ -124,7 +124,7 @@ fn source(flags: &TraceCommand) -> Result<Source, String> {
             let script =
                 Script::parse(&text).map_err(|error| said(&format!("neither a recorded run nor a script: {error}")))?;
             return if 1 < flags.files.len() || flags.first.is_some() {
-                Err(said(&"a script must be the only file, and --first works only with recorded runs"))
+                Err(said(&"a script must be the only file, and --steps works only with recorded runs"))
             } else if script.has_commands() {
                 Ok(Source::Script(script))
             } else {
@@ -147,8 +147,8 @@ fn is_script(path: &Path) -> std::io::Result<bool> {
 }
 
 /// The message for a drawing that is too long. Mermaid would show an error instead of it.
-const TOO_LONG: &str = "Mermaid draws at most 50,000 characters, and this drawing is longer. Use --first to draw only the \
-     beginning of a recorded run, use --to svg, or raise `maxTextSize` in the configuration of Mermaid";
+const TOO_LONG: &str = "Mermaid draws at most 50,000 characters, and this drawing is longer. Use --steps to draw only the \
+     beginning of a recorded run, use --format svg, or raise `maxTextSize` in the configuration of Mermaid";
 /// The maximum number of nodes whose quorums are listed: see `Trace::with_quorums`.
 const MOST_LISTED: usize = 16;
 
@@ -220,7 +220,7 @@ impl InWorld for Make<'_> {
             Form::Nothing | Form::Script => return self.replay(&fresh, kind, &mut ()),
             Form::Test => {
                 let made = self.replay(&fresh, kind, &mut ())?;
-                let about = format!("{}\n\nWritten by `cargo paxos trace --to test`.", self.about);
+                let about = format!("{}\n\nWritten by `paxos trace --format test`.", self.about);
                 let script = str::from_utf8(&made.text)?;
                 let text = rust_test(&about, script, &kind.uses, kind.process, &kind.make, kind.judged_by);
                 (made, text.into())
@@ -254,7 +254,7 @@ impl Make<'_> {
             let header = Header { expect: violated.first().copied(), ..self.header.clone() };
             let bare = write_path(&header, &self.about, fresh(), &replayed.choices);
             let script = Script::parse(&bare)
-                .context("the run is too long for a script: use --first to replay only its first choices")?;
+                .context("the run is too long for a script: use --steps to replay only its first choices")?;
             let told = script.replay_judged(fresh(), &kind.judged, &mut ())?;
             if told.world != replayed.world {
                 bail!("the new script does not repeat the run: please report this bug");

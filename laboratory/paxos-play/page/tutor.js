@@ -96,7 +96,7 @@ export class Tutor {
       .map(([label, way]) => button(label, () => void this.follow(lesson, label, way))) : [];
     return [...others, ...(next ? [button(`Next lesson: ${next.title}`, () => this.learn(next), "primary")] : []),
       leads(page, "Why this is so", `docs/src/${page}.md explains why.`),
-      ...(lab ? [leads("labs", `Write it in the labs: “${lab}”`, `Its lab: \`cargo paxos lab next ${lab}\`.`)] : [])];
+      ...(lab ? [leads("labs", `Write it in the labs: “${lab}”`, `Its lab: \`paxos lab next ${lab}\`.`)] : [])];
   }
 
   /** Begins a lesson with its first question. @param {Lesson} lesson */

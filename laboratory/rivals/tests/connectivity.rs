@@ -3,7 +3,7 @@
 use std::{env, fs, path::Path, process::Command};
 
 /// The command below the figure.
-const ARGUMENTS: &str = "connectivity --protocols multi,raft,stubborn --seeds 3";
+const ARGUMENTS: &str = "connectivity --protocols multi,raft,stubborn --runs 3";
 
 #[test]
 fn omnipaxos_recovers_within_four_timeouts_in_all_cases() {

@@ -1,4 +1,4 @@
-//! The output of `paxos trace --to test`, compiled and run. Each module is such a test, made from the script of another
+//! The output of `paxos trace --format test`, compiled and run. Each module is such a test, made from the script of another
 //! protocol or mutant. `UPDATE_GOLDEN=1 cargo test -p paxos-cli --test paxos` writes the files again.
 
 mod basic;
@@ -20,7 +20,7 @@ const TESTS: [&str; 7] = ["basic", "multi", "raft", "kv", "mutant_of_basic", "mu
 #[test]
 fn the_generated_tests_are_up_to_date() {
     for name in TESTS {
-        let (code, made, stderr) = run(&mut paxos(&format!("trace tests/paxos/generated/{name}.script --to test")));
+        let (code, made, stderr) = run(&mut paxos(&format!("trace tests/paxos/generated/{name}.script --format test")));
         assert_eq!(code, i32::from(name == "mutant_of_basic"), "{name}: {stderr}");
         let file = format!("tests/paxos/generated/{name}.rs");
         if env::var_os("UPDATE_GOLDEN").is_some() {

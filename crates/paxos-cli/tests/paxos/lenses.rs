@@ -112,9 +112,9 @@ fn the_runs_of_the_book_are_drawn() {
             // For a mutant in `docs/scripts`, the correct run is another script there.
             let mutant = content.contains("\nmutant ") && script.to_string_lossy().contains("paxos-mutants");
             let (script, name) = (script.display(), script.file_stem().expect("a name").display().to_string());
-            let mut drawings = vec![(name.clone(), format!("trace {script} --to svg"))];
+            let mut drawings = vec![(name.clone(), format!("trace {script} --format svg"))];
             if mutant {
-                drawings.push((format!("{name}-correct"), format!("trace {script} --to svg --correct")));
+                drawings.push((format!("{name}-correct"), format!("trace {script} --format svg --correct")));
             }
             for (name, arguments) in drawings {
                 let name = format!("figures/runs/{name}.svg");
@@ -130,7 +130,7 @@ fn the_runs_of_the_book_are_drawn() {
             }
         }
     }
-    assert_eq!(wrong, Vec::<String>::new(), "these are not shown, or not what `paxos trace --to svg` draws");
+    assert_eq!(wrong, Vec::<String>::new(), "these are not shown, or not what `paxos trace --format svg` draws");
     assert!(50 < drawn, "{drawn}");
 }
 

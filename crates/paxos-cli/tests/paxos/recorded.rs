@@ -24,7 +24,7 @@ fn recorded_runs_can_be_replayed_and_judged() {
         assert_eq!(local.ok("append colour ish --deadline 20s"), "7 bytes now");
         local.stop();
         local.follow("recorded", &[("WORLD", world), ("WORD", word)]);
-        let mut tla = paxos("trace --to tla runs/n1.run runs/n2.run runs/n3.run");
+        let mut tla = paxos("trace --format tla runs/n1.run runs/n2.run runs/n3.run");
         let file = local.path().join("trace");
         tla.current_dir(local.path());
         if protocol == "multi" {

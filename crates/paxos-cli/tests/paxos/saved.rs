@@ -35,7 +35,7 @@ fn formats(place: &Path) -> Vec<Format> {
         format("script of a disk", DISK, "run FILE"),
         json("history", HISTORY, "judge FILE"),
         json("trace", &stored("trace.ndjson"), "judge FILE"),
-        json("run", &stored("world.run"), "trace FILE --to script"),
+        json("run", &stored("world.run"), "trace FILE --format script"),
         json("totals", &fs::read_to_string(totals).unwrap(), "merge FILE"),
         format(
             "fault schedule",

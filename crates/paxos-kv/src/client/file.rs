@@ -79,7 +79,7 @@ pub fn tls_options(file: &Path, text: &str) -> io::Result<TlsOptions> {
 
 impl Client {
     /// Creates a client of the cluster that `path` describes. This is the file `cluster.toml`, or the directory that
-    /// contains it, such as that of `paxos cluster --data`.
+    /// contains it, such as that of `paxos cluster --cluster`.
     ///
     /// # Errors
     ///

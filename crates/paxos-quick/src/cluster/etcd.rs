@@ -35,7 +35,7 @@ impl Nodes {
         program(self.is_optimised)
     }
 
-    /// The options of each node.
+    /// The options of each node. Their names are also the keys in `options.toml`.
     pub(crate) fn options(&self) -> impl Iterator<Item = String> {
         let clients = (!matches!(self.clients, Clients::Examples)).then(|| format!("--clients={}", self.clients));
         clients.into_iter().chain(self.keep_history.then(|| "--keep-history".into())).chain(self.progress.clone())

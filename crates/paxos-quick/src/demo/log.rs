@@ -84,7 +84,7 @@ impl Log {
             if let Some(kept) = directory.kept() {
                 let (kept, paxos) = (kept.display().to_string(), called());
                 screen.line(&format!("Kept in {kept}: the data and the logs of the nodes, and the client history."))?;
-                screen.line(&format!("To run this cluster again: {paxos} cluster --data {}", quoted(&kept)))?;
+                screen.line(&format!("To run this cluster again: {paxos} cluster --cluster {}", quoted(&kept)))?;
             }
         }
         Ok(ExitCode::from(verdict.checks.code()))

@@ -59,7 +59,7 @@ The file is a table of round trips in milliseconds, or has a line such as `Oslo,
 
 Examples:
   cargo paxos bench place rtt.csv
-  cargo paxos bench place rtt.csv --nodes Oslo,Oslo,Rome --clients Lima --figure lima.svg
+  cargo paxos bench place rtt.csv --nodes-at Oslo,Oslo,Rome --clients-at Lima --out lima.svg
 
 Exit code: 0 the places were ranked; 2 invalid arguments, or an invalid file; 4 the figure cannot be written.";
 
@@ -72,7 +72,7 @@ Exit code: 0 the report was written; 4 there is no report in the directory, or i
 const REPRODUCE: &str = "\
 Examples:
   cargo paxos bench reproduce partial > partial.svg
-  cargo paxos bench reproduce partial --check partial.svg     check that the file is identical
+  cargo paxos bench reproduce partial --same-as partial.svg   check that the file is identical
 
 Exit code: 0 the figure was written, or it is identical to the file; 1 the figure differs from the file; 2 invalid \
 arguments; 3 stopped before the end; 4 the command could not finish.";
@@ -109,7 +109,7 @@ pub enum Action {
     #[command(after_help = COMPARE)]
     Compare {
         /// Protocols to compare, separated by commas
-        #[arg(long, value_delimiter = ',', required = true, value_name = "NAMES")]
+        #[arg(long, alias = "protocol", value_delimiter = ',', required = true, value_name = "NAMES")]
         #[arg(value_parser = listed(name_of("protocol")))]
         protocols: Vec<Option<String>>,
         /// Scenario to run. `custom` has no question of its own, only what you change with --set
@@ -146,7 +146,7 @@ pub enum Action {
         #[arg(value_name = "FIGURE", value_parser = name_of("figure"))]
         figure: String,
         /// Write nothing, and check that the figure is identical to this file
-        #[arg(long, value_name = "FILE")]
+        #[arg(long = "same-as", alias = "check", value_name = "FILE")]
         check: Option<PathBuf>,
         /// Use fewer points and fewer runs, as `run --quick` does
         #[arg(long)]
@@ -164,17 +164,17 @@ pub struct Place {
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     /// Places with a node, separated by commas. Name a place twice for two nodes [default: all]
-    #[arg(long, value_delimiter = ',', value_name = "NAMES")]
+    #[arg(long = "nodes-at", alias = "nodes", value_delimiter = ',', value_name = "NAMES")]
     pub nodes: Vec<String>,
     /// Places with clients, separated by commas. Name a place twice to give it twice the weight [default: all that
     /// have a round trip to each node]
-    #[arg(long, value_delimiter = ',', value_name = "NAMES")]
+    #[arg(long = "clients-at", alias = "clients", value_delimiter = ',', value_name = "NAMES")]
     pub clients: Vec<String>,
     /// Protocol with a leader
-    #[arg(long, default_value = "multi", value_name = "NAME", value_parser = name_of("protocol"))]
+    #[arg(long, default_value = "multi", value_name = "PROTOCOL", value_parser = name_of("protocol"))]
     pub protocol: String,
     /// File for the figure, which is in SVG
-    #[arg(long, default_value = "place.svg", value_name = "FILE")]
+    #[arg(long = "out", alias = "figure", default_value = "place.svg", value_name = "FILE")]
     pub figure: PathBuf,
     /// Draw the figure without its title and notes, for a paper
     #[arg(long)]
@@ -193,7 +193,7 @@ pub struct Run {
     #[command(flatten)]
     pub how: How,
     /// Run only these protocols, separated by commas. The expected results are not checked then
-    #[arg(long, value_delimiter = ',', value_name = "NAMES", value_parser = listed(name_of("protocol")))]
+    #[arg(long, alias = "protocol", value_delimiter = ',', value_name = "NAMES", value_parser = listed(name_of("protocol")))]
     pub protocols: Option<Vec<Option<String>>>,
     /// Directory for the report. It is created if it does not exist
     #[arg(long, default_value = "paxos-bench", value_name = "DIR")]
@@ -207,10 +207,10 @@ pub struct How {
     #[arg(long)]
     pub quick: bool,
     /// Number of runs for each point, each with different random numbers [default: as many as the scenario needs]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=10_000))]
+    #[arg(long = "runs", alias = "seeds", value_name = "RUNS", value_parser = clap::value_parser!(u64).range(1..=10_000))]
     pub seeds: Option<u64>,
     /// Seed of the first run. Runs with other seeds are added to those that the report already has
-    #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=1 << 32))]
+    #[arg(long = "seed", alias = "first-seed", value_name = "SEED", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=1 << 32))]
     pub first_seed: u64,
     /// Where the protocols run [default: sim; for the scenario `machine`: processes]
     #[arg(long, value_enum, value_name = "WHERE")]
@@ -224,7 +224,7 @@ pub struct How {
     pub changes: Vec<String>,
     /// File that says what fails at every point, and when. It has lines such as `500ms crash-leader`, `1s restart`,
     /// `1s power-off 2`, `1s cut 1 2`, `2s heal`, `2s slow 3 10`, `2s slow-disk 3 10`, `1s loss 1 2 5%`, `1s delay 1 2 20ms`
-    #[arg(long, value_name = "FILE")]
+    #[arg(long = "schedule", alias = "faults", value_name = "FILE")]
     pub faults: Option<PathBuf>,
     /// Compare each point with the results in this directory of an earlier report
     #[arg(long, value_name = "DIR")]
@@ -258,7 +258,7 @@ impl Bench {
                 ));
             }
             Action::Place(place) if place.figure.extension().is_some_and(|end| !end.eq_ignore_ascii_case("svg")) => {
-                return Err("the figure is in SVG: use a --figure whose name ends with .svg".to_owned());
+                return Err("the figure is in SVG: the name after --out must end with .svg".to_owned());
             }
             Action::Place(place) => return super::is_there(&place.file),
             Action::List { .. } | Action::Report { .. } | Action::Reproduce { .. } => return Ok(()),
@@ -274,7 +274,7 @@ impl Bench {
 /// Checks that the argument has the form `KEY=VALUE`. Which keys are valid depends on the scenario.
 fn change(text: &str) -> Result<String, String> {
     match text.split_once('=') {
-        Some((key, _)) if !key.trim().is_empty() => Ok(text.to_owned()),
+        Some((key, value)) if !key.trim().is_empty() => Ok(format!("{}={value}", key.to_ascii_lowercase())),
         _ => Err("expected KEY=VALUE, such as workload.clients=10".to_owned()),
     }
 }

@@ -7,6 +7,7 @@ use std::{num::NonZero, path::PathBuf, thread};
 use clap::{Args, Subcommand, ValueEnum};
 use paxos_process::NodeSet;
 use paxos_quorums::Rule;
+use paxos_server::tools::command_line::any_case;
 use paxos_sim::{Disk, Invariant, Loopback, Setting};
 
 pub use self::epaxos::Epaxos;
@@ -41,7 +42,7 @@ pub enum What {
 const EXAMPLES: &str = "\
 Examples:
   cargo paxos check basic                           one decision: 3 acceptors, 2 proposers
-  cargo paxos check multi --leaders 2 --depth 12    a replicated log: two nodes try to lead
+  cargo paxos check multi --leaders 2 --steps 12    a replicated log: two nodes try to lead
   cargo paxos check epaxos --own at-once            Egalitarian Paxos: two commands on one key
   cargo paxos check members                         the member changes of Raft
   cargo paxos check claims --quick                  the numbers in the documentation
@@ -54,8 +55,9 @@ Examples:
   cargo paxos check basic                           3 acceptors, 2 proposers: 777,187 states, holds
   cargo paxos check basic --mutant M2 --retries 1 --own at-once --invariant Agreement
                                                     the shortest run that chooses two values
-  cargo paxos check basic --crashes 1 --own at-once one crash of any node, at any moment
-  cargo paxos check basic --acceptors 4 --quorums flexible:3,2 --own at-once
+  cargo paxos check basic --crashes 1 --own at-once
+                                                    one crash of any node, at any moment
+  cargo paxos check basic --nodes 4 --quorums flexible:3,2 --own at-once
                                                     8,024,840 states: half a minute, or more
   cargo paxos check basic --mutant M10 --save m10.script && cargo paxos run m10.script
   cargo paxos check basic --crashes 1 --state-file crash.states
@@ -66,13 +68,13 @@ const FAST_EXAMPLES: &str = "\
 Examples:
   cargo paxos check fast                            two nodes propose different values
   cargo paxos check fast --retries 1 --own at-once  the same, and one of them tries again
-  cargo paxos check fast --acceptors 4 --own at-once";
+  cargo paxos check fast --nodes 4 --own at-once";
 
 const MULTI_EXAMPLES: &str = "\
 Examples:
   cargo paxos check multi                           one node leads, one command: every run
   cargo paxos check multi --commands 2              two commands, in two slots
-  cargo paxos check multi --leaders 2 --depth 12    two nodes try to lead: every run of up to 12
+  cargo paxos check multi --leaders 2 --steps 12    two nodes try to lead: every run of up to 12
                                                     choices, so the exit code is 3
   cargo paxos check multi --leaders 2 --crashes 1 --max-states 2000000
   cargo paxos check multi --leaders 2 --mutant L4 --own at-once
@@ -81,13 +83,13 @@ Examples:
 const SMALL_EXAMPLES: &str = "\
 Examples:
   cargo paxos check small --commands 2              one node leads, two commands: every run
-  cargo paxos check small --leaders 2 --crashes 1 --own at-once --depth 18
+  cargo paxos check small --leaders 2 --crashes 1 --own at-once --steps 18
                                                     two leaders and a crash, up to 18 choices";
 
 const RAFT_EXAMPLES: &str = "\
 Examples:
   cargo paxos check raft --commands 0               one node leads: every run
-  cargo paxos check raft --leaders 2 --depth 12     two nodes try to lead: every run of up to 12
+  cargo paxos check raft --leaders 2 --steps 12     two nodes try to lead: every run of up to 12
                                                     choices, so the exit code is 3
   cargo paxos check raft --crashes 1 --own at-once  one crash of any node, at any moment
   cargo paxos check raft --leaders 2 --mutant R2 --own at-once
@@ -127,7 +129,7 @@ impl Check {
 #[command(after_help = format!("{BASIC_EXAMPLES}{EXIT_CODES}"))]
 pub struct Basic {
     /// Number of nodes. Each node is an acceptor and a learner
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
+    #[arg(long = "nodes", alias = "acceptors", value_name = "NODES", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
     pub acceptors: u8,
     /// Number of nodes that also propose a value, each its own
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=9))]
@@ -152,9 +154,7 @@ impl Basic {
         let usual = if protocol == "fast" { Rule::Fast } else { Rule::Majority };
         let setting = self.search.setting(self.acceptors, usual)?;
         if self.proposers > self.acceptors {
-            return Err(
-                "--proposers must not be larger than --acceptors: each proposer is one of these nodes".to_owned()
-            );
+            return Err("--proposers must not be larger than --nodes: each proposer is one of these nodes".to_owned());
         }
         names::check_protocol(self.mutant, protocol)?;
         Ok(setting)
@@ -218,17 +218,17 @@ pub struct Search {
     pub duplicates: u8,
     /// Quorums: majority, flexible:P1,P2, grid:COLUMNS, weighted:P1,P2:W,W,... or fast [default: majority, or fast for
     /// Fast Paxos]
-    #[arg(long, value_name = "RULE")]
+    #[arg(long, value_name = "RULE", value_parser = any_case::<Rule>)]
     pub quorums: Option<Rule>,
     /// When a node receives its own messages. With at-once, the search is smaller and finds most bugs. With in-flight,
     /// it misses none
     #[arg(long, default_value = "in-flight")]
     pub own: Own,
     /// Check only this invariant. You can repeat this option
-    #[arg(long = "invariant", value_name = "NAME")]
+    #[arg(long = "invariant", value_name = "NAME", value_parser = invariant)]
     pub invariants: Vec<Invariant>,
     /// Search only runs with at most this many choices (steps)
-    #[arg(long)]
+    #[arg(long = "steps", alias = "depth", value_name = "STEPS")]
     pub depth: Option<usize>,
     /// Stop after this many states
     #[arg(long, default_value_t = 100_000_000)]
@@ -262,6 +262,10 @@ impl Search {
         };
         Ok(Setting { quorums, disk, loopback })
     }
+}
+
+fn invariant(text: &str) -> Result<Invariant, String> {
+    Invariant::ALL.into_iter().find(|it| it.name().eq_ignore_ascii_case(text)).map_or_else(|| text.parse(), Ok)
 }
 
 /// When a node receives the messages that it sends to itself.

@@ -38,7 +38,7 @@ pub struct Fuzz {
     #[arg(long, value_name = "FILE", requires = "target", conflicts_with_all = ["seconds", "seed"])]
     pub input: Option<PathBuf>,
     /// Directory for inputs that make a check fail
-    #[arg(long, value_name = "DIRECTORY", default_value = ".")]
+    #[arg(long = "out", alias = "crashes", value_name = "DIR", default_value = ".")]
     pub crashes: PathBuf,
     /// List all targets
     #[arg(long, conflicts_with = "target")]

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use paxos_server::args::seconds;
 
 use super::play::Page;
 
@@ -170,8 +171,8 @@ pub struct Cluster {
     #[arg(long)]
     pub solutions: bool,
     /// Time after which a request without an answer ends the run
-    #[arg(long, value_name = "SECONDS", default_value_t = 20, value_parser = clap::value_parser!(u16).range(1..))]
-    pub patience: u16,
+    #[arg(long = "deadline", alias = "patience", value_name = "TIME", default_value = "20s", value_parser = seconds(1..=86_400))]
+    pub patience: u64,
     /// Print the result as one JSON object
     #[arg(long)]
     pub json: bool,

@@ -25,7 +25,7 @@ The node follows the protocol in Maelstrom's documentation. The tests of this pr
 do not run Maelstrom itself.
 
 A node with an empty directory starts as a member of a new cluster, because it cannot know whether it had data before. \
-If you kill and restart nodes, start them with --dir, and use an empty directory for each new test. Nodes write their \
+If you kill and restart nodes, start them with --data, and use an empty directory for each new test. Nodes write their \
 log to stderr.
 
 With --drive, the data and the logs of the nodes and the client history are kept if a check fails, and the last line \
@@ -47,7 +47,7 @@ pub struct Maelstrom {
     /// Directory for the data of the nodes. Each node has a subdirectory with its name, and starts as a member of a new
     /// cluster if this is empty. Without this option, each process uses a temporary directory. If the process is
     /// killed, that directory is not removed, and the next process does not use it
-    #[arg(long, env = "PAXOS_MAELSTROM_DIR", value_name = "DIR")]
+    #[arg(long = "data", alias = "dir", env = "PAXOS_MAELSTROM_DIR", value_name = "DIR")]
     pub dir: Option<PathBuf>,
     /// Test nodes instead of being one: start node processes, pass on their messages, inject faults, send requests as
     /// clients do, and check the answers

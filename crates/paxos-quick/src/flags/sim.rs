@@ -149,7 +149,7 @@ const RAFT_EXAMPLES: &str = "\
 Examples:
   cargo paxos sim raft --seed 7                            one run
   cargo paxos sim raft --seed 1 --runs 200                 two hundred runs, seeds 1 to 200
-  cargo paxos sim raft --seed 7 --record seven.run && cargo paxos trace seven.run --first 40
+  cargo paxos sim raft --seed 7 --record seven.run && cargo paxos trace seven.run --steps 40
   cargo paxos sim raft --seed 1 --runs 1000 --mutant R5    see how many runs it takes to find a bug
   cargo paxos sim raft --seed 1 --runs 50 --history h.ndjson
                                                            simulate clients too, as `sim kv` does";
@@ -180,7 +180,8 @@ Examples:
   cargo paxos sim epaxos --seed 1 --runs 200               two hundred runs, seeds 1 to 200
   cargo paxos sim epaxos --seed 1 --runs 2000 --nodes 5 --mutant E3
                                                            see how many runs it takes to find a bug
-  cargo paxos sim kv --seed 1 --runs 100 --protocol epaxos the store on it, with clients";
+  cargo paxos sim kv --seed 1 --runs 100 --protocol epaxos
+                                                           the store on it, with clients";
 
 /// Simulate Egalitarian Paxos, with the faults of `basic`, cut links, recoveries and snapshots
 #[derive(Args)]

@@ -2,12 +2,12 @@
 
 use std::{path::PathBuf, str::FromStr, time::Duration};
 
-use clap::{
-    Args,
-    builder::{PossibleValue, PossibleValuesParser},
+use clap::Args;
+use paxos_catalogue::{ENTRIES, Protocol, Purpose, entry};
+use paxos_server::{
+    args,
+    tools::command_line::{any_case, either, one_of},
 };
-use paxos_catalogue::{ENTRIES, Purpose};
-use paxos_server::args;
 use paxos_sim::timed::{Aim, Kind};
 
 use super::{
@@ -52,7 +52,7 @@ last run, or a client history was too hard to check; 4 the command could not fin
 #[command(after_help = EXAMPLES)]
 pub struct Sweep {
     /// Protocol or service to simulate [default: that of the mutant, or each seed draws one]
-    #[arg(long, value_parser = protocols())]
+    #[arg(long, value_parser = one_of(protocols()))]
     pub protocol: Option<String>,
     /// Seeds to run, from A to B - 1
     #[arg(long, value_name = "A..B", value_parser = seeds)]
@@ -67,10 +67,10 @@ pub struct Sweep {
     /// Use exactly these features, separated by commas, or `none`: leases, members, quorums (other than majorities), thrifty,
     /// joined (messages), snapshots, uneven (election timeouts), updates (of a state machine)
     /// [default: each seed draws some]
-    #[arg(long, value_name = "FEATURES")]
+    #[arg(long, value_name = "FEATURES", value_parser = any_case::<Features>)]
     pub with: Option<Features>,
     /// Number of runs at the same time [default: one on each core]
-    #[arg(long, value_parser = clap::value_parser!(u8).range(1..))]
+    #[arg(long = "threads", alias = "jobs", value_name = "N", value_parser = clap::value_parser!(u8).range(1..))]
     pub jobs: Option<u8>,
     /// Divide the seeds into N parts, and run only part I. The first part is 0
     #[arg(long, value_name = "I/N", value_parser = shard)]
@@ -80,12 +80,12 @@ pub struct Sweep {
     #[arg(long, value_parser = Mutant::of_sweep)]
     pub mutant: Option<Mutant>,
     /// Allow only these kinds of faults, separated by commas, or `none` [default: all that the seed selects]
-    #[arg(long, value_name = "FAULTS")]
+    #[arg(long, value_name = "FAULTS", value_parser = any_case::<Faults>)]
     pub faults: Option<Faults>,
-    /// How long faults happen, such as 500ms [default and maximum: 2s for basic and fast, 8s for etcd, 4s for all others]
+    /// How long faults happen, such as 500ms [default and maximum: 2s for one decision, 8s for etcd, 4s for all others]
     #[arg(long, value_name = "TIME", value_parser = args::duration)]
     pub failing: Option<Duration>,
-    /// Write the client history to this file, in the format paxos-history/1. Only for cas, epaxos and the stores kv…
+    #[arg(help = format!("Write the client history to this file, in the format paxos-history/1. Only for {}", those(has_history)))]
     #[arg(long, value_name = "FILE")]
     pub history: Option<PathBuf>,
     /// Write all promises, proposals, votes and learned values to this file, in the format paxos-trace/1
@@ -95,7 +95,7 @@ pub struct Sweep {
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
     /// Save a run that fails to this file, as a script [default: PROTOCOL-SEED.script]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long = "save", alias = "script", value_name = "FILE")]
     pub script: Option<PathBuf>,
     /// Print the results as one JSON object
     #[arg(long)]
@@ -113,13 +113,14 @@ impl Sweep {
     pub(super) fn check(&self) -> Result<(), String> {
         let (protocol, has_spare) = (self.protocol().unwrap_or_default(), self.spare.is_some_and(|spare| 0 < spare));
         names::check_protocol(self.mutant, protocol)?;
-        if self.history.is_some() && !(protocol.starts_with("kv") || ["cas", "epaxos"].contains(&protocol)) {
-            return Err("--history needs clients: use it with --protocol kv, cas or epaxos".to_owned());
+        if self.history.is_some() && !has_history(protocol) {
+            return Err(format!("--history needs clients: use it with --protocol {}", those(has_history)));
         }
-        if has_spare && !["", "multi", "small", "raft", "kv", "kv-raft", "etcd", "own"].contains(&protocol) {
-            return Err(
-                "only the members of a log with a leader can change: use --protocol multi, small, raft, kv, kv-raft, etcd or own".to_owned()
-            );
+        if has_spare && !protocol.is_empty() && !has_leader(protocol) {
+            return Err(format!(
+                "only the members of a log with a leader can change: use --protocol {}",
+                those(has_leader)
+            ));
         }
         if has_spare && protocol == "kv" && self.mutant.is_some() {
             return Err("the mutants of the store have fixed members: leave out --spare".to_owned());
@@ -132,7 +133,7 @@ impl Sweep {
         }
         match protocol {
             "" if self.trace.is_some() => {
-                Err("--trace needs one protocol: add --protocol basic, multi or kv".to_owned())
+                Err(format!("--trace needs one protocol: add --protocol {}", those(has_traces)))
             }
             _ if self.trace.is_some() && !has_traces(protocol) => Err(NO_PAXOS.to_owned()),
             _ => Ok(()),
@@ -142,19 +143,32 @@ impl Sweep {
 
 /// The names of the protocols that can be simulated, with their descriptions. `epaxos` is a store, but its mutants have only
 /// the commands of scripts.
-fn protocols() -> PossibleValuesParser {
+fn protocols() -> Vec<(&'static str, String)> {
     let entries = ENTRIES.iter().filter(|entry| entry.purpose != Purpose::LogWithoutLeader);
-    let services = [
-        ("kv", "A key-value store on Multi-Paxos, and its clients"),
-        ("kv-raft", "The same store on Raft"),
-        ("kv-basic", "The same store on Basic Paxos for each slot"),
-        ("kv-fast", "The same store on Fast Paxos for each slot"),
-        ("kv-cas", "The same store on CASPaxos"),
-        ("etcd", "The coordination service, and clients with watches and leases"),
-        ("own", "A state machine of an application, on Multi-Paxos"),
-    ];
-    let all = entries.map(|entry| (entry.name, entry.about)).chain(services);
-    PossibleValuesParser::new(all.map(|(name, about)| PossibleValue::new(name).help(about)).collect::<Vec<_>>())
+    let stores = Protocol::ALL.into_iter().filter(|store| store.entry().purpose != Purpose::Graph);
+    let stores = stores.map(|store| (store.world(), format!("A key-value store on {}", store.title())));
+    let services = SERVICES.map(|(name, about)| (name, about.into()));
+    entries.map(|entry| (entry.name, entry.about.into())).chain(stores).chain(services).collect()
+}
+
+const SERVICES: [(&str, &str); 2] = [
+    ("etcd", "The coordination service, and clients with watches and leases"),
+    ("own", "A state machine of an application, on Multi-Paxos"),
+];
+
+/// The protocols that have a property, as a text.
+fn those(property: fn(&str) -> bool) -> String {
+    either(&protocols().iter().map(|(name, _)| *name).filter(|name| property(name)).collect::<Vec<_>>())
+}
+
+fn has_history(name: &str) -> bool {
+    Protocol::ALL.iter().any(|store| store.world() == name || !store.has_log() && store.name() == name)
+}
+
+fn has_leader(name: &str) -> bool {
+    entry(name).is_some_and(|entry| entry.purpose == Purpose::Log)
+        || Protocol::ALL.iter().any(|store| store.world() == name && store.has_leader())
+        || SERVICES.iter().any(|(service, _)| *service == name)
 }
 
 /// The names of features.

@@ -8,6 +8,7 @@ use paxos_quorums::Rule;
 use paxos_server::{
     Protocol,
     args::{listed, seconds},
+    tools::command_line::{any_case, needs_leader, protocols},
 };
 
 /// Inject faults into a replicated store of real processes, and check what its clients saw
@@ -27,7 +28,7 @@ pub struct Torture {
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(3..=9))]
     pub nodes: u8,
     /// Protocol of the store. Stored data is damaged only with multi, because only Multi-Paxos can recover a node that
-    /// has lost its data [default: multi with --faults or --trace, otherwise the seed selects it]
+    /// has lost its data [default: multi with --faults or --record, otherwise the seed selects it]
     #[arg(long, value_enum, value_name = "PROTOCOL")]
     pub protocol: Option<Protocol>,
     /// The features that the seed must not select.
@@ -53,18 +54,18 @@ pub struct Torture {
     /// n1.run, n2.run, … in the format paxos-run/1, and for Multi-Paxos also trace.ndjson in the format paxos-trace/1.
     /// A minute with five nodes takes about 300 MB. With this option, stored data is not damaged and logs are not
     /// compacted, because a recorded run does not show which data was lost, or what a compacted log contains
-    #[arg(long, value_name = "DIR")]
+    #[arg(long = "record", alias = "trace", value_name = "DIR")]
     pub trace: Option<PathBuf>,
-    /// With --trace: end the faults early, and check the run, when the recorded runs are larger than this many MiB. The
+    /// With --record: end the faults early, and check the run, when the recorded runs are larger than this many MiB. The
     /// replay needs nine times as much memory
-    #[arg(long, default_value_t = 512, value_name = "MIB", requires = "trace", value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
+    #[arg(long = "max-record", alias = "trace-most", default_value_t = 512, value_name = "MIB", requires = "trace", value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
     pub trace_most: u64,
     /// Keep the data and the logs of the nodes, the client history and the list of faults in this new or empty
     /// directory. Without this option, they are removed if all checks pass
-    #[arg(long, value_name = "DIR")]
+    #[arg(long = "data", alias = "keep", value_name = "DIR")]
     pub keep: Option<PathBuf>,
     /// Maximum memory that a node may use, in MiB
-    #[arg(long, default_value_t = 512, value_name = "MIB")]
+    #[arg(long = "max-memory", alias = "memory", default_value_t = 512, value_name = "MIB")]
     pub memory: u64,
     /// Print each fault when it happens
     #[arg(long, short, conflicts_with = "json")]
@@ -77,22 +78,26 @@ pub struct Torture {
 /// The features that the user has set. The seed selects all others.
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub struct Features {
-    /// The leader answers most reads without asking other nodes. Only with multi and raft. As with the next options,
-    /// =false turns this off, and without the option, the seed decides
+    #[arg(help = needs_leader("The leader answers most reads without asking other nodes")
+        + ". As with the next options, =false turns this off, and without the option, the seed decides")]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    #[arg(value_parser = any_case::<bool>)]
     pub leases: Option<bool>,
     /// The leader asks only as many nodes for votes as it needs. Only with multi
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    #[arg(value_parser = any_case::<bool>)]
     pub thrifty: Option<bool>,
     /// All clients share one connection. Their requests then arrive together, and a node joins them in one message
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    #[arg(value_parser = any_case::<bool>)]
     pub joined: Option<bool>,
     /// One more client writes large values, so that the nodes make snapshots and send them. Only with a log, and not with
-    /// --trace
+    /// --record
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    #[arg(value_parser = any_case::<bool>)]
     pub snapshots: Option<bool>,
     /// Quorums: majority, flexible:P1,P2, grid:COLUMNS, weighted:P1,P2:W,W,... or fast [default: the seed selects them]
-    #[arg(long, value_name = "RULE")]
+    #[arg(long, value_name = "RULE", value_parser = any_case::<Rule>)]
     pub quorums: Option<Rule>,
 }
 
@@ -115,11 +120,15 @@ impl Torture {
             (protocol.has_leader() && self.trace.is_none(), protocol.recalls() && self.trace.is_none());
         match fault {
             Fault::Members if !has_leader => {
-                Err("--faults members works only with multi and raft, and not with --trace")
+                Err("--faults members works only with a protocol that has a leader, and not with --record")
             }
-            Fault::Away if !has_leader => Err("--faults away works only with multi and raft, and not with --trace"),
-            Fault::Copy if !has_leader => Err("--faults copy works only with multi and raft, and not with --trace"),
-            Fault::Wipe if !recalls => Err("--faults wipe works only with multi, and not with --trace"),
+            Fault::Away if !has_leader => {
+                Err("--faults away works only with a protocol that has a leader, and not with --record")
+            }
+            Fault::Copy if !has_leader => {
+                Err("--faults copy works only with a protocol that has a leader, and not with --record")
+            }
+            Fault::Wipe if !recalls => Err("--faults wipe works only with multi, and not with --record"),
             _ => Ok(()),
         }
     }
@@ -136,11 +145,14 @@ impl Torture {
             rule.of(NodeSet::first(self.nodes)).map_err(|problem| format!("--quorums {rule}: {problem}"))?;
         }
         let problem = if leases == Some(true) && !protocol.has_leader() {
-            "--leases works only with --protocol multi or raft: the other protocols have no leader"
+            &format!(
+                "--leases works only with --protocol {}: the others have no leader",
+                protocols(Protocol::has_leader)
+            )
         } else if thrifty == Some(true) && protocol != Protocol::Multi {
             "--thrifty works only with --protocol multi: the other protocols always ask all nodes"
         } else if snapshots == Some(true) && (!protocol.has_log() || self.trace.is_some()) {
-            "--snapshots works only with a protocol that has a log, and not with --trace"
+            "--snapshots works only with a protocol that has a log, and not with --record"
         } else if self.faults.contains(&Some(Fault::Copy)) && self.faults.contains(&Some(Fault::Lie)) {
             "--faults copy does not work together with lie: a node needs its real data after the copy"
         } else {
@@ -156,11 +168,11 @@ const EXAMPLES: &str = "Examples:
   paxos torture --faults kill,pause               only kill and pause nodes
   paxos torture --faults members,kill,cut         also add, replace and remove nodes
   paxos torture --faults stall,away --leases      rare moments of a leader with a lease
-  paxos torture --protocol raft --seconds 20      use Raft; or without a leader: basic or fast
+  paxos torture --protocol raft --seconds 20      use Raft
   paxos torture --protocol cas --seconds 20       use registers, without a log
   paxos torture --faults lie,kill --seconds 3     no disk syncs: the verdict must be VIOLATED
   paxos torture --history h.ndjson; paxos judge h.ndjson
-  paxos torture --trace runs                      to see it: paxos trace runs/n*.run --first 40
+  paxos torture --record runs                     to see it: paxos trace runs/n*.run --steps 40
   paxos torture --json | jq .counts
 
 Exit code: 0 all checks passed; 1 a check failed; 2 invalid arguments; 3 undecided: the client history was too hard to \
@@ -176,7 +188,7 @@ pub enum Fault {
     /// The network is partitioned: into two parts, around one node, or into a chain
     Cut,
     /// A node can send but not receive, or receive but not send
-    #[value(name = "oneway")]
+    #[value(name = "oneway", alias = "one-way")]
     OneWay,
     /// Nodes are killed and restarted: one node, the leader, or all nodes at once
     Kill,
@@ -186,7 +198,7 @@ pub enum Fault {
     Disk,
     /// Every disk reports a sync that it has not done. No protocol can tolerate this, so the verdict must be VIOLATED
     Lie,
-    /// Nodes are added, replaced and removed. Only with multi and raft, and not with --trace. A new node has the faults of
+    /// Nodes are added, replaced and removed. Only with a leader, and not with --record. A new node has the faults of
     /// a first one: with five nodes, n6 and n11 have those of n1
     Members,
     /// A follower is down during several changes of members, and cannot reach the leader when it returns. This includes
@@ -194,9 +206,9 @@ pub enum Fault {
     Away,
     /// The leader is paused for longer than its lease and cut off, all nodes are paused together, and syncs hang
     Stall,
-    /// A node loses its data directory. Only with multi, and not with --trace
+    /// A node loses its data directory. Only with multi, and not with --record
     Wipe,
-    /// The leader starts with an old copy of its data. It must stop, and then gets its real data back. Only with multi and
-    /// raft, and not with --trace
+    /// The leader starts with an old copy of its data. It must stop, and then gets its real data back. Only with a
+    /// leader, and not with --record
     Copy,
 }

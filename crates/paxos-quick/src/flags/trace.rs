@@ -7,12 +7,12 @@ use clap::{Args, ValueEnum};
 const EXAMPLES: &str = "\
 Examples:
   cargo paxos sim basic --seed 7 --record seven.run && cargo paxos trace seven.run
-  cargo paxos trace seven.run --to script > seven.script     a script for `cargo paxos run`
-  cargo paxos trace seven.run --to test > seven.rs           a Rust test
-  cargo paxos trace seven.run --to svg -o seven.svg          a picture; also with --to mermaid
-  cargo paxos trace docs/scripts/phases.script --to run      a script, converted to a recorded run
-  cargo paxos cluster --data here --record here-runs         record real nodes. When they have ended:
-  cargo paxos trace here-runs/*.run --to tla > t.ndjson
+  cargo paxos trace seven.run --format script > seven.script  a script for `cargo paxos run`
+  cargo paxos trace seven.run --format test > seven.rs       a Rust test
+  cargo paxos trace seven.run --format svg -o seven.svg      a picture; also with --format mermaid
+  cargo paxos trace docs/scripts/phases.script --format run  a script, converted to a recorded run
+  cargo paxos cluster --cluster here --record here-runs      record real nodes. When they have ended:
+  cargo paxos trace here-runs/*.run --format tla > t.ndjson
 
 Give one of these: the recorded run of a simulation, in the format paxos-run/1; such a file for each node of a \
 cluster; or a script. The command replays the run in a simulated cluster. There, every node must do what it did in the \
@@ -50,13 +50,13 @@ pub struct TraceCommand {
     #[arg(long)]
     pub correct: bool,
     /// Format to write
-    #[arg(long, value_enum, default_value_t = Form::Text)]
+    #[arg(long = "format", alias = "to", value_name = "FORMAT", value_enum, default_value_t = Form::Text)]
     pub to: Form,
     /// File to write [default: standard output]
-    #[arg(short, long, value_name = "FILE")]
+    #[arg(short, long = "out", alias = "output", value_name = "FILE")]
     pub output: Option<PathBuf>,
     /// Replay only this many choices (steps) from the beginning of the run
-    #[arg(long, value_name = "CHOICES", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long = "steps", alias = "first", value_name = "STEPS", value_parser = clap::value_parser!(u32).range(1..))]
     pub first: Option<u32>,
 }
 
@@ -65,7 +65,7 @@ pub struct TraceCommand {
 pub enum Form {
     /// A space-time diagram for the terminal
     Text,
-    /// A script for `cargo paxos run`, with the effects of each command
+    /// A script for `paxos run`, with the effects of each command
     Script,
     /// A Rust test that replays the run
     Test,
@@ -73,7 +73,7 @@ pub enum Form {
     Mermaid,
     /// A space-time diagram as a picture, without routine heartbeats
     Svg,
-    /// A trace (paxos-trace/1) for `cargo paxos judge` and for tools that check Lamport's specification
+    /// A trace (paxos-trace/1) for `paxos judge` and for tools that check Lamport's specification
     Tla,
     /// One recorded run (paxos-run/1) of the whole cluster
     Run,

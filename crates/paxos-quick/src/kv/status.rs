@@ -10,6 +10,7 @@ use paxos_server::{
     inspect::{Inspected, TransferError, inspect_members, is_leaderless, leader, transfer},
     overview::Overview,
     states::{Comparison, compare},
+    tools::command_line::protocols,
     versions::versions,
 };
 use serde_json::{Value, json};
@@ -33,9 +34,9 @@ use warnings::{Warning, alarm, not_compared, warnings};
 
 /// Show the state of each node: its log, its queues and its disk, and which node leads
 #[derive(clap::Args)]
-#[command(after_help = "Examples:
-  cargo paxos kv status --cluster here
-  cargo paxos kv status --cluster here --json | jq '.nodes[].applied'
+#[command(after_help = format!("Examples:
+  cargo paxos kv status
+  cargo paxos kv status --json | jq '.nodes[].applied'
 
 Columns:
   node     A star marks the leader. A question mark means that no node answered at this address.
@@ -46,7 +47,7 @@ Columns:
   digest   Nodes with equal digests at the same slot have the same state. With a state machine of your own, the
            digest is that of the last comparison. If this was at another slot, the slot follows.
 
-The protocols basic, fast, cas and epaxos have no leader. With cas, there is no log, so there are no slots and no digests. \
+With {}, there is no leader. With cas, there is no log, so there are no slots and no digests. \
 With epaxos, chosen and applied count the executed commands, and a node has a digest only while all nodes run and are idle.
 
 The last lines name nodes that cannot vote now, and how long those that catch up still need. Without a leader, they say \
@@ -56,7 +57,7 @@ states are compared at a recent slot. With a state machine of your own, a line n
 that still need an update.
 
 Exit code: 0 a leader serves clients, or the store needs no leader and most nodes answer; 1 neither of these, or nodes \
-have different states; 2 invalid arguments; 4 the command failed: it does not know the nodes of the cluster.")]
+have different states; 2 invalid arguments; 4 the command failed: it does not know the nodes of the cluster.", protocols(|protocol| !protocol.has_leader())))]
 pub(super) struct StatusCommand {
     #[command(flatten)]
     target: Target,
@@ -65,7 +66,7 @@ pub(super) struct StatusCommand {
 /// Make another node the leader
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
-  cargo paxos kv transfer --cluster here 2
+  cargo paxos kv transfer 2
 
 A node that cannot vote now, for example because it is catching up, does not become the leader.
 

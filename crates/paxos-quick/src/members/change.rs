@@ -17,6 +17,7 @@ use paxos_server::{
     Protocol,
     cluster::LocalCluster,
     inspect::{Operator, resolved},
+    tools::command_line::program_of,
     update_addresses, update_members,
 };
 use serde_json::json;
@@ -68,14 +69,14 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
     {
         let addresses = [(*node, address.clone())].into();
         runtime.block_on(client.move_members(&addresses, how.wait)).map_err(|error| failed(&error, target))?;
-        target.directory().iter().try_for_each(|it| update_addresses(&it.join("cluster.toml"), &addresses))?;
+        target.description().iter().try_for_each(|file| update_addresses(file, &addresses))?;
     }
     let (first, last, told) = (first.quorums, before.clone(), None);
     let mut steps = Steps { target, config: config.clone(), protocol, first, last, told };
     let reached = runtime.block_on(client.change_members(&goal, how.wait, |report, waits| steps.see(report, waits)));
     let now = &steps.last;
-    let is_stale = target.directory().is_some_and(|directory| {
-        let updated = update_members(&directory.join("cluster.toml"), &first, now);
+    let is_stale = target.description().is_some_and(|file| {
+        let updated = update_members(&file, &first, now);
         updated
             .map_err(|error| on_stderr(format_args!("warning: {error:#}. `{} members` tries again", called())))
             .is_err()
@@ -189,8 +190,8 @@ impl Steps<'_> {
         if before.members.number == 0 && 0 < now.members.number {
             self.tell(FIRST_CHANGE);
         }
-        if let Some(directory) = self.target.directory().filter(|_| *now != before) {
-            let _ = update_members(&directory.join("cluster.toml"), &self.first, now); // the last call reports errors
+        if let Some(file) = self.target.description().filter(|_| *now != before) {
+            let _ = update_members(&file, &self.first, now); // the last call reports errors
         }
         for node in now.members.learners.difference(before.members.nodes()) {
             self.tell(&format!("{node} is a learner. {}", self.start(node, now)));
@@ -231,14 +232,14 @@ impl Steps<'_> {
     /// Says how a new node is started.
     fn start(&self, node: NodeId, now: &Configuration) -> String {
         let (words, machine) = self.protocol.split_once(' ').unwrap_or((&self.protocol, ""));
-        let program = if machine.is_empty() { called() } else { "YOUR-PROGRAM" };
+        let program = program_of(Some(machine).filter(|name| !name.is_empty()));
         let mut command = format!("{program} node --id {}", node.0);
-        if let Some(directory) = self.target.directory() {
+        if let Some((directory, file)) = self.target.directory().zip(self.target.description()) {
             if LocalCluster::open(directory).is_ok_and(|local| local.members.contains_key(&node) && local.is_running())
             {
                 return "The running cluster starts it.".into();
             }
-            let file = quoted(&directory.join("cluster.toml").display().to_string());
+            let file = quoted(&file.display().to_string());
             return format!(
                 "Start it on its machine, with a copy of this file and of the key:\n  {command} --config {file}"
             );
@@ -248,7 +249,7 @@ impl Steps<'_> {
         let peers: Vec<_> = peers.map(|(node, address)| format!("{}={address}", node.0)).collect();
         _ = write!(
             command,
-            " --join --data {node} --cluster {} --peers {}",
+            " --join --data {node} --name {} --peers {}",
             quoted(&self.config.cluster),
             quoted(&peers.join(","))
         );
@@ -256,9 +257,10 @@ impl Steps<'_> {
         protocol.iter().for_each(|protocol| _ = write!(command, " --protocol {}", protocol.name()));
         self.target.key().iter().for_each(|key| _ = write!(command, " --key {}", quoted(&key.display().to_string())));
         if !self.target.tls_flags().is_empty() {
+            let peer = if machine == paxos_server::etcd::MACHINE { "peer-" } else { "" };
             return format!(
                 "Start it on its machine, in a directory with its own certificate, and add options of the other nodes such \
-                 as --leases:\n  {command} --cert-file node.pem --key-file node.key --trusted-ca-file ca.pem"
+                 as --leases:\n  {command} --{peer}cert-file node.pem --{peer}key-file node.key --{peer}trusted-ca-file ca.pem"
             );
         }
         format!("Start it on its machine, and add options of the other nodes such as --leases:\n  {command}")
@@ -270,6 +272,6 @@ impl Steps<'_> {
 }
 
 pub(super) const FIRST_CHANGE: &str =
-    "This is the first change. There is no way back: older versions cannot open the data now.";
+    "This is the first change. There is no way back: version 0.2.0 and earlier cannot open the data now.";
 /// The time between two lines about a learner that must catch up.
 const AGAIN: Duration = Duration::from_secs(5);

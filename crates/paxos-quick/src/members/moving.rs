@@ -40,7 +40,7 @@ pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
             error => failed_at(&error, &Goal::default(), &before, target),
         })?
         .configuration;
-    let is_stale = target.directory().map(|directory| directory.join("cluster.toml")).is_some_and(|file| {
+    let is_stale = target.description().is_some_and(|file| {
         let updated = update_members(&file, &first.quorums, &now).and_then(|()| update_addresses(&file, &addresses));
         updated.map_err(|error| on_stderr(format_args!("warning: {error:#}. Repeat the command"))).is_err()
     });

@@ -40,10 +40,10 @@ pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
         return Err(target.failed(why, false).into());
     };
     // A command that was interrupted, or that had no --cluster, has not updated the file.
-    if let Some(directory) = target.directory().filter(|_| 0 < now.members.number)
+    if let Some(file) = target.description().filter(|_| 0 < now.members.number)
         && let Some(node) = running.iter().next()
         && let Ok(Reply::Founding { members, .. }) = ask(&config, node, &Ask::Founding, deadline)
-        && let Err(error) = update_members(&directory.join("cluster.toml"), &members.quorums, &now)
+        && let Err(error) = update_members(&file, &members.quorums, &now)
     {
         on_stderr(format_args!("warning: {error:#}"));
     }

@@ -122,7 +122,7 @@ fn invalid_arguments_have_exit_code_2_and_a_reason() {
         (&format!("{node} --json --log-format text"), "cannot be used with"),
         ("propose --to 127.0.0.1 blue", "--to"),
         ("propose --to 127.0.0.1:1 --timeout 5 blue", "300ms or 5s"),
-        ("learn", "--from"),
+        ("learn", "--to"),
         (&format!("demo basic {}", "v ".repeat(17)), "1 to 16 values"),
         ("demo basic --delay 1m", "at most 2s"),
     ] {

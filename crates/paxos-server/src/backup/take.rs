@@ -61,6 +61,13 @@ impl Backup {
             }
             thread::sleep(PAUSE);
         }
+        // If nodes refuse this client and none accepts it, the cluster may well have a leader.
+        if answers.values().all(Result::is_err)
+            && let Some((node, Err(ClientError::Refused(why)))) =
+                answers.iter().find(|(_, answer)| matches!(answer, Err(ClientError::Refused(_))))
+        {
+            return Err(BackupError::Unanswered(*node, ClientError::Refused(why.clone())));
+        }
         let answers = answers.iter().map(|(node, answer)| match answer {
             Ok(_) => format!("{node} runs"),
             Err(error) => format!("{node}: {error}"),

@@ -108,7 +108,7 @@ impl LocalCluster {
         write_private(&directory.join(KEY), &(key.to_hex() + "\n")).context("cannot write the key")?;
         let name = format!("local-{}", &Key::generate()?.to_hex()[..8]);
         let (directory, options, record) = (directory.to_owned(), Vec::new(), None);
-        let machine = machine.map(str::to_owned);
+        let (machine, key) = (machine.map(str::to_owned), Some(key));
         let cluster =
             Self { directory, name, protocol, machine, rule, key, members, members_file: None, options, record };
         for &id in cluster.members.keys() {

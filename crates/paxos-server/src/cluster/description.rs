@@ -52,7 +52,7 @@ pub struct LocalCluster {
     pub machine: Option<String>,
     /// The rule for the quorums of its first members.
     pub rule: Rule,
-    pub(super) key: Key,
+    pub(super) key: Option<Key>,
     /// The nodes and their addresses. Nodes that have joined from other machines are left out.
     pub members: BTreeMap<NodeId, SocketAddr>,
     /// `None` if the members have never changed.
@@ -67,12 +67,12 @@ pub struct LocalCluster {
 /// The fields of `cluster.toml` that concern more than one node.
 #[derive(Deserialize)]
 struct Description {
-    cluster: String,
+    cluster: Option<String>,
     #[serde(default)]
     protocol: Protocol,
     machine: Option<String>,
     quorums: Option<String>,
-    key: PathBuf,
+    key: Option<PathBuf>,
     peers: BTreeMap<String, String>,
 }
 
@@ -88,7 +88,7 @@ impl LocalCluster {
     ///
     /// If there is no cluster, or its files cannot be read or are invalid.
     pub fn open(directory: &Path) -> anyhow::Result<Self> {
-        let (file, Description { cluster: name, protocol, machine, quorums, key, peers }) = read(directory)?;
+        let (file, Description { cluster, protocol, machine, quorums, key, peers }) = read(directory)?;
         let members_file = MembersFile::read(&file)?;
         let has_joined = |id: &str| {
             members_file.iter().any(|file| args::node_id(id).is_ok_and(|id| !file.first.members().contains(id)))
@@ -99,8 +99,10 @@ impl LocalCluster {
         let members = peers.map(|peer| peer.map(|peer| (peer.id, peer.address))).collect::<Result<BTreeMap<_, _>, _>>();
         let members = members.and_then(|members| args::check_distinct(&members).map(|()| members));
         let members = members.map_err(|error| wrong(&file, error))?;
-        let (key, tls) = (Key::read(directory.join(key))?, tls_options(&file, &read_file(&file, MAX_TEXT)?)?);
-        let key = if tls.is_empty() { key } else { key.with_tls(Tls::unread(tls)) };
+        let name = cluster.unwrap_or_else(|| "paxos".into());
+        let key = key.map(|key| Key::read(directory.join(key))).transpose()?;
+        let tls = tls_options(&file, &read_file(&file, MAX_TEXT)?)?;
+        let key = Key::combine(key, (!tls.is_empty()).then(|| Tls::unread(tls)));
         let rule = quorums.map(|rule| rule.parse()).transpose();
         let rule = rule.with_context(|| format!("{}: invalid quorums", file.display()))?.unwrap_or(protocol.quorums());
         let (directory, options, record) = (directory.to_owned(), Vec::new(), None);
@@ -150,10 +152,11 @@ impl LocalCluster {
     ///
     /// The same as for [`open`](Self::open).
     pub fn contact(directory: &Path) -> anyhow::Result<(Config, Vec<Address>)> {
-        if !Self::exists(directory) {
+        let file = description_at(directory);
+        if !file.exists() {
             read(directory)?; // this error explains what to do
         }
-        let (mut nodes, config) = paxos_kv::client::file::read(&directory.join(DESCRIPTION))?;
+        let (mut nodes, config) = paxos_kv::client::file::read(&file)?;
         nodes.retain(|id, _| !config.nodes.contains_key(id));
         Ok((config, nodes.into_values().collect()))
     }
@@ -166,7 +169,8 @@ impl LocalCluster {
         let (name, protocol) = (&self.name, self.protocol.name());
         _ = writeln!(text, "cluster = \"{name}\"\nprotocol = \"{protocol}\"");
         self.machine.iter().for_each(|machine| _ = writeln!(text, "machine = {machine:?}"));
-        _ = writeln!(text, "key = \"{KEY}\"\nquorums = \"{}\"\n\n[peers]", self.rule);
+        self.key.iter().for_each(|_| _ = writeln!(text, "key = \"{KEY}\""));
+        _ = writeln!(text, "quorums = \"{}\"\n\n[peers]", self.rule);
         for (id, address) in &self.members {
             _ = writeln!(text, "{} = \"{address}\"", id.0);
         }
@@ -181,7 +185,7 @@ impl LocalCluster {
     /// If the file cannot be written, or a path is not UTF-8.
     pub fn store_tls(&mut self, tls: Tls) -> anyhow::Result<()> {
         let (options, mut values) = (tls.options(), BTreeMap::new());
-        let stored: Vec<_> = self.key.tls().into_iter().flat_map(|tls| tls.options().files()).collect();
+        let stored: Vec<_> = self.key.iter().filter_map(Key::tls).flat_map(|tls| tls.options().files()).collect();
         for (name, file) in options.files().filter(|file| !stored.contains(file)) {
             values.insert(name, serde_json::to_value(path::absolute(file)?)?); // a string of JSON is also one of TOML
         }
@@ -191,7 +195,7 @@ impl LocalCluster {
         values.iter().for_each(|(name, value)| _ = writeln!(text, "{name} = {value}"));
         let stays = |line: &&str| !line.split_once('=').is_some_and(|(name, _)| values.contains_key(name.trim()));
         text.extend(old.split_inclusive('\n').filter(stays));
-        self.key = self.key.clone().with_tls(tls);
+        self.key = Key::combine(self.key.take(), Some(tls));
         self.replace_description(&text)
     }
 
@@ -287,7 +291,7 @@ impl LocalCluster {
 
     /// The configuration for clients of this cluster.
     pub fn config(&self) -> Config {
-        Config { key: Some(self.key.clone()), ..Config::new(self.members.clone(), self.name.clone()) }
+        Config { key: self.key.clone(), ..Config::new(self.members.clone(), self.name.clone()) }
     }
 
     /// The file that describes the cluster, `cluster.toml`.
@@ -322,7 +326,7 @@ fn read(directory: &Path) -> anyhow::Result<(PathBuf, Description)> {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             bail!(
-                "there is no cluster in {0}: {DESCRIPTION} is missing. `{1} cluster --data {0}` creates one",
+                "there is no cluster in {0}: {DESCRIPTION} is missing. `{1} cluster --cluster {0}` creates one",
                 directory.display(),
                 called()
             )
@@ -332,6 +336,11 @@ fn read(directory: &Path) -> anyhow::Result<(PathBuf, Description)> {
     let description =
         toml::from_str(&text).with_context(|| format!("{} does not describe a cluster", file.display()))?;
     Ok((file, description))
+}
+
+/// The description of a cluster. `path` is this file, which can have any name, or the directory with `cluster.toml`.
+pub(crate) fn description_at(path: &Path) -> PathBuf {
+    if path.is_file() { path.into() } else { path.join(DESCRIPTION) }
 }
 
 fn wrong(file: &Path, error: impl Display) -> anyhow::Error {

@@ -11,6 +11,7 @@ use paxos_quorums::Rule;
 use serde_json::{Value, json};
 
 use super::{
+    command_line::{any_case, cluster_directory, needs_leader, program_of, protocols},
     knowledge,
     output::{self, Reported, failed, grouped, invalid, tell},
     target::Target,
@@ -19,21 +20,21 @@ use crate::{
     Protocol,
     args::{self, Member, called, quoted},
     backup::{Backup, BackupError},
-    cluster::MAX_NODES,
+    cluster::{LocalCluster, MAX_NODES},
     identity::COORDINATION,
     lines::on_stderr,
     overview::readiness,
     readiness::{last_write, roughly},
+    tls::ClientFlags,
 };
 
 /// Save a store in a file, from a running cluster or from one node, or check such a file
 ///
-/// This works for the key-value store and for your own state machines, with Multi-Paxos and Raft, and for the coordination
-/// service. A backup of a running
+/// This works for the key-value store, for your own state machines, and for the coordination service. A backup of a running
 /// cluster has every write that was acknowledged before it began. If the majority is lost, use --node or --data: the
 /// backup then has what this one node knows, and the command says what may be missing.
 #[derive(clap::Args)]
-#[command(after_help = SAVE)]
+#[command(after_help = format!("{}.\n\n{SAVE}", needs_leader("A backup needs a log with a leader")))]
 pub struct Save {
     /// File of the backup. An existing file is never replaced
     file: PathBuf,
@@ -47,14 +48,14 @@ pub struct Save {
     #[arg(long)]
     check: bool,
     #[command(flatten)]
-    target: Target,
+    pub target: Target,
 }
 
 const SAVE: &str = "Examples:
-  cargo paxos backup shop.backup --cluster here            from a running cluster
+  cargo paxos backup shop.backup                           from a running cluster
   cargo paxos backup shop.backup --to 10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001 --key key
-  cargo paxos backup shop.backup --cluster here --node 3   from a node without a quorum
-  cargo paxos backup shop.backup --data here/n3            from a stopped node
+  cargo paxos backup shop.backup --node 3                  from a node without a quorum
+  cargo paxos backup shop.backup --data paxos-cluster/n3   from a stopped node
   cargo paxos backup shop.backup --check
 
 Exit code: 0 the backup is saved, or valid; 1 with --check: the file is damaged, or not a backup; 2 invalid arguments; \
@@ -62,22 +63,26 @@ Exit code: 0 the backup is saved, or valid; 1 with --check: the file is damaged,
 
 /// Create the data of a new cluster from a backup, before its nodes run
 ///
-/// Without --id, this creates a whole cluster on this machine, with a new name and a new key. For several machines, run
-/// the command on each with its --id, and with the same file, --peers and --name. The new cluster refuses the nodes and
+/// With --cluster, this creates a whole cluster on this machine, with a new name and a new key. For several machines, run
+/// the command on each with its --id and --data, and with the same file, --peers and --name. The new cluster refuses the nodes and
 /// the clients of the old one. If the command is interrupted, repeat it.
 #[derive(clap::Args)]
-#[command(after_help = RESTORE)]
+#[command(after_help = RESTORE, group = clap::ArgGroup::new("into").args(["cluster", "data"]).required(true))]
 #[group(skip)] // the variant that contains these options has a group with the same name
 pub struct Restore {
     /// File of `cargo paxos backup`, or of `etcdctl snapshot save` from the coordination service
     pub file: PathBuf,
-    /// New or empty directory for the cluster, or with --id for this node
-    #[arg(long, value_name = "DIR", required = true)]
+    /// New or empty directory for the cluster. If a new cluster of the coordination service already runs there, it gets the
+    /// keys, and refuses clients until it has all. Only this case needs the options for TLS
+    #[arg(long, value_name = "DIR", value_parser = cluster_directory(), conflicts_with_all = ["id", "peers", "name"])]
+    cluster: Option<PathBuf>,
+    /// With --id: new or empty data directory for this node
+    #[arg(long, value_name = "DIR")] // without --id, it is another spelling of --cluster
     data: Option<PathBuf>,
-    /// Number of nodes on this machine
-    #[arg(long, default_value_t = 3, conflicts_with = "id")]
+    /// Number of nodes on this machine [default: 3]
+    #[arg(long, conflicts_with = "id")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_NODES)))]
-    nodes: u8,
+    nodes: Option<u8>,
     /// Port of the first node. The other nodes use the next ports [default: free ports]
     #[arg(long, conflicts_with = "id", value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
@@ -90,24 +95,26 @@ pub struct Restore {
     /// With --id: name of the new cluster. Use one that no earlier cluster has had
     #[arg(long, requires = "id")]
     name: Option<String>,
-    /// Protocol of the new cluster: multi or raft [default: that of the backup]
+    #[arg(help = format!("Protocol of the new cluster: {} [default: that of the backup]", protocols(Protocol::has_leader)))]
     #[arg(long, value_enum, hide_possible_values = true)]
     protocol: Option<Protocol>,
     /// Quorums of the new cluster: majority, flexible:P1,P2, grid:COLUMNS or weighted:P1,P2:W,W,...
-    #[arg(long, default_value = "majority", value_name = "RULE")]
+    #[arg(long, default_value = "majority", value_name = "RULE", value_parser = any_case::<Rule>)]
     quorums: Rule,
     /// Print JSON
     #[arg(long)]
     pub json: bool,
+    #[command(flatten)]
+    pub tls: ClientFlags,
 }
 
 const RESTORE: &str = "Examples:
-  cargo paxos restore shop.backup --data new     three nodes on this machine. To start them:
-  cargo paxos cluster --data new
+  cargo paxos restore shop.backup --cluster new  three nodes on this machine. To start them:
+  cargo paxos cluster --cluster new
   On the first of three machines:
     PEERS=1=10.0.0.1:7001,2=10.0.0.2:7001,3=10.0.0.3:7001
     cargo paxos restore shop.backup --data n1 --id 1 --peers $PEERS --name shop-2
-    cargo paxos node --data n1 --id 1 --peers $PEERS --cluster shop-2 --key key
+    cargo paxos node --data n1 --id 1 --peers $PEERS --name shop-2 --key key
 
 Exit code: 0 restored; 2 invalid arguments; 4 the command failed.";
 
@@ -173,23 +180,32 @@ impl Save {
 }
 
 impl Restore {
+    /// The directory in --cluster, if it already has a cluster, and no option asks for another one.
+    pub fn existing(&self) -> Option<&Path> {
+        let is_plain = (self.nodes, self.port, self.protocol, self.quorums) == (None, None, None, Rule::Majority);
+        self.cluster.as_deref().filter(|directory| is_plain && LocalCluster::exists(directory))
+    }
+
     /// Whether only `paxos-etcd` can run this command.
     pub fn needs_etcd(&self) -> bool {
         Backup::is_for_coordination(&self.file)
     }
 
     pub fn run(self, open: Open) -> anyhow::Result<ExitCode> {
-        let path = self.data.as_ref().ok_or_else(|| invalid("name the new directory with --data"))?;
+        let path = self.cluster.as_ref().or(self.data.as_ref()).ok_or_else(|| invalid("--cluster is missing"))?;
+        let nodes = self.nodes.unwrap_or(3);
         let refused = |error| match error {
             BackupError::SameName(_) | BackupError::NoMember(_) => invalid(error),
-            BackupError::Protocol => invalid("a restore works only with --protocol multi or raft"),
+            BackupError::Protocol => {
+                invalid(format!("a restore works only with --protocol {}", protocols(Protocol::has_leader)))
+            }
             error => failed(error, false, self.json),
         };
         let (rule, peers) = (self.quorums, self.peers.iter().map(|peer| peer.id).collect::<NodeSet>());
         if peers.len() < self.peers.len() {
             return Err(invalid("--peers names a node twice").into());
         }
-        let members = if self.id.is_some() { peers } else { NodeSet::first(self.nodes) };
+        let members = if self.id.is_some() { peers } else { NodeSet::first(nodes) };
         let quorums = rule.of(members).map_err(|problem| invalid(format_args!("--quorums {rule}: {problem}")))?;
         let (backup, Description { fields, text, .. }) = open(&self.file).map_err(refused)?;
         let protocol = self.protocol.unwrap_or(backup.summary().protocol);
@@ -201,19 +217,14 @@ impl Restore {
         finish_despite_ctrl_c()?;
         let directory = path.display().to_string();
         let data = quoted(&directory);
-        let program = match machine {
-            None => called(),
-            Some(COORDINATION) if called() == "paxos" => "paxos-etcd",
-            Some(COORDINATION) => "cargo paxos etcd",
-            Some(_) => "YOUR-PROGRAM",
-        };
+        let program = program_of(machine);
         let (name, start) = if let Some((id, name)) = self.id.zip(self.name.clone()) {
             backup.restore(path, id, &name, protocol, &quorums).map_err(refused)?;
             let peers: Vec<_> = self.peers.iter().map(|peer| format!("{}={}", peer.id.0, peer.address)).collect();
             let others = if peers.len() == 1 { "" } else { "Restore the other nodes from the same file. " };
             let start = format!(
                 "{others}Start this node with these options, and your --key and certificates:\n  \
-                 {program} node --data {data} --id {} --peers {} --cluster {} --protocol {} --quorums {rule}",
+                 {program} node --data {data} --id {} --peers {} --name {} --protocol {} --quorums {rule}",
                 id.0,
                 quoted(&peers.join(",")),
                 quoted(&name),
@@ -221,11 +232,11 @@ impl Restore {
             );
             (name, start)
         } else {
-            let cluster = backup.restore_local(path, protocol, rule, self.nodes, self.port).map_err(refused)?;
+            let cluster = backup.restore_local(path, protocol, rule, nodes, self.port).map_err(refused)?;
             let each = format!("Start each node: {program} node --config {data}/cluster.toml --id ID");
             let start = match machine {
-                None => format!("Start it: {program} cluster --data {data}"),
-                Some(COORDINATION) => format!("{each}\nOr start all: {} etcd --data {data}", called()),
+                None => format!("Start it: {program} cluster --cluster {data}"),
+                Some(COORDINATION) => format!("{each}\nOr start all: {} etcd --cluster {data}", called()),
                 Some(_) => each,
             };
             (cluster.name, start)

@@ -15,13 +15,16 @@ use paxos_kv::{
     Ask, Reply,
     client::{Config, Error},
 };
-use paxos_node::{Address, Fingerprint, Key};
+use paxos_node::{Address, ClientError, Fingerprint, Key};
 use paxos_process::{NodeId, NodeSet};
 
-use super::output::{self, Reported, invalid};
+use super::{
+    command_line::{ETCD_DIRECTORY, STORE_DIRECTORY, cluster_directory},
+    output::{self, Reported, invalid},
+};
 use crate::{
     args::{self, called, quoted},
-    cluster::LocalCluster,
+    cluster::{LocalCluster, description_at},
     inspect::{Operator, ask},
     lines::on_stderr,
     tls::ClientFlags,
@@ -41,8 +44,8 @@ struct Options {
     #[arg(long, env = "PAXOS_TO", value_name = "ADDR,ADDR", value_delimiter = ',')]
     #[arg(value_parser = args::listed(str::parse::<Address>))]
     to: Vec<Option<Address>>,
-    /// Directory of a cluster that `cargo paxos cluster` runs
-    #[arg(long, env = "PAXOS_DIR", value_name = "DIR")]
+    /// Directory of the cluster, or its cluster.toml [default: paxos-cluster or paxos-etcd, if it exists]
+    #[arg(long, env = "PAXOS_DIR", value_name = "DIR", value_parser = cluster_directory())]
     cluster: Option<PathBuf>,
     /// With --to: name of the cluster
     #[arg(long, env = "PAXOS_CLUSTER", default_value = "paxos", value_name = "NAME")]
@@ -55,6 +58,8 @@ struct Options {
     deadline: Duration,
     #[arg(skip)]
     has_default_deadline: bool,
+    #[arg(skip)]
+    has_default_cluster: bool,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -87,9 +92,13 @@ impl FromArgMatches for Target {
             }
             (true, false) => options.cluster = None,
             (false, true) => options.to.clear(),
-            (false, false) => {}
+            (false, false) => {
+                options.has_default_cluster = !by_name && options.cluster.is_none() && options.to.is_empty()
+            }
         }
-        Ok(Self(options))
+        let mut target = Self(options);
+        target.default_to(&[STORE_DIRECTORY, ETCD_DIRECTORY]);
+        Ok(target)
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -132,6 +141,13 @@ pub struct Named {
 }
 
 impl Target {
+    /// If the user has named no cluster, takes the first of these directories that has one.
+    pub fn default_to(&mut self, directories: &[&str]) {
+        if self.0.has_default_cluster {
+            self.0.cluster = directories.iter().map(PathBuf::from).find(|directory| LocalCluster::exists(directory));
+        }
+    }
+
     pub const fn json(&self) -> bool {
         self.0.json
     }
@@ -143,6 +159,11 @@ impl Target {
     /// The value of --cluster.
     pub fn directory(&self) -> Option<&Path> {
         self.0.cluster.as_deref()
+    }
+
+    /// The file that describes the cluster, unless the cluster is given by --to.
+    pub fn description(&self) -> Option<PathBuf> {
+        self.directory().map(description_at)
     }
 
     /// The value of --key.
@@ -187,8 +208,10 @@ impl Target {
     /// If no cluster is given, or its description cannot be read.
     pub fn find(&self) -> Result<Named, Reported> {
         if self.0.to.iter().flatten().next().is_none() && self.0.cluster.is_none() {
-            let problem = "no cluster given: use --cluster DIR (or PAXOS_DIR), or --to ADDR,ADDR,... (or PAXOS_TO)";
-            return Err(invalid(problem));
+            return Err(invalid(self.advice(
+"no cluster given: use --cluster DIR (or PAXOS_DIR), or --to ADDR,ADDR,... (or PAXOS_TO). A cluster that \
+                 `paxos cluster` or `paxos etcd` runs in its default directory needs no option",
+)));
         }
         let mut named = self.named().map_err(|error| self.failed(format_args!("{error:#}"), false))?;
         // A request can need a handshake with each node until it has found the leader.
@@ -205,7 +228,7 @@ impl Target {
             config.nodes.extend(nodes);
             // `LocalCluster::open` resolves all host names, which can take longer than the client wants to wait. So it
             // is called only if the cluster has no host names.
-            let local = names.is_empty().then(|| LocalCluster::open(directory)).transpose()?;
+            let local = (names.is_empty() && directory.is_dir()).then(|| LocalCluster::open(directory)).transpose()?;
             return Ok(Named { config, silent, by_address: false, local });
         }
         let key = self.0.tls.added_to(self.0.key.as_ref().map(Key::read).transpose()?)?;
@@ -232,7 +255,12 @@ impl Target {
 
     /// Reports an error in the format that the user wants.
     pub fn failed(&self, error: impl Display, is_unknown: bool) -> Reported {
-        output::failed(error, is_unknown, self.json())
+        let advice = match (error.to_string().contains(OTHER_NAME), self.description()) {
+            (false, _) => String::new(),
+            (true, None) => ". If these are the right nodes, give the name of their cluster with --name".into(),
+            (true, Some(file)) => format!(". Check the line `cluster` and the addresses in {}", file.display()),
+        };
+        output::failed(format_args!("{error}{advice}"), is_unknown, self.json())
     }
 
     /// The nodes at these addresses, and for each address without an answer the reason. If the nodes are far, they get
@@ -271,6 +299,9 @@ impl Target {
                     nodes.push(found);
                     until = until.min(deadline).min(Instant::now() + LATER);
                 }
+                Err(error @ (ClientError::Lost(_) | ClientError::Misunderstood(_))) => {
+                    silent.insert(name, format!("{error}. {OTHER_PORT}"));
+                }
                 Err(error) => drop(silent.insert(name, error.to_string())),
             }
         }
@@ -280,7 +311,7 @@ impl Target {
     /// Reports why a client has no answer.
     pub fn unanswered(&self, error: &Error) -> Reported {
         let reported = self.failed(error, matches!(error, Error::Unknown(_)));
-        if matches!(error, Error::NotDone(why) if !why.contains("TLS: ")) {
+        if matches!(error, Error::NotDone(why) if !why.contains("TLS: ") && !why.contains(OTHER_NAME)) {
             on_stderr("Check that more than half of the nodes are running, and that you have named all of them.");
             on_stderr(self.advice(
                 "`paxos members` shows what to do if a store has lost its leader. `kv get --stale` needs no quorum, but its \
@@ -315,5 +346,9 @@ fn of_one_cluster(
     Ok(nodes.into_iter().map(|(node, (address, _))| (node, address)).collect())
 }
 
+/// A node refuses a client of another cluster with these words.
+const OTHER_NAME: &str = "the caller wants cluster";
+/// The advice if a program accepts the connection, but does not complete the handshake.
+const OTHER_PORT: &str = "Is this the port for clients of etcd, or for metrics? Use the address of the node in --peers";
 /// How long to wait for the numbers of the other nodes after the first node has answered.
 const LATER: Duration = Duration::from_secs(1);

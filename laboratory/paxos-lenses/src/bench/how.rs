@@ -29,10 +29,10 @@ fn options(how: &How, protocols: Option<&[&'static Contender]>) -> String {
     let on = how.on.and_then(|on| Some(on.to_possible_value()?.get_name().to_owned()));
     let named = [
         ("--protocols", names),
-        ("--seeds", how.seeds.map(|seeds| seeds.to_string())),
-        ("--first-seed", (0 < how.first_seed).then(|| how.first_seed.to_string())),
+        ("--runs", how.seeds.map(|seeds| seeds.to_string())),
+        ("--seed", (0 < how.first_seed).then(|| how.first_seed.to_string())),
         ("--on", on),
-        ("--faults", how.faults.as_ref().map(|file| file.display().to_string())),
+        ("--schedule", how.faults.as_ref().map(|file| file.display().to_string())),
     ];
     let named = named.into_iter().filter_map(|(name, value)| Some(format!(" {name} {}", value?)));
     let changes = how.changes.iter().map(|change| format!(" --set '{change}'"));

@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use paxos_bench::{Placement, Region, RoundTrips, Selection, placement_figure, placements};
 use paxos_quick::{
     flags::bench::Place,
-    output::{invalid, on_stderr, say},
+    output::{called, invalid, on_stderr, say},
 };
 use paxos_text::{MAX_TEXT, read_file};
 use serde_json::json;
@@ -17,14 +17,16 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
     let (file, contender) = (flags.file.display(), paxos_bench::contender(&flags.protocol).expect(KNOWN));
     let text = read_file(&flags.file, MAX_TEXT).map_err(|error| invalid(format!("cannot read {file}: {error}")))?;
     let trips = RoundTrips::read(&text).map_err(|why| invalid(format!("{file}: {why}")))?;
-    let advice = if flags.nodes.is_empty() { ". Correct the file, or select places with --nodes" } else { "" };
+    let advice = if flags.nodes.is_empty() { ". Correct the file, or select places with --nodes-at" } else { "" };
     let Selection { network, nodes, clients, warnings, .. } =
         trips.select(&flags.nodes, &flags.clients).map_err(|why| invalid(format!("{file}: {why}{advice}")))?;
     if MOST_NODES < nodes.len() {
-        return Err(invalid(format!("a cluster has at most {MOST_NODES} nodes: name their places with --nodes")).into());
+        return Err(
+            invalid(format!("a cluster has at most {MOST_NODES} nodes: name their places with --nodes-at")).into()
+        );
     }
     if flags.figure.canonicalize().is_ok_and(|figure| flags.file.canonicalize().is_ok_and(|file| file == figure)) {
-        return Err(invalid(format!("the figure would replace {file}: use another --figure")).into());
+        return Err(invalid(format!("the figure would replace {file}: use another --out")).into());
     }
     for warning in &warnings {
         on_stderr(format_args!("warning: {file}: {warning}"));
@@ -33,8 +35,8 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
     let names = |regions: &[Region]| regions.iter().map(|region| &*network.regions[*region]).collect::<Vec<_>>();
 
     let mut figure = placement_figure(contender, &all);
-    figure.command = format!("cargo paxos bench place {file} --protocol {}", contender.name);
-    for (flag, named) in [("--nodes", &flags.nodes), ("--clients", &flags.clients)] {
+    figure.command = format!("{} bench place {file} --protocol {}", called(), contender.name);
+    for (flag, named) in [("--nodes-at", &flags.nodes), ("--clients-at", &flags.clients)] {
         figure.command.extend((!named.is_empty()).then(|| format!(" {flag} '{}'", named.join(","))));
     }
     let svg = if flags.bare { figure.bare_svg() } else { figure.svg() };

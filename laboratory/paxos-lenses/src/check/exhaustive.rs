@@ -135,7 +135,7 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
                 let more = if flags.state_file.is_some() { "; the same command continues this search" } else { "" };
                 let text = format!(
                     "not exhaustive: no violation was found, but the search was stopped or reached a limit before it \
-                     had covered all runs; try --max-states, --max-memory, another --depth, or smaller bounds{more}"
+                     had covered all runs; try --max-states, --max-memory, another --steps, or smaller bounds{more}"
                 );
                 ("not exhaustive", None, None, text)
             }

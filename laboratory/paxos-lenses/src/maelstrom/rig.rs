@@ -80,7 +80,7 @@ impl Rig {
         let log = self.directory.join(format!("{}.log", name(node)));
         let log = File::options().create(true).append(true).open(log).context("cannot create a log file")?;
         let mut command = Command::new(env::current_exe().context("cannot find the path of this program")?);
-        command.args(["maelstrom", "--dir"]).arg(&self.directory);
+        command.args(["maelstrom", "--data"]).arg(&self.directory);
         command.args(self.mutant.iter().flat_map(|mutant| ["--mutant", mutant.name()]));
         let mut child = ChildProcess::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log))?;
         let (stdin, stdout) = (child.take_stdin(), BufReader::new(child.take_output()));

@@ -1,6 +1,6 @@
 //! From mutant_of_multi.script.
 //! 
-//! Written by `cargo paxos trace --to test`.
+//! Written by `paxos trace --format test`.
 #![cfg_attr(rustfmt, rustfmt_skip)]
 
 use paxos_mutants::{Mutant, WrongLog};

@@ -42,7 +42,7 @@ impl Nodes for Cluster {
         // need.
         let retry = format!("{}..{}", 100 + 5 * delay, 200 + 10 * delay);
         command
-            .args(["node", "basic", "--id", &node.to_string(), "--peers", &peers.join(","), "--cluster", &self.name])
+            .args(["node", "basic", "--id", &node.to_string(), "--peers", &peers.join(","), "--name", &self.name])
             .args(["--retry", &retry, "--delay", &format!("{delay}ms"), "--json", "--stop-with-stdin", "--data"])
             .arg(self.directory.join(node.to_string()))
             .env("RUST_LOG", "info,paxos::received=debug")

@@ -75,7 +75,7 @@ impl Epaxos {
 }
 
 fn request(text: &str) -> Result<(NodeId, String), String> {
-    let split = text.trim().strip_prefix('n').and_then(|text| text.split_once(' '));
+    let split = text.trim().strip_prefix(['n', 'N']).and_then(|text| text.split_once(' '));
     let parsed = split.and_then(|(id, words)| Some((NodeId::try_from(id.parse::<u8>().ok()?).ok()?, words.to_owned())));
     parsed.ok_or_else(|| "expected a node and its request, such as 'n2 recover c1.1'".to_owned())
 }
