@@ -14,6 +14,7 @@ mod page;
 mod shell;
 
 use std::{
+    collections::BTreeMap,
     env, fs,
     path::{Path, PathBuf},
     sync::Mutex,
@@ -32,7 +33,7 @@ use crate::machines::can_run;
 fn each_command_works_and_prints_what_its_page_shows() {
     // `cargo test --workspace` builds the two programs.
     let [etcd, bank] = ["paxos-etcd", "bank"].map(|name| Path::new(crate::PROGRAM).with_file_name(name));
-    if !can_run(&format!("hash ip curl openssl etcdctl && ls {etcd:?} {bank:?}")) {
+    if !can_run(&format!("hash ip curl openssl etcdctl python3 && ls {etcd:?} {bank:?}")) {
         return;
     }
     let mut pages = pages();
@@ -152,10 +153,16 @@ fn check_names(step: &Step, shell: &mut Shell) -> Result<(), String> {
     }
     let is_name = |word: &&str| !word.starts_with('-') && word.chars().all(|it| it.is_ascii_lowercase() || it == '-');
     let names: Vec<&str> = words.clone().take_while(is_name).collect();
-    if !matches!(names.first(), Some(&("paxos" | "paxos-etcd" | "etcdctl"))) || step.command.contains('\n') {
-        return Ok(());
-    }
-    let (code, help) = shell.call(&["whole", &format!("{} --help", names.join(" "))]);
+    let name = match words.clone().collect::<Vec<_>>()[..] {
+        _ if step.command.contains('\n') => return Ok(()),
+        ["paxos" | "paxos-etcd", ..] => names.join(" "),
+        ["etcdctl", ..] if step.is_mention => names.join(" "),
+        ["python3", script, ..] => format!("python3 {script}"),
+        _ => return Ok(()),
+    };
+    static HELPS: Mutex<BTreeMap<String, (i32, String)>> = Mutex::new(BTreeMap::new());
+    let ask = |name: &String| shell.call(&["whole", &format!("{name} --help")]);
+    let (code, help) = HELPS.lock().unwrap().entry(name).or_insert_with_key(ask).clone();
     let mut options = words.filter(|word| word.starts_with("--")).filter_map(|word| word.split('=').next());
     match options.find(|option| !help.split([' ', '\n', '=', '[', ',']).any(|word| word == *option)) {
         _ if code != 0 => Err(help),

@@ -43,7 +43,7 @@ impl Step {
     }
 
     fn is_of_a_program(&self) -> bool {
-        ["cargo …", "paxos", "paxos …", "paxos-etcd …", "etcdctl …", "…measure.sh …"]
+        ["cargo …", "paxos", "paxos …", "paxos-etcd …", "etcdctl …", "python3 …", "…measure.sh …"]
             .iter()
             .any(|pattern| self.is(pattern))
     }
