@@ -6,7 +6,7 @@
 #
 # It needs jq and openssl, and etcd for the section of that name. PAXOS and PAXOS_ETCD can name programs that are already built.
 set -euo pipefail
-sections=(store fail-over etcd simulator builds)
+sections=(store fail-over etcd simulator libraries builds)
 rounds=${ROUNDS:-3}
 median='def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;'
 
@@ -36,7 +36,7 @@ load() {
         for _ in $(seq 200); do [ -e "$data/cluster.toml" ] || sleep 0.1; done
         paxos kv put --cluster "$data" first write >/dev/null
         paxos kv load --cluster "$data" --puts --seconds 3 --clients "$1" --json >"$work/load"
-    } | paxos cluster --data "$data" --stop-with-stdin "${@:2}" >/dev/null
+    } | paxos cluster --cluster "$data" --stop-with-stdin "${@:2}" >/dev/null
     cat "$work/load"
     rm -r "$data"
 }
@@ -52,9 +52,17 @@ measure-etcd() {
 }
 
 measure-simulator() {
-    paxos bench run machine --quick --out "$work/report" | sed -n '/Condition not met/p; /void/p'
+    paxos bench run machine --out "$work/report"
     jq -r '.sections[].figures[] | select(.name == "machine-foretold") | .. | objects | select(has("hue"))
         | [.bars[].value * 100 | round / 100] as $ratios | "| \(.name) | \($ratios | min) to \($ratios | max) |"' "$work/report/report.json"
+}
+
+measure-libraries() {
+    for benchmark in log_memory log_durable; do
+        for cell in 3,16,1 3,16,64 3,16,1024; do
+            cargo bench --quiet --manifest-path laboratory/rivals/Cargo.toml --bench $benchmark -- --quick --cell $cell
+        done
+    done
 }
 
 measure-builds() {
@@ -91,6 +99,6 @@ echo "$(nproc) cores of$(grep -m1 'model name' /proc/cpuinfo | cut -d: -f2), $(f
     "$(df --output=fstype "$work" | tail -n 1), $(uname -sr), $(rustc --version), commit $(git rev-parse --short HEAD)"
 for section; do
     echo -e "\n## $section (load average $(cut -d' ' -f1 /proc/loadavg))\n"
-    if [[ -z ${PAXOS:-} && $section != etcd && $section != builds ]]; then cargo build --quiet --release -p paxos-cli; fi
+    if [[ -z ${PAXOS:-} && $section =~ store|fail-over|simulator ]]; then cargo build --quiet --release -p paxos-cli; fi
     "measure-$section"
 done

@@ -116,7 +116,7 @@ impl Outside<'_> {
         run(self.cargo("bank", "test").args(["--test", "cluster"]));
         run(self.cargo("seats", "test").args(["--test", "life"]));
         run(&mut self.cargo("store", "build"));
-        let _node = Node::start(&self.folder.join("client/here"));
+        let _node = Node::start(&self.folder.join("client/paxos-cluster"));
         run(&mut self.cargo("client", "run"));
     }
 
