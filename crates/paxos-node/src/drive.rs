@@ -115,7 +115,7 @@ where
             }
         }
         if has_sent {
-            self.local.write(|| self.net.flush());
+            self.local.write(&mut || self.net.flush());
         } else {
             self.net.flush();
         }

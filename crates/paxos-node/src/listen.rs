@@ -19,8 +19,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_process::{NodeId, NodeSet, Past, Process};
-use serde::de::DeserializeOwned;
+use paxos_process::{NodeId, NodeSet, Past};
 use tokio::{
     net::{TcpListener, TcpStream},
     select,
@@ -31,8 +30,8 @@ use tokio::{
 use tracing::{debug, info, warn};
 
 use crate::{
-    Answers, Key, Postbox,
-    clients::{Input, TimeLimits, serve},
+    Key,
+    clients::TimeLimits,
     link::{
         Channel, Fields, HEARTBEAT, Hello, Outbound, Own, PAST_HEARTBEAT, Pong, ReadError, Role, Side, Stream,
         is_about_tls,
@@ -41,15 +40,18 @@ use crate::{
 
 mod log_limit;
 mod places;
+mod recipient;
 
 use log_limit::LogRateLimiter;
 use places::Places;
+pub(crate) use recipient::Recipient;
+use recipient::{Heard, Passed};
 
 /// Accepts connections, and passes their messages and requests to the process.
-pub(crate) struct Listener<P: Process, A: Answers<P>> {
+pub(crate) struct Listener {
     own: Own,
     peers: NodeSet,
-    postbox: Postbox<P, A>,
+    process: Arc<dyn Recipient>,
     limits: TimeLimits,
     /// The time between two heartbeats to a peer.
     heartbeat: Duration,
@@ -74,17 +76,13 @@ pub(crate) struct Listener<P: Process, A: Answers<P>> {
 /// connection.
 type Admitted = (Role, Option<OwnedSemaphorePermit>);
 
-impl<P, A> Listener<P, A>
-where
-    P: Process<Message: DeserializeOwned + Send, Request: Send> + 'static,
-    A: Answers<P> + 'static,
-{
-    pub(crate) fn new(own: Own, peers: NodeSet, postbox: Postbox<P, A>, keeps_file_limit: bool) -> Self {
+impl Listener {
+    pub(crate) fn new(own: Own, peers: NodeSet, process: Arc<dyn Recipient>, keeps_file_limit: bool) -> Self {
         let places = Places::of_node(peers.len(), keeps_file_limit);
         Self {
             own,
             peers,
-            postbox,
+            process,
             limits: TimeLimits::default(),
             heartbeat: HEARTBEAT,
             delay: Duration::ZERO,
@@ -145,7 +143,7 @@ where
                 self.receive_messages(id, channel, longer_leases_end).await
             }
             Ok(((role, _place), channel)) => {
-                serve(&self.postbox, stats, connection, role == Role::Operator, channel, self.limits).await
+                self.process.serve(stats, connection, role == Role::Operator, channel, self.limits).await
             }
             Err(error) => Err(error),
         };
@@ -259,31 +257,25 @@ where
         let (mut reader, mut writer) = stream.split();
         let pinged = Notify::new();
         let heartbeats = self.send_heartbeats(peer, &pinged, &mut writer, Outbound::new(seal));
+        let heard = |Heard { count, bytes, past }| {
+            self.own.pasts.heard(peer, past);
+            stats.peer(peer, |counts| {
+                counts.received += count;
+                counts.bytes_received += bytes as u64;
+            });
+        };
         let receiving = async {
             if let Some(begin) = begin {
                 sleep_until(begin.into()).await;
             }
             loop {
-                let (mut messages, mut bytes, mut past) = (Vec::new(), 0, Past::NONE);
-                let has_ping = inbound.values(|message, length| {
-                    past = past.merge(P::past_in(&message));
-                    messages.push(message);
-                    bytes += length;
-                })?;
+                let Passed { has_ping, dropped } = self.process.pass_messages(peer, &mut inbound, &heard)?;
                 if has_ping {
                     pinged.notify_one();
                 }
-                let count = messages.len() as u64;
-                if count > 0 {
-                    self.own.pasts.heard(peer, past);
-                    stats.peer(peer, |counts| {
-                        counts.received += count;
-                        counts.bytes_received += bytes as u64;
-                    });
-                    if !self.postbox.messages(peer, messages, bytes) {
-                        stats.lock().dropped += count;
-                        debug!(%node, from = %peer, count, "messages are dropped: the process is too slow");
-                    }
+                if 0 < dropped {
+                    stats.lock().dropped += dropped;
+                    debug!(%node, from = %peer, count = dropped, "messages are dropped: the process is too slow");
                 }
                 inbound.read_from(&mut reader).await?;
             }
@@ -294,7 +286,7 @@ where
             _ = replaced => return Ok(()),
             () = self.own.parted(peer) => return Ok(()),
         };
-        self.postbox.put_always(Input::Closed { from: peer });
+        self.process.closed(peer);
         end
     }
 

@@ -73,7 +73,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
     }
 
     /// Lets the connections write the messages that `pass` passes to them.
-    pub(crate) fn write(&self, pass: impl FnOnce()) {
+    pub(crate) fn write(&self, pass: &mut dyn FnMut()) {
         write(self.network.as_ref(), pass);
     }
 
@@ -103,7 +103,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
             answers.answered(output, &mut |token, reply| pending.answer(token, reply));
         }
         if pending.has_answers() {
-            write(network.as_ref(), || pending.flush());
+            write(network.as_ref(), &mut || pending.flush());
         }
     }
 
@@ -239,14 +239,14 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         match self.answers.at_once(&ask, process) {
             Some(reply) => {
                 self.pending.answer(token, reply);
-                write(self.network.as_ref(), || self.pending.flush());
+                write(self.network.as_ref(), &mut || self.pending.flush());
             }
             None => batch.push(Event::Request(self.answers.ask(token, ask))),
         }
     }
 }
 
-fn write(network: Option<&Network>, pass: impl FnOnce()) {
+fn write(network: Option<&Network>, pass: &mut dyn FnMut()) {
     match network {
         Some(network) => network.write(pass),
         None => pass(),

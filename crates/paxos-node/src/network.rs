@@ -11,7 +11,7 @@ use std::{
     cell::RefCell,
     io,
     panic::resume_unwind,
-    pin::Pin,
+    pin::{Pin, pin},
     sync::{
         Arc, Mutex,
         atomic::{AtomicU64, Ordering::SeqCst},
@@ -75,14 +75,20 @@ impl Network {
 
     /// Serves the connections until `done` is ready.
     pub(crate) fn serve_until<T>(&self, done: impl Future<Output = T>) -> T {
+        let mut result = None;
+        self.serve(pin!(async { result = Some(done.await) }));
+        result.expect("the future is ready")
+    }
+
+    /// Takes a trait object, because the scheduler of tokio is compiled again for each type of future.
+    fn serve(&self, done: Pin<&mut dyn Future<Output = ()>>) {
         let Shared { runtime, changes, is_back, relieving } = &*self.shared;
         changes.fetch_add(1, SeqCst);
         is_back.notify_one();
         drop(relieving.lock()); // while the relief has the runtime, a pause of this thread would run no task
-        let result = runtime.block_on(done);
+        runtime.block_on(done);
         changes.fetch_add(1, SeqCst);
         self.relief.unpark();
-        result
     }
 
     /// Serves the connections until `done` is ready, but not longer than `limit`.
@@ -100,7 +106,7 @@ impl Network {
 
     /// Lets the tasks write what `pass` passes to them. Does not wait for a socket. `pass` runs in the runtime, where it can wake
     /// a task without a system call.
-    pub(crate) fn write(&self, pass: impl FnOnce()) {
+    pub(crate) fn write(&self, pass: &mut dyn FnMut()) {
         self.serve_until(async {
             pass();
             yield_now().await;
@@ -175,7 +181,7 @@ mod tests {
         for _ in 0..2 {
             ask.send(()).unwrap();
             assert_eq!(answered(), Ok(relief.thread().id()));
-            network.write(|| ask.send(()).unwrap());
+            network.write(&mut || ask.send(()).unwrap());
             assert!(answers.try_recv().is_ok(), "the task has run, also if the relief has just served");
             let served = network.serve_until(async {
                 ask.send(()).unwrap();

@@ -5,7 +5,7 @@ use std::{
     collections::BTreeMap,
     error::Error,
     fmt, io,
-    net::{SocketAddr, TcpListener},
+    net::SocketAddr,
     sync::Arc,
     thread::{self, JoinHandle},
     time::Duration,
@@ -15,17 +15,14 @@ use paxos_process::{NodeId, Process};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::sync::oneshot;
 
-use tracing::{debug, warn};
-
 use crate::{
     Address, Answers, AskError, Clock, Disk, Durations, Identity, Key, KnownNodes, Leases, Local, Observer, OldCopy,
-    Postbox, Roster, Stats, clients, drive,
-    link::{Link, Own, Pasts, Queues, SILENCE, Versions},
-    listen::Listener,
-    mailbox,
-    network::Network,
-    pacing::Pacing,
+    Postbox, Roster, Stats, clients, drive, mailbox, pacing::Pacing,
 };
+
+mod connections;
+
+use connections::{Connections, Endpoint};
 
 /// The settings of a node.
 pub struct Config<P: Process, A: Answers<P>> {
@@ -101,7 +98,7 @@ impl Peers {
 pub struct Node<P: Process, A: Answers<P>> {
     address: SocketAddr,
     handle: Handle<P, A>,
-    driving: JoinHandle<Result<(), Box<dyn Error + Send + Sync>>>,
+    driving: JoinHandle<Driven>,
     relief: JoinHandle<()>,
 }
 
@@ -154,63 +151,26 @@ where
     where
         D: Disk<P::Record, Error: Into<Box<dyn Error + Send + Sync>>> + Send + 'static,
     {
-        let listener = TcpListener::bind(config.listen)?;
-        listener.set_nonblocking(true)?;
-        let address = listener.local_addr()?;
-        let (postbox, inbox) = mailbox(INBOX);
-        let (Peers { addresses, known, leases, roster: changing, keeps_file_limit }, id) =
-            (peers, config.identity.node);
-        let places = config.peers.into_iter().map(|(id, at)| (id, at.into())).chain(addresses);
-        let roster = changing.clone().unwrap_or_else(|| Roster::new(id, places.collect()));
-        let (peers, stats) = (roster.peers(), Stats::new(roster.peers()));
-        // The first messages to a new member can wait in its queue before the roster has its address.
-        let receivers = if changing.is_some() { (0..NodeId::LIMIT).map(NodeId).collect() } else { peers };
-        let ((net, queues), pasts) = (Queues::new(receivers, stats.clone()), Pasts::new(id, known.clone()));
-        warn_if_open(id, address, config.key.as_ref());
-        let watching = config.key.as_ref().and_then(Key::tls).map(|tls| tls.clone().watch(id, stats.clone()));
-
-        let leases = leases.unwrap_or_default();
-        let own = Own {
-            identity: leases.reported(config.identity),
-            key: config.key,
-            known: known.clone(),
-            leases: leases.clone(),
-            roster: changing,
-            versions: Versions::default(),
-            pasts: pasts.clone(),
-            stats: stats.clone(),
-        };
-        let incoming =
-            Arc::new(Listener::new(own.clone(), peers, postbox.clone(), keeps_file_limit).delaying(config.delay));
-        let (delay, seed) = (config.delay, config.seed);
-        let link = move |peer, address| Link { own: own.clone(), peer, address, delay, silence: SILENCE, seed };
-        let links = Link::run_all(roster.clone(), queues.into_iter().collect(), link);
-        let (stopping, watched) = (postbox.clone(), pasts.clone());
-        let (network, relief) = Network::start(format!("{id} relief"), async move {
-            let listener = tokio::net::TcpListener::from_std(listener).expect("the runtime supports sockets");
-            tokio::spawn(stop_if_lost(known, stopping.clone()));
-            tokio::spawn(stop_if_old_copy(watched.clone(), stopping.clone()));
-            tokio::spawn(stop_if_removed(roster, id, stopping));
-            watching.map(tokio::spawn);
-            leases.earlier_have_ended().await;
-            watched.until_replayed().await;
-            tokio::spawn(links);
-            incoming.run(listener).await;
-        })?;
+        let Config { identity, listen, peers: addresses, durations, answers, key, seed, delay } = config;
+        let ((postbox, inbox), id) = (mailbox(INBOX), identity.node);
+        let endpoint = Endpoint { identity, listen, peers: addresses, key, seed, delay };
+        let Connections { address, net, receivers, pasts, stats, network, relief } =
+            endpoint.connect(peers, Arc::new(postbox.clone()))?;
 
         stats.lock().log_bytes = disk.len_bytes();
         let measured = stats.measure(disk);
-        let clock = Clock::new(config.seed, config.durations).paced(Pacing::new(id, stats.clone()));
-        let local = Local::new(inbox, clock, config.answers, BATCH).serving(network);
-        let driving = thread::Builder::new().name(format!("{id} drive")).spawn(move || {
+        let clock = Clock::new(seed, durations).paced(Pacing::new(id, stats.clone()));
+        let local = Local::new(inbox, clock, answers, BATCH).serving(network);
+        let run = move || {
             // Also a panic drops `local`, which closes the connections.
             let (mut local, mut disk, mut net) = (local, measured, net.proving(pasts.clone()));
             recovered.into_iter().for_each(|record| process.replay(record));
-            pasts.replayed(|node| process.past(node), receivers);
+            pasts.replayed(&|node| process.past(node), receivers);
             drive(id, &mut process, Vec::new(), &mut disk, &mut net, &mut local, &mut observer).map_err(Into::into)?;
             process.missing_past().into_iter().for_each(|missing| pasts.found(missing));
             pasts.old_copy().map_or(Ok(()), |old_copy| Err(old_copy.into()))
-        })?;
+        };
+        let driving = spawn(id, Box::new(run))?;
         Ok(Self { address, handle: Handle { postbox, stats }, driving, relief })
     }
 }
@@ -334,33 +294,12 @@ impl fmt::Display for NodeError {
 
 impl Error for NodeError {}
 
-fn warn_if_open(node: NodeId, address: SocketAddr, key: Option<&Key>) {
-    let needs_certificate = key.and_then(Key::tls).is_some_and(|tls| !tls.options().allow_plaintext);
-    let is_open = !needs_certificate && key.and_then(Key::if_secret).is_none();
-    if is_open && address.ip().is_loopback() {
-        debug!(%node, "no cluster key: connections are not authenticated");
-    } else if is_open {
-        warn!(%node, %address, "no cluster key: connections are not authenticated");
-    }
+/// Starts the thread of the process. The box lets all protocols share the code that starts a thread.
+fn spawn(id: NodeId, drive: Box<dyn FnOnce() -> Driven + Send>) -> io::Result<JoinHandle<Driven>> {
+    thread::Builder::new().name(format!("{id} drive")).spawn(drive)
 }
 
-/// Stops a node when a peer shows that the node has lost its data.
-async fn stop_if_lost<P: Process, A: Answers<P>>(known: Option<KnownNodes>, node: Postbox<P, A>) {
-    if let Some(known) = known {
-        known.found_lost().await;
-        node.stop();
-    }
-}
-
-async fn stop_if_old_copy<P: Process, A: Answers<P>>(pasts: Pasts, node: Postbox<P, A>) {
-    pasts.until_old_copy().await;
-    node.stop();
-}
-
-async fn stop_if_removed<P: Process, A: Answers<P>>(roster: Roster, id: NodeId, node: Postbox<P, A>) {
-    roster.gone(id).await;
-    node.stop();
-}
+type Driven = Result<(), Box<dyn Error + Send + Sync>>;
 
 /// The message of a panic.
 fn message_of(panic: &(dyn Any + Send)) -> String {

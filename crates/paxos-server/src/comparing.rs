@@ -11,23 +11,23 @@ use std::{
         atomic::{AtomicU64, Ordering::Relaxed},
         mpsc::{self, RecvTimeoutError},
     },
-    thread,
     time::{Duration, Instant},
 };
 
-use paxos_catalogue::StoreNode;
 use paxos_kv::{Ask, Reply, client::Config};
 use paxos_messages::Slot;
-use paxos_node::{ClientError, Handle, Roster};
+use paxos_node::{ClientError, Roster};
 use paxos_process::NodeId;
 use tracing::{error, info};
 
 use crate::{
     answering::Answering,
     inspect::{SLOW_NODE, ask, question},
+    owner::Access,
     samples::{Sampler, Samples},
     settings::Settings,
     states::{ADVICE, confirmed_end},
+    threads::spawn,
     wire::{Question, unpack},
 };
 
@@ -41,10 +41,10 @@ pub(crate) struct Findings {
 }
 
 /// Compares the states on a new thread, until the second result is dropped.
-pub(crate) fn start<R: StoreNode>(
+pub(crate) fn start(
     settings: &Settings,
     answering: &Answering,
-    handle: Handle<R, Answering>,
+    handle: Arc<dyn Access>,
 ) -> io::Result<(Arc<Findings>, mpsc::Sender<()>)> {
     let ((running, ended), findings) = (mpsc::channel(), Arc::default());
     let roster = answering.members.as_ref().map(|members| members.roster.clone());
@@ -55,7 +55,7 @@ pub(crate) fn start<R: StoreNode>(
         sampler: answering.sampler.clone(),
         findings: Arc::clone(&findings),
     };
-    thread::Builder::new().name(format!("{} compare", settings.id)).spawn(move || comparing.run(&handle, &ended))?;
+    spawn(&format!("{} compare", settings.id), move || comparing.run(&*handle, &ended))?;
     Ok((findings, running))
 }
 
@@ -82,7 +82,7 @@ struct Peer {
 }
 
 impl Comparing {
-    fn run<R: StoreNode>(&self, handle: &Handle<R, Answering>, ended: &mpsc::Receiver<()>) {
+    fn run(&self, handle: &dyn Access, ended: &mpsc::Receiver<()>) {
         let (mut peers, mut applied) = (BTreeMap::new(), None);
         while ended.recv_timeout(ROUND) == Err(RecvTimeoutError::Timeout) {
             let wanted = applied.filter(|_| self.sampler.has_rested());

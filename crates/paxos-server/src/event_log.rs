@@ -87,6 +87,26 @@ impl EventLog {
         Self { node, recovery, members, owner, monitor, bookmark }
     }
 
+    fn log_output(&self, output: &Output) {
+        let node = self.node;
+        let span = |ballot: Option<Ballot>, slot: Option<Slot>, phase: &'static str| {
+            let (ballot, slot) = (ballot.map(display), slot.map(display));
+            info_span!(target: "paxos", "told", %node, phase, ballot, slot)
+        };
+        match output {
+            Output::Leads { ballot } => {
+                span(Some(*ballot), None, "elect").in_scope(|| info!(target: "paxos::output", "leads"));
+            }
+            Output::Follows { leader } => span(None, None, "elect").in_scope(|| match leader {
+                Some(leader) => info!(target: "paxos::output", "follows {leader}"),
+                None => info!(target: "paxos::output", "knows no leader"),
+            }),
+            Output::Restored { upto } => span(None, Some(*upto), "learn")
+                .in_scope(|| info!(target: "paxos::output", "has installed a snapshot of all slots below")),
+            Output::Applied { .. } | Output::Answer { .. } => trace!(target: "paxos::output", %node, "{output}"),
+        }
+    }
+
     /// The span of a message: its phase, its ballot and its slot.
     fn span<R: StoreNode>(&self, message: &R::Message) -> Span {
         let (ballot, slot) = R::about(message);
@@ -146,22 +166,6 @@ impl<R: StoreNode> Observer<R> for EventLog {
     fn telling(&mut self, output: &Output) {
         Observer::<R>::telling(&mut self.monitor, output);
         self.owner.told(output);
-        let node = self.node;
-        let span = |ballot: Option<Ballot>, slot: Option<Slot>, phase: &'static str| {
-            let (ballot, slot) = (ballot.map(display), slot.map(display));
-            info_span!(target: "paxos", "told", %node, phase, ballot, slot)
-        };
-        match output {
-            Output::Leads { ballot } => {
-                span(Some(*ballot), None, "elect").in_scope(|| info!(target: "paxos::output", "leads"));
-            }
-            Output::Follows { leader } => span(None, None, "elect").in_scope(|| match leader {
-                Some(leader) => info!(target: "paxos::output", "follows {leader}"),
-                None => info!(target: "paxos::output", "knows no leader"),
-            }),
-            Output::Restored { upto } => span(None, Some(*upto), "learn")
-                .in_scope(|| info!(target: "paxos::output", "has installed a snapshot of all slots below")),
-            Output::Applied { .. } | Output::Answer { .. } => trace!(target: "paxos::output", %node, "{output}"),
-        }
+        self.log_output(output);
     }
 }

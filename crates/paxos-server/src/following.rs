@@ -70,6 +70,10 @@ impl Following {
     /// Call this after each batch of the process. Returns whether the members have ever changed.
     pub(super) fn follow(&mut self, process: &impl StoreNode) -> bool {
         let Some(used) = process.configuration() else { return false };
+        self.follow_to(used, &|| process.report())
+    }
+
+    fn follow_to(&mut self, used: &Configuration, report: &dyn Fn() -> Option<Report>) -> bool {
         if version(used) != self.used {
             self.used = version(used);
             self.known.iter().for_each(KnownNodes::members_have_changed);
@@ -85,7 +89,7 @@ impl Following {
         }
         // Raft uses a configuration before it is chosen. Until then, the log may need the removed nodes.
         if self.chosen != self.used
-            && let Some(mut now) = process.report().map(|report| report.configuration)
+            && let Some(mut now) = report().map(|report| report.configuration)
             && version(&now) != self.chosen
         {
             self.chosen = version(&now);

@@ -3,11 +3,9 @@
 //! If a leader just stops, clients wait until the other nodes notice this and elect a new leader. If it hands over
 //! first, they wait only for one round trip.
 
-use std::{thread, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use paxos_catalogue::StoreNode;
 use paxos_kv::{Ask, Status};
-use paxos_node::Handle;
 use tokio::{
     runtime::Builder,
     time::{Instant, sleep, timeout},
@@ -15,26 +13,28 @@ use tokio::{
 use tracing::info;
 
 use crate::{
-    answering::Answering,
     ending::Haste,
     metrics::status,
+    owner::Access,
     readiness::{Monitor, Obstacle, is_settled},
+    threads::spawn,
 };
 
 /// Stops a node. If it may take its time, it first [hands over](hand_over) its leadership. It never waits longer than
 /// two `election` timeouts for this, or two of those that its links and disks need.
-pub(super) fn stop<R: StoreNode>(monitor: &Monitor, handle: &Handle<R, Answering>, election: Duration, haste: Haste) {
+pub(super) fn stop(monitor: &Monitor, handle: Arc<dyn Access>, election: Duration, haste: Haste) {
     if haste == Haste::HandOver {
-        let (monitor, handle) = (monitor.clone(), handle.clone());
+        let (monitor, handle) = (monitor.clone(), Arc::clone(&handle));
         let election = election.max(handle.stats().delay().timeout());
         // This has its own thread, so that the user can still stop the node at once.
         let stop = move || {
             if let Ok(waiting) = Builder::new_current_thread().enable_time().build() {
-                let _ = waiting.block_on(async { timeout(2 * election, hand_over(&monitor, &handle, election)).await });
+                let _ =
+                    waiting.block_on(async { timeout(2 * election, hand_over(&monitor, &*handle, election)).await });
             }
             handle.stop();
         };
-        if thread::Builder::new().name("stop".into()).spawn(stop).is_ok() {
+        if spawn("stop", stop).is_ok() {
             return;
         }
     }
@@ -43,7 +43,7 @@ pub(super) fn stop<R: StoreNode>(monitor: &Monitor, handle: &Handle<R, Answering
 
 /// If this node leads, makes another node the leader. Returns when this node knows the new leader and has answered the
 /// clients whose commands it has proposed, or when no other node can lead.
-async fn hand_over<R: StoreNode>(monitor: &Monitor, handle: &Handle<R, Answering>, election: Duration) {
+async fn hand_over(monitor: &Monitor, handle: &dyn Access, election: Duration) {
     let (mut asked, begin, mut next) = (Vec::new(), Instant::now(), Instant::now());
     loop {
         let (status, own) = (status(handle).await, monitor.readiness());
@@ -78,13 +78,16 @@ const BETWEEN_LOOKS: Duration = Duration::from_millis(2);
 mod tests {
     use std::collections::BTreeMap;
 
-    use paxos_catalogue::{Make, Options, Visitor, enter};
-    use paxos_node::{Node, Store, free_addresses};
+    use paxos_catalogue::{Make, Options, StoreNode, Visitor, enter};
+    use paxos_node::{Handle, Node, Store, free_addresses};
     use paxos_process::{NodeId, NodeSet};
     use paxos_quorums::Quorums;
 
     use super::*;
-    use crate::{Protocol, answering::tests::config};
+    use crate::{
+        Protocol,
+        answering::{Answering, tests::config},
+    };
 
     /// Only n1 starts an election by itself. So after it has stopped, another node leads only if n1 has handed over.
     struct HandOver(Protocol);
@@ -120,11 +123,11 @@ mod tests {
                 }
             };
             until_one_leads(&[first.handle()]);
-            stop(&monitors[&NodeId(1)], &first.handle(), PATIENCE, Haste::HandOver);
+            stop(&monitors[&NodeId(1)], Arc::new(first.handle()), PATIENCE, Haste::HandOver);
             first.join().unwrap();
             until_one_leads(&nodes.values().map(Node::handle).collect::<Vec<_>>());
             // The other leader stops at once if the user does not want to wait.
-            nodes.iter().for_each(|(id, node)| stop(&monitors[id], &node.handle(), PATIENCE, Haste::AtOnce));
+            nodes.iter().for_each(|(id, node)| stop(&monitors[id], Arc::new(node.handle()), PATIENCE, Haste::AtOnce));
             nodes.into_values().for_each(|node| node.join().unwrap());
         }
     }

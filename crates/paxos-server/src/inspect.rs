@@ -15,8 +15,9 @@ use serde::de::DeserializeOwned;
 
 use crate::{
     Inspection,
-    reaching::{Strays, each},
+    reaching::Strays,
     readiness::{Obstacle, Readiness, is_settled},
+    threads::each,
     wire::{Question, WireAsk, unpack},
 };
 
@@ -102,20 +103,16 @@ pub fn ask_all(
     asked: &Ask,
     deadline: Instant,
 ) -> BTreeMap<NodeId, Result<Reply, ClientError>> {
-    ask_until(config, nodes, asked, deadline.min(Instant::now() + patience(config)))
+    ask_until(config, nodes.into_iter().collect(), asked, deadline.min(Instant::now() + patience(config)))
 }
 
 fn ask_until(
     config: &Config,
-    nodes: impl IntoIterator<Item = NodeId>,
+    nodes: NodeSet,
     asked: &Ask,
     deadline: Instant,
 ) -> BTreeMap<NodeId, Result<Reply, ClientError>> {
-    thread::scope(|scope| {
-        let asking = nodes.into_iter().map(|node| (node, scope.spawn(move || ask(config, node, asked, deadline))));
-        let asking: Vec<_> = asking.collect();
-        asking.into_iter().map(|(node, asked)| (node, asked.join().expect("asking does not panic"))).collect()
-    })
+    each(nodes, |node| ask(config, node, asked, deadline))
 }
 
 /// Asks all nodes for their state. Waits for the answers until `deadline`, but no longer than [`ask_all`].

@@ -108,6 +108,7 @@ mod serving;
 mod settings;
 pub mod states;
 mod surveying;
+mod threads;
 pub mod tls;
 #[doc(hidden)]
 pub mod tools;

@@ -24,6 +24,8 @@ use tracing_subscriber::fmt::{
     time::{FormatTime as _, SystemTime},
 };
 
+use crate::threads::spawn;
+
 /// Prints a line on stderr, after all earlier lines of the log, and waits up to 5 seconds until it is written. The
 /// program can end right after this line, and the line is often the only explanation. A line that is not written in
 /// this time may be lost.
@@ -95,7 +97,7 @@ impl Lines {
                 drop(written);
             }
         };
-        let _ = thread::Builder::new().name("lines".into()).spawn(write); // without this thread, all lines are lost
+        let _ = spawn("lines", write); // without this thread, all lines are lost
         Self { waiting, is_stuck: AtomicBool::new(false) }
     }
 

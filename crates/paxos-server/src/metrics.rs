@@ -16,15 +16,14 @@ use std::{
 };
 
 use anyhow::Context;
-use paxos_catalogue::StoreNode;
 use paxos_kv::Status;
-use paxos_node::{Handle, MetricsServer, Roster};
+use paxos_node::{MetricsServer, Roster};
 use tokio::{runtime::Builder, time::timeout};
 
 use super::{
     answering::Answering,
     comparing::Findings,
-    owner::Owner,
+    owner::{Access, Owner},
     probe::Probe,
     readiness::{Monitor, Obstacle, Readiness, tolerated},
     settings::Settings,
@@ -32,10 +31,10 @@ use super::{
 };
 
 /// Serves the metrics of a node with these `settings` at `address`, until the returned server is dropped.
-pub(super) fn serve_at<R: StoreNode>(
+pub(super) fn serve_at(
     address: SocketAddr,
     settings: &Settings,
-    handle: Handle<R, Answering>,
+    handle: Arc<dyn Access>,
     answering: &Answering,
     findings: Arc<Findings>,
     owner: Arc<dyn Owner>,
@@ -50,9 +49,9 @@ pub(super) fn serve_at<R: StoreNode>(
 }
 
 /// Serves the metrics of a node at `listener`, and whether the node can vote now.
-fn serve<R: StoreNode>(
+fn serve(
     listener: TcpListener,
-    handle: Handle<R, Answering>,
+    handle: Arc<dyn Access>,
     monitor: Monitor,
     findings: Arc<Findings>,
     probe: Option<Probe>,
@@ -60,14 +59,14 @@ fn serve<R: StoreNode>(
 ) -> anyhow::Result<MetricsServer> {
     let waiting = Arc::new(Builder::new_current_thread().enable_time().build().context("cannot serve metrics")?);
     let (asked, runtime, measured, probe) =
-        (handle.clone(), Arc::clone(&waiting), monitor.clone(), probe.map(RefCell::new));
+        (Arc::clone(&handle), Arc::clone(&waiting), monitor.clone(), probe.map(RefCell::new));
     let write = move |text: &mut String| {
         handle.stats().counts().write_text(text);
         gauge(text, "inputs_waiting", "Messages and requests that wait for the process.", handle.waiting() as u64);
         let (different, slot) = (findings.different.load(Relaxed), findings.slot.load(Relaxed));
         gauge(text, "peers_with_different_state", "Connected peers with another state. This must be 0.", different);
         gauge(text, "state_compared_slot", "The newest slot at which the state was compared with a peer.", slot);
-        let status = waiting.block_on(status(&handle));
+        let status = waiting.block_on(status(&*handle));
         let answers = "Whether the process answers immediately. It does not while its disk hangs or while it stops.";
         gauge(text, "process_answers", answers, status.is_some().into());
         write_readiness(&readiness(&measured, status), text);
@@ -77,7 +76,7 @@ fn serve<R: StoreNode>(
         text.extend(more());
     };
     let ready = move || {
-        let own = readiness(&monitor, runtime.block_on(status(&asked)));
+        let own = readiness(&monitor, runtime.block_on(status(&*asked)));
         match own.obstacle.or_else(|| probe.as_ref()?.borrow_mut().obstacle(&own)) {
             None => Ok(()),
             Some(Obstacle::NoLeader) => Err("no leader is known".into()),
@@ -125,7 +124,7 @@ fn listen(address: SocketAddr, data: &Path, mut is_reserved: impl FnMut(u16) -> 
 }
 
 /// The status of the store without its digest, or `None` if the process does not answer in time.
-pub(super) async fn status<R: StoreNode>(handle: &Handle<R, Answering>) -> Option<Status> {
+pub(super) async fn status(handle: &dyn Access) -> Option<Status> {
     unpack(&timeout(MOMENT, handle.ask(Question::Counters.into()).ok()?).await.ok()?.ok()?).ok()?
 }
 
@@ -251,7 +250,7 @@ mod tests {
         let monitor = config.answers.monitor.clone();
         let node = Node::start(config, service, vec![], Hung(hangs), monitor.clone()).unwrap();
         let listener = TcpListener::bind(anywhere).unwrap();
-        let server = serve(listener, node.handle(), monitor, Arc::default(), None, || None).unwrap();
+        let server = serve(listener, Arc::new(node.handle()), monitor, Arc::default(), None, || None).unwrap();
         let heals = heals; // so that a failed assertion ends the sync before it drops the server
         let says = |words: &str| {
             let deadline = Instant::now() + PATIENCE;

@@ -11,8 +11,8 @@ use paxos_process::{NodeId, NodeSet};
 
 use crate::{
     inspect::{Inspected, SLOW_NODE, ask, leader, measure, resolved},
-    reaching::each,
     readiness::{Obstacle, Readiness},
+    threads::each,
 };
 
 /// What the nodes of a cluster say about their votes.

@@ -4,7 +4,7 @@
 use std::{any::Any, net::SocketAddr, path::Path, sync::Arc};
 
 use paxos_kv::{Output, Reply, members::Configuration};
-use paxos_node::AskError;
+use paxos_node::{AskError, Stats};
 use tokio::sync::oneshot;
 
 use crate::{NodeError, settings::Settings, wire::WireAsk};
@@ -36,7 +36,7 @@ pub(crate) trait Owner: Send + Sync {
     fn told(&self, _output: &Output) {}
 }
 
-/// A running store, without the type of its protocol.
+/// A running store, without the type of its protocol. Code that uses it is compiled once for all protocols.
 pub(crate) trait Access: Send + Sync {
     /// Sends a request, as a client does.
     fn ask(&self, ask: WireAsk) -> Result<oneshot::Receiver<Reply>, AskError>;
@@ -46,6 +46,14 @@ pub(crate) trait Access: Send + Sync {
 
     /// Calls `visit` on the thread of the node.
     fn visit(&self, visit: Visit) -> Result<(), AskError>;
+
+    /// Stops the node after it has handled all earlier requests.
+    fn stop(&self);
+
+    fn stats(&self) -> &Stats;
+
+    /// The number of messages and requests that wait for the process.
+    fn waiting(&self) -> usize;
 }
 
 /// A function that reads the [`State`](paxos_kv::State) of a store.

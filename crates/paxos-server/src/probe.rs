@@ -5,7 +5,6 @@
 
 use std::{
     sync::mpsc::{Receiver, RecvTimeoutError, channel},
-    thread,
     time::{Duration, Instant},
 };
 
@@ -16,6 +15,7 @@ use paxos_process::NodeId;
 use crate::{
     inspect::{SLOW_NODE, question},
     readiness::{Obstacle, Readiness},
+    threads::spawn,
     wire::Question,
 };
 
@@ -59,7 +59,7 @@ impl Probe {
             });
             let _ = answer.send(found); // the node may have stopped
         };
-        thread::Builder::new().name("probe".into()).spawn(ask).ok().map(|_| asking)
+        spawn("probe", ask).ok().map(|()| asking)
     }
 
     fn receive(

@@ -24,6 +24,7 @@ use tracing::warn;
 
 use crate::{
     settings::Settings,
+    threads::{each, spawn},
     wire::{Calls, Question, WireAsk, unpack},
 };
 
@@ -95,7 +96,7 @@ impl Reaching {
                 thread::sleep(BETWEEN_LOOKS);
             }
         };
-        thread::Builder::new().name("addresses".into()).spawn(look).map(drop)
+        spawn("addresses", look)
     }
 
     pub(crate) fn strays(&self) -> Strays {
@@ -258,15 +259,6 @@ impl Reaching {
     fn peers(&self) -> impl Iterator<Item = (NodeId, bool)> {
         self.stats.get().into_iter().flat_map(|stats| stats.counts().peers).map(|(node, peer)| (node, peer.connected))
     }
-}
-
-/// Does `work` for all nodes at the same time.
-pub(crate) fn each<T: Send>(nodes: NodeSet, work: impl Fn(NodeId) -> T + Sync) -> BTreeMap<NodeId, T> {
-    let work = &work;
-    thread::scope(|scope| {
-        let threads: Vec<_> = nodes.iter().map(|node| (node, scope.spawn(move || work(node)))).collect();
-        threads.into_iter().map(|(node, thread)| (node, thread.join().expect("a call does not panic"))).collect()
-    })
 }
 
 /// The time limit for a handshake, which takes several round trips.

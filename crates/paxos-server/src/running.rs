@@ -4,6 +4,7 @@
 //! [`Replicated`](crate::Replicated) all call it.
 
 use std::{
+    any::Any,
     hash::{BuildHasher, RandomState},
     net::SocketAddr,
     sync::Arc,
@@ -12,7 +13,10 @@ use std::{
 use paxos_catalogue::{Make, StoreNode, Visitor, enter, enter_with};
 use paxos_kv::{Custom, NodePart, Program, Reply, StateMachine};
 use paxos_messages::{Timed as _, Timeouts};
-use paxos_node::{AskError, Beginning, Durations, Handle, Identity, KnownNodes, Leases, NodeData, Origin, known_nodes};
+use paxos_node::{
+    AskError, Beginning, Durations, Handle, Identity, KnownNodes, Leases, MetricsServer, NodeData, Origin, Stats,
+    known_nodes,
+};
 use tokio::sync::oneshot;
 use tracing::warn;
 
@@ -62,14 +66,17 @@ impl Host {
         self.find_first_members()?;
         loop {
             self.join()?;
-            let Some(other) = self.run_joined(&make).map_err(|error| self.if_replaced(error))? else { return Ok(()) };
+            let (id, quorums) = (self.settings.id, self.settings.quorums);
+            let ended =
+                self.run_joined(&|listen, is_lost, watch| self.run_once(make(id, quorums), listen, is_lost, watch));
+            let Some(other) = ended.map_err(|error| self.if_replaced(error))? else { return Ok(()) };
             self.settings.remove_unused::<R>(&other)?;
             self.correct(other)?;
         }
     }
 
     /// Runs the node with the first members of its settings. Returns the answer of a peer if it shows that they are wrong.
-    fn run_joined<R: StoreNode>(&self, make: &impl Make<R>) -> Result<Option<Sighting>, NodeError> {
+    fn run_joined(&self, run_once: RunOnce<'_>) -> Result<Option<Sighting>, NodeError> {
         let target = self.settings.target(None);
         let Settings { ref config, ref data, protocol, id, quorums, .. } = self.settings;
         // All this is checked before anything is written, so that a refused command leaves nothing behind.
@@ -81,7 +88,7 @@ impl Host {
         let (listen, mut is_lost) = (self.address()?, false);
         let explained = |error| if_old_copy(error, &without_data(protocol, id, data, &target));
         let mut watch = None;
-        while let Some(why) = self.run_once(make(id, quorums), listen, is_lost, &mut watch).map_err(explained)? {
+        while let Some(why) = run_once(listen, is_lost, &mut watch).map_err(explained)? {
             if self.settings.founds_alone() {
                 return Err(self.settings.stop_second_cluster(&why));
             }
@@ -108,12 +115,12 @@ impl Host {
         is_lost: bool,
         watch: &mut Option<Watch>,
     ) -> Result<Option<String>, NodeError> {
-        let (Self { settings, stopping, owner }, id) = (self, self.settings.id);
+        let (Self { settings, owner, .. }, id) = (self, self.settings.id);
         let (identity, monitor) = (settings.identity(), settings.monitor());
         let NodeData { store, records, origin, .. } = settings.open::<R>(identity.clone(), is_lost)?;
         let mut members = service.configuration().map(|first| Following::new(settings, first, Arc::clone(owner)));
         let roster = members.as_ref().map(|members| members.roster.clone());
-        let (surveying, mut surveyor) = (Surveying::new(settings, roster.clone(), !records.is_empty())?, None);
+        let surveying = Surveying::new(settings, roster.clone(), !records.is_empty())?;
         let is_unused =
             settings.members_file.is_none() && records.iter().all(|record| R::recovers(record) == Some(true));
         let mut process = if origin == Origin::Lost { settings.without_memory(service)? } else { service };
@@ -139,38 +146,51 @@ impl Host {
         let (known, durations) = (known.map_err(NodeError::of_known_nodes)?, settings.durations::<R>(leases.clone()));
         known.iter().filter(|_| records.is_empty() && settings.founds_alone()).for_each(KnownNodes::founds_alone);
         members.iter_mut().for_each(|members| members.known.clone_from(&known));
-        let event_log = EventLog::new(id, recovery, members, Arc::clone(owner), monitor.clone(), bookmark);
+        let event_log = EventLog::new(id, recovery, members, Arc::clone(owner), monitor, bookmark);
         let observer = settings.recording(records.len(), event_log)?;
-        let (answering, mut attached, mut compares) = (answers.clone(), None, None);
+        let (answering, mut kept) = (answers.clone(), Vec::new());
         let hosted = Hosted { identity, process, records, store, known, leases, roster, durations, answers, observer };
         self.drive(listen, hosted, |handle| {
-            answering.counts_of(handle.stats());
-            answering.members.iter().try_for_each(|it| it.reaching.start(handle.stats())).map_err(NodeError::system)?;
-            let started = surveying.map(|it| it.start(handle.stats().clone(), Arc::new(handle.clone())));
-            surveyor = started.transpose().map_err(NodeError::system)?;
-            if let Some(members) = answering.members.as_ref() {
-                let (node, stopped) = (Arc::new(handle.clone()), handle.clone());
-                let started = Scout::new(settings).watch(
-                    node,
-                    is_unused,
-                    members.roster.clone(),
-                    Box::new(move || stopped.stop()),
-                );
-                *watch = Some(started.map_err(NodeError::system)?);
-            }
-            let (election, stopped) = (*settings.config.election.end(), handle.clone());
-            stopping.stops(move |haste| handover::stop(&monitor, &stopped, election, haste));
-            attached = Some(owner.attach(settings, Arc::new(handle.clone()))?); // until the node has stopped
-            let comparing = comparing::start(settings, &answering, handle.clone()).map_err(NodeError::system)?;
-            let findings = Arc::clone(&compares.insert(comparing).0);
-            let metrics = settings
-                .config
-                .metrics
-                .map(|address| metrics::serve_at(address, settings, handle, &answering, findings, Arc::clone(owner)));
-            metrics.transpose().map_err(NodeError::of_server)
+            self.accompany(Arc::new(handle), &answering, surveying, is_unused, watch, &mut kept)
         })
     }
+
+    /// Starts the threads and servers beside a running node. They run until `kept`, `watch` and the result are dropped.
+    fn accompany(
+        &self,
+        node: Arc<dyn Access>,
+        answering: &Answering,
+        surveying: Option<Surveying>,
+        is_unused: bool,
+        watch: &mut Option<Watch>,
+        kept: &mut Vec<Box<dyn Any>>,
+    ) -> Result<Option<MetricsServer>, NodeError> {
+        let Self { settings, stopping, owner } = self;
+        answering.counts_of(node.stats());
+        answering.members.iter().try_for_each(|it| it.reaching.start(node.stats())).map_err(NodeError::system)?;
+        if let Some(surveying) = surveying {
+            kept.push(Box::new(surveying.start(node.stats().clone(), Arc::clone(&node)).map_err(NodeError::system)?));
+        }
+        if let Some(members) = &answering.members {
+            let (roster, stopped) = (members.roster.clone(), Arc::clone(&node));
+            let started =
+                Scout::new(settings).watch(Arc::clone(&node), is_unused, roster, Box::new(move || stopped.stop()));
+            *watch = Some(started.map_err(NodeError::system)?);
+        }
+        let (monitor, election, stopped) =
+            (answering.monitor.clone(), *settings.config.election.end(), Arc::clone(&node));
+        stopping.stops(move |haste| handover::stop(&monitor, Arc::clone(&stopped), election, haste));
+        kept.push(owner.attach(settings, Arc::clone(&node))?);
+        let (findings, comparing) =
+            comparing::start(settings, answering, Arc::clone(&node)).map_err(NodeError::system)?;
+        kept.push(Box::new(comparing));
+        let serve = |address| metrics::serve_at(address, settings, node, answering, findings, Arc::clone(owner));
+        settings.config.metrics.map(serve).transpose().map_err(NodeError::of_server)
+    }
 }
+
+/// [`Host::run_once`] with a new process of the chosen protocol.
+type RunOnce<'a> = &'a dyn Fn(SocketAddr, bool, &mut Option<Watch>) -> Result<Option<String>, NodeError>;
 
 /// The catalogue passes the store on the chosen protocol to this visitor.
 impl Visitor<String> for Host {
@@ -196,6 +216,18 @@ impl<R: StoreNode> Access for Handle<R, Answering> {
 
     fn visit(&self, visit: Visit) -> Result<(), AskError> {
         self.visit(|process| visit(process.state().unwrap_or(&())))
+    }
+
+    fn stop(&self) {
+        self.stop();
+    }
+
+    fn stats(&self) -> &Stats {
+        self.stats()
+    }
+
+    fn waiting(&self) -> usize {
+        self.waiting()
     }
 }
 

@@ -9,13 +9,14 @@
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    thread,
     time::{Duration, Instant},
 };
 
 use paxos_kv::{AfterSlot, Comparable, Fold, catch_panic};
 use paxos_messages::Slot;
 use serde::{Deserialize, Serialize};
+
+use crate::threads::spawn;
 
 /// The answer to `Question::Samples`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -111,7 +112,7 @@ impl Sampler {
             let whole = catch_panic(content).ok().flatten().map(|hash| Fold::new().word(digest).word(hash).finish());
             sampler.finish(slot, whole, cost.max(begin.elapsed() * PAUSE_AFTER_HASHING));
         };
-        if thread::Builder::new().name("digest".into()).spawn(hash).is_err() {
+        if spawn("digest", hash).is_err() {
             self.finish(slot, None, cost);
         }
     }

@@ -14,7 +14,6 @@ use std::{
         Arc, OnceLock,
         mpsc::{self, RecvTimeoutError},
     },
-    thread,
     time::{Duration, Instant},
 };
 
@@ -24,7 +23,9 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use tracing::warn;
 
-use crate::{advice::OLD_PEERS, identity::words_with, inspect::Operator, owner::Access, settings::Settings};
+use crate::{
+    advice::OLD_PEERS, identity::words_with, inspect::Operator, owner::Access, settings::Settings, threads::spawn,
+};
 
 /// Asks other nodes for the members.
 #[derive(Clone)]
@@ -85,7 +86,7 @@ impl Scout {
         for address in self.addresses.values() {
             let (scout, address, found) = (self.clone(), address.clone(), found.clone());
             // Without a thread, the address counts as silent.
-            let _ = thread::Builder::new().spawn(move || scout.ask(address, deadline).map(|it| found.send(it).is_ok()));
+            let _ = spawn("scout", move || _ = scout.ask(address, deadline).map(|it| found.send(it).is_ok()));
         }
         answers.into_iter()
     }
@@ -120,7 +121,7 @@ impl Scout {
     ) -> io::Result<Watch> {
         let ((running, ended), correction) = (mpsc::channel(), Arc::new(OnceLock::new()));
         let watch = Watch { _running: running, correction: Arc::clone(&correction) };
-        thread::Builder::new().name(format!("{} scout", self.node)).spawn(move || {
+        spawn(&format!("{} scout", self.node), move || {
             if let Some(sighting) = self.until_corrected(&*node, is_unused, &roster, &ended) {
                 correction.get_or_init(|| sighting);
                 stop();

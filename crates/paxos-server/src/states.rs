@@ -12,8 +12,8 @@ use paxos_process::NodeId;
 
 use crate::{
     inspect::{Inspected, Operator, leader, patience, question},
-    reaching::each,
     samples::Samples,
+    threads::each,
     wire::Question,
 };
 

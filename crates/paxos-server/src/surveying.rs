@@ -12,7 +12,6 @@ use std::{
         Arc, Mutex,
         mpsc::{self, RecvTimeoutError, Sender},
     },
-    thread,
     time::{Duration, Instant},
 };
 
@@ -27,6 +26,7 @@ use crate::{
     NodeError,
     owner::Access,
     settings::Settings,
+    threads::spawn,
     wire::{Question, Versions, WireAsk, unpack},
 };
 
@@ -127,7 +127,7 @@ impl Surveying {
             unpack::<Option<Versions>>(&answer?.blocking_recv().ok()?).ok()?
         };
         let (mut sent, mut saved, mut logged, mut pause) = (None, stored(&self.file), 1, Duration::ZERO);
-        thread::Builder::new().name("survey".into()).spawn(move || {
+        spawn("survey", move || {
             while stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
                 pause = BETWEEN_LOOKS;
                 self.ask_peers(&stats);

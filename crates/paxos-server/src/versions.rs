@@ -1,6 +1,6 @@
 //! The versions of a state machine of your own on the nodes of a cluster: see `StateMachine::VERSION`.
 
-use std::{collections::BTreeMap, thread, time::Instant};
+use std::{collections::BTreeMap, time::Instant};
 
 use paxos_kv::client::Config;
 use paxos_process::{NodeId, NodeSet};
@@ -8,6 +8,7 @@ use paxos_process::{NodeId, NodeSet};
 pub use crate::wire::Versions;
 use crate::{
     inspect::{patience, question},
+    threads::each,
     wire::Question,
 };
 
@@ -20,9 +21,6 @@ use crate::{
 #[must_use]
 pub fn versions(config: &Config, nodes: NodeSet, deadline: Instant) -> BTreeMap<NodeId, Versions> {
     let deadline = deadline.min(Instant::now() + patience(config));
-    let ask = |node| Some((node, question::<Option<Versions>>(config, node, Question::Versions, deadline).ok()??));
-    thread::scope(|scope| {
-        let asking: Vec<_> = nodes.iter().map(|node| scope.spawn(move || ask(node))).collect();
-        asking.into_iter().filter_map(|asked| asked.join().expect("asking does not panic")).collect()
-    })
+    let answers = each(nodes, |node| question::<Option<Versions>>(config, node, Question::Versions, deadline));
+    answers.into_iter().filter_map(|(node, answer)| Some((node, answer.ok()??))).collect()
 }

@@ -58,6 +58,17 @@ struct Size {
     count: AtomicUsize,
 }
 
+impl Size {
+    /// Takes a place in a queue of `room` bytes.
+    fn reserve(self: &Arc<Self>, count: usize, bytes: usize, room: usize) -> Option<Place> {
+        // An input that is larger than the whole queue is accepted when the queue is empty.
+        let added = |waiting: usize| (waiting == 0 || waiting + bytes <= room).then_some(waiting + bytes);
+        self.bytes.fetch_update(Relaxed, Relaxed, added).ok()?;
+        self.count.fetch_add(count, Relaxed);
+        Some(Place { size: Arc::clone(self), bytes, count })
+    }
+}
+
 /// An input. It counts as waiting until its place is dropped.
 pub(crate) struct Posted<P: Process, A: Answers<P>> {
     pub(crate) input: Input<P, A>,
@@ -121,9 +132,48 @@ impl<P: Process, A: Answers<P>> Postbox<P, A> {
         self.size.count.load(Relaxed)
     }
 
+    /// Adds a small input that must not be lost, even if the queue is full.
+    pub(crate) fn put_always(&self, input: Input<P, A>) {
+        self.put(0, 0, usize::MAX, || input);
+    }
+
+    /// Adds an input, or returns false if there is no room for it. If the inbox was dropped, the input is dropped too,
+    /// and this returns true.
+    fn put(&self, count: usize, bytes: usize, room: usize, input: impl FnOnce() -> Input<P, A>) -> bool {
+        let Some(place) = self.size.reserve(count, bytes + count * size_of::<Input<P, A>>(), room) else {
+            return false;
+        };
+        let _ = self.sender.send(Posted { input: input(), place }); // the process may have ended
+        self.is_filled.notify_one();
+        true
+    }
+}
+
+impl<P: Process, A: Answers<P>> Clone for Postbox<P, A> {
+    fn clone(&self) -> Self {
+        let Self { sender, is_filled, size, room } = self;
+        Self { sender: sender.clone(), is_filled: Arc::clone(is_filled), size: Arc::clone(size), room: *room }
+    }
+}
+
+/// A [`Postbox`] for requests of type `Q` with replies of type `R`. The stores on all protocols have the same two types, so
+/// they share the code that serves a client.
+pub(crate) trait ForClients<Q, R>: Sync {
+    fn connected(&self, connection: u64, is_operator: bool, answers: mpsc::UnboundedSender<AnswerBatch<R>>);
+
     /// Moves the requests of a connected client into the queue. Returns false if there is no room: `requests` is then
     /// unchanged. Operators can use the whole queue, like peers.
-    pub(crate) fn requests(
+    fn requests(&self, connection: u64, is_operator: bool, requests: &mut Vec<ClientRequest<Q>>, bytes: usize) -> bool;
+
+    fn disconnected(&self, connection: u64);
+}
+
+impl<P: Process<Message: Send>, A: Answers<P>> ForClients<A::Ask, A::Reply> for Postbox<P, A> {
+    fn connected(&self, connection: u64, is_operator: bool, answers: mpsc::UnboundedSender<AnswerBatch<A::Reply>>) {
+        self.put_always(Input::Connected { connection, is_operator, answers });
+    }
+
+    fn requests(
         &self,
         connection: u64,
         is_operator: bool,
@@ -135,32 +185,8 @@ impl<P: Process, A: Answers<P>> Postbox<P, A> {
         self.put(count, bytes, room, || Input::Requests { connection, requests: std::mem::take(requests) })
     }
 
-    /// Adds a small input that must not be lost, even if the queue is full.
-    pub(crate) fn put_always(&self, input: Input<P, A>) {
-        self.put(0, 0, usize::MAX, || input);
-    }
-
-    /// Adds an input, or returns false if there is no room for it. If the inbox was dropped, the input is dropped too,
-    /// and this returns true.
-    fn put(&self, count: usize, bytes: usize, room: usize, input: impl FnOnce() -> Input<P, A>) -> bool {
-        let bytes = bytes + count * size_of::<Input<P, A>>();
-        // An input that is larger than the whole queue is accepted when the queue is empty.
-        let added = |waiting: usize| (waiting == 0 || waiting + bytes <= room).then_some(waiting + bytes);
-        if self.size.bytes.fetch_update(Relaxed, Relaxed, added).is_err() {
-            return false;
-        }
-        self.size.count.fetch_add(count, Relaxed);
-        let place = Place { size: Arc::clone(&self.size), bytes, count };
-        let _ = self.sender.send(Posted { input: input(), place }); // the process may have ended
-        self.is_filled.notify_one();
-        true
-    }
-}
-
-impl<P: Process, A: Answers<P>> Clone for Postbox<P, A> {
-    fn clone(&self) -> Self {
-        let Self { sender, is_filled, size, room } = self;
-        Self { sender: sender.clone(), is_filled: Arc::clone(is_filled), size: Arc::clone(size), room: *room }
+    fn disconnected(&self, connection: u64) {
+        self.put_always(Input::Disconnected { connection });
     }
 }
 

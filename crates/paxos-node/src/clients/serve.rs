@@ -17,8 +17,7 @@ use std::{
     vec,
 };
 
-use paxos_process::Process;
-use serde::Serialize;
+use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     io::AsyncWriteExt,
     select,
@@ -27,10 +26,9 @@ use tokio::{
 };
 
 use super::{
-    answers::Answers,
     batch::{Answer, AnswerBatch},
     limit::MAX_REQUEST,
-    mailbox::{Input, Postbox},
+    mailbox::ForClients,
     pending::ClientRequest,
 };
 use crate::{
@@ -55,8 +53,8 @@ impl Default for TimeLimits {
 
 /// Answers the requests of a client until it disconnects, sends invalid data, or exceeds a time limit. The time limits
 /// exist because a client can crash without closing its connection.
-pub(crate) async fn serve<P: Process, A: Answers<P>>(
-    postbox: &Postbox<P, A>,
+pub(crate) async fn serve<Q: DeserializeOwned, R: Serialize>(
+    postbox: &dyn ForClients<Q, R>,
     stats: &Stats,
     connection: u64,
     is_operator: bool,
@@ -64,7 +62,7 @@ pub(crate) async fn serve<P: Process, A: Answers<P>>(
     mut limits: TimeLimits,
 ) -> Result<(), ReadError> {
     let (sender, answers) = mpsc::unbounded_channel();
-    postbox.put_always(Input::Connected { connection, is_operator, answers: sender });
+    postbox.connected(connection, is_operator, sender);
     if is_operator {
         limits.idle = limits.idle.min(OPERATOR_IDLE);
     }
@@ -73,7 +71,7 @@ pub(crate) async fn serve<P: Process, A: Answers<P>>(
     let writer = AnswerWriter::new(mem::replace(&mut channel.seal, Seal::none()));
     let mut serving = Serving { connection, postbox, channel, is_operator, writer, requests: Vec::new() };
     let ended = serving.run(answers, limits).await;
-    postbox.put_always(Input::Disconnected { connection });
+    postbox.disconnected(connection);
     stats.lock().clients -= clients;
     if let Err(ReadError::Wrong(reason)) = &ended {
         serving.close(reason).await;
@@ -82,20 +80,20 @@ pub(crate) async fn serve<P: Process, A: Answers<P>>(
 }
 
 /// The connection of one client.
-struct Serving<'a, P: Process, A: Answers<P>> {
+struct Serving<'a, Q, R> {
     connection: u64,
-    postbox: &'a Postbox<P, A>,
+    postbox: &'a dyn ForClients<Q, R>,
     channel: Channel<Stream>,
     is_operator: bool,
-    writer: AnswerWriter<A::Reply>,
+    writer: AnswerWriter<R>,
     /// The requests of the current read.
-    requests: Vec<ClientRequest<A::Ask>>,
+    requests: Vec<ClientRequest<Q>>,
 }
 
-impl<P: Process, A: Answers<P>> Serving<'_, P, A> {
+impl<Q: DeserializeOwned, R: Serialize> Serving<'_, Q, R> {
     async fn run(
         &mut self,
-        mut answers: mpsc::UnboundedReceiver<AnswerBatch<A::Reply>>,
+        mut answers: mpsc::UnboundedReceiver<AnswerBatch<R>>,
         TimeLimits { idle, stalled }: TimeLimits,
     ) -> Result<(), ReadError> {
         let (mut received, mut progress) = (Instant::now(), Instant::now());

@@ -3,7 +3,6 @@
 
 use std::{
     collections::BTreeMap,
-    marker::PhantomData,
     mem,
     sync::{
         Arc, Mutex,
@@ -12,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use paxos_codec::{encode, encoded_len};
+use paxos_codec::{EncodeError, encode, encoded_len};
 use paxos_process::{Backlog, BulkId, NodeId, NodeSet, Past, Waiting};
 use serde::Serialize;
 use tokio::{
@@ -28,7 +27,7 @@ use super::{
 use crate::{Outbox, Stats};
 
 /// The outbox of a node, with a queue for each peer.
-pub(crate) struct Queues<M> {
+pub(crate) struct Queues {
     queues: BTreeMap<NodeId, Arc<Queue>>,
     /// The peers with new messages, which `flush` must send.
     filled: NodeSet,
@@ -36,7 +35,6 @@ pub(crate) struct Queues<M> {
     pasts: Option<Pasts>,
     /// A buffer for one encoded message at a time.
     encoded: Vec<u8>,
-    message: PhantomData<fn(&M)>,
 }
 
 /// The messages that wait for one peer. The thread of the process adds them, and the link of the peer takes them.
@@ -52,26 +50,35 @@ pub(crate) struct Queue {
     stats: Stats,
 }
 
-impl<M> Queues<M> {
+impl Queues {
     /// Creates the queues, and returns them for the links too.
     pub(crate) fn new(peers: impl IntoIterator<Item = NodeId>, stats: Stats) -> (Self, Vec<(NodeId, Arc<Queue>)>) {
         let queues: Vec<_> = peers.into_iter().map(|peer| (peer, Arc::new(Queue::new(peer, stats.clone())))).collect();
         let (of_links, filled) = (queues.clone(), NodeSet::EMPTY);
         let queues = queues.into_iter().collect();
-        (Self { queues, filled, stats, pasts: None, encoded: Vec::new(), message: PhantomData }, of_links)
+        (Self { queues, filled, stats, pasts: None, encoded: Vec::new() }, of_links)
     }
 
     /// Tells `pasts` what the messages prove.
     pub(crate) fn proving(self, pasts: Pasts) -> Self {
         Self { pasts: Some(pasts), ..self }
     }
-}
 
-impl<M: Serialize> Queues<M> {
+    /// Messages leave only now, so those that are sent together share a frame.
+    pub(crate) fn flush(&mut self) {
+        let filled = mem::take(&mut self.filled).iter().filter_map(|peer| self.queues.get(&peer));
+        filled.for_each(|queue| queue.wake());
+    }
+
     /// Encodes a message once, and adds it to the queue of each receiver.
-    fn add(&mut self, to: NodeSet, message: &M, bulk: Option<BulkId>) {
+    fn add(&mut self, to: NodeSet, message: &impl Serialize, bulk: Option<BulkId>) {
         self.encoded.clear();
-        match encode(message, &mut self.encoded) {
+        let encoded = encode(message, &mut self.encoded);
+        self.add_encoded(to, encoded, bulk);
+    }
+
+    fn add_encoded(&mut self, to: NodeSet, encoded: Result<(), EncodeError>, bulk: Option<BulkId>) {
+        match encoded {
             Ok(()) if self.encoded.len() <= MAX_VALUES => {}
             Ok(()) => return warn!(%to, bytes = self.encoded.len(), "a message is too long to send"),
             Err(error) => return warn!(%to, %error, "a message cannot be sent"),
@@ -86,7 +93,7 @@ impl<M: Serialize> Queues<M> {
     }
 }
 
-impl<M: Serialize> Outbox<M> for Queues<M> {
+impl<M: Serialize> Outbox<M> for Queues {
     fn accept_joined(&mut self, to: NodeSet, message: &M) -> NodeSet {
         let fits = encoded_len(message).is_ok_and(|length| length <= MAX_VALUES);
         let knows = |peer: &NodeId| self.queues.get(peer).is_some_and(|queue| queue.knows_joined.load(Relaxed));
@@ -105,10 +112,8 @@ impl<M: Serialize> Outbox<M> for Queues<M> {
         self.pasts.iter().for_each(|pasts| pasts.proves(past));
     }
 
-    /// Messages leave only now, so those that are sent together share a frame.
     fn flush(&mut self) {
-        let filled = mem::take(&mut self.filled).iter().filter_map(|peer| self.queues.get(&peer));
-        filled.for_each(|queue| queue.wake());
+        self.flush();
     }
 }
 

@@ -81,7 +81,7 @@ impl Pasts {
     }
 
     /// Call this when the process has replayed its records, and before its first step. `past` is its `Process::past`.
-    pub(crate) fn replayed(&self, past: impl Fn(NodeId) -> Past, peers: NodeSet) {
+    pub(crate) fn replayed(&self, past: &dyn Fn(NodeId) -> Past, peers: NodeSet) {
         let peer = |id| (id, Peer { recorded: past(id), ..Peer::default() });
         let peers = peers.without(self.0.node).iter().map(peer).collect();
         self.state().peers = peers;

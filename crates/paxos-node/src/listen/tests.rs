@@ -2,7 +2,7 @@
 
 use std::future::pending;
 
-use paxos_process::{EffectsOf, EventOf};
+use paxos_process::{EffectsOf, EventOf, Process};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional},
     sync::watch,
@@ -44,7 +44,6 @@ impl Process for Idle {
     }
 }
 
-type IdleListener = Listener<Idle, Matching<Idle>>;
 type IdleInbox = Inbox<Idle, Matching<Idle>>;
 type IdleInput = Input<Idle, Matching<Idle>>;
 
@@ -69,21 +68,21 @@ fn own(node: u8, key: Option<&Key>) -> Own {
 }
 
 /// The listener of n1, which sends a heartbeat every 5 ms, and its inbox with room for this many bytes.
-fn listener(own: Own, bytes: usize) -> (Arc<IdleListener>, IdleInbox) {
+fn listener(own: Own, bytes: usize) -> (Arc<Listener>, IdleInbox) {
     listener_with(own, bytes, |_| {})
 }
 
 /// The same, with other limits, which `change` sets.
-fn listener_with(own: Own, bytes: usize, change: impl FnOnce(&mut IdleListener)) -> (Arc<IdleListener>, IdleInbox) {
+fn listener_with(own: Own, bytes: usize, change: impl FnOnce(&mut Listener)) -> (Arc<Listener>, IdleInbox) {
     let (postbox, inbox) = mailbox(bytes);
-    let mut listener = Listener::new(own, NodeSet::only(NodeId(2)), postbox, false);
+    let mut listener = Listener::new(own, NodeSet::only(NodeId(2)), Arc::new(postbox), false);
     listener.heartbeat = Duration::from_millis(5);
     change(&mut listener);
     (Arc::new(listener), inbox)
 }
 
 /// Accepts connections at a free port until the runtime ends.
-async fn listen(listener: &Arc<IdleListener>) -> SocketAddr {
+async fn listen(listener: &Arc<Listener>) -> SocketAddr {
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap();
     tokio::spawn(Arc::clone(listener).run(socket));
@@ -112,7 +111,7 @@ fn hello_of_client() -> Vec<u8> {
 }
 
 /// Sends these bytes on a new connection. Returns everything that the node sends until it closes the connection.
-async fn answer_to(listener: &Arc<IdleListener>, bytes: &[u8]) -> String {
+async fn answer_to(listener: &Arc<Listener>, bytes: &[u8]) -> String {
     let mut client = TcpStream::connect(listen(listener).await).await.unwrap();
     client.write_all(bytes).await.unwrap();
     let mut answer = Vec::new();

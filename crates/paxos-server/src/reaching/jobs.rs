@@ -2,9 +2,10 @@
 
 use std::{
     sync::{Arc, Mutex, OnceLock},
-    thread,
     time::{Duration, Instant},
 };
+
+use crate::threads::spawn;
 
 /// The running jobs, and the recent results. `K` describes a job.
 pub(super) struct Jobs<K, V>(Mutex<Vec<(K, Ended<V>)>>);
@@ -27,11 +28,11 @@ impl<K: Clone + PartialEq + Send + 'static, V: Clone + Send + Sync + 'static> Jo
         if is_due && jobs.iter().filter(|(_, job)| is_within(job, FRESH)).count() < MOST {
             let job = (key, Ended::default());
             let (key, ended) = job.clone();
-            let started = thread::Builder::new().name("reach".into()).spawn(move || {
+            let started = spawn("reach", move || {
                 let result = work(key);
                 ended.get_or_init(|| (Instant::now(), result));
             });
-            jobs.extend(started.map(|_| job));
+            jobs.extend(started.map(|()| job));
         }
         result
     }

@@ -59,7 +59,7 @@ fn what_a_peer_knows_about_a_lost_disk_does_not_count() {
 /// A node whose records contain these command numbers of n1 and n2.
 fn started(node: NodeId, numbers: [u64; 2]) -> Pasts {
     let pasts = Pasts::new(node, None);
-    pasts.replayed(|node| Past::proposed(numbers[usize::from(node.0) - 1]), NodeSet::first(2));
+    pasts.replayed(&|node| Past::proposed(numbers[usize::from(node.0) - 1]), NodeSet::first(2));
     pasts
 }
 

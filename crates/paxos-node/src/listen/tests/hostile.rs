@@ -21,7 +21,7 @@ impl Taken<'_> {
     }
 
     /// Connects a correct client, and checks that its request arrives.
-    async fn serves_a_client(&mut self, listener: &Arc<IdleListener>, key: Option<&Key>) {
+    async fn serves_a_client(&mut self, listener: &Arc<Listener>, key: Option<&Key>) {
         let client = connect(listen(listener).await, key).await.unwrap();
         let _waits = client.ask(&9);
         until("the request of a correct client arrives", || self.requests().contains(&9)).await;
@@ -81,7 +81,7 @@ async fn an_invalid_frame_ends_its_connection_and_no_other() {
 
 #[tokio::test]
 async fn a_client_above_the_limit_gets_the_reason_and_the_others_are_served() {
-    let most = |listener: &mut IdleListener| listener.clients = Arc::new(Semaphore::new(3));
+    let most = |listener: &mut Listener| listener.clients = Arc::new(Semaphore::new(3));
     let (listener, inbox) = listener_with(own(1, None), 1000, most);
     let mut taken = Taken(&inbox, Vec::new());
     let address = listen(&listener).await;
@@ -101,7 +101,7 @@ async fn a_client_above_the_limit_gets_the_reason_and_the_others_are_served() {
 
 #[tokio::test]
 async fn an_operator_can_connect_when_there_are_too_many_clients() {
-    let none = |listener: &mut IdleListener| listener.clients = Arc::new(Semaphore::new(0));
+    let none = |listener: &mut Listener| listener.clients = Arc::new(Semaphore::new(0));
     let (listener, inbox) = listener_with(own(1, None), 1000, none);
     let address = listen(&listener).await;
     assert!(matches!(connect(address, None).await, Err(ClientError::Refused(_))));

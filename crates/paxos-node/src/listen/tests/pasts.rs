@@ -65,6 +65,6 @@ async fn a_peer_without_a_testimony_gets_empty_heartbeats() {
 /// A node without records.
 fn replayed(node: u8, key: &Key) -> Own {
     let own = own(node, Some(key));
-    own.pasts.replayed(|_| Past::NONE, NodeSet::EMPTY);
+    own.pasts.replayed(&|_| Past::NONE, NodeSet::EMPTY);
     own
 }
