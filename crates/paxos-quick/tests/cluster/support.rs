@@ -156,10 +156,11 @@ impl Drop for Guard {
 
 /// Polls until `condition` returns true. Fails the test if this takes longer than [`PATIENCE`].
 pub(crate) fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let begin = Instant::now();
     while !condition() {
-        assert!(Instant::now() < deadline, "still waiting: {what}");
-        thread::sleep(Duration::from_millis(5)); // the pause between two checks
+        assert!(begin.elapsed() < PATIENCE, "still waiting: {what}");
+        // The pause grows, because most checks start a process.
+        thread::sleep((begin.elapsed() / 2).clamp(Duration::from_millis(5), Duration::from_millis(200)));
     }
 }
 

@@ -197,7 +197,7 @@ fn a_transaction_that_would_read_the_store_many_times_is_refused() {
 /// The file has the first version of the format. Keep it when the format changes.
 #[test]
 fn a_stored_snapshot_opens() {
-    let machine = Machine::<Store>::of_snapshot(&include_bytes!("snapshot-1.bin").into()).unwrap();
+    let machine = Machine::<Store>::of_snapshot(&include_bytes!("../snapshot-1.bin").into()).unwrap();
     let (store, value) =
         (machine.state(), |revision| machine.state().range(&everything(revision)).unwrap().kvs[0].value.clone());
     assert_eq!((store.revision(), store.compacted(), store.lease(7).map(|lease| lease.ttl)), (5, 3, Some(60)));
