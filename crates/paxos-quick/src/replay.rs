@@ -4,8 +4,10 @@ use std::{hash::Hash, io, path::PathBuf, process::ExitCode};
 
 use anyhow::Context as _;
 use clap::Args;
+use paxos_catalogue::StoreNode;
+use paxos_process::NodeSet;
 use paxos_server::logging::colours;
-use paxos_sim::{Diagram, Happening, Header, Invariant, Script, Scriptable, Watch, World};
+use paxos_sim::{Diagram, Header, Invariant, Script, ScriptError, Scriptable, World};
 use paxos_text::{MAX_TEXT, lines, read_file};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::json;
@@ -58,7 +60,9 @@ impl Run {
         }
         let header = Header { mutant: None, ..script.header.clone() };
         let replay = Replay { command: &self, script: &script };
-        enter(&header, replay).map_err(|problem| invalid(format_args!("{name}: {problem}")))?
+        let replayed =
+            enter(&header, WithoutStores(replay)).map_err(|problem| invalid(format_args!("{name}: {problem}")))?;
+        replayed.unwrap_or_else(|| (laboratory.replay)(&self, &text))
     }
 
     /// Replays `script` in `world`, and prints the script with its diagram.
@@ -72,19 +76,30 @@ impl Run {
         world: World<P>,
         judged: &[Invariant],
     ) -> anyhow::Result<ExitCode> {
+        self.print(script, world.setting().quorums.members(), &|script, diagram| {
+            let replayed = script.replay_judged(world.clone(), judged, diagram)?;
+            Ok(Replayed { text: replayed.text, violated: replayed.violated })
+        })
+    }
+
+    fn print(
+        &self,
+        script: &Script,
+        nodes: NodeSet,
+        replay: &dyn Fn(&Script, &mut Diagram) -> Result<Replayed, ScriptError>,
+    ) -> anyhow::Result<ExitCode> {
         if !script.has_commands() {
             let name = self.file.display();
             let problem = format!("{name} has no commands: add a line such as `request n1 propose a`");
             return Err(invalid(problem).into());
         }
         let coloured = colours(&io::stdout()) && !self.json;
-        let mut diagram = Diagram::new(world.setting().quorums.members(), coloured);
-        let mut draw = |happening: Happening<'_, P>| diagram.see(happening);
-        let replayed = match script.replay_judged(world.clone(), judged, &mut draw) {
+        let mut diagram = Diagram::new(nodes, coloured);
+        let replayed = match replay(script, &mut diagram) {
             Ok(replayed) => replayed,
             Err(error) => {
                 // To repair the script, the user must see the run up to the command that cannot be executed.
-                if let Ok(before) = script.before(error.line).replay(world, &mut ())
+                if let Ok(before) = replay(&script.before(error.line), &mut Diagram::new(nodes, false))
                     && !self.json
                 {
                     say(before.text);
@@ -120,6 +135,12 @@ impl Run {
     }
 }
 
+/// A [`paxos_sim::Replayed`] without its world, whose type depends on the protocol.
+struct Replayed {
+    text: String,
+    violated: Vec<(Invariant, usize)>,
+}
+
 /// Whether a script is about one node and its disk, and not about a cluster.
 #[must_use]
 pub fn is_about_a_disk(script: &str) -> bool {
@@ -145,5 +166,24 @@ impl InWorld for Replay<'_> {
             return self.command.replay(&self.script.corrected(fresh()), fresh(), &kind.judged);
         }
         self.command.replay(self.script, fresh(), &kind.judged)
+    }
+}
+
+/// Leaves the scripts of stores to the laboratory, whose tools write them. So the first build of `cargo paxos` compiles no
+/// simulated cluster of stores.
+struct WithoutStores<'a>(Replay<'a>);
+
+impl InWorld for WithoutStores<'_> {
+    type Output = Option<anyhow::Result<ExitCode>>;
+
+    fn run<P>(self, fresh: impl Fn() -> World<P>, kind: &Kind) -> Self::Output
+    where
+        P: Scriptable<Message: Serialize + DeserializeOwned> + Hash,
+    {
+        Some(self.0.run(fresh, kind))
+    }
+
+    fn run_stores<P: StoreNode>(self, _: impl Fn() -> World<P>, _: &Kind) -> Self::Output {
+        None
     }
 }

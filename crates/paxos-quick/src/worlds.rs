@@ -4,14 +4,15 @@ use std::hash::Hash;
 
 use paxos_cas as cas;
 use paxos_catalogue::{
-    ENTRIES, Entry, Make, Options, Protocol, Purpose, Subject, Visitor, acceptors, find, has_receipts,
+    ENTRIES, Entry, Make, Options, Protocol, Purpose, Registered, StoreNode, Subject, Visitor, acceptors, find,
+    has_receipts,
 };
 use paxos_quorums::{Quorums, Rule};
 use paxos_sim::{Header, Invariant, Scriptable, Setting, World};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// An operation on a simulated cluster of any protocol.
-pub trait InWorld {
+pub trait InWorld: Sized {
     /// The result of the operation.
     type Output;
 
@@ -19,6 +20,11 @@ pub trait InWorld {
     fn run<P>(self, fresh: impl Fn() -> World<P>, kind: &Kind) -> Self::Output
     where
         P: Scriptable<Message: Serialize + DeserializeOwned> + Hash;
+
+    /// Runs the operation in a cluster of stores. By default, this is [`run`](Self::run).
+    fn run_stores<P: StoreNode>(self, fresh: impl Fn() -> World<P>, kind: &Kind) -> Self::Output {
+        self.run(fresh, kind)
+    }
 }
 
 /// The Rust code for the processes of a simulated cluster, and the invariants that they must keep.
@@ -77,11 +83,7 @@ pub fn enter<W: InWorld>(header: &Header, what: W) -> Result<W::Output, String> 
         replica(entry, &options, &acceptors) + if receipts { ".with_receipts(true)" } else { "" } + changeable;
     let kind = if is_store { of_store(entry, &replica, &options) } else { of_replica(entry, replica) };
     let inside = Inside { what, setting, quorums, kind, receipts };
-    if entry.purpose == Purpose::Registers && !is_store && !cfg!(target_family = "wasm") {
-        // A script can have any length. The runs of the catalogue and of the page are short, and list all changes.
-        return Ok(inside.any(cas::Replica::<char, cas::Edit, cas::Recent<cas::Edit>>::new));
-    }
-    Ok(paxos_catalogue::enter(name, &options, inside).expect("the protocol is in the catalogue"))
+    Ok(paxos_catalogue::enter(name, &options, Correct(inside)).expect("the protocol is in the catalogue"))
 }
 
 /// Runs an operation in a simulated cluster, with the processes of any protocol.
@@ -108,6 +110,35 @@ impl<W: InWorld> Visitor<String> for Inside<W> {
     fn any<P: Subject>(self, make: impl Make<P>) -> W::Output {
         let Self { what, setting, quorums, kind, .. } = self;
         what.run(|| World::new(setting, |id| make(id, quorums).with_changes()), &kind)
+    }
+}
+
+/// Runs an operation with a protocol of the catalogue, and not with a mutant.
+struct Correct<W>(Inside<W>);
+
+impl<W: InWorld> Visitor<String> for Correct<W> {
+    type Output = W::Output;
+
+    fn wants_receipts(&self) -> bool {
+        self.0.receipts
+    }
+
+    /// A script can have any length. The runs of the catalogue and of the page are short, and list all changes.
+    fn registers<P: Registered>(self, make: impl Make<P>) -> W::Output {
+        if cfg!(target_family = "wasm") {
+            self.0.any(make)
+        } else {
+            self.0.any(cas::Replica::<char, cas::Edit, cas::Recent<cas::Edit>>::new)
+        }
+    }
+
+    fn store<P: StoreNode>(self, make: impl Make<P>) -> W::Output {
+        let Inside { what, setting, quorums, kind, .. } = self.0;
+        what.run_stores(|| World::new(setting, |id| make(id, quorums).with_changes()), &kind)
+    }
+
+    fn any<P: Subject>(self, make: impl Make<P>) -> W::Output {
+        self.0.any(make)
     }
 }
 

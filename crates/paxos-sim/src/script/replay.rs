@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
 
 use super::{Command, Header, Line, Links, Order, Script, ScriptError, Which, short_spelling};
 use crate::{Choice, ChoiceOf, Happening, Invariant, Scriptable, Step, Watch, World};
@@ -30,6 +30,10 @@ impl Script {
     /// mutant. Commands that are not possible there become comments. At the end, all messages are delivered.
     #[must_use]
     pub fn corrected<P: Scriptable>(&self, mut world: World<P>) -> Self {
+        self.without_impossible(&mut |command| carry_out(command, &mut world, &mut (), &mut |_| {}).is_ok())
+    }
+
+    fn without_impossible(&self, is_carried_out: &mut dyn FnMut(&Order) -> bool) -> Self {
         let header = Header { mutant: None, expect: None, ..self.header.clone() };
         // The comments above the header describe the mutant, so they are left out.
         let head = self.lines.iter().skip_while(|line| line.text.is_empty() || line.text.starts_with('#'));
@@ -40,11 +44,10 @@ impl Script {
         let text = format!("# The choices of {mutant} with the correct protocol.");
         let mut lines = vec![Line { number: 1, text, command: None }];
         for line in head.filter(|line| !about_the_mutant(line)) {
-            let obstacle =
-                line.command.as_ref().and_then(|command| carry_out(command, &mut world, &mut (), &mut |_| {}).err());
-            lines.push(match obstacle {
-                None => line.clone(),
-                Some(_) => Line { text: format!("# not possible: {}", line.text), command: None, ..*line },
+            lines.push(if line.command.as_ref().is_none_or(&mut *is_carried_out) {
+                line.clone()
+            } else {
+                Line { text: format!("# not possible: {}", line.text), command: None, ..*line }
             });
         }
         let number = self.lines.last().map_or(1, |line| line.number + 1);
@@ -73,11 +76,7 @@ impl Script {
         invariants: &[Invariant],
         watch: &mut dyn Watch<P>,
     ) -> Result<Replayed<P>, ScriptError> {
-        let (mut text, mut violated) = (String::new(), Vec::new());
-        let invariants: Vec<Invariant> = self.checkable(invariants).collect();
-        for Line { number, text: source, command } in &self.lines {
-            _ = writeln!(text, "{source}");
-            let Some(command) = command else { continue };
+        let (text, violated) = self.run_commands(invariants, &mut |command, invariants| {
             let mut lines = EventLines::<P>::new(matches!(
                 command,
                 Order::Command(Command::Deliver(Which::All) | Command::Stabilize)
@@ -89,10 +88,26 @@ impl Script {
             // A command such as `stabilize` consists of many choices. A violation in the middle of them may not be visible at
             // the end: a value that a node has learned too early can still be chosen.
             let mut now = Vec::new();
-            let mut judge = |world: &mut World<P>| now.extend(world.all_newly_violated(&invariants));
-            carry_out(command, &mut world, &mut both, &mut judge)
-                .map_err(|what| ScriptError { line: *number, what })?;
-            text += &lines.finish();
+            let mut judge = |world: &mut World<P>| now.extend(world.all_newly_violated(invariants));
+            carry_out(command, &mut world, &mut both, &mut judge)?;
+            Ok((lines.finish(), now))
+        })?;
+        Ok(Replayed { world, text, violated })
+    }
+
+    /// The part of a replay that is the same for all protocols. Returns the text and the violations of [`Replayed`].
+    fn run_commands(
+        &self,
+        invariants: &[Invariant],
+        run: RunCommand<'_>,
+    ) -> Result<(String, Vec<(Invariant, usize)>), ScriptError> {
+        let (mut text, mut violated) = (String::new(), Vec::new());
+        let invariants: Vec<Invariant> = self.checkable(invariants).collect();
+        for Line { number, text: source, command } in &self.lines {
+            _ = writeln!(text, "{source}");
+            let Some(command) = command else { continue };
+            let (lines, now) = run(command, &invariants).map_err(|what| ScriptError { line: *number, what })?;
+            text += &lines;
             for invariant in invariants.iter().filter(|invariant| now.contains(invariant)) {
                 if violated.iter().all(|(known, _)| known != invariant) {
                     violated.push((*invariant, *number));
@@ -104,7 +119,7 @@ impl Script {
             let what = format!("the script expects a violation of {expected}, but this invariant held to the end");
             return Err(ScriptError { line: 0, what });
         }
-        Ok(Replayed { world, text, violated })
+        Ok((text, violated))
     }
 
     /// Those of `invariants` that a replay can check. With the option `acceptors`, the acceptors change during the run, so
@@ -116,6 +131,9 @@ impl Script {
         invariants.iter().copied().filter(is_checkable)
     }
 }
+
+/// Carries out a command. Returns the lines below it, and those of the given invariants that it has violated.
+type RunCommand<'a> = &'a mut dyn FnMut(&Order, &[Invariant]) -> Result<(String, Vec<Invariant>), String>;
 
 /// Carries out a command, and calls `after` after each of its steps.
 fn carry_out<P: Scriptable>(
@@ -193,21 +211,25 @@ fn choose<P: Scriptable>(
 /// Cuts or heals `links`, and skips those that are already cut or healed.
 fn apply_to_links<P: Scriptable>(
     links: Links,
-    choice: impl Fn(NodeId, NodeId) -> ChoiceOf<P>,
+    choice: fn(NodeId, NodeId) -> ChoiceOf<P>,
     world: &mut World<P>,
     watch: &mut dyn Watch<P>,
 ) -> Result<(), String> {
-    let members = world.setting().quorums.members();
+    for (from, to) in ends(links, world.setting().quorums.members())? {
+        _ = world.try_apply(&choice(from, to), watch);
+    }
+    Ok(())
+}
+
+/// The sender and the receiver of each of these links.
+fn ends(links: Links, members: NodeSet) -> Result<Vec<(NodeId, NodeId)>, String> {
     if let Links::Of(node) = links
         && !members.contains(node)
     {
         return Err(format!("there is no node {node}"));
     }
     let all = members.iter().flat_map(|from| members.iter().map(move |to| (from, to)));
-    for (from, to) in all.filter(|(from, to)| links.mean(*from, *to)) {
-        _ = world.try_apply(&choice(from, to), watch);
-    }
-    Ok(())
+    Ok(all.filter(|(from, to)| links.mean(*from, *to)).collect())
 }
 
 /// The position of the message that `which` refers to.
