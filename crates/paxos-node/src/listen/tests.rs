@@ -147,10 +147,11 @@ async fn a_client_that_sends_nothing_is_disconnected() {
 
 #[tokio::test]
 async fn a_request_without_room_is_refused_and_not_executed() {
-    let (listener, inbox) = listener(own(1, None), 1000);
+    let (postbox, inbox) = mailbox(1000);
+    let listener = Arc::new(Listener::new(own(1, None), NodeSet::EMPTY, Arc::new(postbox.clone()), false));
     let client = connect(listen(&listener).await, None).await.unwrap();
     let _waiting: Vec<_> = (0..100).map(|request| client.ask(&request)).collect();
-    until("the requests arrive", || listener.postbox.waiting() == 100).await;
+    until("the requests arrive", || postbox.waiting() == 100).await;
     let refused = client.ask(&200).await;
     assert!(matches!(refused, Err(ClientError::Busy)), "{refused:?}");
     let requests = |input: &IdleInput| if let Input::Requests { requests, .. } = input { requests.len() } else { 0 };
@@ -159,12 +160,13 @@ async fn a_request_without_room_is_refused_and_not_executed() {
 
 #[tokio::test]
 async fn a_connection_is_closed_with_its_last_handle() {
-    let (listener, inbox) = listener(own(1, None), 1000);
+    let (postbox, inbox) = mailbox(1000);
+    let listener = Arc::new(Listener::new(own(1, None), NodeSet::EMPTY, Arc::new(postbox.clone()), false));
     let client = connect(listen(&listener).await, None).await.unwrap();
     let last = client.clone();
     drop(client);
     let answer = last.ask(&1);
-    until("the request arrives", || listener.postbox.waiting() == 1).await;
+    until("the request arrives", || postbox.waiting() == 1).await;
     drop(last);
     assert!(answer.await.unwrap_err().is_unknown(), "the request was sent, and its answer is lost");
     until("the client is disconnected", || listener.clients.available_permits() == Places::MOST.clients).await;
