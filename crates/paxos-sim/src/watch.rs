@@ -64,11 +64,10 @@ impl<P: Observed> Clone for Happening<'_, P> {
 
 impl<P: Observed> Copy for Happening<'_, P> {}
 
-/// Observes the events of a run. `()` observes nothing, and costs nothing.
+/// Observes the events of a run. `()` observes nothing.
 ///
-/// [`World`](crate::World) accepts any type, so a search without an observer has no extra cost. All functions that run
-/// a world for you accept a `dyn Watch`. There are many protocols and many observers, and compiling a world for each
-/// pair would take minutes.
+/// A [`World`](crate::World) calls each observer as a `dyn Watch`. There are many protocols and many observers, and
+/// compiling a world for each pair would take minutes.
 pub trait Watch<P: Observed> {
     /// Called for each event, when it happens.
     fn see(&mut self, happening: Happening<'_, P>);

@@ -41,6 +41,10 @@ impl<P: Observed + Clone + Hash> World<P> {
     /// Creates a cluster with the members of `setting`. `make` creates the process of each node, and all nodes are
     /// started. If the members of a log can change, its processes may begin with fewer: the others can join later.
     pub fn new(setting: Setting, make: impl Fn(NodeId) -> P) -> Self {
+        Self::start(setting, &make)
+    }
+
+    fn start(setting: Setting, make: &dyn Fn(NodeId) -> P) -> Self {
         let nodes: Vec<_> = setting.quorums.members().iter().map(|id| Arc::new(Node::new(id, make(id)))).collect();
         let mut history = History::new(P::unasked());
         let first = nodes[0].process.first_members().and_then(|text| text.parse::<Members>().ok());
@@ -165,6 +169,10 @@ impl<P: Observed + Clone + Hash> World<P> {
     ///
     /// If there is an [obstacle](Self::obstacle).
     pub fn apply(&mut self, choice: &ChoiceOf<P>, watch: &mut (impl Watch<P> + ?Sized)) {
+        self.carry_out(choice, &mut |happening: Happening<'_, P>| watch.see(happening));
+    }
+
+    fn carry_out(&mut self, choice: &ChoiceOf<P>, watch: &mut dyn Watch<P>) {
         match choice {
             Choice::Deliver(index) => {
                 let packet = self.take(*index);
@@ -201,7 +209,7 @@ impl<P: Observed + Clone + Hash> World<P> {
         }
     }
 
-    fn note_request(&mut self, id: NodeId, request: &P::Request, watch: &mut (impl Watch<P> + ?Sized)) {
+    fn note_request(&mut self, id: NodeId, request: &P::Request, watch: &mut dyn Watch<P>) {
         watch.see(Happening::Asked(id, request));
         if let Some(value) = P::wanted(request) {
             self.record().want(value);

@@ -12,7 +12,7 @@ use std::{
     panic::resume_unwind,
     sync::{
         Mutex,
-        atomic::{AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     thread,
 };
@@ -59,35 +59,14 @@ impl<'a, P: Checkable> Team<'a, P> {
 
     /// Expands the states of a batch, each reached by `depth` choices.
     pub(crate) fn expand(&mut self, batch: Range<usize>, depth: usize, seen: &Seen, steps: &Steps) -> Vec<Part> {
-        let (next, parts) = (AtomicUsize::new(batch.start), Mutex::new(Vec::new()));
         let (bounds, Limits { invariants, stop, .. }) = (self.bounds, self.limits);
-        let look = |walker: &mut Walker<'a, P>| {
-            loop {
-                let first = next.fetch_add(PART, Ordering::Relaxed);
-                if batch.end <= first || stop.load(Ordering::Relaxed) {
-                    return;
-                }
-                let mut part = Part::default();
-                for state in first..batch.end.min(first + PART) {
-                    let stop = walker.go_to(state, depth, steps).expect("the search has reached this state");
-                    part.look(state, stop, bounds, invariants, seen);
-                }
-                parts.lock().expect("the lock is never poisoned").push((first, part));
-            }
-        };
-        let threads = batch.len().div_ceil(PART).min(self.walkers.len());
-        let (mine, others) = self.walkers[..threads].split_first_mut().expect("there is at least one thread");
-        thread::scope(|scope| {
-            let others: Vec<_> = others.iter_mut().map(|walker| scope.spawn(|| look(walker))).collect();
-            look(mine);
-            for other in others {
-                // If an assertion in a role fails, the caller of the search must get the panic.
-                other.join().unwrap_or_else(|said| resume_unwind(said));
-            }
+        let workers = self.walkers.iter_mut().map(|walker| -> Worker<'_> {
+            Box::new(move |state, part| {
+                let stop = walker.go_to(state, depth, steps).expect("the search has reached this state");
+                part.look(state, stop, bounds, invariants, seen);
+            })
         });
-        let mut parts = parts.into_inner().expect("the lock is never poisoned");
-        parts.sort_by_key(|(first, _)| *first);
-        parts.into_iter().map(|(_, part)| part).collect()
+        in_parallel(batch, workers.collect(), stop)
     }
 
     /// Expands the first state of a batch again. Returns whether it leads to the same new states as in `recalled`, the
@@ -114,6 +93,37 @@ impl<'a, P: Checkable> Team<'a, P> {
     pub(crate) fn way_to(&mut self, state: usize, depth: usize, steps: &Steps) -> Vec<ChoiceOf<P>> {
         self.walkers[0].way_to(state, depth, steps)
     }
+}
+
+/// Expands a state, and adds the results to a part. It hides the protocol, so that the code for threads is compiled once.
+type Worker<'a> = Box<dyn FnMut(usize, &mut Part) + Send + 'a>;
+
+fn in_parallel(batch: Range<usize>, mut workers: Vec<Worker<'_>>, stop: &AtomicBool) -> Vec<Part> {
+    let (next, parts) = (AtomicUsize::new(batch.start), Mutex::new(Vec::new()));
+    let look = |worker: &mut Worker<'_>| {
+        loop {
+            let first = next.fetch_add(PART, Ordering::Relaxed);
+            if batch.end <= first || stop.load(Ordering::Relaxed) {
+                return;
+            }
+            let mut part = Part::default();
+            (first..batch.end.min(first + PART)).for_each(|state| worker(state, &mut part));
+            parts.lock().expect("the lock is never poisoned").push((first, part));
+        }
+    };
+    workers.truncate(batch.len().div_ceil(PART));
+    let (mine, others) = workers.split_first_mut().expect("there is at least one thread");
+    thread::scope(|scope| {
+        let others: Vec<_> = others.iter_mut().map(|worker| scope.spawn(|| look(worker))).collect();
+        look(mine);
+        for other in others {
+            // If an assertion in a role fails, the caller of the search must get the panic.
+            other.join().unwrap_or_else(|said| resume_unwind(said));
+        }
+    });
+    let mut parts = parts.into_inner().expect("the lock is never poisoned");
+    parts.sort_by_key(|(first, _)| *first);
+    parts.into_iter().map(|(_, part)| part).collect()
 }
 
 impl Part {

@@ -340,7 +340,7 @@ impl<'a, S: System> Engine<'a, S> {
             load.see(Duration::from_nanos(*now), &happening);
             watch.see(happening);
         };
-        world.take_step(&step, observer);
+        world.carry_out_step(&step, observer);
         self.violation = self.world.newly_violated(&self.invariants).map(Violation::Invariant);
         self.send_all();
     }

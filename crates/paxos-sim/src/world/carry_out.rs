@@ -32,12 +32,12 @@ impl<P: Observed + Clone + Hash> World<P> {
         packet
     }
 
-    pub(super) fn deliver(&mut self, packet: Packet<P::Message>, watch: &mut (impl Watch<P> + ?Sized)) {
+    pub(super) fn deliver(&mut self, packet: Packet<P::Message>, watch: &mut dyn Watch<P>) {
         watch.see(Happening::Delivered(&packet));
         self.step(self.known(packet.to), Event::Receive { from: packet.from, message: packet.message }, watch);
     }
 
-    pub(super) fn sync(&mut self, position: usize, watch: &mut (impl Watch<P> + ?Sized)) {
+    pub(super) fn sync(&mut self, position: usize, watch: &mut dyn Watch<P>) {
         let released = self.node(position).sync();
         let mut driver = Driver::of(self, position, watch);
         driver.watch.see(Happening::Synced(driver.id));
@@ -45,14 +45,14 @@ impl<P: Observed + Clone + Hash> World<P> {
         driver.run(None);
     }
 
-    pub(super) fn crash(&mut self, position: usize, kept: usize, watch: &mut (impl Watch<P> + ?Sized)) {
+    pub(super) fn crash(&mut self, position: usize, kept: usize, watch: &mut dyn Watch<P>) {
         self.spent.crashes = self.spent.crashes.saturating_add(1);
         let Node { id, unsynced, .. } = &*self.nodes[position];
         watch.see(Happening::Crashed(*id, unsynced.len() - kept));
         self.node(position).crash_keeping(kept);
     }
 
-    pub(super) fn restart(&mut self, position: usize, watch: &mut (impl Watch<P> + ?Sized)) {
+    pub(super) fn restart(&mut self, position: usize, watch: &mut dyn Watch<P>) {
         let (id, memory) = (self.nodes[position].id, self.nodes[position].disk.memory());
         watch.see(Happening::Restarted(id, &memory));
         let node = P::HAS_OWNERS.then(|| Arc::clone(&self.nodes[position]));
@@ -63,7 +63,7 @@ impl<P: Observed + Clone + Hash> World<P> {
         self.step(position, Event::Start, watch);
     }
 
-    pub(super) fn lose(&mut self, position: usize, watch: &mut (impl Watch<P> + ?Sized)) {
+    pub(super) fn lose(&mut self, position: usize, watch: &mut dyn Watch<P>) {
         let id = self.nodes[position].id;
         self.spent.losses = self.spent.losses.saturating_add(1);
         watch.see(Happening::Lost(id));
@@ -105,7 +105,7 @@ impl<P: Observed + Clone + Hash> World<P> {
     }
 
     /// Runs one step of a node. If its messages to itself arrive at once, also runs the steps for them.
-    pub(super) fn step(&mut self, position: usize, event: EventOf<P>, watch: &mut (impl Watch<P> + ?Sized)) {
+    pub(super) fn step(&mut self, position: usize, event: EventOf<P>, watch: &mut dyn Watch<P>) {
         Driver::of(self, position, watch).run(Some(event));
     }
 
@@ -118,17 +118,17 @@ impl<P: Observed + Clone + Hash> World<P> {
 }
 
 /// Runs steps of one node, and carries out their effects.
-struct Driver<'a, P: Observed, W: ?Sized> {
+struct Driver<'a, P: Observed> {
     world: &'a mut World<P>,
     position: usize,
     id: NodeId,
-    watch: &'a mut W,
+    watch: &'a mut dyn Watch<P>,
     /// The messages from the node to itself that arrive at once.
     to_self: VecDeque<EventOf<P>>,
 }
 
-impl<'a, P: Observed + Clone + Hash, W: Watch<P> + ?Sized> Driver<'a, P, W> {
-    fn of(world: &'a mut World<P>, position: usize, watch: &'a mut W) -> Self {
+impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
+    fn of(world: &'a mut World<P>, position: usize, watch: &'a mut dyn Watch<P>) -> Self {
         let id = world.nodes[position].id;
         Self { world, position, id, watch, to_self: VecDeque::new() }
     }

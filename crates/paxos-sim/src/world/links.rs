@@ -53,13 +53,13 @@ impl<P: Observed + Clone + Hash> World<P> {
         }
     }
 
-    pub(super) fn cut(&mut self, from: NodeId, to: NodeId, watch: &mut (impl Watch<P> + ?Sized)) {
+    pub(super) fn cut(&mut self, from: NodeId, to: NodeId, watch: &mut dyn Watch<P>) {
         self.spent.cuts = self.spent.cuts.saturating_add(1);
         self.node(self.known(to)).cut_from.insert(from);
         watch.see(Happening::Cut(from, to));
     }
 
-    pub(super) fn heal(&mut self, from: NodeId, to: NodeId, watch: &mut (impl Watch<P> + ?Sized)) {
+    pub(super) fn heal(&mut self, from: NodeId, to: NodeId, watch: &mut dyn Watch<P>) {
         let node = self.node(self.known(to));
         node.cut_from = node.cut_from.without(from);
         watch.see(Happening::Healed(from, to));

@@ -6,7 +6,7 @@ use paxos_messages::Observed;
 use paxos_process::NodeId;
 
 use super::World;
-use crate::{Choice, Step, StepOf, Watch};
+use crate::{Choice, Happening, Step, StepOf, Watch};
 
 impl<P: Observed + Clone + Hash> World<P> {
     /// The reason why `step` is not possible now. `None` if it is possible.
@@ -31,8 +31,12 @@ impl<P: Observed + Clone + Hash> World<P> {
     ///
     /// If there is an [obstacle](Self::obstacle_of_step).
     pub fn take_step(&mut self, step: &StepOf<P>, watch: &mut (impl Watch<P> + ?Sized)) {
+        self.carry_out_step(step, &mut |happening: Happening<'_, P>| watch.see(happening));
+    }
+
+    pub(crate) fn carry_out_step(&mut self, step: &StepOf<P>, watch: &mut dyn Watch<P>) {
         match step {
-            Step::Choose(choice) => self.apply(choice, watch),
+            Step::Choose(choice) => self.carry_out(choice, watch),
             Step::Hold(id, request) => {
                 self.note_request(*id, request, watch);
                 self.node(self.known(*id)).requests.push(request.clone());
