@@ -11,7 +11,7 @@ use paxos_process::NodeId;
 
 use crate::{Call, Client, words::NO_OP};
 
-/// What a node sends to a client, if it [executes the commands itself](crate::Game::executing).
+/// What a node sends to a client, if it [executes the commands itself](crate::Executing).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
     /// The node has the answer to a command. Only a client that waits at this node gets it.

@@ -4,11 +4,11 @@ use paxos_judge::Explanation;
 use paxos_members::Change;
 use paxos_messages::Ballot;
 use paxos_process::NodeSet;
-use paxos_sim::{History, Invariant, Scriptable};
+use paxos_sim::{History, Invariant};
 
 use crate::{
     Chosen, Evidence, Question,
-    seen::{Decision, Proposal, Seen, Votes},
+    seen::{Decision, Decree, Proposal, Seen, Votes},
     words::{list, names},
 };
 
@@ -38,11 +38,11 @@ pub(crate) fn says(invariant: Invariant, is_log: bool, promises_each_slot: bool)
 }
 
 /// Every value that is chosen, with the votes that choose it. A value can be chosen in several ballots.
-pub(crate) fn chosen<P: Scriptable>(seen: &Seen<P>) -> Vec<Chosen> {
+pub(crate) fn chosen<V: Decree>(seen: &Seen<V>) -> Vec<Chosen> {
     seen.chosen().map(|decision| described(seen, decision)).collect()
 }
 
-fn described<P: Scriptable>(seen: &Seen<P>, ((slot, ballot, value), voters, since): Decision<'_, P::Decree>) -> Chosen {
+fn described<V: Decree>(seen: &Seen<V>, ((slot, ballot, value), voters, since): Decision<'_, V>) -> Chosen {
     Chosen {
         slot: seen.kind.is_log().then(|| seen.voters.name(*slot)),
         value: value.to_string(),
@@ -53,7 +53,7 @@ fn described<P: Scriptable>(seen: &Seen<P>, ((slot, ballot, value), voters, sinc
 }
 
 /// Whether a value is chosen. In a log, the question is about the value and the slot of the newest vote.
-pub(crate) fn question<P: Scriptable>(seen: &Seen<P>, chosen: &[Chosen]) -> Question {
+pub(crate) fn question<V: Decree>(seen: &Seen<V>, chosen: &[Chosen]) -> Question {
     let any = "Is a value chosen now?".to_owned();
     let Some(newest @ ((at, ..), ..)) = seen.newest_vote() else {
         return Question {
@@ -86,11 +86,7 @@ pub(crate) fn question<P: Scriptable>(seen: &Seen<P>, chosen: &[Chosen]) -> Ques
 }
 
 /// Two facts of the run that contradict each other.
-pub(crate) fn contradiction<P: Scriptable>(
-    history: &History<P::Decree>,
-    invariant: Invariant,
-    seen: &Seen<P>,
-) -> [Evidence; 2] {
+pub(crate) fn contradiction<V: Decree>(history: &History<V>, invariant: Invariant, seen: &Seen<V>) -> [Evidence; 2] {
     let violators = invariant.violators(history);
     let who = list(violators);
     let now = |text: String| seen.evidence(violators, text);
@@ -140,13 +136,13 @@ pub(crate) fn contradiction<P: Scriptable>(
 }
 
 /// The change of members for which one of these nodes has voted in the last command.
-fn last_change<P: Scriptable>(seen: &Seen<P>, nodes: NodeSet) -> Option<Change> {
+fn last_change<V: Decree>(seen: &Seen<V>, nodes: NodeSet) -> Option<Change> {
     let is_meant = |votes: &Votes| votes.last == seen.steps && !votes.voters.intersection(nodes).is_empty();
     seen.votes.iter().filter(|(_, votes)| is_meant(votes)).find_map(|((.., value), _)| value.to_string().parse().ok())
 }
 
 /// The answer that no single store could have given, and what it contradicts.
-pub(crate) fn unanswerable<P: Scriptable>(why: &Explanation, seen: &Seen<P>) -> [Evidence; 2] {
+pub(crate) fn unanswerable<V: Decree>(why: &Explanation, seen: &Seen<V>) -> [Evidence; 2] {
     let value = why.value.as_ref().map_or_else(|| "no value".to_owned(), |value| format!("the value {value}"));
     [
         format!("After all earlier answers, the key {} must have {value}.", why.key),
@@ -156,33 +152,33 @@ pub(crate) fn unanswerable<P: Scriptable>(why: &Explanation, seen: &Seen<P>) -> 
 }
 
 /// Two different values that are chosen in one slot.
-pub(crate) fn two_are_chosen<P: Scriptable>(seen: &Seen<P>) -> Option<[Evidence; 2]> {
+pub(crate) fn two_are_chosen<V: Decree>(seen: &Seen<V>) -> Option<[Evidence; 2]> {
     // The votes are in slot order. If each value equals the next one of the same slot, all of them are equal.
     let two = |(one, next): &(Decision<'_, _>, Decision<'_, _>)| one.0.0 == next.0.0 && one.0.2 != next.0.2;
     let (one, other) = seen.chosen().zip(seen.chosen().skip(1)).find(two)?;
     Some([seen.is_chosen(one), seen.is_chosen(other)])
 }
 
-fn a_stranger_is_chosen<P: Scriptable>(history: &History<P::Decree>, seen: &Seen<P>) -> Option<[Evidence; 2]> {
+fn a_stranger_is_chosen<V: Decree>(history: &History<V>, seen: &Seen<V>) -> Option<[Evidence; 2]> {
     let stranger = seen.chosen().find(|((.., value), ..)| !history.wanted().contains(value))?;
     Some([seen.is_chosen(stranger), seen.evidence(NodeSet::EMPTY, format!("No client has proposed {}.", stranger.0.2))])
 }
 
 /// In the fast ballot of Fast Paxos, several values can be proposed.
-fn two_in_one_ballot<P: Scriptable>(seen: &Seen<P>) -> Option<[Evidence; 2]> {
+fn two_in_one_ballot<V: Decree>(seen: &Seen<V>) -> Option<[Evidence; 2]> {
     let proposals = seen.proposals.iter().map(|(what, by)| (what, seen.is_proposed(what, *by)));
     let votes = seen.votes.iter().map(|(what @ (_, ballot, value), Votes { voters, last, .. })| {
         let text = format!("{} voted for {value} in {}.", list(*voters), seen.kind.ballot(*ballot));
         (what, Evidence { at: *last, ..seen.evidence(*voters, text) })
     });
     let all: Vec<_> = proposals.chain(votes).filter(|((_, ballot, _), _)| *ballot != Ballot::FAST).collect();
-    let differs = |(slot, ballot, value): &Proposal<P::Decree>| {
+    let differs = |(slot, ballot, value): &Proposal<V>| {
         all.iter().find(|(other, _)| (&other.0, &other.1) == (slot, ballot) && other.2 != *value)
     };
     all.iter().find_map(|(what, one)| Some([one.clone(), differs(what)?.1.clone()]))
 }
 
-fn another_is_proposed<P: Scriptable>(seen: &Seen<P>) -> Option<[Evidence; 2]> {
+fn another_is_proposed<V: Decree>(seen: &Seen<V>) -> Option<[Evidence; 2]> {
     seen.chosen().find_map(|one| {
         let (slot, low, first) = one.0;
         let mut later = seen.proposals.iter().filter(|((at, ballot, _), _)| at == slot && low < ballot);

@@ -6,47 +6,23 @@ mod members;
 mod network;
 mod requests;
 
-use paxos_check::Checkable;
-use paxos_judge::Explanation;
-use paxos_messages::{Ballot, Fact, Slot};
+use paxos_messages::{Ballot, Slot};
 use paxos_process::NodeId;
-use paxos_sim::{
-    Choice, ChoiceOf, Happening, Header, Invariant, Packet, Script, Scriptable, Watch as _, World, write_path,
-};
+use paxos_sim::{Choice, Header, Invariant, Script, SlotVoters, World, write_path};
+use paxos_trace::SpaceTime;
 
 use crate::{
     Action, Board, Envelope, Evidence, Guide, Light, Member, Step, View,
+    cluster::{AnyChoice, Clients, Cluster, Executing, Nodes, Shown},
     evidence::{chosen, contradiction, question, says, two_are_chosen, unanswerable},
     kind::Kind,
-    seen::Seen,
+    seen::{Decree, Messages, Seen},
     words::{names, shown, summary, until_synced},
 };
 
-/// A process that the page can show. The page runs in several threads, as the model checker does.
-pub trait Shown: Scriptable + Checkable + 'static {}
-impl<P: Scriptable + Checkable + 'static> Shown for P {}
-
-/// The clients of a store. Their history shows some mistakes that no invariant of the cluster shows.
-pub trait Clients<P: Shown>: Send {
-    /// Receives every event of the cluster.
-    fn see(&mut self, happening: &Happening<'_, P>);
-
-    /// An answer that no single store could have given, if there is one.
-    fn misfit(&self) -> Option<Explanation>;
-
-    /// A copy with the same history.
-    fn copy(&self) -> Box<dyn Clients<P>>;
-}
-
-impl<P: Shown> Clone for Box<dyn Clients<P>> {
-    fn clone(&self) -> Self {
-        self.copy()
-    }
-}
-
 /// A cluster, and what has happened in it.
 #[derive(Clone)]
-pub struct Game<P: Shown> {
+pub struct Game<V: Decree> {
     /// The head of the script, without the violation that it expects.
     head: String,
     protocol: String,
@@ -59,13 +35,8 @@ pub struct Game<P: Shown> {
     offers_changes: bool,
     /// See [`with_button`](Self::with_button).
     button: Option<(&'static str, &'static str, String)>,
-    world: World<P>,
-    /// The ballot in which a node believes that it leads.
-    leads: fn(&P) -> Option<Ballot>,
-    /// `None` if no clients use this cluster.
-    clients: Option<Box<dyn Clients<P>>>,
-    executing: Option<log::Executing<P>>,
-    seen: Seen<P>,
+    world: Box<dyn Cluster<V>>,
+    seen: Seen<V>,
     /// The effects of the last command.
     effects: Vec<String>,
     /// For each command, the height of the drawing after it.
@@ -84,16 +55,23 @@ struct Broken {
     facts: [Evidence; 2],
 }
 
-impl<P: Shown> Game<P> {
-    /// Creates the board of `world`. `leads` returns the ballot in which a node believes that it leads.
-    pub fn new(
+impl<V: Decree> Game<V> {
+    /// Creates the board of `world`. `leads` returns the ballot in which a node believes that it leads. Without
+    /// `executing`, the board executes the values that a node delivers.
+    pub fn new<P: Shown<Decree = V>>(
         header: Header,
         kind: Kind,
         world: World<P>,
         leads: fn(&P) -> Option<Ballot>,
         clients: Option<Box<dyn Clients<P>>>,
+        executing: Option<Executing<P>>,
     ) -> Self {
-        let (seen, protocol) = (Seen::new(&world, kind), header.protocol.clone());
+        let (voters, protocol) = (SlotVoters::of(&world), header.protocol.clone());
+        let drawing = SpaceTime::with_voters(world.setting().quorums.members(), voters.clone(), kind.is_log());
+        let mut seen = Seen::new(world.setting(), voters, kind, P::HAS_OWNERS, P::PROMISES_EACH_SLOT);
+        if let Some(story) = &mut seen.story {
+            story.nodes_execute = executing.is_some();
+        }
         let offers_changes = header.options.contains_key("members");
         // `apply` replays each command as a script of its own. Most commands do not violate the invariant that the whole
         // script expects to be violated.
@@ -110,10 +88,7 @@ impl<P: Shown> Game<P> {
             shows_chosen,
             offers_changes,
             button: None,
-            world,
-            leads,
-            clients,
-            executing: None,
+            world: Box::new(Nodes { world, leads, clients, executing, messages: Messages::new(drawing) }),
             seen,
             effects,
             ends,
@@ -122,53 +97,26 @@ impl<P: Shown> Game<P> {
     }
 }
 
-impl<P: Shown> Board for Game<P> {
+impl<V: Decree> Board for Game<V> {
     fn apply(&mut self, command: &str) -> Result<(), String> {
         let script = Script::parse(&format!("{}\n{command}", self.head)).map_err(|error| error.what)?;
         if script.texts().1.len() != 1 {
             return Err("this is not a command".to_owned());
         }
-        let (seen, clients, before) = (&mut self.seen, &mut self.clients, &self.world);
+        let seen = &mut self.seen;
         seen.steps = self.ends.len() + 1;
         seen.moved.clear();
         seen.story.iter_mut().for_each(|story| story.reasons.clear());
-        let mut watch = |happening: Happening<'_, P>| {
-            if let Happening::Crashed(node, 0) = happening {
-                // All records are on the disk. So the votes in them count, although the node crashes before it sends them.
-                let process = before.process(node);
-                let facts = before.waiting(node).filter_map(|outgoing| process.said(&outgoing.message));
-                let facts = facts.flat_map(|fact| if let Fact::All(facts) = fact { facts } else { vec![fact] });
-                facts.for_each(|fact| seen.see(Happening::Fact(node, &fact)));
-            }
-            if let Happening::Delivered(Packet { from, to, message }) = happening
-                && !seen.kind.is_log()
-                && let Some(fact) = before.process(*from).said(message)
-            {
-                seen.attempts.answered(*from, *to, &fact);
-            }
-            seen.see(happening);
-            if let (Happening::Told(node, output), Some(executing), Some(story)) =
-                (happening, &self.executing, &mut seen.story)
-                && let Some(reply) = (executing.reply)(output)
-            {
-                story.reply(node, reply);
-            }
-            if let Some(clients) = clients {
-                clients.see(&happening);
-            }
-        };
-        let replayed = script.replay_judged(self.world.clone(), &self.judged, &mut watch);
-        let replayed = replayed.map_err(|error| error.what)?;
-        self.world = replayed.world;
+        let (text, violated) = self.world.replay(&script, &self.judged, seen)?;
         if let Some(story) = &mut self.seen.story {
-            let leaders = self.seen.nodes.keys().filter(|node| (self.leads)(self.world.process(**node)).is_some());
+            let leaders = self.seen.nodes.keys().filter(|node| self.world.leads(**node).is_some());
             story.end(leaders.copied().collect(), &self.seen.voters, self.seen.steps);
         }
-        let below = replayed.text.lines().skip_while(|line| *line != command.trim()).skip(1);
+        let below = text.lines().skip_while(|line| *line != command.trim()).skip(1);
         let is_known = |line: &&str| self.broken.iter().any(|it| **line == format!("    violates {}", it.name));
         self.effects = below.filter(|line| !is_known(line)).map(|line| line.trim().to_owned()).collect();
-        self.ends.push(self.seen.drawing.height());
-        for (invariant, _) in replayed.violated {
+        self.ends.push(self.world.height_of_drawing());
+        for invariant in violated {
             self.breaks(invariant.name(), |game| contradiction(game.world.history(), invariant, &game.seen));
         }
         // A vote counts as soon as it is on the disk, even if the node crashes before it sends the vote.
@@ -177,7 +125,7 @@ impl<P: Shown> Board for Game<P> {
         {
             self.breaks(Invariant::Agreement.name(), |_| facts.clone());
         }
-        if let Some(why) = self.clients.as_ref().and_then(|clients| clients.misfit()) {
+        if let Some(why) = self.world.misfit() {
             self.breaks(LINEARIZABLE, |game| unanswerable(&why, &game.seen));
         }
         Ok(())
@@ -188,8 +136,7 @@ impl<P: Shown> Board for Game<P> {
         // If the acceptors can change, the votes do not show what is chosen.
         let sizes = if self.shows_chosen { format!(". {}", self.quorums()) } else { String::new() };
         let chosen = self.shows_chosen.then(|| chosen(&self.seen));
-        let mut drawing = self.seen.drawing.clone();
-        self.broken.iter().for_each(|broken| drawing.violates(broken.name));
+        let violated: Vec<&str> = self.broken.iter().map(|broken| broken.name).collect();
         View {
             protocol: self.protocol.clone(),
             about: self.kind.about() + &sizes,
@@ -210,7 +157,7 @@ impl<P: Shown> Board for Game<P> {
             refused: self.seen.attempts.refused.iter().cloned().collect(),
             moved: self.seen.moved.clone(),
             effects: self.effects.clone(),
-            drawing: drawing.finish(),
+            drawing: self.world.drawing(&violated),
             ends: self.ends.clone(),
         }
     }
@@ -242,14 +189,13 @@ impl<P: Shown> Board for Game<P> {
     }
 }
 
-impl<P: Shown> Game<P> {
-    fn action(&self, command: String, choice: &ChoiceOf<P>) -> Action {
+impl<V: Decree> Game<V> {
+    fn action(&self, command: String, choice: &AnyChoice) -> Action {
         Action { command, why_not: self.world.obstacle(choice) }
     }
 
     fn member(&self, id: NodeId) -> Member {
-        let process = self.world.process(id);
-        let (memory, known) = (process.memory(), &self.seen.nodes[&id]);
+        let (memory, known) = (self.world.memory(id), &self.seen.nodes[&id]);
         let within = |slot: &Slot| {
             if self.kind.is_log() { format!("{}: ", self.seen.voters.name(*slot)) } else { String::new() }
         };
@@ -258,7 +204,7 @@ impl<P: Shown> Game<P> {
         // When a slot is learned, a node no longer needs its promise and its vote for this slot.
         let is_over = |is_empty: bool| is_empty && self.kind.is_log() && !known.learned.is_empty();
         let old_promises =
-            (P::PROMISES_EACH_SLOT && is_over(memory.promises.is_empty())).then_some("only in learned slots");
+            (self.seen.promises_each_slot && is_over(memory.promises.is_empty())).then_some("only in learned slots");
         let old_votes = is_over(memory.votes.is_empty()).then_some("only in learned slots");
         let end = if self.kind.is_log() { "" } else { until_synced(&known.disk) };
         let accepted = memory
@@ -269,8 +215,8 @@ impl<P: Shown> Game<P> {
         let learned = known.learned.iter().map(|(at, learned)| within(at) + learned);
         let action = |verb: &str, choice| self.action(format!("{verb} {id}"), &choice);
         let actions = if self.world.is_up(id) {
-            let timers = self.world.timers(id).iter();
-            let fire = timers.map(|timer| self.action(format!("fire {id} {timer}"), &Choice::Fire(id, *timer)));
+            let timers = self.world.timers(id).into_iter().enumerate();
+            let fire = timers.map(|(nth, timer)| self.action(format!("fire {id} {timer}"), &Choice::Fire(id, nth)));
             // A write can reach the disk before the sync returns.
             let unsynced = self.world.unsynced(id);
             let keeping = self.action(format!("crash {id} keeping {unsynced}"), &Choice::CrashKeeping(id, unsynced));
@@ -283,8 +229,8 @@ impl<P: Shown> Game<P> {
         Member {
             name: id.to_string(),
             up: self.world.is_up(id),
-            leads: (self.leads)(process).map(|ballot| self.kind.ballot(ballot)),
-            is_taking_over: (self.leads)(process).is_some()
+            leads: self.world.leads(id).map(|ballot| self.kind.ballot(ballot)),
+            is_taking_over: self.world.leads(id).is_some()
                 && self.seen.story.as_ref().is_some_and(|story| !story.serves(id)),
             text: self.text(id),
             role: self.role(id),
@@ -295,7 +241,8 @@ impl<P: Shown> Game<P> {
             waiting: self
                 .world
                 .waiting(id)
-                .map(|sent| format!("{} → {}", shown(&sent.message.to_string()), names(sent.to).join(" ")))
+                .iter()
+                .map(|sent| format!("{} → {}", shown(&sent.message), names(sent.to).join(" ")))
                 .collect(),
             requests: self.requests(id),
             actions,
@@ -310,9 +257,10 @@ impl<P: Shown> Game<P> {
     }
 
     fn lights(&self) -> Vec<Light> {
-        let invariants = self.judged.iter().map(|it| (it.name(), says(*it, self.kind.is_log(), P::PROMISES_EACH_SLOT)));
+        let invariants =
+            self.judged.iter().map(|it| (it.name(), says(*it, self.kind.is_log(), self.seen.promises_each_slot)));
         let answers = "The clients get the answers of a single store that does one request after the other.";
-        let answers = self.clients.as_ref().map(|_| (LINEARIZABLE, answers.to_owned()));
+        let answers = self.world.has_clients().then(|| (LINEARIZABLE, answers.to_owned()));
         invariants.chain(answers).map(|(name, says)| self.light(name, says)).collect()
     }
 

@@ -13,6 +13,7 @@
 mod application;
 mod attempts;
 mod board;
+mod cluster;
 mod engine;
 mod evidence;
 mod game;
@@ -27,11 +28,13 @@ mod words;
 
 pub use application::Reply;
 pub use board::Board;
+pub use cluster::{Clients, Executing, Shown};
 pub use engine::{Engine, FIRST};
-pub use game::{Clients, Game, LINEARIZABLE, Shown};
+pub use game::{Game, LINEARIZABLE};
 pub use kind::{Decides, Kind, MOST_NODES};
 pub use offer::{Offer, Search, Texts};
 pub use replay::{Answer, Replay};
+pub use seen::Decree;
 pub use view::{
     Action, Call, Cell, Chosen, Client, Column, Cost, Envelope, Evidence, Guide, Light, Member, Moved, Question,
     Record, Request, Rule, Step, Table, View, Voted,

@@ -1,22 +1,28 @@
 //! Collects what has happened in a run. A world contains only its current state, but the page also shows the records on
 //! each disk, the learned values, the costs and the drawing.
 
+mod events;
 mod sentences;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::{collections::BTreeMap, fmt::Display};
 
-use paxos_messages::{Ballot, Fact, Phase, Slot};
-use paxos_process::{NodeId, NodeSet};
-use paxos_sim::{Disk, Happening, Packet, Scriptable, SlotVoters, Watch, World};
-use paxos_trace::SpaceTime;
+use paxos_messages::{Ballot, Fact, Slot};
+use paxos_process::{NodeId, NodeSet, Value};
+use paxos_sim::{Disk, Setting, SlotVoters};
 
 use crate::{
     Cost, Evidence, Moved, Record,
     attempts::{Attempts, Proposed, Shows},
     kind::Kind,
     story::Story,
-    words::{list, shown},
+    words::list,
 };
+
+pub(crate) use events::Messages;
+
+/// A value that a protocol chooses.
+pub trait Decree: Value + Display + Send + 'static {}
+impl<V: Value + Display + Send + 'static> Decree for V {}
 
 /// A value that is proposed in a slot, in a ballot.
 pub(crate) type Proposal<V> = (Slot, Ballot, V);
@@ -26,26 +32,25 @@ pub(crate) type Decision<'a, V> = (&'a Proposal<V>, NodeSet, usize);
 
 /// Everything that the page shows about the past of a run.
 #[derive(Clone)]
-pub(crate) struct Seen<P: Scriptable> {
+pub(crate) struct Seen<V> {
     pub(crate) kind: Kind,
+    /// See `Observed::HAS_OWNERS`.
+    has_owners: bool,
+    /// See `Observed::PROMISES_EACH_SLOT`.
+    pub(crate) promises_each_slot: bool,
     is_synced_at_once: bool,
     /// Whether the last event was a write. All records of one step reach the disk together.
     is_writing: bool,
     pub(crate) nodes: BTreeMap<NodeId, Known>,
-    pub(crate) drawing: SpaceTime<P::Message>,
     pub(crate) cost: Cost,
     /// The cost when the first value was chosen.
     pub(crate) cost_until_chosen: Option<Cost>,
     /// The cost when the first node had learned a value.
     pub(crate) cost_until_learned: Option<Cost>,
-    /// For each message in flight, the length of the longest chain of messages that ends with it.
-    chains: BTreeMap<Packet<P::Message>, VecDeque<usize>>,
-    /// Whether the message that arrives next is a copy, so that the message itself stays in flight.
-    is_copy: bool,
     pub(crate) voters: SlotVoters,
     /// The first node that has proposed a value, and the position of the command.
-    pub(crate) proposals: BTreeMap<Proposal<P::Decree>, (NodeId, usize)>,
-    pub(crate) votes: BTreeMap<Proposal<P::Decree>, Votes>,
+    pub(crate) proposals: BTreeMap<Proposal<V>, (NodeId, usize)>,
+    pub(crate) votes: BTreeMap<Proposal<V>, Votes>,
     /// The first promise or vote of a node that is lower than an earlier one of this node. The earlier one comes first.
     pub(crate) lowered: Option<[Evidence; 2]>,
     /// The first value that a node has learned although it was not chosen yet, and its votes at that moment. Later, the
@@ -107,21 +112,25 @@ pub(crate) struct Known {
     chain: usize,
 }
 
-impl<P: Scriptable> Seen<P> {
-    pub(crate) fn new(world: &World<P>, kind: Kind) -> Self {
-        let (setting, voters) = (world.setting(), SlotVoters::of(world));
+impl<V: Decree> Seen<V> {
+    pub(crate) fn new(
+        setting: &Setting,
+        voters: SlotVoters,
+        kind: Kind,
+        has_owners: bool,
+        promises_each_slot: bool,
+    ) -> Self {
         let members = setting.quorums.members();
         Self {
             kind,
+            has_owners,
+            promises_each_slot,
             is_synced_at_once: setting.disk == Disk::AtOnce,
             is_writing: false,
             nodes: members.iter().map(|node| (node, Known::default())).collect(),
-            drawing: SpaceTime::with_voters(members, voters.clone(), kind.is_log()),
             cost: Cost::default(),
             cost_until_chosen: None,
             cost_until_learned: None,
-            chains: BTreeMap::new(),
-            is_copy: false,
             voters,
             proposals: BTreeMap::new(),
             votes: BTreeMap::new(),
@@ -138,18 +147,17 @@ impl<P: Scriptable> Seen<P> {
     }
 
     /// Every value that is chosen. A value can be chosen in several ballots.
-    pub(crate) fn chosen(&self) -> impl Iterator<Item = Decision<'_, P::Decree>> {
+    pub(crate) fn chosen(&self) -> impl Iterator<Item = Decision<'_, V>> {
         self.votes.iter().filter_map(|(what, votes)| Some((what, votes.voters, votes.chosen?)))
     }
 
     /// The newest vote, with all votes for the same value in its ballot. In a log, it is a vote for the value that a client
     /// has asked for last, if there is one.
-    pub(crate) fn newest_vote(&self) -> Option<Decision<'_, P::Decree>> {
+    pub(crate) fn newest_vote(&self) -> Option<Decision<'_, V>> {
         let asked = self.attempts.asked.as_ref().filter(|_| self.kind.is_log()).map(|asked| &asked.value);
-        let is_asked = |value: &P::Decree| asked.is_some_and(|asked| *asked == value.to_string());
-        let order = |((slot, ballot, value), votes): &(&Proposal<P::Decree>, &Votes)| {
-            (is_asked(value), votes.last, *slot, *ballot)
-        };
+        let is_asked = |value: &V| asked.is_some_and(|asked| *asked == value.to_string());
+        let order =
+            |((slot, ballot, value), votes): &(&Proposal<V>, &Votes)| (is_asked(value), votes.last, *slot, *ballot);
         self.votes.iter().max_by_key(order).map(|(what, votes)| (what, votes.voters, votes.last))
     }
 
@@ -162,63 +170,7 @@ impl<P: Scriptable> Seen<P> {
         self.nodes.entry(node).or_default()
     }
 
-    fn asked(&mut self, node: NodeId, request: &P::Request) {
-        let (at, read) = (self.steps, P::read(request));
-        let newest = self.newest.as_ref().map(|(_, learned)| learned.clone());
-        let known = self.node(node);
-        if read.is_some() {
-            known.before_read = newest;
-        }
-        let is_late = !known.learned.is_empty();
-        if let Some(value) = P::wanted(request) {
-            self.attempts.asked(node, value.to_string(), is_late, at);
-        }
-        // A request to a store begins with its number.
-        let number = read.or_else(|| request.to_string().split(' ').next()?.parse().ok());
-        self.number = self.number.max(number.unwrap_or(0));
-    }
-
-    fn sent(&mut self, packet: &Packet<P::Message>) {
-        let is_to_itself = packet.from == packet.to;
-        self.cost.messages += usize::from(!is_to_itself);
-        let chain = self.node(packet.from).chain + usize::from(!is_to_itself);
-        if !self.kind.is_log() && P::phase(&packet.message) == Phase::Decide {
-            let text = packet.message.to_string();
-            let refused = text.strip_prefix("Refused ").and_then(|rest| rest.split(' ').next());
-            self.attempts.refused.extend(refused.map(str::to_owned));
-        }
-        self.chains.entry(packet.clone()).or_default().push_back(chain);
-    }
-
-    /// Removes a message from the messages in flight, unless only a copy of it arrives. Returns the length of its
-    /// chain.
-    fn left(&mut self, packet: &Packet<P::Message>) -> usize {
-        let is_copy = std::mem::take(&mut self.is_copy);
-        let chains = self.chains.get_mut(packet);
-        chains.and_then(|chains| if is_copy { chains.front().copied() } else { chains.pop_front() }).unwrap_or(0)
-    }
-
-    fn moves(&mut self, packet: &Packet<P::Message>, is_lost: bool) {
-        if packet.from != packet.to && self.moved.len() < MOST_MOVED {
-            self.moved.push(Moved {
-                from: packet.from.to_string(),
-                to: packet.to.to_string(),
-                text: shown(&packet.message.to_string()),
-                phase: P::phase(&packet.message).name(),
-                is_lost,
-            });
-        }
-    }
-
-    fn arrives(&mut self, packet: &Packet<P::Message>) {
-        self.moves(packet, false);
-        let chain = self.left(packet);
-        let node = self.node(packet.to);
-        node.chain = node.chain.max(chain);
-        self.cost.delays = self.cost.delays.max(chain);
-    }
-
-    fn fact(&mut self, node: NodeId, fact: &Fact<P::Decree>) {
+    fn fact(&mut self, node: NodeId, fact: &Fact<V>) {
         match fact {
             Fact::Opened { ballot } => self.attempts.opens(node, *ballot),
             Fact::Promised { ballot, from, votes } => {
@@ -252,7 +204,7 @@ impl<P: Scriptable> Seen<P> {
             Fact::Executed { slot, answer } => {
                 *self.node(node).learned.entry(*slot).or_default() += &format!(", executed: {answer}");
             }
-            Fact::Installed { .. } if P::HAS_OWNERS => {}
+            Fact::Installed { .. } if self.has_owners => {}
             Fact::Installed { upto } => {
                 let known = self.node(node);
                 known.learned.retain(|slot, _| upto <= slot);
@@ -263,9 +215,9 @@ impl<P: Scriptable> Seen<P> {
     }
 
     /// Records a learned value, and checks that it is chosen.
-    fn learned(&mut self, node: NodeId, slot: Slot, value: &P::Decree) {
+    fn learned(&mut self, node: NodeId, slot: Slot, value: &V) {
         // A replica of Egalitarian Paxos also repeats a value after its execution.
-        if !P::HAS_OWNERS || !self.node(node).learned.contains_key(&slot) {
+        if !self.has_owners || !self.node(node).learned.contains_key(&slot) {
             self.node(node).learned.insert(slot, value.to_string());
         }
         self.attempts.ended(node);
@@ -296,7 +248,7 @@ impl<P: Scriptable> Seen<P> {
 
     /// A promise or a vote binds the node: no lower ballot may follow.
     fn binds(&mut self, node: NodeId, slot: Slot, ballot: Ballot, done: &'static str) {
-        let (slot, within) = if P::PROMISES_EACH_SLOT { (slot, Some(slot)) } else { (Slot(0), None) };
+        let (slot, within) = if self.promises_each_slot { (slot, Some(slot)) } else { (Slot(0), None) };
         let now = Promise { ballot, done, at: self.steps };
         match self.node(node).promises.get(&slot).copied() {
             Some(before) if ballot < before.ballot => {
@@ -312,7 +264,7 @@ impl<P: Scriptable> Seen<P> {
         }
     }
 
-    fn voted(&mut self, node: NodeId, slot: Slot, ballot: Ballot, value: P::Decree) {
+    fn voted(&mut self, node: NodeId, slot: Slot, ballot: Ballot, value: V) {
         self.binds(node, slot, ballot, "voted in");
         let votes = self.votes.entry((slot, ballot, value.clone())).or_default();
         if votes.voters.insert(node) {
@@ -332,52 +284,3 @@ impl<P: Scriptable> Seen<P> {
         }
     }
 }
-
-impl<P: Scriptable> Watch<P> for Seen<P> {
-    fn see(&mut self, happening: Happening<'_, P>) {
-        self.drawing.see(happening);
-        if let Some(story) = &mut self.story {
-            story.see(happening, &self.voters, self.steps);
-        }
-        let was_writing = std::mem::replace(&mut self.is_writing, matches!(happening, Happening::Wrote(..)));
-        match happening {
-            Happening::Sent(packet) => self.sent(packet),
-            Happening::Duplicated(_) => self.is_copy = true,
-            Happening::Delivered(packet) => self.arrives(packet),
-            Happening::Dropped(packet) => {
-                self.moves(packet, true);
-                self.left(packet);
-            }
-            Happening::Asked(node, request) => self.asked(node, request),
-            Happening::Wrote(node, record) => {
-                let synced = self.is_synced_at_once;
-                self.cost.syncs += usize::from(synced && !was_writing);
-                self.node(node).disk.push(Record { text: record.to_string(), synced });
-            }
-            Happening::Synced(node) => {
-                self.cost.syncs += 1;
-                self.node(node).disk.iter_mut().for_each(|record| record.synced = true);
-            }
-            Happening::Crashed(node, lost) => {
-                self.crashed = Some((node, self.steps));
-                self.attempts.ended(node);
-                let node = self.node(node);
-                node.disk.truncate(node.disk.len() - lost);
-                node.disk.iter_mut().for_each(|record| record.synced = true);
-                node.before_crash.append(&mut node.learned);
-                node.installed = None;
-            }
-            Happening::Lost(node) => self.node(node).disk.clear(),
-            Happening::Fact(node, fact) => self.fact(node, fact),
-            Happening::TimerSet(..)
-            | Happening::Fired(..)
-            | Happening::Told(..)
-            | Happening::Restarted(..)
-            | Happening::Cut(..)
-            | Happening::Healed(..) => {}
-        }
-    }
-}
-
-/// The maximum number of messages that the page moves after one command.
-const MOST_MOVED: usize = 12;

@@ -1,6 +1,6 @@
 //! This log on the page, for `paxos play` and for `paxos lab play`.
 
-use paxos_board::{Decides, Game, Kind, Reply};
+use paxos_board::{Decides, Decree, Executing, Game, Kind, Reply};
 use paxos_sim::{Header, World};
 
 use crate::{Cluster, Node, Output, PROTOCOL, Rules};
@@ -10,7 +10,11 @@ use crate::{Cluster, Node, Output, PROTOCOL, Rules};
 /// # Errors
 ///
 /// If this log does not have one of the settings.
-pub fn game(header: Header, rules: &Rules, broken_rule: Option<&'static str>) -> Result<Game<Node>, String> {
+pub fn game(
+    header: Header,
+    rules: &Rules,
+    broken_rule: Option<&'static str>,
+) -> Result<Game<impl Decree + use<>>, String> {
     let cluster = Cluster::of(&header)?;
     let world = World::new(header.setting(), |id| Node::new(id, cluster, rules.clone()));
     let kind = Kind {
@@ -26,7 +30,8 @@ pub fn game(header: Header, rules: &Rules, broken_rule: Option<&'static str>) ->
         Output::Read { read, text } => Some(Reply::Read { read, value: text }),
         _ => None,
     };
-    let game = Game::new(header, kind, world, Node::leads, None).executing(|node| node.text().to_owned(), reply);
+    let executing = Executing { text: |node: &Node| node.text().to_owned(), reply };
+    let game = Game::new(header, kind, world, Node::leads, None, Some(executing));
     Ok(match cluster.change() {
         Some(change) => game.with_button("Change voters", "propose the new voters", format!("propose {change}")),
         None => game.with_button("Snapshot", "go on from a snapshot", "compact s0".to_owned()),

@@ -78,7 +78,7 @@ fn board(head: &str) -> Result<Box<dyn Board>, String> {
     }
     let (rules, setting) = (RULES.get().copied().unwrap_or(&Rules::CORRECT), header.setting());
     let many = setting.quorums.members().len() as u8;
-    Ok(Box::new(Game::new(header, KIND, World::new(setting, |id| Node::new(rules, id, many)), |_| None, None)))
+    Ok(Box::new(Game::new(header, KIND, World::new(setting, |id| Node::new(rules, id, many)), |_| None, None, None)))
 }
 
 #[cfg(test)]

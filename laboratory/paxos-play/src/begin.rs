@@ -113,7 +113,7 @@ impl Begin {
         let world = store_world(self.mutant, self.header.setting(), true);
         let clients = Box::new(Judged(History::default()));
         let leads = |node: &WrongService| node.service().replica().replica().leads();
-        Box::new(Game::new(self.header, self.kind, world, leads, Some(clients)))
+        Box::new(Game::new(self.header, self.kind, world, leads, Some(clients), None))
     }
 }
 
@@ -127,7 +127,7 @@ impl Visitor<String> for Begin {
     fn any<P: Subject>(self, make: impl Make<P>) -> Box<dyn Board> {
         let Self { header, kind, acceptors, .. } = self;
         let world = World::new(header.setting(), |id| make(id, acceptors).with_changes());
-        Box::new(Game::new(header, kind, world, P::leads, None))
+        Box::new(Game::new(header, kind, world, P::leads, None, None))
     }
 }
 

@@ -4,10 +4,10 @@ use paxos_messages::Phase;
 use paxos_process::NodeId;
 use paxos_sim::Choice;
 
-use super::{Game, Shown};
+use super::{Decree, Game};
 use crate::attempts::{Asked, Proposed};
 
-impl<P: Shown> Game<P> {
+impl<V: Decree> Game<V> {
     /// A hint about the command `next`. `None` if nothing more happens on its own. The messages in `held` do not arrive.
     pub(super) fn hint(&self, next: Option<&str>, held: &[String]) -> String {
         if self.ends.is_empty() {
@@ -32,7 +32,7 @@ impl<P: Shown> Game<P> {
         }
         let members = self.world.setting().quorums.members();
         if let Some(node) = members.iter().find(|node| next == format!("sync {node}")) {
-            let waiting = self.world.waiting(node).next();
+            let waiting = self.world.waiting(node).into_iter().next();
             let sends = waiting.map(|sent| format!("It sends “{}” after the disk has synced. ", sent.message));
             return format!(
                 "{node} has written to its disk. {}If it crashes before that, it forgets what it has written.",
@@ -45,8 +45,8 @@ impl<P: Shown> Game<P> {
     /// Why a proposer proposes its value. `None` if it has not begun to do so in this step.
     fn discovery(&self) -> Option<String> {
         let made = self.proposed().filter(|made| made.at == self.ends.len())?;
-        let mut network = self.world.network().iter();
-        let is_asking = network.any(|sent| sent.from == made.node && P::phase(&sent.message) == Phase::Propose);
+        let mut network = self.world.network().into_iter();
+        let is_asking = network.any(|(sent, phase)| sent.from == made.node && phase == Phase::Propose);
         is_asking.then(|| made.reason())
     }
 
@@ -87,7 +87,7 @@ impl<P: Shown> Game<P> {
         }
         let up = |node: &NodeId| self.world.is_up(*node);
         let is_cut = |(from, to): &(NodeId, NodeId)| self.world.obstacle(&Choice::Heal(*from, *to)).is_none();
-        let cut = self.world.network().iter().map(|sent| (sent.from, sent.to)).find(is_cut);
+        let cut = self.world.network().iter().map(|(sent, _)| (sent.from, sent.to)).find(is_cut);
         let possible = [
             members.iter().find(up).map(|node| format!("ask {node} to do something")),
             members.iter().any(|node| !self.world.timers(node).is_empty()).then(|| "let a timer fire".to_owned()),
@@ -108,7 +108,8 @@ impl<P: Shown> Game<P> {
                     self.experiment(value)
                 );
             }
-            let timer = self.world.timers(*node).first().filter(|_| self.seen.nodes[node].learned.is_empty());
+            let timer =
+                self.world.timers(*node).into_iter().next().filter(|_| self.seen.nodes[node].learned.is_empty());
             if let Some(timer) = timer {
                 let lacks = self.lacks(*node).map_or_else(String::new, |lacks| format!("needs {lacks}, but "));
                 return format!(

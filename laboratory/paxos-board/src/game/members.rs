@@ -3,10 +3,10 @@
 use paxos_members::{Configuration, Goal};
 use paxos_process::NodeId;
 
-use super::{Game, Shown};
+use super::{Decree, Game};
 use crate::{Request, kind::sizes, words::list};
 
-impl<P: Shown> Game<P> {
+impl<V: Decree> Game<V> {
     /// The members after all chosen changes. `None` if the page has no reason to show them.
     pub(super) fn configuration(&self) -> Option<&Configuration> {
         self.seen.voters.configuration().filter(|now| self.offers_changes || 0 < now.members.number)
@@ -41,7 +41,7 @@ impl<P: Shown> Game<P> {
         let offered = self.configuration().filter(|now| is_free && !now.removed.contains(id));
         let Some(now) = offered else { return Vec::new() };
         let running = self.world.setting().quorums.members().iter().filter(|node| self.world.is_up(*node));
-        let leader = running.filter_map(|node| Some(((self.leads)(self.world.process(node))?, node))).max();
+        let leader = running.filter_map(|node| Some((self.world.leads(node)?, node))).max();
         let request = |name, asks, goal: Goal| {
             let command = goal.next(now).map_err(|objection| objection.to_string()).and_then(|next| {
                 let (mut next, (_, leader)) = next.zip(leader).ok_or("no node leads: ask a voter to lead")?;

@@ -1,19 +1,20 @@
 //! The messages in flight, and the links between the nodes.
 
+use paxos_messages::Phase;
 use paxos_process::NodeId;
 use paxos_sim::{Choice, Packet};
 
-use super::{Game, Shown};
+use super::{Decree, Game};
 use crate::{
     Action, Envelope,
     words::{meaning, shown},
 };
 
-impl<P: Shown> Game<P> {
+impl<V: Decree> Game<V> {
     /// The names of the messages in flight. A command names a message by its sender, its receiver and its text, or by its
     /// number if the text would name another message or cannot be parsed.
     fn names(&self) -> Vec<String> {
-        let words = |packet: &Packet<P::Message>| format!("{} {} {}", packet.from, packet.to, packet.message);
+        let words = |(packet, _): &(Packet<String>, _)| format!("{} {} {}", packet.from, packet.to, packet.message);
         let texts: Vec<String> = self.world.network().iter().map(words).collect();
         let name = |(index, text): (usize, &String)| {
             let is_plain = !text.contains("  ") && !text.contains(char::is_control) && !text.contains(" #");
@@ -23,8 +24,8 @@ impl<P: Shown> Game<P> {
     }
 
     pub(super) fn envelopes(&self) -> Vec<Envelope> {
-        let envelope = |((index, packet), name): ((usize, &Packet<P::Message>), String)| {
-            let (text, story) = (packet.message.to_string(), self.seen.story.as_ref());
+        let envelope = |((index, (packet, phase)), name): ((usize, (Packet<String>, Phase)), String)| {
+            let (text, story) = (packet.message, self.seen.story.as_ref());
             let does = story.and_then(|story| story.meaning(&text)).unwrap_or_else(|| meaning(&text).to_owned());
             Envelope {
                 from: packet.from.to_string(),
@@ -32,12 +33,12 @@ impl<P: Shown> Game<P> {
                 says: format!("{} {does}", packet.from),
                 is_routine: story.is_some_and(|story| story.is_routine(packet.from, &text)),
                 text: shown(&text),
-                phase: P::phase(&packet.message).name(),
+                phase: phase.name(),
                 name,
                 why_not: self.world.obstacle(&Choice::Deliver(index)),
             }
         };
-        self.world.network().iter().enumerate().zip(self.names()).map(envelope).collect()
+        self.world.network().into_iter().enumerate().zip(self.names()).map(envelope).collect()
     }
 
     /// The command, with the name of its message as in [`names`](Self::names). A script can also name a message by its

@@ -2,10 +2,10 @@
 
 use paxos_process::NodeId;
 
-use super::{Game, Shown};
+use super::{Decree, Game};
 use crate::{Decides, Kind, Request, Step};
 
-impl<P: Shown> Game<P> {
+impl<V: Decree> Game<V> {
     /// Gives each node a button for a request that only this protocol has. `asks` continues "Ask n1 to".
     #[must_use]
     pub fn with_button(self, name: &'static str, asks: &'static str, request: String) -> Self {
@@ -46,8 +46,7 @@ impl<P: Shown> Game<P> {
             ],
             Kind { decides: Decides::Graph, .. } => {
                 // The oldest command that this node has seen, but does not know to be committed.
-                let open =
-                    self.world.process(id).memory().promises.first().map(|(slot, _)| self.seen.voters.name(*slot));
+                let open = self.world.memory(id).promises.first().map(|(slot, _)| self.seen.voters.name(*slot));
                 vec![
                     request("Append to x", "append to x", "x append", Some(self.kind.value(id))),
                     request("Append to y", "append to y", "y append", Some(self.kind.value(id))),
@@ -72,11 +71,10 @@ impl<P: Shown> Game<P> {
     /// The request that the page suggests. `None` if the run already shows the protocol at work.
     pub(super) fn idea(&self) -> Option<Step> {
         let has_leader = self.kind.has_leader();
-        let leads = |node: &NodeId| self.world.is_up(*node) && (self.leads)(self.world.process(*node)).is_some();
-        let is_unused = self.world.history().wanted().len() == P::unasked().len();
+        let leads = |node: &NodeId| self.world.is_up(*node) && self.world.leads(*node).is_some();
         let members = self.world.setting().quorums.members();
         let (node, must_lead) = match members.iter().find(leads) {
-            Some(leader) if has_leader && is_unused => (leader, false),
+            Some(leader) if has_leader && self.world.is_unused() => (leader, false),
             _ if self.ends.is_empty() => (members.iter().next()?, has_leader),
             _ => return None,
         };

@@ -2,32 +2,27 @@
 
 use paxos_messages::{CommandId, Slot};
 use paxos_process::{NodeId, NodeSet};
-use paxos_sim::Scriptable;
 
-use super::{Decision, Proposal, Seen};
+use super::{Decision, Decree, Proposal, Seen};
 use crate::{
     Evidence,
     words::{list, names},
 };
 
-impl<P: Scriptable> Seen<P> {
+impl<V: Decree> Seen<V> {
     /// A fact that the current command has made true.
     pub(crate) fn evidence(&self, nodes: NodeSet, text: String) -> Evidence {
         Evidence { text, nodes: names(nodes), at: self.steps }
     }
 
-    pub(crate) fn is_chosen(&self, ((slot, ballot, value), voters, at): Decision<'_, P::Decree>) -> Evidence {
+    pub(crate) fn is_chosen(&self, ((slot, ballot, value), voters, at): Decision<'_, V>) -> Evidence {
         let ballot = self.kind.ballot(*ballot);
         let text =
             format!("{} have voted for {value} in {ballot}, so {value} is chosen{}.", list(voters), self.within(*slot));
         Evidence { at, ..self.evidence(voters, text) }
     }
 
-    pub(crate) fn is_proposed(
-        &self,
-        (_, ballot, value): &Proposal<P::Decree>,
-        (node, at): (NodeId, usize),
-    ) -> Evidence {
+    pub(crate) fn is_proposed(&self, (_, ballot, value): &Proposal<V>, (node, at): (NodeId, usize)) -> Evidence {
         let text = format!("{node} has proposed {value} in {}.", self.kind.ballot(*ballot));
         Evidence { at, ..self.evidence(NodeSet::only(node), text) }
     }
@@ -39,7 +34,7 @@ impl<P: Scriptable> Seen<P> {
 
     /// A sentence that names the voters of `slot`, after a space. Empty if all nodes are voters.
     pub(crate) fn voters_of(&self, slot: Slot) -> String {
-        if P::HAS_OWNERS {
+        if self.has_owners {
             return format!(" In b0.0, the last vote must be that of the owner, {}.", CommandId::of(slot).owner);
         }
         let voters = self.voters.of_slot(slot).members();
