@@ -6,7 +6,10 @@ use std::path::Path;
 use paxos_node::{Identity, StoreError, WalError};
 use paxos_process::NodeId;
 
-use crate::{NodeError, Protocol, identity::COORDINATION, tools::command_line::program_of};
+use crate::{
+    NodeError, Protocol,
+    identity::{COORDINATION, program_of},
+};
 
 /// Adds advice to the error, if there is any. For damaged data, this is what the protocol allows. For the data of another
 /// protocol, this is the value of --protocol with which it was written.
@@ -178,5 +181,8 @@ mod tests {
         let opened = Store::<paxos_raft::Record<Batch>>::open(&directory, of(Protocol::Raft.words()));
         let words = ["protocol \"raft-log/1\"", "It was written with --protocol multi"];
         check(opened.map(drop).unwrap_err(), Protocol::Raft, &words);
+        let open = |words| Store::<()>::open(directory.path().join("etcd"), of(words)).map(drop);
+        open("paxos-log/1 etcd/1").unwrap();
+        check(open("paxos-log/1").unwrap_err(), Protocol::Multi, &["coordination service", "etcd node`"]);
     }
 }

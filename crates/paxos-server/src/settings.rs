@@ -129,7 +129,7 @@ impl Settings {
         });
         // The name and the key of this node can also come from its flags.
         let is_complete = |file: &Path| {
-            paxos_kv::client::file::read(file).is_ok_and(|(_, written)| {
+            client::file::read(file).is_ok_and(|(_, written)| {
                 written.cluster == self.cluster && (written.key.is_some() || self.config.key_file.is_none())
             })
         };

@@ -167,8 +167,24 @@ impl Setting {
         }
     }
 
+    /// Refuses numbers with which the virtual time would overflow.
+    fn check_sizes(&self) -> Result<(), &'static str> {
+        let Self { network, costs, timing, .. } = self;
+        let work = [costs.step, costs.send, costs.kilobyte, costs.wire, costs.written, costs.flush, costs.client];
+        let mut delays = network.one_way.iter().flatten().chain([&network.jitter, &costs.sync.1]);
+        let timeouts = [timing.heartbeat, timing.election.1, timing.retry.1, timing.patience];
+        let checks = [
+            (work.iter().all(|cost| *cost <= 100 * SECOND), "expected a cost of at most 100s"),
+            (delays.all(|delay| *delay <= 10_000 * SECOND), "expected a delay of at most 10000s"),
+            (timeouts.iter().all(|time| *time <= 1_000_000 * SECOND), "expected timeouts of at most 1000000s"),
+            (self.cores.is_none_or(|cores| cores <= 4_096), "expected at most 4096 cores"),
+        ];
+        checks.into_iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, why)| Err(why))
+    }
+
     /// Refuses settings with which a run is impossible.
     pub(crate) fn checked(self) -> Result<Self, String> {
+        self.check_sizes()?;
         let Self { nodes, clients, network, workload, costs, .. } = &self;
         let places = network.regions.len();
         let Timing { heartbeat, election, retry, patience } = self.timing;
@@ -184,7 +200,7 @@ impl Setting {
         let has_batches = (1..=1_024).contains(&self.pipeline) && 0 < self.batch;
         let has_faults = self.faults.iter().all(|(_, fault)| self.can_fail(fault));
         let is_patient = [heartbeat, election.0, retry.0, patience].iter().all(|timeout| SHORTEST <= *timeout);
-        let ends = workload.arrivals != Arrivals::Closed || 0 < network.longest() + costs.step + costs.sync.0;
+        let ends = workload.arrivals != Arrivals::Closed || 0 < network.longest().max(costs.step).max(costs.sync.0);
         let has_ranges = [costs.sync, election, retry].iter().all(|(least, most)| least <= most);
         let checks = [
             ((1..=15).contains(&nodes.len()), "expected 1 to 15 nodes"),

@@ -197,7 +197,7 @@ impl Clients {
                     Arrivals::Constant(rate) => 1.0 / rate,
                     Arrivals::Closed | Arrivals::Counted(_) => return,
                 };
-                let next = intended + (gap * SECOND as f64) as Time;
+                let next = intended + ((gap * SECOND as f64) as Time).min(Time::MAX / 2); // a tiny rate must not overflow
                 self.effects.push(Effect::Wake(next, Alarm::Arrival(next)));
             }
             Alarm::Again(token) => {

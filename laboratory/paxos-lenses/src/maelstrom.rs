@@ -55,7 +55,7 @@ pub(crate) fn run(flags: &Maelstrom) -> anyhow::Result<ExitCode> {
 /// Runs one seed after the other, until a run fails.
 fn drive(flags: &Maelstrom) -> anyhow::Result<ExitCode> {
     let stop = stop_on_interrupt()?;
-    until_one_fails((flags.seed..).take(flags.runs as usize).map(|seed| one(flags, seed, &stop)))
+    until_one_fails((0..flags.runs).map(|run| one(flags, flags.seed.wrapping_add(run), &stop)))
 }
 
 /// Runs one seed, prints its result, and returns the exit code.

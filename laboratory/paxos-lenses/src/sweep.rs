@@ -102,10 +102,7 @@ pub(crate) fn run_all(
     let (done, results) = mpsc::channel();
     let work = |done: mpsc::Sender<_>| {
         while !stop.load(Relaxed) {
-            let seed = next.fetch_add(1, Relaxed);
-            if end <= seed {
-                break;
-            }
+            let Ok(seed) = next.fetch_update(Relaxed, Relaxed, |seed| (seed < end).then(|| seed + 1)) else { break };
             // No thread runs far ahead of a slow seed, because waiting results use memory.
             while added.load(Relaxed).saturating_add(AHEAD) <= seed {
                 thread::sleep(PAUSE);

@@ -124,7 +124,7 @@ impl Selected {
 }
 
 fn judge(flags: &Torture, facts: &Facts, mut directory: Directory, selected: &Selected) -> anyhow::Result<ExitCode> {
-    let verdict = Verdict::on(facts, flags.memory << 20);
+    let verdict = Verdict::on(facts, flags.memory.saturating_mul(1 << 20));
     if flags.json {
         let mut told = verdict.to_json(facts);
         told["seed"] = selected.seed.into();

@@ -11,6 +11,7 @@ mod local;
 mod machines;
 mod maelstrom;
 mod manual;
+mod options;
 mod recorded;
 mod saved;
 mod stored;

@@ -234,7 +234,7 @@ pub struct Search {
     #[arg(long, default_value_t = 100_000_000)]
     pub max_states: usize,
     /// Stop when the search uses this much memory, in MiB
-    #[arg(long, default_value_t = 8_192)]
+    #[arg(long, default_value_t = 8_192, value_name = "MIB")]
     pub max_memory: usize,
     #[command(flatten)]
     pub threads: Threads,
@@ -370,14 +370,15 @@ pub struct Claims {
 #[derive(Args)]
 pub struct Threads {
     /// Number of threads [default: one for each core]. The result does not depend on it
-    #[arg(long, value_name = "N")]
-    pub threads: Option<NonZero<usize>>,
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=4096))]
+    pub threads: Option<u16>,
 }
 
 impl Threads {
     /// The number of threads: the number that was given, or one for each core.
     #[must_use]
     pub fn get(&self) -> NonZero<usize> {
-        self.threads.or_else(|| thread::available_parallelism().ok()).unwrap_or(NonZero::<usize>::MIN)
+        let given = self.threads.and_then(|threads| NonZero::new(threads.into()));
+        given.or_else(|| thread::available_parallelism().ok()).unwrap_or(NonZero::<usize>::MIN)
     }
 }

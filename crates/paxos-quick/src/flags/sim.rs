@@ -161,10 +161,10 @@ pub struct Log {
     #[command(flatten)]
     pub options: Options,
     /// Number of commands. Each is sent to one of the nodes, and only a leader accepts it
-    #[arg(long, default_value_t = 100)]
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(..=1_000_000))]
     pub commands: u32,
     /// Maximum number of slots that a leader has in flight
-    #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=1 << 32))]
     pub window: u64,
     /// Run a mutant, which has one wrong rule, instead of the log: see `cargo paxos mutants`
     #[arg(long, conflicts_with = "window")]

@@ -241,6 +241,8 @@ impl Restore {
             };
             (cluster.name, start)
         };
+        let own = machine.filter(|name| *name != COORDINATION);
+        let start = start + &own.map(|name| format!("\n{program} is your program for {name}.")).unwrap_or_default();
         let fields = json!({ "directory": directory, "cluster": name, "protocol": protocol.name(), "backup": fields });
         tell(self.json, &fields, format_args!("{text}\n{directory} now has data of the new cluster {name:?}. {start}"));
         Ok(ExitCode::SUCCESS)

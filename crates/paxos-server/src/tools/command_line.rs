@@ -12,11 +12,11 @@ use clap::{
     builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, TypedValueParser},
 };
 
+pub use crate::identity::program_of;
 use crate::{
     Protocol,
     args::{called, without_empty_variable},
     cluster::DESCRIPTION,
-    identity::COORDINATION,
 };
 
 /// Applies the rules to a command and to all its subcommands.
@@ -96,16 +96,6 @@ pub fn either(names: &[&str]) -> String {
     match names {
         [others @ .., last] if !others.is_empty() => format!("{} or {last}", others.join(", ")),
         _ => names.concat(),
-    }
-}
-
-/// What the user types before `node` for this state machine. `None` is the key-value store.
-pub fn program_of(machine: Option<&str>) -> &'static str {
-    match machine {
-        None => called(),
-        Some(COORDINATION) if called() == "paxos" => "paxos-etcd",
-        Some(COORDINATION) => "cargo paxos etcd",
-        Some(_) => "YOUR-PROGRAM", // the data name the state machine, but not the file of its program
     }
 }
 

@@ -47,7 +47,7 @@ impl SeedResults {
 
 /// The same call with a client and a key that no other run has. So the calls of many runs can be one history.
 fn of_run(run: u64, call: Call) -> Call {
-    Call { client: run * CLIENTS + call.client, key: format!("run{run}.{}", call.key), ..call }
+    Call { client: run.wrapping_mul(CLIENTS).wrapping_add(call.client), key: format!("run{run}.{}", call.key), ..call }
 }
 
 /// This number is larger than the number of clients in a run.
