@@ -138,8 +138,7 @@ impl Asking {
         let key = self.key.as_ref().map(Key::read).transpose().map_err(|error| failed(error.to_string(), false))?;
         let key = self.tls.added_to(key).map_err(|error| failed(error.to_string(), false))?;
         let deadline = Instant::now() + self.timeout;
-        let store =
-            format!("This command needs a node of `{0} node basic`. For a store, use `{0} kv`", output::called());
+        let store = format!("If this is a node of a store, use `{} kv`", output::called());
         let mut client = node
             .reach(deadline, |address, until| Asker::connect(address, &self.cluster, key.as_ref(), until))
             .map_err(|error| failed(format!("the request was not sent to {node}: {error}. {store}"), false))?;

@@ -127,7 +127,7 @@ pub(super) fn claims(flags: &Claims) -> anyhow::Result<ExitCode> {
 
 fn heading(flags: &Claims) {
     if flags.markdown {
-        say("| every run of | states | depth | `cargo paxos check claims` |");
+        say(format_args!("| every run of | states | depth | `{} check claims` |", paxos_server::args::called()));
         say("|---|---:|---:|---|");
     } else if !flags.json {
         say(format_args!(
