@@ -127,7 +127,7 @@ pub(super) fn claims(flags: &Claims) -> anyhow::Result<ExitCode> {
 
 fn heading(flags: &Claims) {
     if flags.markdown {
-        say(format_args!("| every run of | states | depth | `{} check claims` |", paxos_server::args::called()));
+        say(format_args!("| every run of | states | depth | `{} check claims` |", called()));
         say("|---|---:|---:|---|");
     } else if !flags.json {
         say(format_args!(
