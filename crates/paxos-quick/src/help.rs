@@ -54,7 +54,7 @@ fn group<S: Subcommand>(title: &str) -> String {
     let commands = S::augment_subcommands(Command::new("paxos"));
     let mut text = format!("{title}:\n");
     for command in commands.get_subcommands() {
-        let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+        let about = command.get_about().map(|about| about.ansi().to_string()).unwrap_or_default();
         let _ = writeln!(text, "  {:<10} {about}", command.get_name());
     }
     text + "\n"

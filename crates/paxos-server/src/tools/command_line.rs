@@ -9,7 +9,7 @@ use std::{
 
 use clap::{
     Arg, Command,
-    builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, TypedValueParser},
+    builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, StyledStr, TypedValueParser},
 };
 
 pub use crate::identity::program_of;
@@ -21,7 +21,7 @@ use crate::{
 
 /// Applies the rules to a command and to all its subcommands.
 pub fn adapted(mut command: Command) -> Command {
-    if let Some(text) = command.get_after_help().map(as_called) {
+    if let Some(text) = command.get_after_help().map(help_as_called) {
         command = command.after_help(text);
     }
     command.mut_subcommands(adapted).mut_args(adapted_option)
@@ -29,7 +29,7 @@ pub fn adapted(mut command: Command) -> Command {
 
 /// Applies the rules to one option. An empty environment variable counts as not set.
 pub(crate) fn adapted_option(mut option: Arg) -> Arg {
-    if let Some(text) = option.get_help().map(as_called) {
+    if let Some(text) = option.get_help().map(help_as_called) {
         option = option.help(text);
     }
     let has_value = option.get_action().takes_values();
@@ -39,6 +39,12 @@ pub(crate) fn adapted_option(mut option: Arg) -> Arg {
 /// The text with `paxos` instead of `cargo paxos`, if this program is installed.
 pub fn as_called(text: &(impl ToString + ?Sized)) -> String {
     text.to_string().replace("cargo paxos", called())
+}
+
+/// Reads the text with `ansi`, because `Display` removes escape codes. Without optimisation, this would take most of the time
+/// of a short command.
+fn help_as_called(text: &StyledStr) -> String {
+    as_called(&text.ansi())
 }
 
 /// Parses the command line of this process with these rules. Ends the process if it is invalid.
