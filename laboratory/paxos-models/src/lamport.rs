@@ -73,33 +73,39 @@ pub fn count(ballots: u64, limit: usize) -> Counted {
 }
 
 impl State {
+    /// Most steps only repeat an earlier one, and change nothing. They are left out, which saves copies of the state.
     fn successors(&self, ballots: u64) -> Vec<Self> {
         let mut all = Vec::new();
         for ballot in (1..=ballots).map(|round| Ballot { round, node: PROPOSER }) {
             // `Phase1a(b)` of the specification: any ballot can start at any time.
-            all.push(self.with(Message::Prepare { ballot }));
-            all.extend(self.phase_2a(ballot).sends.into_iter().map(|sent| self.with(sent.message)));
+            all.extend(self.with(Message::Prepare { ballot }));
+            all.extend(self.phase_2a(ballot).sends.into_iter().filter_map(|sent| self.with(sent.message)));
         }
         all.extend((0..self.acceptors.len()).flat_map(|acceptor| self.phase_1b_and_2b(acceptor)));
         all
     }
 
-    /// The state after the proposer has sent `message`.
-    fn with(&self, message: Message<char>) -> Self {
-        let mut next = self.clone();
-        next.sent_messages.insert((PROPOSER, message));
-        next
+    /// The state after the proposer has sent `message`, if this message is new.
+    fn with(&self, message: Message<char>) -> Option<Self> {
+        let sent = (PROPOSER, message);
+        let mut next = (!self.sent_messages.contains(&sent)).then(|| self.clone())?;
+        next.sent_messages.insert(sent);
+        Some(next)
     }
 
     /// `Phase1b(a)` and `Phase2b(a)` of the specification: an acceptor may answer any message that was ever sent. Here,
     /// our own acceptor answers.
     fn phase_1b_and_2b(&self, acceptor: usize) -> impl Iterator<Item = Self> {
-        self.sent_messages.iter().map(move |(from, message)| {
-            let (mut next, mut out) = (self.clone(), Effects::new());
-            next.acceptors[acceptor].step(Event::Receive { from: *from, message: message.clone() }, &mut out);
+        self.sent_messages.iter().filter_map(move |(from, message)| {
+            let (mut after, mut out) = (self.acceptors[acceptor].clone(), Effects::new());
+            after.step(Event::Receive { from: *from, message: message.clone() }, &mut out);
             let name = NodeId(acceptor as u8 + 1);
-            next.sent_messages.extend(out.sends_after_sync.into_iter().map(|sent| (name, sent.message)));
-            next
+            let answers = out.sends_after_sync.into_iter().map(|sent| (name, sent.message));
+            let new: Vec<_> = answers.filter(|answer| !self.sent_messages.contains(answer)).collect();
+            let mut next = (after != self.acceptors[acceptor] || !new.is_empty()).then(|| self.clone())?;
+            next.acceptors[acceptor] = after;
+            next.sent_messages.extend(new);
+            Some(next)
         })
     }
 
