@@ -76,9 +76,10 @@ fn main() -> ExitCode {
             save.target.default_to(&[command_line::ETCD_DIRECTORY]);
             save.run(restore::open)
         }
-        Commands::Restore(options) => match options.existing() {
-            Some(cluster) => restore::into_running(&options.file, cluster, &options.tls, options.json),
-            None => options.run(restore::open),
+        Commands::Restore(options) => match options.running() {
+            Ok(Some(cluster)) => restore::into_running(&options.file, cluster, &options.tls, options.json),
+            Ok(None) => options.run(restore::open),
+            Err(reported) => Err(reported.into()),
         },
         _ => unreachable!("this program has all commands"),
     };

@@ -112,4 +112,4 @@ fn read(file: &Path) -> Result<(Load, Option<String>, Description), BackupError>
 }
 
 const OLD_NODES: &str = "warning: a node has an older program. So this cluster serves clients while it loads the keys, and \
-    uses the revisions after the backup again. For a safe restore, update all nodes, and restore into a new directory.";
+    uses the revisions after the backup again. For a safe restore, update all nodes, and use `restore --new-cluster`.";

@@ -179,6 +179,11 @@ fn a_backup_is_restored_into_a_new_cluster() {
         let output = cluster.run(1, &format!("'{PROGRAM}' restore '{}' --cluster cluster 2>&1", backup.display()));
         (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
     };
+    for (options, code) in [("", 2), ("--nodes 1", 2), ("--new-cluster", 0)] {
+        let output = old.run(1, &format!("'{PROGRAM}' restore backup --cluster mistyped {options}"));
+        assert_eq!(output.status.code(), Some(code), "{output:?}");
+        assert_eq!(old.directory.path().join("mistyped").exists(), code == 0);
+    }
     for _ in 0..2 {
         assert_eq!(restore(&new), (0, "Restored 4 keys and 1 leases from revision 5.\n".into()));
     }

@@ -135,8 +135,10 @@ pub fn run_with_labs(laboratory: &Laboratory, lab: RunLab) -> ExitCode {
 ///
 /// If the command line is invalid, or asks for the help.
 pub fn parse(program: &mut clap::Command, mut words: Vec<OsString>) -> Result<clap::ArgMatches, clap::Error> {
-    lower_subcommands(program, &mut words);
-    protocol::rearrange(program, &mut words);
+    if !protocol::is_demo_of_file(&words) {
+        lower_subcommands(program, &mut words);
+        protocol::rearrange(program, &mut words);
+    }
     program.try_get_matches_from_mut(words)
 }
 

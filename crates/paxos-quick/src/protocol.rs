@@ -4,7 +4,7 @@
 //! In `sim`, `check` and `demo`, each protocol has its own options, and clap can express this only with subcommands. So the
 //! words are rearranged before clap reads them.
 
-use std::ffi::OsString;
+use std::{ffi::OsString, path::Path};
 
 use clap::{Arg, Command};
 use paxos_catalogue::ENTRIES;
@@ -18,6 +18,12 @@ pub(crate) fn with_option(command: Command) -> Command {
     let names: Vec<_> = names.filter(|name| subcommand(&command, name).is_some()).collect();
     let help = format!("Protocol to run. `{0} raft` is short for `{0} --protocol raft`", command.get_name());
     command.arg(Arg::new("protocol").long("protocol").value_name("PROTOCOL").value_parser(names).help(help))
+}
+
+/// Whether this is `demo FILE`. Its words must stay as they are, because the file can have a name such as `multi` or `Raft`.
+pub(crate) fn is_demo_of_file(words: &[OsString]) -> bool {
+    let has_option = words.iter().any(|word| word.to_string_lossy().starts_with("--protocol"));
+    !has_option && matches!(words, [_, name, first, ..] if name == "demo" && Path::new(first).is_file())
 }
 
 /// Moves the protocol in a command line to the place where clap expects it.

@@ -25,7 +25,7 @@ use crate::{
     flags::{Flags, Given, file},
     serving::Serve,
     settings::Settings,
-    tools::backup::{Restore, Save},
+    tools::backup::{Restore, SAVE, Save},
 };
 
 mod progress;
@@ -41,11 +41,14 @@ pub enum Commands {
     #[command(after_help = NODE)]
     Node(Box<Node>),
     #[expect(missing_docs, reason = "clap takes the help from `Save`")]
+    #[command(after_help = SAVE.replace("paxos backup", "paxos etcd backup").replace("cluster/n3", "etcd/n3   "))]
+    #[command(mut_arg("cluster", |it| it.help("Directory of the cluster, or its cluster.toml [default: paxos-etcd]")))]
     Backup(Box<Save>),
     /// Create the data of a new cluster from a backup, before its nodes run
     ///
     /// The keys keep their revisions and leases. New revisions continue far above all old ones, which count as compacted.
-    /// With --cluster, this creates a whole cluster on this machine. For several machines, run the command on each with its
+    /// With --cluster and --new-cluster, this creates a whole cluster on this machine.
+    /// For several machines, run the command on each with its
     /// --id and --data, and with the same file, --peers and --name. If the command is interrupted, repeat it.
     #[command(after_help = RESTORE)]
     Restore(Box<Restore>),
@@ -84,8 +87,8 @@ const NODE: &str = "Examples:
 Exit code: 0 stopped on request, or removed from the cluster; 2 invalid arguments; 4 the node failed.";
 
 const RESTORE: &str = "Examples:
-  cargo paxos etcd restore backup --cluster new    three nodes on this machine. To start them:
-  cargo paxos etcd --cluster new
+  cargo paxos etcd restore backup --cluster new --new-cluster
+  cargo paxos etcd --cluster new                   start these three nodes on this machine
   cargo paxos etcd restore backup --cluster empty  into a new cluster that already runs
   On the first of three machines:
     PEERS=1=10.0.0.1:2380,2=10.0.0.2:2380,3=10.0.0.3:2380

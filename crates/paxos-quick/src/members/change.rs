@@ -29,7 +29,7 @@ use super::{
 };
 use crate::{
     kv::Target,
-    output::{self, Reported, called, invalid, on_stderr, quoted, say},
+    output::{self, Reported, invalid, on_stderr, quoted, say},
     voters::{after_change, names, slots, summary, to_json},
 };
 
@@ -78,7 +78,9 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
     let is_stale = target.description().is_some_and(|file| {
         let updated = update_members(&file, &first, now);
         updated
-            .map_err(|error| on_stderr(format_args!("warning: {error:#}. `{} members` tries again", called())))
+            .map_err(|error| {
+                on_stderr(format_args!("warning: {error:#}. {} tries again", target.advice("`paxos members`")))
+            })
             .is_err()
     });
     if let Err(error) = reached {

@@ -51,7 +51,7 @@ pub struct Save {
     pub target: Target,
 }
 
-const SAVE: &str = "Examples:
+pub(crate) const SAVE: &str = "Examples:
   cargo paxos backup shop.backup                           from a running cluster
   cargo paxos backup shop.backup --to 10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001 --key key
   cargo paxos backup shop.backup --node 3                  from a node without a quorum
@@ -72,10 +72,13 @@ Exit code: 0 the backup is saved, or valid; 1 with --check: the file is damaged,
 pub struct Restore {
     /// File of `cargo paxos backup`, or of `etcdctl snapshot save` from the coordination service
     pub file: PathBuf,
-    /// New or empty directory for the cluster. If a new cluster of the coordination service already runs there, it gets the
-    /// keys, and refuses clients until it has all. Only this case needs the options for TLS
+    /// New or empty directory for the cluster. For the coordination service, see --new-cluster
     #[arg(long, value_name = "DIR", value_parser = cluster_directory(), conflicts_with_all = ["id", "peers", "name"])]
     cluster: Option<PathBuf>,
+    /// Create a cluster of the coordination service. Without this option, --cluster names a running cluster to which no
+    /// client has written, and the command loads the keys into it. Only such a load needs the options for TLS
+    #[arg(long)]
+    new_cluster: bool,
     /// With --id: new or empty data directory for this node
     #[arg(long, value_name = "DIR")] // without --id, it is another spelling of --cluster
     data: Option<PathBuf>,
@@ -180,10 +183,20 @@ impl Save {
 }
 
 impl Restore {
-    /// The directory in --cluster, if it already has a cluster, and no option asks for another one.
-    pub fn existing(&self) -> Option<&Path> {
-        let is_plain = (self.nodes, self.port, self.protocol, self.quorums) == (None, None, None, Rule::Majority);
-        self.cluster.as_deref().filter(|directory| is_plain && LocalCluster::exists(directory))
+    /// The running cluster of the coordination service that gets the keys. `None` if the command creates a cluster. The
+    /// options decide this, and not the directory: a mistyped name must not create a cluster.
+    pub fn running(&self) -> Result<Option<&Path>, Reported> {
+        let Some(directory) = self.cluster.as_deref().filter(|_| !self.new_cluster) else { return Ok(None) };
+        if (self.nodes, self.port, self.protocol, self.quorums) != (None, None, None, Rule::Majority) {
+            return Err(invalid("--nodes, --port, --protocol and --quorums need --new-cluster"));
+        }
+        if !LocalCluster::exists(directory) {
+            return Err(invalid(format_args!(
+                "there is no cluster.toml in {}. Name the directory of a running cluster, or add --new-cluster to create one",
+                directory.display()
+            )));
+        }
+        Ok(Some(directory))
     }
 
     /// Whether only `paxos-etcd` can run this command.

@@ -78,6 +78,8 @@ impl FromArgMatches for Target {
         let (by_address, by_directory) = (typed("to") || typed("key_file"), typed("cluster"));
         let by_name = typed("name"); // a name is needed only with addresses
         let both_exported = ["to", "cluster"].into_iter().all(|option| is_from(ValueSource::EnvVariable, option));
+        // A name or a key in the environment belongs to another cluster than the default one.
+        let is_described = ["name", "key_file"].into_iter().any(|option| is_from(ValueSource::EnvVariable, option));
         let has_default_deadline = is_from(ValueSource::DefaultValue, "deadline");
         let mut options = Options { has_default_deadline, ..Options::from_arg_matches_mut(matches)? };
         match (by_address, by_directory) {
@@ -93,7 +95,8 @@ impl FromArgMatches for Target {
             (true, false) => options.cluster = None,
             (false, true) => options.to.clear(),
             (false, false) => {
-                options.has_default_cluster = !by_name && options.cluster.is_none() && options.to.is_empty()
+                options.has_default_cluster =
+                    !by_name && !is_described && options.cluster.is_none() && options.to.is_empty();
             }
         }
         let mut target = Self(options);
@@ -208,10 +211,10 @@ impl Target {
     /// If no cluster is given, or its description cannot be read.
     pub fn find(&self) -> Result<Named, Reported> {
         if self.0.to.iter().flatten().next().is_none() && self.0.cluster.is_none() {
-            return Err(invalid(self.advice(
-"no cluster given: use --cluster DIR (or PAXOS_DIR), or --to ADDR,ADDR,... (or PAXOS_TO). A cluster that \
-                 `paxos cluster` or `paxos etcd` runs in its default directory needs no option",
-)));
+            let problem = "no cluster given: use --cluster DIR (or PAXOS_DIR), or --to ADDR,ADDR,... (or PAXOS_TO). A cluster that \
+                `paxos cluster` or `paxos etcd` runs in its default directory needs no option, unless PAXOS_CLUSTER or \
+                PAXOS_KEY is set";
+            return Err(invalid(self.advice(problem)));
         }
         let mut named = self.named().map_err(|error| self.failed(format_args!("{error:#}"), false))?;
         // A request can need a handshake with each node until it has found the leader.

@@ -16,7 +16,10 @@ use paxos_server::{
 };
 use serde_json::{Value, json};
 
-use crate::{kv::Named, output::called};
+use crate::{
+    kv::Named,
+    output::{called, quoted},
+};
 
 /// A warning about some nodes.
 pub(super) struct Warning {
@@ -133,8 +136,13 @@ fn is_gone(cluster: &LocalCluster, node: NodeId) -> Option<Warning> {
     if has_old_copy(&last_words) {
         return Some(Warning { is_alarm: false, nodes: [node].into(), text: last_words });
     }
+    let directory = quoted(&cluster.directory.display().to_string());
     let advice = match cluster.protocol.has_leader() {
-        true => format!("Replace it by a node with a new ID: `{} members replace {} NEW`", called(), node.0),
+        true => format!(
+            "Replace it by a node with a new ID: `{} members replace {} NEW --cluster {directory}`",
+            called(),
+            node.0
+        ),
         false => "For a cluster with all nodes, create a new one, and write the keys there".into(),
     };
     let text = format!(
