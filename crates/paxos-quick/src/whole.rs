@@ -109,7 +109,7 @@ pub const SMALL: Program = Program {
     package: "paxos-play",
     profile: "quick",
     path: "quick/paxos-play",
-    first_use: "The mutants and the page of `play` are now built. This is necessary only once, and takes about a minute.",
+    first_use: "The program for mutants, `play` and scripts of stores is now built. This is necessary only once, and takes about a minute.",
 };
 
 /// The command `lab`. It has the sources of the judge.

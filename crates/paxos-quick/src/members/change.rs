@@ -79,7 +79,7 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
         let updated = update_members(&file, &first, now);
         updated
             .map_err(|error| {
-                on_stderr(format_args!("warning: {error:#}. {} tries again", target.advice("`paxos members`")))
+                on_stderr(format_args!("warning: {error:#}. {} tries again", target.advice("`paxos members`")));
             })
             .is_err()
     });
