@@ -51,6 +51,7 @@ pub enum Commands {
     /// For several machines, run the command on each with its
     /// --id and --data, and with the same file, --peers and --name. If the command is interrupted, repeat it.
     #[command(after_help = RESTORE)]
+    #[command(mut_arg("port", |it| it.long("peer-port").alias("port")))] // --port is always where clients connect
     Restore(Box<Restore>),
 }
 

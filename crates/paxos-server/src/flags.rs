@@ -152,6 +152,11 @@ pub(super) struct Given {
 }
 
 impl Flags {
+    /// Whether the command line names a key, and not only the environment.
+    pub(crate) fn has_key_option(&self) -> bool {
+        self.common.key.is_some() && self.common.key != std::env::var_os("PAXOS_KEY").map(PathBuf::from)
+    }
+
     /// Reads missing options from the file. `machine` is the name of the state machine of this program, if it is not the
     /// key-value store. The error is for the user.
     pub(super) fn complete(mut self, machine: Option<&str>) -> Result<Given, String> {
