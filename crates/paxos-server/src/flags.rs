@@ -154,7 +154,7 @@ pub(super) struct Given {
 impl Flags {
     /// Whether the command line names a key, and not only the environment.
     pub(crate) fn has_key_option(&self) -> bool {
-        self.common.key.is_some() && self.common.key != std::env::var_os("PAXOS_KEY").map(PathBuf::from)
+        self.common.key.is_some() && self.common.key != env::var_os("PAXOS_KEY").map(PathBuf::from)
     }
 
     /// Reads missing options from the file. `machine` is the name of the state machine of this program, if it is not the
