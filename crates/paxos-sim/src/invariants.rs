@@ -241,7 +241,7 @@ mod tests {
             if !delivered[usize::from(*node)].add(fact) {
                 history.accuse(NodeId(*node), Invariant::LogsArePrefixes);
             }
-            history.note(NodeId(*node), fact.clone(), || disk(99, 0, &[(0, 99), (1, 99), (2, 99)]));
+            history.note(NodeId(*node), fact.clone(), &|| disk(99, 0, &[(0, 99), (1, 99), (2, 99)]));
         }
         assert_eq!(failed(&history), expected, "{facts:?}");
     }
@@ -318,7 +318,7 @@ mod tests {
         let mut history = History::new(vec!['a']);
         let mut delivered = Delivered::NOTHING;
         history.read(node, 1);
-        history.note(NodeId(1), learned(0, 'a'), || unreachable!("nothing was promised"));
+        history.note(NodeId(1), learned(0, 'a'), &|| unreachable!("nothing was promised"));
         history.answered(node, 1, delivered);
         assert!(is_fresh(&history), "no node had delivered anything when the read was requested");
         history.read(node, 2);
@@ -338,8 +338,8 @@ mod tests {
     fn a_check_of_some_slots_gives_the_same_result() {
         let mut history = History::new(vec!['a', 'b']);
         for (node, round, value) in [(1, 1, 'a'), (2, 1, 'a'), (2, 2, 'b'), (3, 2, 'b')] {
-            history.note(NodeId(node), voted(3, round, value), || disk(9, 9, &[]));
-            history.note(NodeId(node), voted(4, round, 'a'), || disk(9, 9, &[]));
+            history.note(NodeId(node), voted(3, round, value), &|| disk(9, 9, &[]));
+            history.note(NodeId(node), voted(4, round, 'a'), &|| disk(9, 9, &[]));
         }
         let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
         let fails =
@@ -370,8 +370,8 @@ mod tests {
             (voted(1, 1, 'a'), &settled, None, false),
         ] {
             let mut history = History::new(Vec::new());
-            history.note(NodeId(1), fact.clone(), || sent.clone());
-            restarted.into_iter().for_each(|disk| history.restarted(NodeId(1), disk, |_| false));
+            history.note(NodeId(1), fact.clone(), &|| sent.clone());
+            restarted.into_iter().for_each(|disk| history.restarted(NodeId(1), disk, &|_| false));
             let expected = if is_durable { vec![] } else { vec![Invariant::DurableBeforeVote] };
             assert_eq!(failed(&history), expected, "{fact:?}, sent with {sent:?}, restarted with {restarted:?}");
         }
@@ -391,11 +391,11 @@ mod tests {
         ] {
             let mut history = History::new(vec!['a']);
             history.gives_up_votes = gives_up_votes;
-            history.note(NodeId(1), voted(1, 1, 'a'), || disk(1, 0, &[(1, 1)]));
+            history.note(NodeId(1), voted(1, 1, 'a'), &|| disk(1, 0, &[(1, 1)]));
             leads
                 .into_iter()
-                .for_each(|fact| history.note(NodeId(2), fact, || unreachable!("a proposal promises nothing")));
-            history.restarted(NodeId(1), &disk(2, 0, &[]), |_| false);
+                .for_each(|fact| history.note(NodeId(2), fact, &|| unreachable!("a proposal promises nothing")));
+            history.restarted(NodeId(1), &disk(2, 0, &[]), &|_| false);
             assert_eq!(failed(&history), expected);
         }
     }
@@ -408,12 +408,12 @@ mod tests {
         let each = Memory { promises, ..disk(0, 0, &[]) };
         let mut before = History::new(Vec::new());
         before.promises_each_slot = true;
-        before.note(NodeId(1), promised(0, 2), || each.clone());
+        before.note(NodeId(1), promised(0, 2), &|| each.clone());
         for (slot, is_broken) in [(0, true), (1, false)] {
             let (mut lower, mut restarted) = (before.clone(), before.clone());
-            lower.note(NodeId(1), promised(slot, 1), || each.clone());
+            lower.note(NodeId(1), promised(slot, 1), &|| each.clone());
             assert_eq!(failed(&lower), is_broken.then_some(Invariant::PromisesOnlyGrow).as_slice());
-            restarted.restarted(NodeId(1), &disk(0, slot, &[]), |_| false);
+            restarted.restarted(NodeId(1), &disk(0, slot, &[]), &|_| false);
             assert_eq!(failed(&restarted), is_broken.then_some(Invariant::DurableBeforeVote).as_slice());
         }
     }

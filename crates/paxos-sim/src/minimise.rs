@@ -75,6 +75,7 @@ pub fn minimise_within<P: Observed + Clone + Hash>(
 /// # Panics
 ///
 /// If `path` is not a run from `initial`, or does not violate `invariant`.
+#[inline(never)]
 pub fn minimise_steps<P: Observed + Clone + Hash>(
     initial: &World<P>,
     invariant: Invariant,

@@ -95,6 +95,7 @@ impl Random {
 
     /// Runs `world` within `bounds`. Stops after `steps` choices, when nothing more can happen, or when one of
     /// `invariants` is violated. Appends the choices to `path`.
+    #[inline(never)]
     pub fn run<P: Observed + Clone + Hash>(
         &mut self,
         world: &mut World<P>,

@@ -44,6 +44,7 @@ impl<P: Observed + Clone + Hash> World<P> {
         Self::start(setting, &make)
     }
 
+    #[inline(never)]
     fn start(setting: Setting, make: &dyn Fn(NodeId) -> P) -> Self {
         let nodes: Vec<_> = setting.quorums.members().iter().map(|id| Arc::new(Node::new(id, make(id)))).collect();
         let mut history = History::new(P::unasked());
@@ -107,6 +108,7 @@ impl<P: Observed + Clone + Hash> World<P> {
 
     /// The first of `invariants` that is violated.
     #[must_use]
+    #[inline(never)]
     pub fn violated(&self, invariants: &[Invariant]) -> Option<Invariant> {
         invariants.iter().copied().find(|invariant| !invariant.holds(&self.history, &self.setting.quorums))
     }
@@ -114,6 +116,7 @@ impl<P: Observed + Clone + Hash> World<P> {
     /// The same as [`violated`](Self::violated), but checks only slots with new messages since the last call. Use it
     /// after every choice: a log has hundreds of slots, and a choice concerns only a few.
     #[must_use]
+    #[inline(never)]
     pub fn newly_violated(&mut self, invariants: &[Invariant]) -> Option<Invariant> {
         self.all_newly_violated(invariants).next()
     }
@@ -129,6 +132,7 @@ impl<P: Observed + Clone + Hash> World<P> {
 
     /// The reason why `choice` is not possible now. `None` if it is possible.
     #[must_use]
+    #[inline(never)]
     pub fn obstacle(&self, choice: &ChoiceOf<P>) -> Option<String> {
         let must_be = |up: bool, id: &NodeId| match self.position(*id) {
             None => Some(format!("there is no node {id}")),
@@ -172,6 +176,7 @@ impl<P: Observed + Clone + Hash> World<P> {
         self.carry_out(choice, &mut |happening: Happening<'_, P>| watch.see(happening));
     }
 
+    #[inline(never)]
     fn carry_out(&mut self, choice: &ChoiceOf<P>, watch: &mut dyn Watch<P>) {
         match choice {
             Choice::Deliver(index) => {
@@ -206,16 +211,6 @@ impl<P: Observed + Clone + Hash> World<P> {
             Choice::Lose(id) => self.lose(self.known(*id), watch),
             Choice::Cut(from, to) => self.cut(*from, *to, watch),
             Choice::Heal(from, to) => self.heal(*from, *to, watch),
-        }
-    }
-
-    fn note_request(&mut self, id: NodeId, request: &P::Request, watch: &mut dyn Watch<P>) {
-        watch.see(Happening::Asked(id, request));
-        if let Some(value) = P::wanted(request) {
-            self.record().want(value);
-        }
-        if let Some(read) = P::read(request) {
-            self.record().read(id, read);
         }
     }
 
@@ -327,6 +322,7 @@ impl<P: Observed + Clone + Hash> World<P> {
         self.position(id).expect("the node is in this cluster")
     }
 
+    #[inline(never)]
     fn node(&mut self, position: usize) -> &mut Node<P> {
         let node = Arc::make_mut(&mut self.nodes[position]);
         node.fingerprint = CachedFingerprint::default();
@@ -335,6 +331,7 @@ impl<P: Observed + Clone + Hash> World<P> {
 
     /// A hash of this world. Two different worlds have the same hash with a probability of 1 in 2^64.
     #[must_use]
+    #[inline(never)]
     pub fn fingerprint(&self) -> u64 {
         // A choice changes one node. The fingerprints of the other nodes are still valid.
         let nodes = self.nodes.iter().fold(0u64, |sum, node| sum.wrapping_add(node.fingerprint.of(&**node)));

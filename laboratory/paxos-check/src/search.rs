@@ -53,6 +53,7 @@ pub fn check_with_file<P: Checkable>(
     search(initial, bounds, limits, Some(StateFile::open(path, &text)?), &mut tell)
 }
 
+#[inline(never)]
 fn search<P: Checkable>(
     initial: &World<P>,
     bounds: &Bounds<P::Request>,

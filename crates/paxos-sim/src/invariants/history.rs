@@ -115,6 +115,7 @@ impl<V: Value> History<V> {
     }
 
     /// The part of the history that concerns the slots from the first to the last of `range`. `None` means no slots.
+    #[inline(never)]
     pub(crate) fn part_of(&self, range: Option<(Slot, Slot)>) -> HistoryPart<'_, V> {
         let Some(range) = range else {
             return HistoryPart { history: self, proposals: &[], votes: &[], learned: &[], range };
@@ -137,6 +138,7 @@ impl<V: Value> History<V> {
     ///
     /// What is left violates the same invariants, except `OneValuePerBallot` in a forgotten ballot. A second value there is
     /// found only if a lower ballot has chosen another one.
+    #[inline(never)]
     pub(crate) fn thin_out(&mut self, range: (Slot, Slot), quorums: &Quorums) {
         let mut repeated = Vec::new();
         for votes in slots(&self.votes, range, |(slot, ..)| *slot).chunk_by(|one, next| one.0 == next.0) {
@@ -167,7 +169,8 @@ impl<V: Value> History<V> {
 
     /// Records a fact that `node` has made true. `on_disk` returns the state that the node would have after a crash at
     /// this moment.
-    pub(crate) fn note(&mut self, node: NodeId, fact: Fact<V>, on_disk: impl FnOnce() -> Memory<V>) {
+    #[inline(never)]
+    pub(crate) fn note(&mut self, node: NodeId, fact: Fact<V>, on_disk: &dyn Fn() -> Memory<V>) {
         match fact {
             Fact::Opened { .. } | Fact::Installed { .. } | Fact::Answered { .. } => {}
             Fact::Proposed { slot, ballot, value, .. } => self.proposals.insert((slot, ballot, value)),
@@ -208,6 +211,7 @@ impl<V: Value> History<V> {
 
     /// Records that a vote of `node`, which is already recorded, is for a change of members. On its disk, all slots below
     /// `stored` are chosen.
+    #[inline(never)]
     pub(crate) fn changes(
         &mut self,
         node: NodeId,
@@ -225,6 +229,7 @@ impl<V: Value> History<V> {
     }
 
     /// Records all proposals of one message, which must be in slot order.
+    #[inline(never)]
     pub(crate) fn propose_all(&mut self, mut proposals: Vec<(Slot, Ballot, V)>) {
         proposals.retain(|proposal| self.proposals.binary_search(proposal).is_err());
         self.proposals.insert_new(proposals);
@@ -262,11 +267,12 @@ impl<V: Value> History<V> {
 
     /// A node has restarted with the state `memory`. This state must contain all promises and votes of the node, unless
     /// the node has lost a disk. `is_settled` names further slots that the node knows to be chosen.
-    pub(crate) fn restarted(&mut self, node: NodeId, memory: &Memory<V>, is_settled: impl Fn(Slot) -> bool) {
+    #[inline(never)]
+    pub(crate) fn restarted(&mut self, node: NodeId, memory: &Memory<V>, is_settled: &dyn Fn(Slot) -> bool) {
         if self.lost.contains(node) {
             return;
         }
-        let mut promises = self.promised.iter().filter(|(slot, of, _)| *of == node && !slot.is_some_and(&is_settled));
+        let mut promises = self.promised.iter().filter(|(slot, of, _)| *of == node && !slot.is_some_and(is_settled));
         let kept = promises.all(|(slot, _, ballot)| self.keeps_promise(memory, slot.unwrap_or(Slot(0)), *ballot));
         self.must_be_durable(node, kept);
         let settled = self.votes.partition_point(|(slot, ..)| *slot < memory.from);

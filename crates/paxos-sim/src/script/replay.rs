@@ -29,6 +29,7 @@ impl Script {
     /// The same choices with the correct protocol. `world` must be the world that the header describes, but without its
     /// mutant. Commands that are not possible there become comments. At the end, all messages are delivered.
     #[must_use]
+    #[inline(never)]
     pub fn corrected<P: Scriptable>(&self, mut world: World<P>) -> Self {
         self.without_impossible(&mut |command| carry_out(command, &mut world, &mut (), &mut |_| {}).is_ok())
     }
@@ -70,6 +71,7 @@ impl Script {
     /// # Errors
     ///
     /// The same as for [`replay`](Self::replay).
+    #[inline(never)]
     pub fn replay_judged<P: Scriptable>(
         &self,
         mut world: World<P>,

@@ -23,6 +23,7 @@ pub fn write_path<P: Scriptable>(header: &Header, about: &str, world: World<P>, 
 /// # Panics
 ///
 /// If `steps` are not a run of that world.
+#[inline(never)]
 pub fn write_steps<P: Scriptable>(header: &Header, about: &str, mut world: World<P>, steps: &[StepOf<P>]) -> String {
     let mut text = String::new();
     for line in about.lines() {

@@ -16,6 +16,7 @@ use crate::{
 
 impl<P: Observed + Clone + Hash> World<P> {
     /// Returns the history, so that it can be changed. Copies it first if another world shares it.
+    #[inline(never)]
     pub(super) fn record(&mut self) -> &mut History<P::Decree> {
         Arc::make_mut(&mut self.history)
     }
@@ -30,6 +31,16 @@ impl<P: Observed + Clone + Hash> World<P> {
         let packet = self.network.remove(index);
         self.flying = self.flying.wrapping_sub(fingerprint(&packet));
         packet
+    }
+
+    pub(super) fn note_request(&mut self, id: NodeId, request: &P::Request, watch: &mut dyn Watch<P>) {
+        watch.see(Happening::Asked(id, request));
+        if let Some(value) = P::wanted(request) {
+            self.record().want(value);
+        }
+        if let Some(read) = P::read(request) {
+            self.record().read(id, read);
+        }
     }
 
     pub(super) fn deliver(&mut self, packet: Packet<P::Message>, watch: &mut dyn Watch<P>) {
@@ -57,7 +68,7 @@ impl<P: Observed + Clone + Hash> World<P> {
         watch.see(Happening::Restarted(id, &memory));
         let node = P::HAS_OWNERS.then(|| Arc::clone(&self.nodes[position]));
         let is_settled = |slot| node.as_ref().is_some_and(|node| slot < node.disk.memory_of(slot, slot).from);
-        self.record().restarted(id, &memory, is_settled);
+        self.record().restarted(id, &memory, &is_settled);
         drop(node); // otherwise the next line would copy it
         self.node(position).up = true;
         self.step(position, Event::Start, watch);
@@ -76,6 +87,7 @@ impl<P: Observed + Clone + Hash> World<P> {
     }
 
     /// Gives a crashed node another disk. `disk` is the process that its records restore.
+    #[inline(never)]
     pub(super) fn replace_disk(&mut self, position: usize, disk: P) {
         let node = self.node(position);
         let id = node.id;
@@ -242,7 +254,7 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
             slots(&fact).unwrap_or((Slot(0), Slot(0)))
         };
         let changes = changes(&node.process, &fact);
-        self.world.record().note(self.id, fact, || node.disk.memory_of(first, last));
+        self.world.record().note(self.id, fact, &|| node.disk.memory_of(first, last));
         for change in changes {
             let (stored, all) = (node.disk.memory_of(first, last).from, self.world.setting.quorums);
             self.world.record().changes(self.id, change, stored, &all);

@@ -34,6 +34,7 @@ impl<P: Observed + Clone + Hash> World<P> {
         self.carry_out_step(step, &mut |happening: Happening<'_, P>| watch.see(happening));
     }
 
+    #[inline(never)]
     pub(crate) fn carry_out_step(&mut self, step: &StepOf<P>, watch: &mut dyn Watch<P>) {
         match step {
             Step::Choose(choice) => self.carry_out(choice, watch),
