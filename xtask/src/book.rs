@@ -79,7 +79,7 @@ fn install(root: &Path) -> Result<PathBuf> {
         return Ok(mdbook);
     }
     println!("mdbook {VERSION} is not here yet: installing it into {TOOLS}, which takes a few minutes, once.");
-    let mut install = Command::new(crate::ci::cargo());
+    let mut install = crate::ci::cargo();
     install
         .args(["install", "mdbook", "--version", VERSION, "--locked", "--root", TOOLS])
         // The book is small, so a program without optimisation is fast enough. A build of the book needs only the

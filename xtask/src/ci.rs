@@ -7,7 +7,7 @@
 //! Many tests wait for a cluster, or use only one core. So the steps without a deadline run beside the tests, with the lowest
 //! priority.
 
-use std::ffi::OsString;
+use std::env;
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -24,12 +24,15 @@ pub(crate) fn run(root: &Path) -> Result<()> {
         let steps = steps.iter().take_while(|_| !has_failed.load(Relaxed));
         steps.map(|step| timed(root, step, run).inspect_err(|_| has_failed.store(true, Relaxed))).collect()
     };
-    let first = lane(FIRST, execute)?;
-    let (tests, beside) = thread::scope(|scope| {
-        let beside = scope.spawn(|| lane(BESIDE, in_background));
-        (lane(TESTS, execute), beside.join().expect("a step does not panic"))
-    });
-    let times = [first, tests?, beside?, lane(LAST, execute)?].concat();
+    let together = |steps, others, run_others| -> Result<Vec<_>> {
+        let (times, other_times) = thread::scope(|scope| {
+            let others = scope.spawn(|| lane(others, run_others));
+            (lane(steps, execute), others.join().expect("a step does not panic"))
+        });
+        Ok([times?, other_times?].concat())
+    };
+    let times =
+        [lane(FIRST, execute)?, together(TESTS, BESIDE, in_background)?, together(LAST, OUTSIDE, execute)?].concat();
     println!("\n=== all {} steps passed in {:.1?}", times.len(), start.elapsed());
     for (typed, time) in times {
         println!("{time:>10.1?}  {typed}");
@@ -40,7 +43,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
 fn timed(root: &Path, step: &Step, run: fn(&mut Command) -> Result<()>) -> Result<(String, Duration)> {
     let (typed, start, (variable, arguments)) = (as_typed(step), Instant::now(), step);
     println!("\n=== {typed}");
-    let result = run(Command::new(cargo()).args(arguments.split(' ')).envs(*variable).current_dir(root));
+    let result = run(cargo().args(arguments.split(' ')).envs(*variable).current_dir(root));
     let time = start.elapsed();
     result.with_context(|| format!("`{typed}` failed after {time:.1?}"))?;
     println!("=== passed in {time:.1?}: {typed}");
@@ -52,7 +55,12 @@ fn timed(root: &Path, step: &Step, run: fn(&mut Command) -> Result<()>) -> Resul
 fn in_background(command: &mut Command) -> Result<()> {
     let mut nice = Command::new("nice");
     nice.args(["-n", "19"]).arg(command.get_program()).args(command.get_args());
-    nice.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => nice.env(name, value),
+            None => nice.env_remove(name),
+        };
+    }
     nice.current_dir(command.get_current_dir().unwrap_or(Path::new(".")));
     let output = if cfg!(unix) { nice.output() } else { command.output() }.context("it cannot be started")?;
     ensure!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
@@ -60,8 +68,16 @@ fn in_background(command: &mut Command) -> Result<()> {
 }
 
 /// The cargo that started this program, so that the steps use the same toolchain.
-pub(crate) fn cargo() -> OsString {
-    std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into())
+///
+/// It does not inherit the variables that describe the package of this program. Otherwise cargo would build ring again, and
+/// all crates that use it, whenever a user also starts cargo directly.
+pub(crate) fn cargo() -> Command {
+    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    let names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    for name in names.filter(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
+        cargo.env_remove(name);
+    }
+    cargo
 }
 
 /// A variable of the environment with its value, and the command without `cargo`. No argument contains a space.
@@ -82,12 +98,10 @@ const FIRST: &[Step] = &[
 ];
 
 const TESTS: &[Step] = &[
-    // The README's test command.
-    (None, "test"),
-    // With PAXOS_FULL, the tests run all seeds, claims and scenarios. Without it, they run only a part of them.
-    (Some(("PAXOS_FULL", "1")), "test --workspace"),
-    // Imports the crates into programs outside this folder.
-    (None, "test --package xtask --test outside -- --ignored"),
+    // The README's test command. With PAXOS_FULL, the tests run all seeds, claims and scenarios, and not only a part of them.
+    (Some(("PAXOS_FULL", "1")), "test"),
+    // The tests of paxos-quick have just run, and take minutes.
+    (Some(("PAXOS_FULL", "1")), "test --workspace --exclude paxos-quick"),
 ];
 
 /// The steps that run beside [`TESTS`]. None of them has a deadline, so they can wait for a core.
@@ -110,6 +124,9 @@ const LAST: &[Step] = &[
     (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --lib"),
     (Some(("PAXOS_FULL", "1")), "xtask page"),
 ];
+
+/// Imports the crates into programs outside this folder. This mostly uses one core, so it runs beside [`LAST`].
+const OUTSIDE: &[Step] = &[(None, "test --package xtask --test outside -- --ignored")];
 
 #[cfg(test)]
 mod tests {

@@ -29,7 +29,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     // With these two tests, cargo compiles the dependencies as for `cargo test --workspace`, and reuses that build. The second one
     // needs `itertools`, which a macro of `prost` uses too.
     let play = ["test", "--workspace", "--no-run", "--test", "board", "--bench", "stateright"];
-    execute(Command::new(cargo()).args(play).current_dir(root))?;
+    execute(cargo().args(play).current_dir(root))?;
     // The tests use the program and the file that were just built.
     let mut tests = Command::new("node");
     tests.args(["--test", "tests/page.mjs"]).env("PLAY", root.join("target/debug/paxos-play")).current_dir(&page);

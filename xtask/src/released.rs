@@ -21,13 +21,13 @@ pub(crate) fn run(root: &Path, revision: &str) -> Result<()> {
             "{revision} has the library {library}, which is now missing"
         );
     }
-    let tool = Command::new(cargo()).args(["semver-checks", "--version"]).output();
+    let tool = cargo().args(["semver-checks", "--version"]).output();
     ensure!(
         tool.is_ok_and(|tool| tool.status.success()),
         "cargo-semver-checks is missing. Install it with `{INSTALL}`"
     );
 
-    let mut check = Command::new(cargo());
+    let mut check = cargo();
     // Without a release type, the tool would allow every break as soon as the version is 0.2.
     check.args(["semver-checks", "--release-type", "minor", "--all-features", "--baseline-rev", revision]);
     check.args(libraries.iter().flat_map(|library| ["--package", library]));

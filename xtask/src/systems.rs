@@ -13,7 +13,7 @@ use crate::{ci::cargo, execute};
 pub(crate) fn run(root: &Path) -> Result<()> {
     let rustc = compiler(root)?;
     for part in PARTS {
-        let mut check = Command::new(cargo());
+        let mut check = cargo();
         check.args(["check", "--locked", "--keep-going", "--target-dir", "target/systems"]).args(part.split(' '));
         for target in TARGETS {
             check.args(["--target", target]);

@@ -15,7 +15,7 @@ pub(crate) fn build(root: &Path) -> Result<Option<PathBuf>> {
     let has_target = has_target(Path::new("rustc"), TARGET)
         || execute(Command::new("rustup").args(["target", "add", TARGET])).is_ok();
     let mut build = if has_target {
-        Command::new(cargo())
+        cargo()
     } else if let Some(system) = debian(&root.join("target/tools/rust-web"))?
         && let Some(cargo) = of_debian(&system)?
     {

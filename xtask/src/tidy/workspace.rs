@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
@@ -48,7 +47,7 @@ impl Crate {
 }
 
 fn read_crates(root: &Path) -> Result<Vec<Crate>> {
-    let output = Command::new(crate::ci::cargo())
+    let output = crate::ci::cargo()
         .args(["metadata", "--no-deps", "--format-version", "1"])
         .current_dir(root)
         .output()
