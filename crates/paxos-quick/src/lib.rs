@@ -7,7 +7,7 @@
 //!   it.
 //! - `paxos`, the *whole program*, is in the crate `paxos-cli`. It also contains the labs, and the commands of the
 //!   [`Laboratory`].
-//! - `paxos-course` and `paxos-play` contain a few of these commands. The quick program builds and starts them with
+//! - `paxos-course`, `paxos-play` and `paxos-compare` contain a few of these commands. The quick program builds and starts them with
 //!   `whole.rs`, and also `paxos-etcd`, the nodes of the command `etcd`.
 //!
 //! All programs know the flags of all commands, so all refuse an invalid command line with the same message.

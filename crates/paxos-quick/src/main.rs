@@ -7,10 +7,11 @@ use paxos_quick::{Laboratory, Lens, whole};
 fn main() -> ExitCode {
     let laboratory = Laboratory {
         title: "The laboratory (built when you first use it, which takes several minutes)",
-        lens: |lens| {
+        lens: |lens| match lens {
             // A single mutant needs no optimised search.
-            let is_small = matches!(lens, Lens::Mutants(flags) if flags.mutant.is_some());
-            whole::run(if is_small { &whole::SMALL } else { &whole::WHOLE })
+            Lens::Mutants(flags) if flags.mutant.is_some() => whole::run(&whole::SMALL),
+            Lens::Bench(_) => whole::run(&whole::COMPARISON),
+            _ => whole::run(&whole::WHOLE),
         },
         play: |_| whole::run(&whole::SMALL),
         replay: whole::replay,

@@ -104,6 +104,14 @@ pub struct Program {
 pub const WHOLE: Program =
     Program { package: "paxos-cli", profile: "laboratory", path: "laboratory/paxos", first_use: FIRST_USE };
 
+/// The command `bench`, and the nodes that it measures.
+pub const COMPARISON: Program = Program {
+    package: "paxos-compare",
+    profile: "comparison",
+    path: "comparison/paxos-compare",
+    first_use: "The comparison is now built with optimisation. This is necessary only once, and takes a few minutes.",
+};
+
 /// A program with the mutants, their scripts and the command `play`. It is small, and needs no optimisation.
 pub const SMALL: Program = Program {
     package: "paxos-play",
@@ -140,6 +148,6 @@ pub(crate) const FAST_ETCD: Program = Program {
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../Cargo.toml");
 
 const FIRST_USE: &str = "\
-This command belongs to the laboratory, which contains the searches, simulations and comparisons.
+This command belongs to the laboratory, which contains the searches and simulations.
 The laboratory is now built with optimisation. This is necessary only once, and takes about 4 minutes on two cores.
 You can stop the build with Ctrl-C. The next command of the laboratory then continues it.";

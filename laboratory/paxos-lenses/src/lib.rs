@@ -5,7 +5,7 @@
 //!
 //! 1. `sim.rs` and `sweep.rs` simulate random runs. `check.rs` searches all runs within given bounds.
 //! 2. `trace.rs` replays recorded runs. `paxos-play` has the commands for scripts and mutants, and their clusters.
-//! 3. `bench.rs` compares the protocols.
+//! 3. The crate `paxos-compare` compares the protocols.
 //! 4. `torture.rs` injects faults into real processes, `corrupt.rs` damages the files of a store, and `fuzz.rs` sends
 //!    generated input to all code that reads external data.
 //! 5. `maelstrom.rs` runs a node for Maelstrom, a test tool from the author of Jepsen.
@@ -14,7 +14,6 @@ use std::process::ExitCode;
 
 use paxos_quick::{Laboratory, Lens};
 
-mod bench;
 mod check;
 mod corrupt;
 mod fuzz;
@@ -37,7 +36,7 @@ fn run(lens: Lens) -> anyhow::Result<ExitCode> {
         Lens::Check(flags) => check::run(&flags),
         Lens::Mutants(flags) => paxos_play::mutants::run(&flags),
         Lens::Trace(flags) => trace::run(&flags),
-        Lens::Bench(flags) => bench::run(&flags),
+        Lens::Bench(flags) => paxos_compare::run(&flags),
         Lens::Torture(flags) => torture::run(&flags),
         Lens::Corrupt(flags) => corrupt::run(&flags),
         Lens::Fuzz(flags) => fuzz::run(&flags),

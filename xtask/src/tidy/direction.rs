@@ -80,6 +80,8 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Both, "paxos-labs", "process messages quorums sim check trace mistakes board lab-log"),
     // paxos-bench compares everything that can replicate the store.
     (Both, "paxos-bench", ANYTHING),
+    // paxos-compare is built before the first comparison, so it needs no other part of the laboratory.
+    (Both, "paxos-compare", "bench plot quick server text"),
     // paxos-fuzz sends generated input to code that reads external data.
     (Both, "paxos-fuzz", ANYTHING),
     // A node contains every protocol, the driver, and the code that records a run.

@@ -1,4 +1,4 @@
-//! `paxos bench`: compares protocols, and checks every run.
+//! `paxos bench`: compares protocols, and checks every run. `paxos-bench` makes the runs.
 
 mod how;
 mod output;
@@ -21,7 +21,12 @@ use how::{Planned, plan};
 use output::{Baseline, Output};
 use show::{show, to_json, verdict};
 
-pub(crate) fn run(bench: &Bench) -> anyhow::Result<ExitCode> {
+/// Runs the command `bench`.
+///
+/// # Errors
+///
+/// If an option is invalid, or if a file cannot be read or written.
+pub fn run(bench: &Bench) -> anyhow::Result<ExitCode> {
     match &bench.command {
         Action::List { scenario: Some(name), .. } => settings(name),
         Action::List { scenario: None, json } => list(*json),
