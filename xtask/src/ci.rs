@@ -98,10 +98,10 @@ const FIRST: &[Step] = &[
 ];
 
 const TESTS: &[Step] = &[
-    // The README's test command. With PAXOS_FULL, the tests run all seeds, claims and scenarios, and not only a part of them.
-    (Some(("PAXOS_FULL", "1")), "test"),
-    // The tests of paxos-quick have just run, and take minutes.
-    (Some(("PAXOS_FULL", "1")), "test --workspace --exclude paxos-quick"),
+    // The README's test command.
+    (None, "test"),
+    // With PAXOS_FULL, the tests run all seeds, claims and scenarios. Without it, they run only a part of them.
+    (Some(("PAXOS_FULL", "1")), "test --workspace"),
 ];
 
 /// The steps that run beside [`TESTS`]. None of them has a deadline, so they can wait for a core.
