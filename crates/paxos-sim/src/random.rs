@@ -170,6 +170,9 @@ impl Random {
     /// Sometimes cuts links, and sometimes restores all links.
     fn change_links<P: Observed + Clone + Hash>(&mut self, run: &mut Run<'_, P>) {
         let rng = self.link_rng.random_range(0..1_000);
+        if self.weights.heal.max(self.weights.cut) <= rng {
+            return; // the usual case, which needs no list of the links
+        }
         let whole = run.world.cut_links().is_empty();
         if !whole && rng < self.weights.heal {
             for (from, to) in run.world.cut_links() {
