@@ -31,8 +31,13 @@ pub(crate) fn run(root: &Path) -> Result<()> {
         });
         Ok([times?, other_times?].concat())
     };
-    let times =
-        [lane(FIRST, execute)?, together(TESTS, BESIDE, in_background)?, together(LAST, OUTSIDE, execute)?].concat();
+    let times = [
+        lane(FIRST, execute)?,
+        together(TESTS, BESIDE, in_background)?,
+        lane(ALONE, execute)?,
+        together(LAST, OUTSIDE, execute)?,
+    ]
+    .concat();
     println!("\n=== all {} steps passed in {:.1?}", times.len(), start.elapsed());
     for (typed, time) in times {
         println!("{time:>10.1?}  {typed}");
@@ -119,11 +124,12 @@ const BESIDE: &[Step] = &[
     (None, "xtask systems"),
 ];
 
+/// These tests have short deadlines, so they run alone.
+const ALONE: &[Step] =
+    &[(None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --lib")];
+
 /// The steps that use what [`BESIDE`] has built.
-const LAST: &[Step] = &[
-    (None, "test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --lib"),
-    (Some(("PAXOS_FULL", "1")), "xtask page"),
-];
+const LAST: &[Step] = &[(Some(("PAXOS_FULL", "1")), "xtask page")];
 
 /// Imports the crates into programs outside this folder. This mostly uses one core, so it runs beside [`LAST`].
 const OUTSIDE: &[Step] = &[(None, "test --package xtask --test outside -- --ignored")];
