@@ -105,8 +105,8 @@ impl Outside<'_> {
         }
 
         // The client of the README, and a node for it: the first example of `paxos-server`.
-        let client = format!("{}{MAIN}", block(&readme, "async fn paint"));
-        self.create("client", block(&readme, "paxos-kv ="), &[("src/main.rs", &client)]);
+        let client = block(&readme, "async fn main");
+        self.create("client", block(&readme, "paxos-kv ="), &[("src/main.rs", client)]);
         let server = documentation(&self.repository.join("crates/paxos-server"));
         self.create("store", block(&server, "paxos-server ="), &[("src/main.rs", block(&server, "fn main"))]);
     }
@@ -220,10 +220,3 @@ fn run(command: &mut Command) -> String {
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 const TARGET: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/..");
-
-/// Calls the function that the README shows.
-const MAIN: &str = "
-fn main() {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(paint()).unwrap();
-}
-";

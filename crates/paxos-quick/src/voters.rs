@@ -94,7 +94,7 @@ pub(crate) fn summary(now: &Configuration, overview: &Overview) -> String {
     }
     match quorums.rule() {
         Rule::Majority if voters.len() % 2 == 0 && overview.leader.is_some() => {
-            _ = write!(text, ": an even number tolerates no more than one voter less.");
+            _ = write!(text, ": an even number of voters is no safer than the odd number below it.");
         }
         Rule::Majority => text.push('.'),
         rule => _ = write!(text, ", with the quorums `{rule}`."),

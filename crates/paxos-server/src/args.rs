@@ -24,7 +24,8 @@ use crate::lines::on_stderr;
 
 /// Returns what the user types to start this program: `cargo paxos` in the workspace, or `paxos`.
 pub fn called() -> &'static str {
-    // When cargo runs a program, it sets this variable to the name of the package.
+    // When cargo runs a program, it sets this variable to the name of the package. The tests of `paxos-bench` draw the
+    // figures of the book, which name their command.
     match env::var("CARGO_PKG_NAME").as_deref() {
         Ok("paxos-quick" | "paxos-cli" | "paxos-lenses" | "paxos-bench") => "cargo paxos",
         _ => "paxos",

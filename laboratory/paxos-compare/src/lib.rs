@@ -182,7 +182,7 @@ fn reproduce(name: &str, check: Option<&Path>, quick: bool, bare: bool) -> anyho
     // The command below a figure depends on how the program was started.
     let [known, svg] = [known, svg].map(|text| text.trim_end().replace("cargo paxos", "paxos"));
     let same = known == svg;
-    say(format!("{}: {}", file.display(), if same { "identical, byte for byte" } else { "different" }));
+    say(format!("{}: {}", file.display(), if same { "identical" } else { "different" }));
     Ok(ExitCode::from(u8::from(!same)))
 }
 

@@ -107,6 +107,10 @@ fn row(flags: &Mutants, mutant: Mutant, mut show: impl FnMut(Layer, &Outcome)) -
 fn one(flags: &Mutants, mutant: Mutant) -> ExitCode {
     if !flags.json {
         say(mutant.script());
+        say(
+            "Each kind of test now runs with this mutant, which *dies* if the test finds its mistake. The *stories* are the\n\
+             scripts of the correct protocol.",
+        );
     }
     let row = row(flags, mutant, |layer, outcome| {
         if !flags.json {

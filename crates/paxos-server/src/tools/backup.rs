@@ -75,7 +75,7 @@ pub struct Restore {
     /// New or empty directory for the cluster. For the coordination service, see --new-cluster
     #[arg(long, value_name = "DIR", value_parser = cluster_directory(), conflicts_with_all = ["id", "peers", "name"])]
     cluster: Option<PathBuf>,
-    /// Create a cluster of the coordination service. Without this option, --cluster names a running cluster to which no
+    /// Only for the coordination service: create a cluster. Without this option, --cluster names a running cluster to which no
     /// client has written, and the command loads the keys into it. Only such a load needs the options for TLS
     #[arg(long)]
     new_cluster: bool,

@@ -211,7 +211,8 @@ impl Target {
     /// If no cluster is given, or its description cannot be read.
     pub fn find(&self) -> Result<Named, Reported> {
         if self.0.to.iter().flatten().next().is_none() && self.0.cluster.is_none() {
-            let problem = "no cluster given: use --cluster DIR (or PAXOS_DIR), or --to ADDR,ADDR,... (or PAXOS_TO). A cluster that \
+            let problem = "no cluster given: start one, or use --cluster DIR (or PAXOS_DIR), or \
+                --to ADDR,ADDR,... (or PAXOS_TO). A cluster that \
                 `paxos cluster` or `paxos etcd` runs in its default directory needs no option, unless PAXOS_CLUSTER or \
                 PAXOS_KEY is set";
             return Err(invalid(self.advice(problem)));

@@ -138,7 +138,7 @@ impl Story {
         let (victim, _) = self.leader_other_than(None)?;
         self.screen.heading(
             &format!("The leader, {victim}, is killed under load"),
-            "It gets SIGKILL. The other nodes receive no more heartbeats and elect a new leader. Clients send\n   \
+            "It gets SIGKILL. Its connections close, so the other nodes elect a new leader. Clients send\n   \
              their requests again, and no write is applied twice.",
         )?;
         let killed = load.now();
