@@ -224,7 +224,8 @@ fn clients_need_a_certificate_if_the_node_has_an_authority() {
             let metrics = client.replace("/version", "/metrics");
             until("\npaxos_etcd_certificate_expiry_timestamp_seconds ", || node.shell(&metrics));
             node.shell(
-                "openssl x509 -in node.pem -CA ca.pem -CAkey ca.key -days 0 -out old.pem && mv old.pem node.pem",
+                "openssl req -new -key node.key -subj /CN=node -addext subjectAltName=IP:127.0.0.1 |
+                 openssl x509 -req -copy_extensions copy -CA ca.pem -CAkey ca.key -days 0 -out old.pem && mv old.pem node.pem",
             );
             node.logs("node.pem has expired");
         }
