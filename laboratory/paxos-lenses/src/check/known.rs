@@ -127,8 +127,8 @@ pub(super) fn claims(flags: &Claims) -> anyhow::Result<ExitCode> {
 
 fn heading(flags: &Claims) {
     if flags.markdown {
-        say(format_args!("| every run of | states | depth | `{} check claims` |", called()));
-        say("|---|---:|---:|---|");
+        say(format_args!("| every run of | states | depth | MiB | `{} check claims` |", called()));
+        say("|---|---:|---:|---:|---|");
     } else if !flags.json {
         say(format_args!(
             "{:<67} {:>12} {:>5} {:>8} {:>10} {:>5}  {:<28} verdict",
@@ -170,7 +170,8 @@ fn markdown(claim: &Claim, progress: &Progress) -> String {
     let limit =
         claim.depth.map_or_else(String::new, |depth| format!(": **not exhaustive**, runs of up to {depth} choices"));
     let (Claim { what, name, .. }, Progress { depth, .. }) = (claim, progress);
-    format!("| {what}{limit} | {} | {depth} | `{name}` |", grouped(progress.states))
+    let mebibytes = progress.bytes.div_ceil(1 << 20);
+    format!("| {what}{limit} | {} | {depth} | {mebibytes} | `{name}` |", grouped(progress.states))
 }
 
 /// Replaces the row of a claim in a file. The row is the one that has the name of the claim in its last cell.

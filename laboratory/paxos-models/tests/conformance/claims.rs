@@ -28,9 +28,9 @@ fn the_small_claims_hold_with_their_number_of_states() {
         let report = claim.check(None, &Limits::default(), &mut |_| {}).expect("no file");
         assert_eq!(report.progress.states, claim.states, "{}", claim.what);
         assert_eq!(claim.is_kept(&report), Some(true), "{}: {:?}", claim.what, report.verdict);
-        let row = rows.iter().find(|row| row[4] == format!("`{}`", claim.name)).expect("a row of the book");
+        let row = rows.iter().find(|row| row[5] == format!("`{}`", claim.name)).expect("a row of the book");
         let (depth, mebibytes) = (report.progress.depth, report.progress.bytes.div_ceil(1 << 20));
-        assert_eq!((&row[3], &row[5]), (&depth.to_string(), &mebibytes.to_string()), "the book on {}", claim.what);
+        assert_eq!((&row[3], &row[4]), (&depth.to_string(), &mebibytes.to_string()), "the book on {}", claim.what);
     }
 }
 
@@ -61,13 +61,13 @@ fn each_claim_about_members_reaches_a_settled_change() {
     }
 }
 
-/// The rows of the tables of claims in the book, split at the bars. The cells are: runs, states, depth
+/// The rows of the tables of claims in the book, split at the bars. The cells are: runs, states, depth, MiB
 /// and command. The first and the last part of a row are empty.
 fn rows_of_the_book() -> Vec<Vec<String>> {
     let chapter = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/src/claims.md");
     let book = fs::read_to_string(chapter).expect("the chapter");
     let cells = |line: &str| -> Vec<String> { line.split('|').map(|cell| cell.trim().to_owned()).collect() };
-    let rows = book.lines().map(cells).filter(|row| row.len() == 6 && row[4].starts_with('`'));
+    let rows = book.lines().map(cells).filter(|row| row.len() == 7 && row[5].starts_with('`'));
     rows.filter(|row| row[1] != "every run of").collect()
 }
 
@@ -76,7 +76,7 @@ fn rows_of_the_book() -> Vec<Vec<String>> {
 #[test]
 fn the_book_shows_every_claim() {
     let rows = rows_of_the_book();
-    let shown: Vec<_> = rows.iter().map(|row| [row[4].clone(), row[1].clone(), row[2].replace(',', "")]).collect();
+    let shown: Vec<_> = rows.iter().map(|row| [row[5].clone(), row[1].clone(), row[2].replace(',', "")]).collect();
     let claimed = claims::all().into_iter().map(|claim| {
         let limit = claim.depth.map(|depth| format!(": **not exhaustive**, runs of up to {depth} choices"));
         [format!("`{}`", claim.name), claim.what.to_owned() + &limit.unwrap_or_default(), claim.states.to_string()]
