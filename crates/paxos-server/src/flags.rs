@@ -152,9 +152,15 @@ pub(super) struct Given {
 }
 
 impl Flags {
-    /// Whether the command line names a key, and not only the environment.
-    pub(crate) fn has_key_option(&self) -> bool {
-        self.common.key.is_some() && self.common.key != env::var_os("PAXOS_KEY").map(PathBuf::from)
+    /// Whether the command line names a key or a certificate, and not only the environment.
+    pub(crate) fn has_credentials(&self) -> bool {
+        let Common { key, tls, .. } = &self.common;
+        let files = [
+            (key, "PAXOS_KEY"),
+            (&tls.clients.cert_file, "PAXOS_CERT_FILE"),
+            (&tls.peer_cert_file, "PAXOS_PEER_CERT_FILE"),
+        ];
+        files.into_iter().any(|(file, variable)| file.is_some() && *file != env::var_os(variable).map(PathBuf::from))
     }
 
     /// Reads missing options from the file. `machine` is the name of the state machine of this program, if it is not the

@@ -229,9 +229,9 @@ impl Node {
     /// `machine` is the name of the state machine, if it is not the key-value store.
     fn run_as(self, machine: Option<&str>, run: fn(Host) -> Result<(), NodeError>) -> anyhow::Result<ExitCode> {
         match self.other {
-            // The options before `basic` belong to the store. This node would ignore the key, and accept every caller.
-            Some(Other::Basic(_)) if self.flags.has_key_option() => {
-                Ok(args::usage("write --key and all other options after `basic`"))
+            // The options before `basic` belong to the store. This node would ignore them, and accept every caller.
+            Some(Other::Basic(_)) if self.flags.has_credentials() => {
+                Ok(args::usage("write the key, the certificates and all other options after `basic`"))
             }
             Some(Other::Basic(basic)) => basic.run(),
             None => self.flags.run(machine, |_, _| Ok(None), |host, _| run(host)),

@@ -14,7 +14,7 @@ use paxos_node::{HttpTls, Key, Tls, TlsOptions};
 pub struct ClientFlags {
     /// Use TLS with this certificate, in the PEM format. Intermediate certificates can follow it
     #[arg(long, env = "PAXOS_CERT_FILE", value_name = "FILE", alias = "cert", help_heading = "TLS")]
-    cert_file: Option<PathBuf>,
+    pub(crate) cert_file: Option<PathBuf>,
     /// Private key of the certificate
     #[arg(id = "private_key", long = "key-file", env = "PAXOS_KEY_FILE", value_name = "FILE", help_heading = "TLS")]
     key_file: Option<PathBuf>,
@@ -27,10 +27,10 @@ pub struct ClientFlags {
 #[derive(Clone, Default, clap::Args)]
 pub struct NodeFlags {
     #[command(flatten)]
-    clients: ClientFlags,
+    pub(crate) clients: ClientFlags,
     /// Certificate for links between nodes [default: --cert-file]
     #[arg(long, env = "PAXOS_PEER_CERT_FILE", value_name = "FILE", help_heading = "TLS")]
-    peer_cert_file: Option<PathBuf>,
+    pub(crate) peer_cert_file: Option<PathBuf>,
     /// Private key of this certificate [default: --key-file]
     #[arg(long, env = "PAXOS_PEER_KEY_FILE", value_name = "FILE", help_heading = "TLS")]
     peer_key_file: Option<PathBuf>,
