@@ -239,8 +239,7 @@ pub(crate) mod tests {
         let election = election..=election;
         let timeouts = Timeouts { heartbeat: Duration::from_millis(10), retry: election.clone(), election };
         let durations = Box::new(move |timer: R::Timer| timer.length(&timeouts));
-        let answers =
-            Answering { monitor: Monitor::new(identity.node, None, Duration::ZERO, None), ..Answering::default() };
+        let answers = Answering { monitor: Monitor::new(identity.node, None, None, None), ..Answering::default() };
         Config { identity, listen, peers, durations, answers, key: None, seed: 1, delay: Duration::ZERO }
     }
 

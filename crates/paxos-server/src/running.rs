@@ -238,7 +238,7 @@ impl Settings {
         // A log without a leader reports its progress at each election timeout.
         let is_rare = leaderless.is_some() && self.protocol.has_log();
         let between_reports = if is_rare { *self.config.election.end() } else { self.config.heartbeat };
-        Monitor::new(self.id, leaderless, between_reports, last_write(&self.data))
+        Monitor::new(self.id, leaderless, self.protocol.converges().then_some(between_reports), last_write(&self.data))
     }
 
     fn identity(&self) -> Identity {

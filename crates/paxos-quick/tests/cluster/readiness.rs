@@ -38,6 +38,16 @@ fn a_node_without_a_leader_is_not_ready_while_it_catches_up() {
     }
 }
 
+#[test]
+fn a_node_without_a_leader_is_not_ready_before_the_first_report() {
+    // These nodes report their progress at each election timeout. Until then, n2 cannot know what it lacks.
+    let mut cluster = Cluster::store("basic");
+    assert!((1..=2).all(|node| cluster.start_as(node, with(&format!("{FOUNDER} --election 500s..600s")))));
+    eventually("n2 has a quorum", || !http(&cluster, 2, "ready").contains("no quorum"));
+    let answer = http(&cluster, 2, "ready");
+    assert!(answer.starts_with("HTTP/1.1 503"), "{answer}");
+}
+
 /// n3 has restarted with these `options`, and lacks 6 MB. Its link is slow until the flag is cleared.
 fn with_third_behind(protocol: &'static str, options: &str) -> (Cluster, Arc<AtomicBool>) {
     let (mut cluster, is_slow) = (Cluster::store(protocol), Arc::new(AtomicBool::new(false)));

@@ -37,7 +37,8 @@ struct Measured {
     node: NodeId,
     /// The quorums of a protocol without a leader.
     leaderless: Option<Quorums>,
-    heartbeat: Duration,
+    /// The time between two reports of a node. CASPaxos has no reports.
+    heartbeat: Option<Duration>,
     limit: Duration,
     stats: Option<Stats>,
     started: Instant,
@@ -63,7 +64,7 @@ impl Monitor {
     pub(crate) fn new(
         node: NodeId,
         leaderless: Option<Quorums>,
-        heartbeat: Duration,
+        heartbeat: Option<Duration>,
         last_write: Option<SystemTime>,
     ) -> Self {
         let now = Instant::now();
@@ -71,7 +72,7 @@ impl Monitor {
             node,
             leaderless,
             heartbeat,
-            limit: limit(heartbeat, Duration::ZERO, Duration::ZERO),
+            limit: limit(heartbeat.unwrap_or_default(), Duration::ZERO, Duration::ZERO),
             stats: None,
             started: now,
             last_write,
@@ -141,7 +142,7 @@ impl Monitor {
 
 impl Default for Monitor {
     fn default() -> Self {
-        Self::new(NodeId(0), None, Duration::ZERO, None)
+        Self::new(NodeId(0), None, None, None)
     }
 }
 
@@ -248,7 +249,7 @@ impl Measured {
         for (node, peer) in counts.peers {
             self.peers.entry(node).or_insert((peer.connections, Lag::new(now)));
         }
-        self.limit = limit(self.heartbeat, delay.round_trip, delay.sync);
+        self.limit = limit(self.heartbeat.unwrap_or_default(), delay.round_trip, delay.sync);
         self.looked = now;
     }
 
@@ -284,7 +285,7 @@ impl Measured {
     fn readiness(&mut self, now: Instant) -> Readiness {
         self.look(now);
         let followers = match self.leaderless {
-            Some(quorums) => (self.started < self.timeline.known).then_some(quorums.members()),
+            Some(quorums) => self.heartbeat.map(|_| quorums.members()),
             None => self.members.as_ref().filter(|_| self.leads()).map(Configuration::nodes),
         };
         let followers = followers.unwrap_or_default().without(self.node).iter();
