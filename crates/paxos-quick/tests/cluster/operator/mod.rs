@@ -38,7 +38,8 @@ fn run_seeds(parity: u64) {
         let number = |text: &str| text.parse::<u64>().expect("expected a seed such as 7, or a range such as 100..200");
         text.split_once("..").map_or_else(|| number(&text)..number(&text) + 1, |(from, to)| number(from)..number(to))
     });
-    let end = given.is_none().then(|| Instant::now() + BUDGET);
+    let budget = if env::var_os("PAXOS_FULL").is_some() { BUDGET } else { BUDGET / 5 };
+    let end = given.is_none().then(|| Instant::now() + budget);
     let seeds = given.unwrap_or(0..2).filter(|seed| seed % 2 == parity);
     let failed = seeds.filter(|seed| catch_unwind(|| run(*seed, end)).is_err());
     let repeat = |seed| format!("\n  {SEEDS}={seed} cargo test -p paxos-quick --test cluster generated_sequences");
@@ -71,5 +72,5 @@ fn run(seed: u64, end: Option<Instant>) {
 const SEEDS: &str = "PAXOS_OPERATOR_SEEDS";
 /// The length of a sequence.
 const ACTIONS: usize = 14;
-/// By default, no action begins after this time. So a slow machine tests less, and does not fail.
+/// With `PAXOS_FULL`, no action of the default seeds begins after this time. So a slow machine tests less, and does not fail.
 const BUDGET: Duration = Duration::from_secs(20);
