@@ -46,6 +46,7 @@ fn a_node_without_a_leader_is_not_ready_before_the_first_report() {
     eventually("n2 has a quorum", || !http(&cluster, 2, "ready").contains("no quorum"));
     let answer = http(&cluster, 2, "ready");
     assert!(answer.starts_with("HTTP/1.1 503"), "{answer}");
+    assert!(http(&cluster, 2, "metrics").contains("\npaxos_can_vote 0"));
 }
 
 /// n3 has restarted with these `options`, and lacks 6 MB. Its link is slow until the flag is cleared.

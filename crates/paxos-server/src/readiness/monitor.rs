@@ -253,6 +253,11 @@ impl Measured {
         self.looked = now;
     }
 
+    /// Whether this node has heard how far the log is chosen. Until then, it cannot know what a node lacks.
+    fn has_news(&self) -> bool {
+        self.started < self.timeline.known
+    }
+
     fn reached(&self) -> NodeSet {
         self.peers.keys().copied().chain([self.node]).collect()
     }
@@ -265,9 +270,14 @@ impl Measured {
         let (reached, lags) = (self.reached(), self.own.verdict(now, self.limit).err());
         if let Some(quorums) = self.leaderless {
             // CASPaxos has no reports, and its nodes vote without catching up.
-            let lacks_slots = self.timeline.moment_of(self.applied) < self.timeline.known;
-            let has_quorum = quorums.is_phase1(reached) && quorums.is_phase2(reached);
-            return if has_quorum { lags.filter(|_| lacks_slots) } else { Some(Obstacle::NoQuorum(reached)) };
+            let expects_news = self.heartbeat.is_some() && !self.peers.is_empty();
+            return if !quorums.is_phase1(reached) || !quorums.is_phase2(reached) {
+                Some(Obstacle::NoQuorum(reached))
+            } else if expects_news && !self.has_news() {
+                Some(Obstacle::Unmeasured)
+            } else {
+                lags.filter(|_| self.timeline.moment_of(self.applied) < self.timeline.known)
+            };
         }
         match self.leader {
             _ if self.recovers => Some(Obstacle::Recovers),
@@ -285,7 +295,7 @@ impl Measured {
     fn readiness(&mut self, now: Instant) -> Readiness {
         self.look(now);
         let followers = match self.leaderless {
-            Some(quorums) => self.heartbeat.map(|_| quorums.members()),
+            Some(quorums) => self.has_news().then_some(quorums.members()),
             None => self.members.as_ref().filter(|_| self.leads()).map(Configuration::nodes),
         };
         let followers = followers.unwrap_or_default().without(self.node).iter();
