@@ -71,7 +71,8 @@ pub(crate) fn json_of(command: &mut Command) -> Value {
 
 /// Runs a command that must end with this exit code, and print all these words on stderr. Returns its stdout.
 pub(crate) fn ends_with(command: &mut Command, expected: i32, words: &[&str]) -> String {
-    let (code, stdout, stderr) = run(command);
+    // Only a leader can refuse a request with 1, so the command must reach one.
+    let (code, stdout, stderr) = if expected == 1 { executed(command) } else { run(command) };
     assert_eq!(code, expected, "{command:?}: {stdout}{stderr}");
     for words in words {
         assert!(stderr.contains(words), "{command:?}: {words:?} in {stderr}");

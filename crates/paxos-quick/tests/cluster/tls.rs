@@ -248,7 +248,7 @@ fn tools_use_host_names_and_the_environment() {
             let mut command = files.using("", "")(paxos(&format!("{tool} --to {}", cluster.addresses[0])));
             command.env("PAXOS_CERT_FILE", "client.pem").env("PAXOS_KEY_FILE", "client.key");
             command.env("PAXOS_TRUSTED_CA_FILE", "ca.pem");
-            works(command);
+            eventually(tool, || run(&mut command).0 == 0); // `members` fails during an election
         }
     }
 }
