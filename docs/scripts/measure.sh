@@ -6,8 +6,8 @@
 #
 # It needs jq and openssl, and etcd for the section of that name. PAXOS and PAXOS_ETCD can name programs that are already built.
 set -euo pipefail
-sections=(store fail-over etcd simulator libraries builds)
-rounds=${ROUNDS:-3}
+sections=(builds store fail-over etcd simulator libraries)
+rounds=${ROUNDS:-5}
 median='def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;'
 
 measure-store() {
@@ -55,6 +55,7 @@ measure-simulator() {
     paxos bench run machine --out "$work/report"
     jq -r '.sections[].figures[] | select(.name == "machine-foretold") | .. | objects | select(has("hue"))
         | [.bars[].value * 100 | round / 100] as $ratios | "| \(.name) | \($ratios | min) to \($ratios | max) |"' "$work/report/report.json"
+    jq -r '.. | objects | select(has("held")) | "\(.says): \(.held). \(.found)"' "$work/report/report.json"
 }
 
 measure-libraries() {
@@ -73,6 +74,7 @@ measure-builds() {
     first cargo paxos bench compare --protocols multi,raft --quick
     first cargo build --release -p paxos-cli
     echo "The program has $(($(wc -c <"$work/target/release/paxos") / 1000000)) MB."
+    PAXOS=${PAXOS:-$work/target/release/paxos} # for the next sections
 }
 
 # Times a command with an empty target directory.
@@ -100,5 +102,9 @@ echo "$(nproc) cores of$(grep -m1 'model name' /proc/cpuinfo | cut -d: -f2), $(f
 for section; do
     echo -e "\n## $section (load average $(cut -d' ' -f1 /proc/loadavg))\n"
     if [[ -z ${PAXOS:-} && $section =~ store|fail-over|simulator ]]; then cargo build --quiet --release -p paxos-cli; fi
+    before=$(head -n 1 /proc/stat)
     "measure-$section"
+    # A virtual machine can look idle while its host serves other guests.
+    echo "$before $(head -n 1 /proc/stat)" | awk '{ for (i = 2; i <= 9; i++) all += $(i + NF / 2) - $i
+        printf "The host has taken %.0f %% of the processor time.\n", 100 * ($(9 + NF / 2) - $9) / all }'
 done
