@@ -102,7 +102,7 @@ pub(crate) fn check(contender: &Contender, setting: &Setting) -> Result<(), Stri
 
 /// Runs all steps with these nodes. `config` is what clients need to connect to them.
 fn run(
-    cluster: impl Cluster,
+    cluster: Box<dyn Cluster + '_>,
     config: &Config,
     storage: Storage,
     has_leader: bool,
@@ -130,9 +130,9 @@ fn run(
 }
 
 /// A run in progress.
-struct Live<C> {
+struct Live<'a> {
     lines: Lines,
-    cluster: C,
+    cluster: Box<dyn Cluster + 'a>,
     answers: Receiver<Vec<Answer>>,
     nodes: NodeSet,
     has_leader: bool,
@@ -153,7 +153,7 @@ struct Live<C> {
     statuses: BTreeMap<NodeId, Option<Status>>,
 }
 
-impl<C: Cluster> Live<C> {
+impl Live<'_> {
     /// Handles the next event if it is due. Otherwise waits for an answer until the next event is due, or until `end`.
     fn turn(&mut self, end: Time) {
         let now = self.now();
@@ -248,7 +248,7 @@ impl<C: Cluster> Live<C> {
     }
 }
 
-impl<C: Cluster> Runner for Live<C> {
+impl Runner for Live<'_> {
     type Error = String;
 
     fn now(&self) -> Time {
@@ -267,7 +267,7 @@ impl<C: Cluster> Runner for Live<C> {
         self.lines.ask(node, token, ask);
     }
 
-    fn run_until(&mut self, most: Time, done: impl Fn(&Clients) -> bool) -> bool {
+    fn run_until(&mut self, most: Time, done: fn(&Clients) -> bool) -> bool {
         let mut end = self.now().saturating_add(most.min(LONGEST));
         while !done(&self.clients) {
             let now = self.now();

@@ -48,6 +48,11 @@ pub(crate) trait Runner {
     fn act(&mut self, act: impl FnOnce(&mut Clients)) {
         self.clients().now = self.now();
         act(self.clients());
+        self.pass_effects();
+    }
+
+    /// The part of `act` that need not be compiled for each closure.
+    fn pass_effects(&mut self) {
         for effect in take(&mut self.clients().effects) {
             match effect {
                 Effect::Wake(at, alarm) => self.enter(at, Due::Wake(alarm)),
@@ -57,7 +62,7 @@ pub(crate) trait Runner {
     }
 
     /// Continues the run until `done` is true, but at most for the time `most`. Returns whether `done` became true.
-    fn run_until(&mut self, most: Time, done: impl Fn(&Clients) -> bool) -> bool;
+    fn run_until(&mut self, most: Time, done: fn(&Clients) -> bool) -> bool;
 
     /// Starts every node that is down.
     ///

@@ -88,7 +88,7 @@ impl Processes {
         let running = running.map_err(|error| format!("cannot start a cluster: {error:#}"))?;
         let config = running.config.clone();
         // The processes end with `run`, before their directory is removed.
-        run(running, &config, self.storage(), contender.protocol.has_leader(), setting, seed)
+        run(Box::new(running), &config, self.storage(), contender.protocol.has_leader(), setting, seed)
     }
 }
 

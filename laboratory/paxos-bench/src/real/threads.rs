@@ -40,7 +40,7 @@ pub(crate) fn on_threads<P: StoreNode>(
     let nodes =
         members.iter().map(|id| Thread { id, driving: Driving::new(id), records: Memory(Arc::default()), node: None });
     let threads = Threads { make, setting, seed, clients: &clients, nodes: nodes.collect() };
-    run(threads, &clients, Storage::Memory, contender.protocol.has_leader(), setting, seed)
+    run(Box::new(threads), &clients, Storage::Memory, contender.protocol.has_leader(), setting, seed)
 }
 
 struct Threads<'a, P: StoreNode, M: Fn(NodeId) -> P> {

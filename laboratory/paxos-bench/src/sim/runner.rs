@@ -232,7 +232,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
         self.agenda.enter(self.now() + way, Due::Ask(node, token, ask));
     }
 
-    fn run_until(&mut self, most: Time, done: impl Fn(&Clients) -> bool) -> bool {
+    fn run_until(&mut self, most: Time, done: fn(&Clients) -> bool) -> bool {
         let end = self.now().saturating_add(most);
         while !done(&self.clients) {
             // Requests that arrive at the same time come first, so that a node can process them in one batch.
