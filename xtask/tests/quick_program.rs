@@ -15,11 +15,14 @@ fn crates_of(program: &str) -> String {
 
 /// A line in this format of `cargo tree` for each package in the build of a program.
 fn tree(program: &str, line: &str) -> BTreeSet<String> {
-    // One target, so that the list is the same on every system.
-    let tree = ["tree", "--package", program, "--edges", "normal,build", "--target", "x86_64-unknown-linux-gnu"];
     // `cargo paxos etcd` builds its nodes without default features, and the other programs have none.
-    let format = ["--prefix", "none", "--format", line, "--locked", "--no-default-features"];
-    let output = Command::new(env!("CARGO")).args(tree).args(format).output().expect("cargo starts");
+    tree_with(&["--package", program, "--edges", "normal,build", "--no-default-features"], line)
+}
+
+fn tree_with(options: &[&str], line: &str) -> BTreeSet<String> {
+    // One target, so that the list is the same on every system.
+    let tree = ["tree", "--target", "x86_64-unknown-linux-gnu", "--prefix", "none", "--format", line, "--locked"];
+    let output = Command::new(env!("CARGO")).current_dir("..").args(tree).args(options).output().expect("cargo starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let text = String::from_utf8(output.stdout).expect("names are text");
     text.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
@@ -50,15 +53,26 @@ fn a_node_does_not_need_the_simulator() {
     assert!(needed.contains("paxos-node\n") && !needed.contains("paxos-sim\n"), "{needed}");
 }
 
-/// Cargo builds a package again if it gets other features, and then also all packages that use it. With other features of
-/// `syn`, these would be serde, clap and tokio.
 #[test]
-fn the_nodes_of_etcd_reuse_the_build_of_the_quick_program() {
-    let (quick, etcd) = (tree("paxos-quick", "{p} {f}"), tree("paxos-etcd", "{p} {f}"));
+fn later_programs_reuse_the_build_of_the_quick_program() {
+    let quick = tree("paxos-quick", "{p} {f}");
+    assert_eq!(built_again(&quick, &tree("paxos-etcd", "{p} {f}")), ["paxos-kv"]);
+    assert_eq!(built_again(&quick, &tree("paxos-compare", "{p} {f}")), ["hdrhistogram"]);
+}
+
+/// The lock file keeps `half` at 2.6, because later versions add a feature to `zerocopy`.
+#[test]
+fn all_tests_reuse_the_build_of_cargo_test() {
+    let [first, all] = [&[][..], &["--workspace"]].map(|options| tree_with(options, "{p} {f}"));
+    assert_eq!(built_again(&first, &all), ["hdrhistogram", "paxos-coordination"]);
+}
+
+/// The packages that have other features in the second build. Cargo builds them again, and then also all packages that use them.
+/// For `syn`, these would be serde, clap and tokio.
+fn built_again<'a>(first: &'a BTreeSet<String>, second: &'a BTreeSet<String>) -> Vec<&'a str> {
     let package = |line: &str| line.split_whitespace().take(2).collect::<Vec<_>>().join(" ");
-    let is_again = |line: &&String| quick.iter().any(|built| package(built) == package(line));
-    let again: Vec<_> = etcd.difference(&quick).filter(is_again).filter_map(|line| line.split(' ').next()).collect();
-    assert_eq!(again, ["paxos-kv"], "the first build of `cargo paxos etcd` builds these again");
+    let is_again = |line: &&String| first.iter().any(|built| package(built) == package(line));
+    second.difference(first).filter(is_again).filter_map(|line| line.split(' ').next()).collect()
 }
 
 const LIST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quick_program.txt");

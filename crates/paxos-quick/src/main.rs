@@ -10,7 +10,7 @@ fn main() -> ExitCode {
         lens: |lens| match lens {
             // A single mutant needs no optimised search.
             Lens::Mutants(flags) if flags.mutant.is_some() => whole::run(&whole::SMALL),
-            Lens::Bench(_) => whole::run(&whole::COMPARISON),
+            Lens::Bench(flags) if !flags.is_on_threads() => whole::run(&whole::COMPARISON),
             _ => whole::run(&whole::WHOLE),
         },
         play: |_| whole::run(&whole::SMALL),

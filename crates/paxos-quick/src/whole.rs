@@ -80,7 +80,7 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<PathBuf> {
     }
     let mut build = cargo();
     build.args(["build", "--profile", program.profile, "--package", program.package, "--manifest-path"]).arg(manifest);
-    build.args((program.path == ETCD.path).then_some("--no-default-features"));
+    build.args(program.options);
     build.arg("--message-format=json-render-diagnostics").stdin(Stdio::null()).stderr(Stdio::inherit());
     let built = build.output().with_context(|| format!("cannot start cargo, which builds {}", program.package))?;
     if !built.status.success() {
@@ -94,6 +94,8 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<PathBuf> {
 pub struct Program {
     package: &'static str,
     profile: &'static str,
+    /// Other options of `cargo build`.
+    options: &'static [&'static str],
     /// The path of the built program in the target directory.
     path: &'static str,
     /// The message for the user before the first build.
@@ -101,14 +103,20 @@ pub struct Program {
 }
 
 /// The whole program, with all commands.
-pub const WHOLE: Program =
-    Program { package: "paxos-cli", profile: "laboratory", path: "laboratory/paxos", first_use: FIRST_USE };
+pub const WHOLE: Program = Program {
+    package: "paxos-cli",
+    profile: "laboratory",
+    options: &[],
+    path: "laboratory/paxos",
+    first_use: FIRST_USE,
+};
 
 /// The command `bench`, and the nodes that it measures.
 pub const COMPARISON: Program = Program {
     package: "paxos-compare",
-    profile: "comparison",
-    path: "comparison/paxos-compare",
+    profile: "quick",
+    options: &["--config", concat!(env!("CARGO_MANIFEST_DIR"), "/../../laboratory/paxos-compare/optimised.toml")],
+    path: "quick/paxos-compare",
     first_use: "The comparison is now built with optimisation. This is necessary only once, and takes a few minutes.",
 };
 
@@ -116,6 +124,7 @@ pub const COMPARISON: Program = Program {
 pub const SMALL: Program = Program {
     package: "paxos-play",
     profile: "quick",
+    options: &[],
     path: "quick/paxos-play",
     first_use: "The program for mutants, `play` and scripts of stores is now built. This is necessary only once, and takes about a minute.",
 };
@@ -124,6 +133,7 @@ pub const SMALL: Program = Program {
 pub const LABS: Program = Program {
     package: "paxos-course",
     profile: "quick",
+    options: &[],
     path: "quick/paxos-course",
     first_use: "The program of the labs is now built. This is necessary only once, and takes a few seconds.",
 };
@@ -132,6 +142,7 @@ pub const LABS: Program = Program {
 pub(crate) const ETCD: Program = Program {
     package: "paxos-etcd",
     profile: "quick",
+    options: &["--no-default-features"],
     path: "quick/paxos-etcd",
     first_use: "The nodes with etcd's API are now built. This is necessary only once, and takes about a minute.",
 };
@@ -140,8 +151,9 @@ pub(crate) const ETCD: Program = Program {
 pub(crate) const FAST_ETCD: Program = Program {
     package: "paxos-etcd",
     profile: "fastest",
+    options: &[],
     path: "fastest/paxos-etcd",
-    first_use: "The optimised nodes with etcd's API are now built. This is necessary only once, and takes about six minutes on two cores.",
+    first_use: "The optimised nodes with etcd's API are now built. This is necessary only once, and takes several minutes.",
 };
 
 /// The manifest of the workspace.
@@ -149,5 +161,26 @@ const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../Cargo.toml");
 
 const FIRST_USE: &str = "\
 This command belongs to the laboratory, which contains the searches and simulations.
-The laboratory is now built with optimisation. This is necessary only once, and takes about 4 minutes on two cores.
+The laboratory is now built with optimisation. This is necessary only once, and takes several minutes.
 You can stop the build with Ctrl-C. The next command of the laboratory then continues it.";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_comparison_builds_a_package_again_only_to_optimise_it() {
+        let target = tempfile::tempdir().unwrap();
+        let compiled = |profile: &str, options: &[&str]| {
+            let mut build = cargo();
+            // Two tiny packages. Nodes use the second one for each frame.
+            build.args(["build", "--offline", "--color=never", "-p=cfg-if", "-p=subtle", "--profile", profile]);
+            let built = build.args(options).arg("--target-dir").arg(target.path()).output().unwrap();
+            let messages = String::from_utf8_lossy(&built.stderr);
+            assert!(built.status.success() && !messages.contains("did not match any packages"), "{messages}");
+            ["Compiling cfg-if", "Compiling subtle"].map(|line| messages.contains(line))
+        };
+        assert_eq!(compiled("quick", &[]), [true, true]);
+        assert_eq!(compiled(COMPARISON.profile, COMPARISON.options), [false, true]);
+    }
+}

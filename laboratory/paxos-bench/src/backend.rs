@@ -167,10 +167,12 @@ impl Visitor<String> for Order<'_> {
     fn store<P: StoreNode>(self, make: impl Make<P>) -> Self::Output {
         let Self { contender, setting, quorums, seed, is_real } = self;
         let make = |id| make(id, quorums);
-        if is_real {
+        if !is_real {
+            Ok(simulate(contender, setting, quorums, seed, make))
+        } else if cfg!(feature = "threads") {
             real::on_threads(contender, setting, seed, make)
         } else {
-            Ok(simulate(contender, setting, quorums, seed, make))
+            Err("this program has no nodes on threads: build it with the feature `paxos-bench/threads`".into())
         }
     }
 }

@@ -246,6 +246,12 @@ pub enum On {
 }
 
 impl Bench {
+    /// Whether the command has `--on threads`.
+    #[must_use]
+    pub fn is_on_threads(&self) -> bool {
+        matches!(&self.command, Action::Run(Run { how, .. }) | Action::Compare { how, .. } if how.on == Some(On::Threads))
+    }
+
     /// Checks that the flags can be combined.
     pub(super) fn check(&self) -> Result<(), String> {
         let (how, scenarios) = match &self.command {

@@ -97,6 +97,12 @@ fn three_nodes_decide_only_once_and_keep_their_members_and_quorums() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+fn a_command_builds_the_program_that_has_it() {
+    local::transcript::follow("first_use");
+}
+
+#[test]
 fn a_port_that_is_taken_is_named() {
     let mut cluster = Cluster::start_all();
     cluster.kill(2);
