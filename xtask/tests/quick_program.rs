@@ -60,11 +60,41 @@ fn later_programs_reuse_the_build_of_the_quick_program() {
     assert_eq!(built_again(&quick, &tree("paxos-compare", "{p} {f}")), ["hdrhistogram"]);
 }
 
-/// The lock file keeps `half` at 2.6, because later versions add a feature to `zerocopy`.
+#[test]
+fn the_comparison_builds_a_package_again_only_to_optimise_it() {
+    let target = tempfile::tempdir().unwrap();
+    let build = |package: &str, options: &[&str]| {
+        let mut cargo = Command::new(env!("CARGO"));
+        cargo.args(["build", "--locked", "--profile=quick", "--message-format=json", "-p", package]).args(options);
+        cargo.envs(["CARGO_TARGET_DIR", "CARGO_BUILD_BUILD_DIR"].map(|name| (name, target.path())));
+        let output = cargo.current_dir("..").output().expect("cargo starts");
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success() && !errors.contains("did not match any packages"), "{errors}");
+        let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<serde_json::Value>();
+        messages.flatten().filter(|message| message["reason"] == "compiler-artifact").last().expect("a library")
+    };
+    let optimised = ["--config", "laboratory/paxos-compare/optimised.toml"];
+    build("cfg-if", &[]);
+    assert_eq!(build("cfg-if", &optimised)["fresh"], true);
+    for package in ["paxos-process", "subtle"] {
+        assert_eq!(build(package, &optimised)["profile"]["opt_level"], "2", "{package}");
+    }
+}
+
+/// A test of the command cannot show this, because the dependencies of tests turn the feature on.
+#[test]
+fn only_the_whole_program_compares_on_threads() {
+    let has_threads = |program| {
+        tree(program, "{p} {f}").iter().any(|line| line.starts_with("paxos-bench ") && line.ends_with("threads"))
+    };
+    assert_eq!(["paxos-cli", "paxos-compare"].map(has_threads), [true, false]);
+}
+
 #[test]
 fn all_tests_reuse_the_build_of_cargo_test() {
     let [first, all] = [&[][..], &["--workspace"]].map(|options| tree_with(options, "{p} {f}"));
-    assert_eq!(built_again(&first, &all), ["hdrhistogram", "paxos-coordination"]);
+    let advice = "half 2.7 adds a feature to zerocopy: for that one, run `cargo update half --precise 2.6.0`";
+    assert_eq!(built_again(&first, &all), ["hdrhistogram", "paxos-coordination"], "{advice}");
 }
 
 /// The packages that have other features in the second build. Cargo builds them again, and then also all packages that use them.

@@ -163,24 +163,3 @@ const FIRST_USE: &str = "\
 This command belongs to the laboratory, which contains the searches and simulations.
 The laboratory is now built with optimisation. This is necessary only once, and takes several minutes.
 You can stop the build with Ctrl-C. The next command of the laboratory then continues it.";
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_comparison_builds_a_package_again_only_to_optimise_it() {
-        let target = tempfile::tempdir().unwrap();
-        let compiled = |profile: &str, options: &[&str]| {
-            let mut build = cargo();
-            // Two tiny packages. Nodes use the second one for each frame.
-            build.args(["build", "--offline", "--color=never", "-p=cfg-if", "-p=subtle", "--profile", profile]);
-            let built = build.args(options).arg("--target-dir").arg(target.path()).output().unwrap();
-            let messages = String::from_utf8_lossy(&built.stderr);
-            assert!(built.status.success() && !messages.contains("did not match any packages"), "{messages}");
-            ["Compiling cfg-if", "Compiling subtle"].map(|line| messages.contains(line))
-        };
-        assert_eq!(compiled("quick", &[]), [true, true]);
-        assert_eq!(compiled(COMPARISON.profile, COMPARISON.options), [false, true]);
-    }
-}

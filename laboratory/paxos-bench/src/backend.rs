@@ -60,7 +60,8 @@ impl Backend {
         }
         match self {
             Self::Simulator => Ok(()),
-            Self::Threads => real::check(contender, setting),
+            Self::Threads if cfg!(feature = "threads") => real::check(contender, setting),
+            Self::Threads => Err(NO_THREADS.into()),
             Self::Processes(_) => Processes::can(contender, setting),
         }
     }
@@ -116,7 +117,7 @@ impl Contender {
     ///
     /// # Errors
     ///
-    /// When threads do not support this setting, or when this number of nodes has no quorums.
+    /// When threads do not support this setting, when this number of nodes has no quorums, or without the feature `threads`.
     pub fn on_threads(&self, setting: &Setting, seed: u64) -> Result<Outcome, String> {
         self.run(setting, seed, true)
     }
@@ -172,7 +173,9 @@ impl Visitor<String> for Order<'_> {
         } else if cfg!(feature = "threads") {
             real::on_threads(contender, setting, seed, make)
         } else {
-            Err("this program has no nodes on threads: build it with the feature `paxos-bench/threads`".into())
+            Err(NO_THREADS.into())
         }
     }
 }
+
+const NO_THREADS: &str = "this program has no nodes on threads: build it with the feature `threads`";
