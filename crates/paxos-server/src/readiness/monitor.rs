@@ -55,8 +55,9 @@ struct Measured {
     own: Lag,
     /// The connected peers, each with the number of its connection.
     peers: BTreeMap<NodeId, (u64, Lag)>,
-    /// The change that waits for a measurement, and when it was first requested.
-    requested: Option<(Members, Instant)>,
+    /// The changes that wait for a measurement, and when each was first requested. With a single time, two clients would
+    /// restart each other's measurement.
+    requested: BTreeMap<Members, Instant>,
 }
 
 impl Monitor {
@@ -85,7 +86,7 @@ impl Monitor {
             timeline: Timeline::new(now),
             own: Lag::new(now),
             peers: BTreeMap::new(),
-            requested: None,
+            requested: BTreeMap::new(),
         };
         Self { shared: Arc::new(Mutex::new(measured)), is_in_batch: false }
     }
@@ -123,13 +124,18 @@ impl Monitor {
             // The process could become the leader before it gets the request, and would then propose without a measurement.
             return Some(Reply::NotLeader { leader: readiness.leader });
         }
-        let earlier =
-            measured.requested.take().filter(|(same, time)| same == next && now - *time <= 2 * measured.limit);
+        let kept = 2 * measured.limit;
+        measured
+            .requested
+            .retain(|change, first| report.configuration.members.number < change.number && now - *first <= kept);
+        let first = measured.requested.remove(next).unwrap_or(now);
         report.alive = readiness.can_vote().with(report.node);
         if let Err(objection) = report.check_with(next, report.alive) {
             return Some(Reply::Objection(objection));
         }
-        let first = measured.requested.insert(earlier.unwrap_or_else(|| (next.clone(), now))).1;
+        if measured.requested.len() < MOST_REQUESTED {
+            measured.requested.insert(next.clone(), first);
+        }
         let has_shown =
             |node: &NodeId| readiness.followers.get(node).is_none_or(|verdict| is_settled(*verdict, now - first));
         report.check_with(next, report.alive.iter().filter(has_shown).collect()).err().map(|_| Reply::Busy)
@@ -315,5 +321,7 @@ impl Measured {
     }
 }
 
+/// Maximum number of changes that wait for a measurement. Further ones wait until there is room.
+const MOST_REQUESTED: usize = 16;
 /// The pause between two looks at the connections.
 const BETWEEN_LOOKS: Duration = Duration::from_millis(10);

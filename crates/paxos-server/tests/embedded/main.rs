@@ -4,6 +4,7 @@ mod backup_files;
 mod backups;
 mod guards;
 mod handle;
+mod members;
 mod tls;
 mod versions;
 
