@@ -130,14 +130,18 @@ fn check(step: &Step, shell: &mut Shell) -> Result<(), String> {
     };
     // A client can come before the election, or a slow machine can exceed its deadline.
     let deadline = Instant::now() + Duration::from_secs(if exception("repeat").is_some() { 60 } else { 0 });
+    // An attempt can fail because an earlier one has had its effect, so the report has each different failure.
+    let mut failures = Vec::new();
     loop {
         let (code, output) = shell.call(&call);
         let has_found = code == 1 && exception("finds").is_some_and(|text| output.contains(text));
         if (code == step.code || code == STOPPED || has_found) && shows(&output, &step.shown) {
             return Ok(());
         }
+        failures.push(format!("-- but it has exit code {code}, and prints:\n{output}"));
         if code == 2 || deadline <= Instant::now() {
-            return Err(format!("{}-- but it has exit code {code}, and prints:\n{output}", step.shown));
+            failures.dedup_by(|one, other| one.lines().last() == other.lines().last());
+            return Err(format!("{}{}", step.shown, failures.concat()));
         }
         thread::sleep(Duration::from_millis(200));
     }
