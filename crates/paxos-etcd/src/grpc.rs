@@ -101,7 +101,7 @@ impl Call {
             status = out.cancelled() => return Err(status),
             status = self.expired() => return Err(status),
         };
-        let response = Box::pin(routes::unary(&self.node, self.uri.path(), request)).await?;
+        let response = Box::pin(routes::unary(&self.node, self.uri.path(), request, self.deadline)).await?;
         // The client of a write must learn its outcome. A read can still be refused.
         if CALL < response.len() && self.uri.path().ends_with("/Range") {
             self.account.check()?;
@@ -123,7 +123,8 @@ impl Call {
         let answer = async {
             let (responses, path) = (Responses(sender, Arc::clone(&self.account)), self.uri.path());
             let last = if shape == Shape::Long {
-                Some(async { Box::pin(routes::unary(&self.node, path, self.requests.only().await?)).await }.await)
+                let respond = |request| Box::pin(routes::unary(&self.node, path, request, self.deadline));
+                Some(async { respond(self.requests.only().await?).await }.await)
             } else {
                 routes::stream(&self.node, &self.monitor, path, &self.requests, &responses).await.err().map(Err)
             };

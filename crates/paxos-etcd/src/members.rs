@@ -17,7 +17,7 @@ use paxos_kv::{
 };
 use paxos_node::Address;
 use paxos_process::NodeId;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use crate::{
@@ -46,7 +46,11 @@ pub(crate) async fn list(node: &Node, request: ListRequest) -> Result<MemberList
     describe(node, &configuration(node).await?).await
 }
 
-pub(crate) async fn add(node: &Node, AddRequest { peer_urls, is_learner }: AddRequest) -> Result<AddResponse, Status> {
+pub(crate) async fn add(
+    node: &Node,
+    AddRequest { peer_urls, is_learner }: AddRequest,
+    deadline: Option<Instant>,
+) -> Result<AddResponse, Status> {
     let address = address_in(&peer_urls)?;
     let now = node.shared.running.client.members().await.map_err(unanswered)?.configuration;
     let unused = now.unused().without(NodeId(0)).iter().next(); // in etcd, 0 means "no member"
@@ -54,7 +58,7 @@ pub(crate) async fn add(node: &Node, AddRequest { peer_urls, is_learner }: AddRe
     let goal = Goal { joins: Some((id, address.into())), only_learns: true, ..Goal::default() };
     goal.next(&now).map_err(|objection| refusal(Some(objection)))?;
     node.call::<Done>(Call::Publish(Member { id: id.0.into(), is_learner, ..Member::default() })).await?;
-    let MemberListResponse { header, members } = change(node, &goal).await?;
+    let MemberListResponse { header, members } = change(node, &goal, limit_for(deadline)).await?;
     Ok(AddResponse { header, member: members.iter().find(|member| member.id == u64::from(id.0)).cloned(), members })
 }
 
@@ -72,9 +76,9 @@ fn address_in(peer_urls: &[String]) -> Result<&str, Status> {
     address.parse::<Address>().map(|_| address).map_err(|why| refusal(Some(Objection::InvalidAddress(why))))
 }
 
-pub(crate) async fn remove(node: &Node, member: Id) -> Result<MemberListResponse, Status> {
+pub(crate) async fn remove(node: &Node, member: Id, deadline: Option<Instant>) -> Result<MemberListResponse, Status> {
     let (id, _) = find(node, &member).await?;
-    change(node, &Goal { leaves: Some(id), ..Goal::default() }).await
+    change(node, &Goal { leaves: Some(id), ..Goal::default() }, limit_for(deadline)).await
 }
 
 pub(crate) async fn promote(node: &Node, member: Id) -> Result<MemberListResponse, Status> {
@@ -82,7 +86,7 @@ pub(crate) async fn promote(node: &Node, member: Id) -> Result<MemberListRespons
     let address = now.members.addresses.get(&id).filter(|_| now.members.learners.contains(id));
     let address =
         address.ok_or_else(|| Status::failed_precondition("etcdserver: can only promote a learner member"))?;
-    change(node, &Goal { joins: Some((id, address.clone())), ..Goal::default() }).await
+    change(node, &Goal { joins: Some((id, address.clone())), ..Goal::default() }, LIMIT).await
 }
 
 /// Makes a member the leader. Unlike in etcd, a follower passes this request to the leader.
@@ -137,11 +141,18 @@ pub(crate) async fn introduce(node: Node) {
     }
 }
 
-async fn change(node: &Node, goal: &Goal) -> Result<MemberListResponse, Status> {
+/// How long adding or removing may take. A repeated request fails if the first one has had its effect, so the node waits
+/// almost as long as its client. The last second is for the reason of a refusal.
+fn limit_for(deadline: Option<Instant>) -> Duration {
+    let left = deadline.map_or(Duration::MAX, |deadline| deadline - Instant::now());
+    left.saturating_sub(Duration::from_secs(1)).clamp(LIMIT, Duration::from_secs(60))
+}
+
+async fn change(node: &Node, goal: &Goal, limit: Duration) -> Result<MemberListResponse, Status> {
     // Each round reports `None`, and then its objection. So the last two reports have that of the last whole round.
     let mut last = [None, None];
     let changed =
-        node.shared.running.client.change_members(goal, LIMIT, |_, why| last = [last[1].take(), why.cloned()]).await;
+        node.shared.running.client.change_members(goal, limit, |_, why| last = [last[1].take(), why.cloned()]).await;
     let now = match (changed, last) {
         (Ok(report), _) => report.configuration,
         (Err(ChangeError::Unanswered(_)), [behind @ Some(Objection::Behind(_)), _]) => return Err(refusal(behind)),
@@ -214,5 +225,5 @@ fn refusal(objection: Option<Objection>) -> Status {
 
 const NO_ID: &str = "all IDs of members were used: save the store with `etcdctl snapshot save store.backup`, and restore \
     it into a new cluster";
-/// How long a change may take. `etcdctl` waits for five seconds.
+/// How long a change may usually take. By default, `etcdctl` waits for five seconds.
 const LIMIT: Duration = Duration::from_secs(4);

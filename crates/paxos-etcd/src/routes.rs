@@ -8,6 +8,7 @@ use paxos_coordination::{
     },
 };
 use prost::{Message, bytes::Bytes};
+use tokio::time::Instant;
 
 use crate::{
     backup, health, members,
@@ -21,7 +22,7 @@ use crate::{
 };
 
 /// Answers a call with one request and one response.
-pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes) -> Result<Bytes, Status> {
+pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes, deadline: Option<Instant>) -> Result<Bytes, Status> {
     macro_rules! signed {
         ($response:expr) => {{
             let mut response = $response.await?;
@@ -54,8 +55,8 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes) -> Result<Bytes
         "/v3electionpb.Election/Leader" => signed!(Box::pin(queue::leader(node, read(bytes)?))),
 
         "/etcdserverpb.Cluster/MemberList" => signed!(Box::pin(members::list(node, read(bytes)?))),
-        "/etcdserverpb.Cluster/MemberAdd" => signed!(Box::pin(members::add(node, read(bytes)?))),
-        "/etcdserverpb.Cluster/MemberRemove" => signed!(Box::pin(members::remove(node, read(bytes)?))),
+        "/etcdserverpb.Cluster/MemberAdd" => signed!(Box::pin(members::add(node, read(bytes)?, deadline))),
+        "/etcdserverpb.Cluster/MemberRemove" => signed!(Box::pin(members::remove(node, read(bytes)?, deadline))),
         "/etcdserverpb.Cluster/MemberUpdate" => signed!(Box::pin(members::update(node, read(bytes)?))),
         "/etcdserverpb.Cluster/MemberPromote" => signed!(Box::pin(members::promote(node, read(bytes)?))),
 
