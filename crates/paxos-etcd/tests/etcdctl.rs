@@ -82,7 +82,10 @@ impl Cluster {
         let mut shell = Command::new("sh");
         shell.args(["-c", command]).current_dir(self.directory.path());
         shell.env("ETCDCTL_ENDPOINTS", format!("http://{}", self.address(node))).env("ETCDCTL_API", "3");
-        shell.env("ETCDCTL_COMMAND_TIMEOUT", "60s").env("ETCDCTL_DIAL_TIMEOUT", "60s").output().unwrap()
+        shell
+            .env("PATH", format!("{}:{}", here("tests/patient").display(), env::var("PATH").unwrap()))
+            .output()
+            .unwrap()
     }
 
     /// The output of etcdctl, with its errors.

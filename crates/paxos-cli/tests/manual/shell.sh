@@ -1,12 +1,12 @@
 # The shell of one page. `manual.rs` starts it in new namespaces, with the variables PLACE (an empty directory), CHECKOUT and
 # PROGRAM. It reads calls of its functions. For each call, it writes the file `output`, and prints the exit code.
 set -eo pipefail
-export HOME=$PLACE TMPDIR=$PLACE PATH=$PLACE/bin:$PATH CARGO=no-cargo-in-tests ETCDCTL_COMMAND_TIMEOUT=30s
+export HOME=$PLACE TMPDIR=$PLACE PATH=$PLACE/bin:$PATH CARGO=no-cargo-in-tests
 mkdir -p "$PLACE"/{bin,work/target/release} && cd "$PLACE/work"
 ln -s "$CHECKOUT"/{crates,docs,examples,fuzz,laboratory} .
 ln -s "${PROGRAM%/*}"/{paxos,paxos-etcd,bank} "$PLACE/bin"
 ln -s "$PROGRAM" target/release
-install "$CHECKOUT/crates/paxos-cli/tests/manual/cargo" "$PLACE/bin"
+install "$CHECKOUT"/crates/{paxos-cli/tests/manual/cargo,paxos-etcd/tests/patient/etcdctl} "$PLACE/bin"
 ip link set lo up
 ip address add 10.0.0.1/24 dev lo # the machines of the pages
 set +e

@@ -22,10 +22,10 @@ async fn one_of_two_changes_is_chosen_although_their_requests_alternate() {
                 return true;
             }
             let (_, leader) = configs[0].peers().find(|(node, _)| *node == report.node).unwrap();
-            let deadline = Instant::now() + PATIENCE;
             for node in &nodes[1..] {
                 let goal = Goal { leaves: Some(node.id()), ..Goal::default() };
                 let change = Ask::Change(Box::new(goal.next(&report.configuration).unwrap().unwrap()));
+                let deadline = Instant::now() + PATIENCE / 10;
                 let client = Client::<Ask, Reply>::connect(leader.parse().unwrap(), "paxos", None, deadline);
                 let _ = client.and_then(|mut client| client.ask(&change, deadline)); // a removed leader may have stopped
             }
