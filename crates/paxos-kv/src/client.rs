@@ -20,6 +20,13 @@
 //! The client asks for the members every second, and when a node names a leader that it does not know. So it finds new
 //! nodes, as long as one of the nodes that it knows is running. [`Client::change_members`] adds and removes nodes.
 //!
+//! # Other clusters
+//!
+//! Two clusters can have the same name and key. So a new client asks all its addresses, and believes the cluster that has more
+//! than half of the answers. It then refuses the nodes of other clusters, unless one of them answers at more than half of its
+//! addresses, as after a restore. The client then changes to this cluster, and opens a new session. A write that the old
+//! cluster may have got ends with [`Error::Unknown`]. [`Client::stay`] prevents the change.
+//!
 //! # Repeated requests
 //!
 //! - A write keeps its number when it is repeated, also at another node. So it is executed at most once.
@@ -58,6 +65,7 @@ mod patience;
 mod refusals;
 mod session;
 mod slots;
+mod survey;
 
 use std::{
     boxed::Box,
@@ -150,12 +158,20 @@ impl Client {
         own: NodeId,
         find: impl Fn() -> Option<AskOwn> + Send + Sync + 'static,
     ) -> Self {
-        Self::with(nodes, config, Some((own, Box::new(find))))
+        Self::with(nodes, config, Some((own, Box::new(find)))).stay()
     }
 
     fn with(nodes: BTreeMap<NodeId, Address>, config: &Config, own: Option<Own>) -> Self {
         let (deadline, session) = (config.deadline, Session::new());
         Self(Arc::new(Shared { deadline, leader: Arc::new(Leader::new(config, nodes, own)), session }))
+    }
+
+    /// From now on, this client and its clones never change to [another cluster](self#other-clusters). Use this if several
+    /// requests must reach the same store, such as those for the pages of a range.
+    #[must_use]
+    pub fn stay(self) -> Self {
+        self.0.leader.stay();
+        self
     }
 
     /// Returns the value of a key. The result includes every write that was answered before this call.
@@ -279,7 +295,12 @@ impl Client {
         loop {
             let place = session.place(leader, deadline).await?;
             let ask = Ask::Execute(place.command(operation.clone()));
-            let Answered { reply, may_be_done, node, link } = leader.ask(&ask, deadline).await?;
+            let Some(Answered { reply, may_be_done, node, link }) =
+                leader.ask_in(Some(place.era()), &ask, deadline).await?
+            else {
+                place.has_expired();
+                continue;
+            };
             match reply {
                 Reply::Done(Outcome::Failed(Failure::SessionExpired)) => {
                     place.has_expired();

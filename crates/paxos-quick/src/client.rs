@@ -92,9 +92,10 @@ impl Propose {
             "the outcome is unknown: your value may be chosen now or later. To see the chosen value, use `{} learn`",
             output::called()
         );
+        output::may_change_cluster();
         let chosen = match self.asking.ask(&self.to, &Request::Propose(value.clone()), &unknown)? {
             Output::Learned(chosen) => chosen,
-            output => bail!("unexpected answer to a proposal: {output}"),
+            other => bail!(output::failed(format!("unexpected answer {other}: {unknown}"), true, self.asking.json)),
         };
         let ours = chosen == value;
         let whose = if ours {

@@ -155,6 +155,9 @@ was written.";
 
 impl Kv {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
+        if matches!(self.what, What::Put { .. } | What::Cas { .. } | What::Append { .. } | What::Delete { .. }) {
+            output::may_change_cluster();
+        }
         match self.what {
             What::Range(command) => command.run(),
             What::Status(command) => command.run(),
@@ -198,9 +201,9 @@ impl Kv {
 
 /// Lets a client send requests, and prints the answer.
 fn ask(target: &Target, asking: impl AsyncFnOnce(Client) -> Result<Told, Error>) -> anyhow::Result<ExitCode> {
-    let client = Client::new(target.config()?);
+    let client = Client::new(target.unbound_config()?);
     let told = crate::load::runtime()?.block_on(asking(client)).map_err(|error| target.unanswered(&error))?;
-    told.print(target.json())
+    Ok(told.print(target.json()))
 }
 
 fn read_stale(key: &str, raw: bool, target: &Target) -> anyhow::Result<ExitCode> {
@@ -210,7 +213,7 @@ fn read_stale(key: &str, raw: bool, target: &Target) -> anyhow::Result<ExitCode>
     let mut told = Told { raw, ..Told::value(key, value) };
     told.json["knows"] = knowledge::to_json(&knows);
     stale::warning(&knows, target).into_iter().for_each(output::on_stderr);
-    told.print(target.json())
+    Ok(told.print(target.json()))
 }
 
 /// An answer as it is printed, and the exit code.
@@ -246,16 +249,15 @@ impl Told {
     }
 
     /// Prints the bytes without changes, or as JSON. Without JSON, a missing value is reported on stderr.
-    fn print(self, json: bool) -> anyhow::Result<ExitCode> {
+    fn print(self, json: bool) -> ExitCode {
         if json {
             say(self.json);
         } else if self.code == 1 && self.line.is_empty() {
             output::on_stderr("absent: the key has no value");
         } else if !self.line.is_empty() {
-            let line = [&self.line[..], if self.raw { b"" } else { b"\n" }].concat();
-            output::write(&line).context("cannot write to standard output")?;
+            output::say_bytes(&[&self.line[..], if self.raw { b"" } else { b"\n" }].concat());
         }
-        Ok(ExitCode::from(self.code))
+        ExitCode::from(self.code)
     }
 }
 

@@ -12,7 +12,7 @@ use paxos_server::{
     tools::command_line::{any_case, needs_leader},
 };
 
-use crate::kv::Target;
+use crate::{kv::Target, output};
 
 mod advice;
 mod change;
@@ -128,8 +128,11 @@ repeating the command is harmless; 4 the command failed: nothing has changed.";
 
 impl Members {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
+        if self.what.is_none() && self.how.quorums.is_none() {
+            return show::run(&self.how.target);
+        }
+        output::may_change_cluster();
         let (how, new, leaves, only_learns) = match self.what {
-            None if self.how.quorums.is_none() => return show::run(&self.how.target),
             None => (self.how, None, None, false),
             Some(What::Add { new, learner, how }) => (how, Some(new), None, learner),
             Some(What::Promote { node, how }) => return change::run(&how, Goal::default(), Some((node, None)), true),

@@ -12,7 +12,9 @@ use paxos_server::cluster::is_empty;
 pub use paxos_server::{
     args::{called, quoted},
     lines::on_stderr,
-    tools::output::{FAILED, Reported, UNDECIDED, failed, grouped, invalid, say, tell, try_say, write},
+    tools::output::{
+        FAILED, Reported, UNDECIDED, failed, grouped, invalid, may_change_cluster, say, say_bytes, tell, try_say, write,
+    },
 };
 use tempfile::TempDir;
 

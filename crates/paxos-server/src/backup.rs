@@ -30,3 +30,4 @@ mod take;
 pub use error::BackupError;
 pub use file::Backup;
 pub use summary::Summary;
+pub(crate) use take::Claim;

@@ -50,7 +50,7 @@ pub(crate) fn start(
     let roster = answering.members.as_ref().map(|members| members.roster.clone());
     let comparing = Comparing {
         node: settings.id,
-        cluster: settings.for_client().1,
+        cluster: settings.for_own_cluster().1,
         roster: roster.unwrap_or_else(|| Roster::new(settings.id, settings.peers.clone())),
         sampler: answering.sampler.clone(),
         findings: Arc::clone(&findings),

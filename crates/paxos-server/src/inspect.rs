@@ -15,6 +15,7 @@ use serde::de::DeserializeOwned;
 
 use crate::{
     Inspection,
+    binding::bind,
     reaching::Strays,
     readiness::{Obstacle, Readiness, is_settled},
     threads::each,
@@ -147,9 +148,19 @@ fn inspect_until(config: &Config, nodes: NodeSet, deadline: Instant) -> Inspecte
     answers.map(|(node, answer)| (node, answer.and_then(inspection))).collect()
 }
 
+fn unanswered(errors: BTreeMap<NodeId, ClientError>) -> Inspected {
+    errors.into_iter().map(|(node, error)| (node, Err(error))).collect()
+}
+
 /// Asks all nodes for their state like [`inspect`], and for the members. Returns the newest members that a node knows, or
 /// `None` if none can tell. If they have changed, `config` and the result have the new nodes, and not the removed ones.
+///
+/// If nodes of several clusters answer, only the cluster with more than half of the answers counts. Afterwards, all
+/// connections with `config` refuse the nodes of other clusters.
 pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Option<Configuration>) {
+    if let Err(errors) = bind(config, deadline) {
+        return (unanswered(errors), None);
+    }
     let (mut inspected, mut answers) = thread::scope(|scope| {
         let members = scope.spawn(|| ask_all(config, config.nodes.keys().copied(), &Ask::Members, deadline));
         (inspect_patiently(config, deadline), members.join().expect("asking does not panic"))
@@ -170,35 +181,22 @@ pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Op
     (inspected, newest)
 }
 
-/// Asks the members that have not answered yet at their addresses in `now`, and adds them to `config` and `inspected`. An
-/// address that belongs to another cluster is left out.
+/// Asks the members that have not answered yet at their addresses in `now`, and adds them to `config` and `inspected`. A node
+/// of another cluster counts as one that refuses the connection.
 pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, now: &Configuration, deadline: Instant) {
     let running: NodeSet = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
-    let mut new = Config { nodes: resolved(now, running, deadline), ..config.clone() };
-    new.nodes.retain(|node, address| config.nodes.get(node) != Some(address));
-    if new.nodes.is_empty() {
+    let mut others = resolved(now, running, deadline);
+    others.retain(|node, address| config.nodes.get(node) != Some(address));
+    if others.is_empty() || bind(config, deadline).is_err() {
         return;
     }
-    let fingerprint =
-        |config, node, until: Instant| connect(config, node, until.min(deadline)).map(|it| it.fingerprint().clone());
-    let begin = Instant::now();
-    let own: Vec<_> =
-        each(running, |node| fingerprint(config, node, begin + SLOW_NODE)).into_values().flatten().collect();
-    let patience = PATIENCE + 2 * begin.elapsed(); // on a slow network, the other nodes need as long
-    let found = each(new.nodes.keys().copied().collect(), |node| fingerprint(&new, node, Instant::now() + patience));
-    for (node, found) in found {
-        match found {
-            Ok(found) if !own.iter().any(|own| own.is_foreign(&found)) => continue,
-            Err(error) if !config.nodes.contains_key(&node) => {
-                config.nodes.insert(node, new.nodes[&node]);
-                inspected.insert(node, Err(error));
-            }
-            _ => {}
+    let new = Config { nodes: others, ..config.clone() };
+    for (node, found) in inspect(&new, deadline) {
+        if found.is_ok() || !config.nodes.contains_key(&node) {
+            config.nodes.insert(node, new.nodes[&node]);
+            inspected.insert(node, found);
         }
-        new.nodes.remove(&node);
     }
-    inspected.extend(inspect_until(&new, new.nodes.keys().copied().collect(), deadline.min(Instant::now() + patience)));
-    config.nodes.extend(new.nodes);
 }
 
 /// The members that do not answer at their address, each with the address at which an inspected node has found it.
@@ -233,6 +231,20 @@ pub fn leader(inspected: &Inspected) -> Option<NodeId> {
     leads.max().map(|(_, node)| node)
 }
 
+/// If no node has reported that it leads, but a node follows a leader that has not answered: a sentence about this. A tool
+/// that cannot reach the leader must not report that there is none.
+#[doc(hidden)]
+#[must_use]
+pub fn silent_leader(inspected: &Inspected) -> Option<String> {
+    let followed = inspected.iter().filter_map(|(node, found)| Some((*node, found.as_ref().ok()?.status.leader?)));
+    let mut silent = followed.filter(|(_, leader)| inspected.get(leader).is_none_or(Result::is_err));
+    let (follower, leader) = silent.next().filter(|_| leader(inspected).is_none())?;
+    Some(format!(
+        "{follower} follows the leader {leader}, which does not answer this command. Check that you can reach {leader}. If it \
+         has just failed, try again in a moment"
+    ))
+}
+
 /// Whether more than half of the nodes report that their protocol has no leader.
 pub fn is_leaderless(inspected: &Inspected) -> bool {
     let answer = inspected.values().filter(|found| found.as_ref().is_ok_and(|found| found.status.leaderless));
@@ -263,8 +275,9 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
     // The leader may have changed when the request arrives, and an election can fail. So the request is repeated until
     // the node is the leader.
     let (mut asked, mut inspected, mut unable) = (None, Inspected::new(), None);
+    let config = &mut config.clone();
     while Instant::now() < deadline {
-        inspected = inspect_patiently(config, deadline);
+        inspected = bind(config, deadline).map_or_else(unanswered, |()| inspect_patiently(config, deadline));
         if is_leaderless(&inspected) {
             return Err(TransferError::Leaderless);
         }
@@ -295,7 +308,8 @@ fn obstacle(config: &Config, node: NodeId, inspected: &Inspected) -> String {
     match (inspected.get(&node), leader) {
         (None, _) => "there was no time to ask the nodes".into(),
         (Some(Err(error)), _) => format!("no answer from {}: {error}", config.nodes[&node]),
-        (Some(Ok(_)), None) => "there is no leader. Check that more than half of the nodes are running".into(),
+        (Some(Ok(_)), None) => silent_leader(inspected)
+            .unwrap_or_else(|| "there is no leader. Check that more than half of the nodes are running".into()),
         (Some(Ok(own)), Some((leader, its))) => {
             let [own, its] = [own, its].map(|inspection| inspection.status.applied.0);
             format!("{leader} leads. It has applied {its} slots, and {node} has applied {own}")

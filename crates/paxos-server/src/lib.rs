@@ -68,6 +68,8 @@ mod answering;
 pub mod args;
 pub mod backup;
 mod basic;
+#[doc(hidden)]
+pub mod binding;
 mod bookmark;
 pub mod cluster;
 mod comparing;

@@ -43,8 +43,10 @@ pub(super) fn serve_at(
     let listener = listen(address, &settings.data, is_reserved);
     let listener = listener.with_context(|| format!("cannot serve metrics at {address}"))?;
     let roster = answering.members.as_ref().map(|members| members.roster.clone());
-    let probe =
-        Probe::new(settings.for_client().1, roster.unwrap_or_else(|| Roster::new(settings.id, settings.peers.clone())));
+    let probe = Probe::new(
+        settings.for_own_cluster().1,
+        roster.unwrap_or_else(|| Roster::new(settings.id, settings.peers.clone())),
+    );
     serve(listener, handle, answering.monitor.clone(), findings, Some(probe), move || owner.metrics())
 }
 

@@ -72,7 +72,7 @@ pub(super) struct Serve {
 impl Serve {
     /// Starts the server of this node.
     pub(super) fn start(&self, settings: &Settings, node: Arc<dyn Access>) -> anyhow::Result<Box<dyn Any>> {
-        let (nodes, config) = settings.for_client();
+        let (nodes, config) = settings.for_own_cluster();
         let port = Port { tls: self.tls.clone(), node: Arc::clone(&node), metrics: Arc::clone(&self.metrics) };
         let running = Running {
             id: settings.id,

@@ -107,6 +107,12 @@ impl Settings {
         (nodes, client::Config { key, deadline, ..client::Config::new([].into(), self.cluster.clone()) })
     }
 
+    /// The same for a client that believes only the cluster of this node.
+    pub(super) fn for_own_cluster(&self) -> (BTreeMap<NodeId, Address>, client::Config) {
+        let (nodes, config) = self.for_client();
+        (nodes, client::Config { key: Some(Key::bound_to_node(config.key, self.data.clone())), ..config })
+    }
+
     /// The options with which a command such as `paxos members` reaches the other nodes, or those of `now`.
     pub(super) fn target(&self, now: Option<&Configuration>) -> String {
         let given = || self.for_client().0.into_iter().map(|(node, at)| (node, at.to_string())).collect();

@@ -110,7 +110,7 @@ impl Surveying {
         }
         programs.insert(node, program.clone());
         let stored_members = settings.members_file.iter().flat_map(|file| file.peers.keys().copied()).collect();
-        let (cluster, key) = (settings.cluster.clone(), settings.config.key.clone());
+        let (cluster, key) = (settings.cluster.clone(), settings.for_own_cluster().1.key);
         Ok(Some(Self { node, cluster, key, peers, stored_members, roster, file, programs, asked: BTreeMap::new() }))
     }
 

@@ -1,6 +1,6 @@
 //! Requests to a state machine of your own.
 
-use std::string::ToString;
+use std::{format, string::ToString};
 
 use paxos_codec::decode;
 use paxos_process::NodeId;
@@ -88,6 +88,8 @@ impl Client {
             Ok(Some(outdated)) => Ok(Err(outdated)),
             // The new version may have taken effect since the refusal.
             Ok(None) if 1 < M::VERSION => send().await.map(Ok),
+            // `Failed` would say that a repetition is useless, but the nodes may only need an update.
+            Err(Error::NotDone(why)) => Err(Error::NotDone(format!("it was refused, and the cause is unknown: {why}"))),
             Ok(None) | Err(_) => Err(REFUSED),
         }
     }

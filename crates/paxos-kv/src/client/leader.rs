@@ -19,10 +19,11 @@ use tokio::{
 
 use super::{
     Config, Error,
-    connections::Connections,
+    connections::{Connections, Era},
     link::{Link, Own},
     patience::Patience,
     refusals::Refusals,
+    survey::Limits,
 };
 use crate::{Ask, Reply};
 
@@ -87,12 +88,31 @@ impl Leader {
         }
     }
 
+    pub(super) fn era(&self) -> Era {
+        self.connections.era()
+    }
+
+    pub(super) fn stay(&self) {
+        self.connections.stay();
+    }
+
     fn asked(&self) -> MutexGuard<'_, NodeId> {
         self.asked.lock().expect("the lock is never poisoned")
     }
 
     /// Asks one node after the other, until there is a final reply or the deadline is reached.
     pub(super) async fn ask(self: &Arc<Self>, ask: &Ask, deadline: Instant) -> Result<Answered, Error> {
+        Ok(self.ask_in(None, ask, deadline).await?.expect("only an era can end"))
+    }
+
+    /// The same for a request that no cluster of another `era` may get. `None` if this era has ended, and the request has
+    /// had no effect.
+    pub(super) async fn ask_in(
+        self: &Arc<Self>,
+        era: Option<Era>,
+        ask: &Ask,
+        deadline: Instant,
+    ) -> Result<Option<Answered>, Error> {
         if let Ok(mut task) = self.following.lock()
             && task.as_ref().is_none_or(JoinHandle::is_finished)
         {
@@ -102,12 +122,18 @@ impl Leader {
         let mut refusals = Refusals::default();
         loop {
             let (node, begin) = (*self.asked(), Instant::now());
-            let failed = match self.attempt(node, ask, deadline).await {
-                Ok((reply, link)) => {
-                    link.connection().into_iter().for_each(|connection| self.connections.settle(connection));
-                    self.patience().answered(begin.elapsed());
-                    return Ok(Answered { reply, node, link, may_be_done });
-                }
+            let link = self.link(node, deadline).await;
+            if era.is_some_and(|era| era != link.as_ref().map_or_else(|_| self.era(), Link::era)) {
+                return if may_be_done { Err(Error::Unknown(REPLACED.into())) } else { Ok(None) };
+            }
+            let failed = match link {
+                Ok(link) => match self.attempt_on(node, &link, ask, deadline).await {
+                    Ok(reply) => {
+                        self.patience().answered(begin.elapsed());
+                        return Ok(Some(Answered { reply, node, link, may_be_done }));
+                    }
+                    Err(failed) => failed,
+                },
                 Err(failed) => failed,
             };
             may_be_done |= failed.may_be_done && matches!(ask, Ask::Execute(_));
@@ -137,7 +163,7 @@ impl Leader {
 
     /// Asks this node, once.
     pub(super) async fn ask_node(&self, node: NodeId, ask: &Ask, deadline: Instant) -> Result<Reply, Error> {
-        self.attempt(node, ask, deadline).await.map(|(reply, _)| reply).map_err(|failed| failed.at(node))
+        self.attempt(node, ask, deadline).await.map_err(|failed| failed.at(node))
     }
 
     /// Returns a link for several requests that must reach the node without a restart between them.
@@ -156,17 +182,14 @@ impl Leader {
 
     async fn link(&self, node: NodeId, deadline: Instant) -> Result<Link, FailedAttempt> {
         let limit = self.patience().to_connect(node);
-        let deadline = deadline.min(Instant::now() + limit);
+        let limits = Limits { node: limit, operation: deadline };
+        let deadline = limits.deadline();
         let link = match &self.own {
             Some((own, find)) if *own == node => {
-                find().map(Link::Own).ok_or_else(|| ClientError::Unsent("the node does not run".into()))
+                let link = find().map(|send| Link::Own(send, self.era()));
+                link.ok_or_else(|| ClientError::Unsent("the node does not run".into()))
             }
-            own => {
-                if let Some((own, _)) = own {
-                    self.connections.settle_beside(*own, deadline).await;
-                }
-                self.connections.get(node, deadline).await.map(Link::Remote)
-            }
+            _ => self.connections.get(node, limits).await.map(|(connection, era)| Link::Remote(connection, era)),
         };
         if link.is_err() && deadline <= Instant::now() {
             self.patience().missed_connection(node, limit);
@@ -174,9 +197,8 @@ impl Leader {
         link.map_err(|error| FailedAttempt::of(&error, false))
     }
 
-    async fn attempt(&self, node: NodeId, ask: &Ask, deadline: Instant) -> Result<(Reply, Link), FailedAttempt> {
-        let link = self.link(node, deadline).await?;
-        Ok((self.attempt_on(node, &link, ask, deadline).await?, link))
+    async fn attempt(&self, node: NodeId, ask: &Ask, deadline: Instant) -> Result<Reply, FailedAttempt> {
+        self.attempt_on(node, &self.link(node, deadline).await?, ask, deadline).await
     }
 
     async fn attempt_on(
@@ -217,7 +239,7 @@ impl Leader {
             }
         };
         if let Reply::Members(report) = &answer {
-            self.connections.follow(report);
+            self.connections.follow(report, link.era());
         }
         let failed =
             |why: &str, may_be_done| FailedAttempt { why: why.into(), may_be_done, leader: None, is_busy: false };
@@ -272,6 +294,8 @@ fn jitter(pause: Duration) -> Duration {
     pause / 2 + (pause / 2).mul_f64(f64::from(share) / f64::from(u32::MAX))
 }
 
+/// Why the outcome of a request is unknown after the end of its era.
+pub(super) const REPLACED: &str = "another cluster has replaced the one that got the request";
 /// The pause between two requests for the members.
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 /// The first pause between two attempts. Each further pause is longer.

@@ -6,6 +6,7 @@ use paxos_node::{AskError, ClientError, Connection};
 use paxos_process::NodeId;
 use tokio::sync::oneshot;
 
+use super::connections::Era;
 use crate::{Ask, Reply};
 
 /// Sends a request to a node of this process.
@@ -18,15 +19,15 @@ pub(super) type Own = (NodeId, Box<dyn Fn() -> Option<AskOwn> + Send + Sync>);
 /// A link ends when its node stops. So the state behind it only becomes newer, while a node that has restarted can have
 /// an older state than before.
 pub(super) enum Link {
-    Remote(Connection<Ask, Reply>),
-    Own(AskOwn),
+    Remote(Connection<Ask, Reply>, Era),
+    Own(AskOwn, Era),
 }
 
 impl Link {
     pub(super) async fn ask(&self, ask: &Ask) -> Result<Reply, ClientError> {
         match self {
-            Self::Remote(connection) => connection.ask(ask).await,
-            Self::Own(send) => match send(ask.clone()) {
+            Self::Remote(connection, _) => connection.ask(ask).await,
+            Self::Own(send, _) => match send(ask.clone()) {
                 Ok(reply) => reply.await.map_err(|_| ClientError::Dismissed("it has stopped, or is overloaded".into())),
                 Err(AskError::Busy) => Err(ClientError::Busy),
                 Err(error) => Err(ClientError::Unsent(error.to_string())),
@@ -35,6 +36,12 @@ impl Link {
     }
 
     pub(super) const fn connection(&self) -> Option<&Connection<Ask, Reply>> {
-        if let Self::Remote(connection) = self { Some(connection) } else { None }
+        if let Self::Remote(connection, _) = self { Some(connection) } else { None }
+    }
+
+    /// The era of the cluster to which this link leads.
+    pub(super) const fn era(&self) -> Era {
+        let (Self::Remote(_, era) | Self::Own(_, era)) = self;
+        *era
     }
 }

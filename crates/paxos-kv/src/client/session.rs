@@ -11,10 +11,10 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use super::{Error, leader::Leader};
+use super::{Error, connections::Era, leader::Leader};
 use crate::{Ask, Command, Operation, Outcome, Reply, SessionId, WINDOW};
 
-/// A session. It is opened for the first operation, and again when it has expired.
+/// A session. It is opened for the first operation, and again when it has expired, or its cluster was replaced.
 pub(super) struct Session {
     state: Mutex<State>,
     /// Held while a session is opened, so that only one is opened.
@@ -25,7 +25,8 @@ pub(super) struct Session {
 
 #[derive(Default)]
 struct State {
-    open: Option<SessionId>,
+    /// Each cluster counts its sessions from 1. So in another era, the same number belongs to another client.
+    open: Option<(Era, SessionId)>,
     next: u64,
     /// The numbers of unfinished operations.
     unfinished: BTreeSet<u64>,
@@ -34,7 +35,7 @@ struct State {
 /// The place of one operation in the session. When it is dropped, the operation is finished: answered or given up.
 pub(super) struct Place<'a> {
     of: &'a Session,
-    session: SessionId,
+    session: (Era, SessionId),
     sequence: u64,
     /// All operations below this number are finished.
     acknowledged: u64,
@@ -85,7 +86,7 @@ impl Session {
         })?;
         match answered.reply {
             Reply::Done(Outcome::Opened(session)) => {
-                *self.lock() = State { open: Some(session), ..State::default() };
+                *self.lock() = State { open: Some((answered.link.era(), session)), ..State::default() };
                 Ok(())
             }
             _ => Err(Error::NotDone("the answer does not match the request".into())),
@@ -109,12 +110,17 @@ impl State {
 impl Place<'_> {
     /// The command that executes this operation once.
     pub(super) const fn command(&self, operation: Operation) -> Command {
-        let Self { session, sequence, acknowledged, .. } = *self;
+        let Self { session: (_, session), sequence, acknowledged, .. } = *self;
         Command::Do { session, sequence, acknowledged, operation }
     }
 
-    /// The store no longer has this session. The next operation opens a new one, unless another caller has already done
-    /// so.
+    /// The era of the only cluster that may get this command.
+    pub(super) const fn era(&self) -> Era {
+        self.session.0
+    }
+
+    /// The store no longer has this session, or another store has replaced it. The next operation opens a new session,
+    /// unless another caller has already done so.
     pub(super) fn has_expired(self) {
         let mut state = self.of.lock();
         if state.open == Some(self.session) {

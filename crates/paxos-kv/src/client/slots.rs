@@ -8,7 +8,11 @@ use paxos_messages::{Bytes, Slot};
 use paxos_process::NodeId;
 use tokio::time::{Instant, sleep};
 
-use super::{Client, Error, leader::Answered, link::Link};
+use super::{
+    Client, Error,
+    leader::{Answered, REPLACED},
+    link::Link,
+};
 use crate::{Ask, Query, Reply};
 
 impl Client {
@@ -36,7 +40,8 @@ impl Client {
             return Ok(slot);
         }
         let unknown = |_| Error::Unknown("the command was executed, but no leader has reported its slot".into());
-        self.current_slot().await.map_err(unknown)
+        let slot = self.current_slot().await.map_err(unknown)?;
+        if link.era() == self.0.leader.era() { Ok(slot) } else { Err(Error::Unknown(REPLACED.into())) }
     }
 
     /// Asks `node` as soon as it has applied all slots below `slot`.

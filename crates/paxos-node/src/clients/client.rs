@@ -74,10 +74,11 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         let attempt = |key| {
             let call =
                 |fields| Self::call(&Caller::new(cluster, key, role.clone(), fields)?, address, &host, key, deadline);
-            match call(Some(Fields::default())) {
+            let client = match call(Some(Fields::default())) {
                 Err(ClientError::Refused(reason)) if is_older(&reason) => call(None),
                 connected => connected,
-            }
+            }?;
+            Key::admit(key, role, &client.fingerprint).map(|()| client)
         };
         let first = attempt(key).map_err(ClientError::while_connecting);
         let Err(ClientError::Refused(reason)) = &first else { return first };

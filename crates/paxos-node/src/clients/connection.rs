@@ -129,7 +129,9 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
             let mut channel = Channel::new(stream.map_err(|error| ClientError::of_handshake(error.into()))?);
             let caller = Caller::new(cluster, key, Role::Client, fields)?;
             let (node, fields) = channel.call(&caller).await.map_err(ClientError::of_handshake)?;
-            Ok(Self::begin(channel, node, Fingerprint::of(fields.as_ref())))
+            let fingerprint = Fingerprint::of(fields.as_ref());
+            Key::admit(key, &Role::Client, &fingerprint)?;
+            Ok(Self::begin(channel, node, fingerprint))
         };
         let connecting = async {
             match call(Some(Fields::default())).await {

@@ -8,37 +8,43 @@ use crate::store::ClusterId;
 /// What a node says about itself in the handshake with a client. An earlier version says nothing.
 #[derive(Clone, Debug, Default)]
 pub struct Fingerprint {
-    cluster: ClusterId,
-    run: Option<u64>,
+    /// `None` if the version of the node has no cluster IDs.
+    pub(super) cluster: Option<ClusterId>,
+    pub(super) run: Option<u64>,
 }
 
 impl Fingerprint {
     pub(crate) fn of(fields: Option<&Fields>) -> Self {
-        let cluster = fields.and_then(|fields| fields.cluster_id().ok()?).unwrap_or_default();
+        let cluster = fields.and_then(|fields| fields.cluster_id().ok()?);
         Self { cluster, run: fields.and_then(Fields::presence).map(|presence| presence.run) }
     }
 
     /// The fingerprint of the cluster to which a data directory belongs. It says nothing if the directory has no valid ID.
     #[must_use]
     pub fn of_directory(directory: &Path) -> Self {
-        Self { cluster: ClusterId::read(directory).ok().flatten().unwrap_or_default(), run: None }
+        Self { cluster: ClusterId::read(directory).ok().flatten(), run: None }
     }
 
     /// Whether the two nodes certainly belong to different clusters. A copy of the files counts as the same cluster.
     #[must_use]
     pub fn is_foreign(&self, other: &Self) -> bool {
-        self.cluster.contradicts(&other.cluster)
+        self.marks().zip(other.marks()).is_some_and(|(own, other)| own.contradicts(other))
     }
 
     /// Whether the two nodes certainly belong to the same cluster, or to copies of it.
     #[must_use]
     pub fn is_same_cluster(&self, other: &Self) -> bool {
-        self.cluster.matches(&other.cluster)
+        self.marks().zip(other.marks()).is_some_and(|(own, other)| own.matches(other))
     }
 
     /// A random number that the node has drawn at its start, if its members can change. A copy of the node has another one.
     #[must_use]
     pub const fn run(&self) -> Option<u64> {
         self.run
+    }
+
+    /// The cluster ID, unless it is empty.
+    pub(super) fn marks(&self) -> Option<&ClusterId> {
+        self.cluster.as_ref().filter(|id| !id.is_empty())
     }
 }

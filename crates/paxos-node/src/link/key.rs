@@ -2,7 +2,7 @@
 //!
 //! One shared secret needs no authority, no clock and no renewals. But it does not hide the data, and it does not tell
 //! clients from nodes. Certificates do both: see `tls.rs`. A key can carry them, so that one value has everything that a
-//! program needs to connect.
+//! program needs to connect. For the same reason, the key of a client or tool can be bound to one cluster: see `belief.rs`.
 
 use std::{
     error::Error,
@@ -14,7 +14,10 @@ use std::{
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
 
-use super::tls::{Tls, is_about_tls};
+use super::{
+    Belief, ClientError, Fingerprint, Role,
+    tls::{Tls, is_about_tls},
+};
 use crate::hex::{from_hex, to_hex};
 
 /// A secret of 32 bytes that all nodes and clients of a cluster share. `Debug` does not show it, and there is no
@@ -25,14 +28,26 @@ use crate::hex::{from_hex, to_hex};
 pub struct Key {
     secret: Option<[u8; LENGTH]>,
     tls: Option<Tls>,
+    binding: Option<Binding>,
+}
+
+/// The only cluster to which a client with this key connects.
+#[derive(Clone, PartialEq, Eq)]
+enum Binding {
+    Fixed(Belief),
+    /// That of the node with this data directory. A new node gets its marks only after its start.
+    Directory(PathBuf),
 }
 
 impl Key {
+    /// Connections with this key are like those without a key.
+    const NONE: Self = Self { secret: None, tls: None, binding: None };
+
     /// Creates a key from these bytes. They must be random and impossible to guess, like those of [`Key::generate`]. Do
     /// not use a password.
     #[must_use]
     pub const fn from_bytes(bytes: [u8; LENGTH]) -> Self {
-        Self { secret: Some(bytes), tls: None }
+        Self { secret: Some(bytes), tls: None, binding: None }
     }
 
     /// Creates a new key from the random numbers of the operating system.
@@ -80,13 +95,51 @@ impl Key {
     /// The key with the secret of `key` and these certificates, each if there is one.
     #[must_use]
     pub fn combine(key: Option<Self>, tls: Option<Tls>) -> Option<Self> {
-        if tls.is_some() { Some(Self { secret: key.and_then(|key| key.secret), tls }) } else { key }
+        if tls.is_some() { Some(Self { tls, ..key.unwrap_or(Self::NONE) }) } else { key }
     }
 
     /// The certificates, if there are any.
     #[must_use]
     pub const fn tls(&self) -> Option<&Tls> {
         self.tls.as_ref()
+    }
+
+    /// `key` for a client or tool that refuses all nodes outside the cluster of `belief`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn bound(key: Option<Self>, belief: Belief) -> Self {
+        Self { binding: Some(Binding::Fixed(belief)), ..key.unwrap_or(Self::NONE) }
+    }
+
+    /// The same for the cluster of the node with this data directory.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn bound_to_node(key: Option<Self>, directory: PathBuf) -> Self {
+        Self { binding: Some(Binding::Directory(directory)), ..key.unwrap_or(Self::NONE) }
+    }
+
+    /// The same key for any cluster.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unbound(self) -> Self {
+        Self { binding: None, ..self }
+    }
+
+    /// Whether this key is only for one cluster.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_bound(&self) -> bool {
+        self.binding.is_some()
+    }
+
+    /// Checks the `node` that a client or operator with this key has reached.
+    pub(crate) fn admit(key: Option<&Self>, role: &Role, node: &Fingerprint) -> Result<(), ClientError> {
+        match key.and_then(|key| key.binding.as_ref()) {
+            None => Ok(()),
+            Some(Binding::Fixed(belief)) => belief.check_as(role, node),
+            Some(Binding::Directory(path)) => Belief::of(&Fingerprint::of_directory(path)).check_as(role, node),
+        }
+        .map_err(ClientError::Refused)
     }
 
     /// This key, if it has a secret that a handshake must prove.
@@ -96,8 +149,8 @@ impl Key {
 
     /// The key for a second attempt without TLS, if one is allowed after a refusal for this reason.
     pub(crate) fn fallback(key: Option<&Self>, reason: &str) -> Option<Self> {
-        let Self { secret, tls } = key?;
-        (tls.as_ref()?.options().allow_plaintext && is_about_tls(reason)).then_some(Self { secret: *secret, tls: None })
+        let key = key?;
+        (key.tls()?.options().allow_plaintext && is_about_tls(reason)).then(|| Self { tls: None, ..key.clone() })
     }
 
     /// HMAC-SHA256 with this key.
@@ -109,7 +162,7 @@ impl Key {
 /// A key with only certificates, for a cluster without a shared secret.
 impl From<Tls> for Key {
     fn from(tls: Tls) -> Self {
-        Self { secret: None, tls: Some(tls) }
+        Self::NONE.with_tls(tls)
     }
 }
 

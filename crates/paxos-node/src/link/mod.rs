@@ -14,6 +14,7 @@
 
 mod address;
 mod backoff;
+mod belief;
 mod error;
 mod fingerprint;
 mod frames;
@@ -33,6 +34,7 @@ mod tls;
 mod versions;
 
 pub use address::Address;
+pub use belief::Belief;
 pub use error::ClientError;
 pub use fingerprint::Fingerprint;
 pub(crate) use hello::is_older;

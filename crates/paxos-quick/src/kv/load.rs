@@ -57,7 +57,7 @@ pub(super) struct LoadCommand {
 impl LoadCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let plan = Plan {
-            config: self.target.config()?,
+            config: self.target.unbound_config()?,
             clients: self.clients,
             connections: self.connections(),
             work: Work::generated(self.mix()),

@@ -53,7 +53,7 @@ pub(super) struct RangeCommand {
 impl RangeCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let (config, knows) = self.stale.then(|| stale::one_node(&self.target)).transpose()?.unzip();
-        let (client, runtime) = (Client::new(config.map_or_else(|| self.target.config(), Ok)?), runtime()?);
+        let (client, runtime) = (Client::new(config.map_or_else(|| self.target.config(), Ok)?).stay(), runtime()?);
         // A store has fewer keys than `u32::MAX`: see `MAX_STORE`.
         let (mut next, mut left, mut is_first) = (Some(bytes(&self.start)), self.limit.unwrap_or(u32::MAX), true);
         while let Some(start) = next {

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use paxos_kv::client::Config;
-use paxos_server::{overview::readiness, readiness::Readiness};
+use paxos_server::{binding::bind, overview::readiness, readiness::Readiness};
 
 use super::Target;
 use crate::{knowledge::backup, output::Reported};
@@ -13,8 +13,9 @@ pub(super) fn one_node(target: &Target) -> Result<(Config, Readiness), Reported>
     let (mut config, deadline) = (target.config()?, target.deadline());
     let mut patience = Duration::from_secs(1);
     loop {
-        let mut failures = Vec::new();
-        for node in config.nodes.clone().into_keys() {
+        let errors = bind(&mut config, deadline).err().unwrap_or_default();
+        let mut failures: Vec<_> = errors.iter().map(|(node, error)| format!("{node}: {error}")).collect();
+        for node in config.nodes.clone().into_keys().filter(|node| !errors.contains_key(node)) {
             match readiness(&config, node, deadline.min(Instant::now() + patience)) {
                 Ok(knows) => {
                     config.nodes.retain(|other, _| *other == node);

@@ -7,7 +7,7 @@ use paxos_node::ClientError;
 use paxos_process::NodeId;
 use paxos_server::{
     args,
-    inspect::{Inspected, TransferError, inspect_members, is_leaderless, leader, transfer},
+    inspect::{Inspected, TransferError, inspect_members, is_leaderless, leader, silent_leader, transfer},
     overview::Overview,
     states::{Comparison, compare},
     tools::command_line::protocols,
@@ -136,6 +136,7 @@ fn show(named: &Named, inspected: &Inspected, states: &Comparison, leader: Optio
                 "Too few nodes answer. Check that more than half of all nodes are running, and that you have named all of them.",
             );
         }
+        None if let Some(silent) = silent_leader(inspected) => say(format_args!("{silent}.")),
         None => say(
             "None of these nodes leads. Check that more than half of all nodes are running, and that you have named \
              all of them. If a leader has just failed, try again in a moment.",

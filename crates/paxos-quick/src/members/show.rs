@@ -9,7 +9,7 @@ use paxos_kv::{
 use paxos_node::ClientError;
 use paxos_process::{NodeId, NodeSet};
 use paxos_server::{
-    inspect::{Inspected, ask},
+    inspect::{Inspected, ask, silent_leader},
     overview::Overview,
     readiness::{Obstacle, Readiness, tolerated},
     update_members,
@@ -31,6 +31,9 @@ pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
     let running: NodeSet = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
     let Some(now) = now else {
         let why = match inspected.values().flatten().next() {
+            None if let Some((node, why)) = inspected.keys().find_map(|it| Some((it, refusal(*it, &inspected)?))) => {
+                format!("{node} {REFUSES}: {why}")
+            }
             None => format!(
                 "no node answers. If these nodes were replaced or have moved, name a current member in cluster.toml or --to. {NO_LEADER}"
             ),
@@ -118,6 +121,8 @@ fn advice(now: &Configuration, overview: &Overview, inspected: &Inspected, targe
         lines.extend(
             (!unable.is_empty()).then(|| format!("Cannot vote now: {}. Each counts as a failure.", names(unable))),
         );
+    } else if let Some(silent) = silent_leader(inspected) {
+        lines.push(format!("{silent}."));
     } else if tolerated(now, with_data.collect()).is_some() {
         lines.push("No node leads, but enough voters run. Try again, and check that they reach each other.".into());
     } else if let Some(best) = overview.nodes.values().filter(|node| 0 < stored(node)).max_by_key(stored) {

@@ -1,6 +1,6 @@
 //! Wrong and changed addresses of members, and copies of a cluster.
 
-use std::{collections::BTreeMap, fs, net::SocketAddr, process::Command};
+use std::{collections::BTreeMap, fmt::Display, fs, net::SocketAddr, path::PathBuf, process::Command};
 
 use paxos_kv::client::{Config, blocking::Client};
 use paxos_node::free_addresses;
@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use crate::support::{Guard, ends_with, eventually, executed, paxos, run};
 
 /// Numbered machines, each with an address and a data directory. A list such as `1 2=7` means: n1 on machine 1, n2 on machine 7.
-struct Machines {
+pub(crate) struct Machines {
     protocol: &'static str,
     addresses: BTreeMap<NodeId, SocketAddr>,
     running: BTreeMap<u8, Guard>,
@@ -18,24 +18,24 @@ struct Machines {
 }
 
 impl Machines {
-    fn empty(protocol: &'static str) -> Self {
+    pub(crate) fn empty(protocol: &'static str) -> Self {
         let (addresses, place) = (free_addresses(NodeSet::first(9)).unwrap(), tempfile::tempdir().unwrap());
         Self { protocol, addresses, running: BTreeMap::new(), place }
     }
 
     /// Creates a cluster on the first three machines.
-    fn new(protocol: &'static str) -> Self {
+    pub(crate) fn new(protocol: &'static str) -> Self {
         let mut machines = Self::empty(protocol);
         machines.start("1 2 3", "1 2 3", "--new-cluster");
         (1..=3).for_each(|machine| machines.done("kv put first 1", machine));
         machines
     }
 
-    fn at(&self, machine: u8) -> SocketAddr {
+    pub(crate) fn at(&self, machine: u8) -> SocketAddr {
         self.addresses[&NodeId(machine)]
     }
 
-    fn start(&mut self, nodes: &str, peers: &str, options: &str) {
+    pub(crate) fn start(&mut self, nodes: &str, peers: &str, options: &str) {
         let pair = |word: &str| (word.as_bytes()[0] - b'0', word.as_bytes()[word.len() - 1] - b'0');
         let peers: Vec<_> =
             peers.split(' ').map(pair).map(|(id, machine)| format!("{id}={}", self.at(machine))).collect();
@@ -48,8 +48,17 @@ impl Machines {
         }
     }
 
-    fn stop(&mut self, machine: u8) {
+    pub(crate) fn stop(&mut self, machine: u8) {
         self.running.remove(&machine);
+    }
+
+    pub(crate) fn node(&self, machine: u8) -> &Guard {
+        &self.running[&machine]
+    }
+
+    /// A file or directory beside the data directories. Each of these has the number of its machine as its name.
+    pub(crate) fn file(&self, name: impl Display) -> PathBuf {
+        self.place.path().join(name.to_string())
     }
 
     /// Stops a node, and copies its data.
@@ -62,11 +71,11 @@ impl Machines {
         }
     }
 
-    fn tool(&self, arguments: &str, machine: u8) -> Command {
+    pub(crate) fn tool(&self, arguments: &str, machine: u8) -> Command {
         paxos(&format!("{arguments} --deadline 20s --to {}", self.at(machine)))
     }
 
-    fn done(&self, arguments: &str, machine: u8) {
+    pub(crate) fn done(&self, arguments: &str, machine: u8) {
         let (code, stdout, stderr) = executed(&mut self.tool(arguments, machine));
         assert_eq!(code, 0, "{arguments}: {stdout}{stderr}");
     }

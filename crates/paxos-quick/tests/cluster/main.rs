@@ -14,6 +14,7 @@ mod members;
 mod old_copies;
 #[cfg(unix)]
 mod operator;
+mod other_clusters;
 mod place;
 mod readiness;
 mod registers;

@@ -31,7 +31,7 @@ pub struct Summary {
     pub unconfirmed: u64,
     /// The number of votes that are not in the backup, because the node had no value for an earlier slot.
     pub left_out: u64,
-    /// Whether the node was recovering, was receiving a snapshot, or had an old copy of its data.
+    /// Whether the node was recovering, was catching up, or had an old copy of its data.
     pub is_behind: bool,
 }
 

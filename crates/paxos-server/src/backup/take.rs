@@ -1,14 +1,14 @@
 //! Takes a backup from a running cluster, from one running node, or from the directory of a stopped node.
 
 use std::{
-    collections::BTreeMap,
+    fmt::Display,
     path::Path,
     thread,
     time::{Duration, Instant, SystemTime},
 };
 
 use paxos_codec::decode_first;
-use paxos_kv::{Ask, Query, Reply, client::Config};
+use paxos_kv::{Ask, Failure, Query, Reply, client::Config};
 use paxos_messages::Bytes;
 use paxos_node::{Client, ClientError, OldCopy, Store};
 use paxos_process::NodeId;
@@ -21,7 +21,8 @@ use super::{
 };
 use crate::{
     Protocol,
-    inspect::{self, inspect_members},
+    binding::bind,
+    inspect::{self, Inspected, inspect_members, silent_leader},
     surveying,
     wire::{Question, WireAsk, unpack},
 };
@@ -34,8 +35,9 @@ impl Backup {
     ///
     /// If the store has no backups, or if no leader sends its data. Without a quorum, use [`of_node`](Self::of_node).
     pub fn of_cluster(config: &Config) -> Result<Self, BackupError> {
-        let (mut config, deadline, mut answers) = (config.clone(), Instant::now() + config.deadline, BTreeMap::new());
-        while Instant::now() < deadline {
+        let (mut config, deadline) = (config.clone(), Instant::now() + config.deadline);
+        let mut last = None;
+        loop {
             let (mut inspected, members) = inspect_members(&mut config, deadline);
             if let (None, Some(now)) = (inspect::leader(&inspected), members) {
                 inspect::inspect_others(&mut config, &mut inspected, &now, deadline); // only followers may be named
@@ -43,36 +45,25 @@ impl Backup {
             if inspected.values().flatten().any(|found| found.status.leaderless) {
                 return Err(BackupError::Protocol);
             }
-            // The connection comes before the confirmation: a node that restarts after it can have applied fewer slots.
-            if let Some(leader) = inspect::leader(&inspected)
-                && let Ok(operator) = connect(&config, leader, deadline)
-                && confirms(&config, leader, deadline)
-            {
-                match Self::over_network(&config, operator, true) {
-                    Err(BackupError::Unanswered(..)) if Instant::now() + PAUSE < deadline => {} // try the next leader
+            let failure = match inspect::leader(&inspected).map(|leader| confirmed(&config, leader, deadline)) {
+                None => without_leader(inspected),
+                Some(Err(error)) => error,
+                Some(Ok(operator)) => match Self::over_network(&config, operator, Claim::Complete) {
+                    Err(error @ BackupError::Unanswered(..)) if Instant::now() + PAUSE < deadline => error,
                     // A leader that stops closes its connections, as an old one does after an unknown request.
-                    Err(BackupError::Outdated(_)) if !confirms(&config, leader, deadline) => {}
+                    Err(BackupError::Outdated(leader)) if let Err(error) = confirmed(&config, leader, deadline) => {
+                        error
+                    }
                     result => return result,
-                }
+                },
+            };
+            // An attempt that the deadline has cut off says nothing about the nodes.
+            if deadline <= Instant::now() {
+                return Err(last.unwrap_or(failure));
             }
-            // An attempt that the deadline has cut off says nothing about a node.
-            if answers.is_empty() || Instant::now() < deadline {
-                answers = inspected;
-            }
+            last = Some(failure);
             thread::sleep(PAUSE);
         }
-        // If nodes refuse this client and none accepts it, the cluster may well have a leader.
-        if answers.values().all(Result::is_err)
-            && let Some((node, Err(ClientError::Refused(why)))) =
-                answers.iter().find(|(_, answer)| matches!(answer, Err(ClientError::Refused(_))))
-        {
-            return Err(BackupError::Unanswered(*node, ClientError::Refused(why.clone())));
-        }
-        let answers = answers.iter().map(|(node, answer)| match answer {
-            Ok(_) => format!("{node} runs"),
-            Err(error) => format!("{node}: {error}"),
-        });
-        Err(BackupError::NoLeader(answers.collect::<Vec<_>>().join("; ")))
     }
 
     /// Takes a backup of what one running node knows. This needs no quorum, so writes may be missing.
@@ -81,7 +72,11 @@ impl Backup {
     ///
     /// If the store has no backups, or if the node has no data or does not send them.
     pub fn of_node(config: &Config, node: NodeId) -> Result<Self, BackupError> {
-        Self::over_network(config, connect(config, node, Instant::now() + config.deadline)?, false)
+        let address = *config.nodes.get(&node).ok_or(BackupError::NoMember(node))?;
+        let (mut config, deadline) = (config.clone(), Instant::now() + config.deadline);
+        let bound = bind(&mut config, deadline).map_err(|mut errors| errors.remove(&node).expect("it has each node"));
+        let operator = bound.and_then(|()| Client::operate(address, &config.cluster, config.key.as_ref(), deadline));
+        Self::over_network(&config, operator.map_err(|error| BackupError::Unanswered(node, error))?, Claim::Unknown)
     }
 
     /// Takes a backup of what a stopped node knows, so writes may be missing. The directory is only read.
@@ -106,22 +101,13 @@ impl Backup {
         Self::of_knowledge(source, known)
     }
 
-    fn over_network(
-        config: &Config,
-        mut operator: Client<WireAsk, Reply>,
-        is_complete: bool,
-    ) -> Result<Self, BackupError> {
+    fn over_network(config: &Config, mut operator: Client<WireAsk, Reply>, claim: Claim) -> Result<Self, BackupError> {
         let deadline = || Instant::now() + config.deadline;
-        Self::download(&config.cluster, operator.node(), is_complete, &mut |ask| operator.ask(&ask, deadline()))
+        Self::download(&config.cluster, operator.node(), claim, &mut |ask| operator.ask(&ask, deadline()))
     }
 
-    /// Takes a backup from the node that answers `ask`. With `is_complete`, it has applied all acknowledged writes.
-    pub(crate) fn download(
-        cluster: &str,
-        node: NodeId,
-        is_complete: bool,
-        ask: Asking<'_>,
-    ) -> Result<Self, BackupError> {
+    /// Takes a backup from the node that answers `ask`.
+    pub(crate) fn download(cluster: &str, node: NodeId, claim: Claim, ask: Asking<'_>) -> Result<Self, BackupError> {
         let unanswered = |error| BackupError::Unanswered(node, error);
         let unknown = |error| match error {
             ClientError::Dismissed(_) => BackupError::Outdated(node),
@@ -130,7 +116,7 @@ impl Backup {
         let Reply::Founding { protocol, .. } = ask(Ask::Founding.into()).map_err(unknown)? else {
             return Err(BackupError::Protocol);
         };
-        let source = Summary { is_complete, ..source(cluster, node, &protocol)? };
+        let source = Summary { is_complete: claim == Claim::Complete, ..source(cluster, node, &protocol)? };
         // The records of Raft do not show which entries are chosen.
         let Reply::Status(status) = ask(Ask::Status.into()).map_err(unanswered)? else {
             return Err(unanswered(ClientError::Misunderstood("unexpected answer".into())));
@@ -139,7 +125,12 @@ impl Backup {
         let receive = if source.protocol == Protocol::Raft { receive::<RaftRecord> } else { receive::<MultiRecord> };
         let mut known = receive(id, ask).map_err(unanswered)?;
         known.content.program = ask(Question::Program.into()).and_then(|reply| unpack(&reply)).map_err(unanswered)?;
+        if claim == Claim::Complete && known.content.end() < status.applied.0 {
+            let why = format!("it has applied {} slots, but has sent {}", status.applied.0, known.content.end());
+            return Err(unanswered(ClientError::Misunderstood(why)));
+        }
         known.chosen = known.chosen.max(status.applied.0);
+        known.is_behind |= claim == Claim::Behind;
         Self::of_knowledge(source, known)
     }
 
@@ -157,20 +148,50 @@ impl Backup {
     }
 }
 
+/// What a leader has shown about the node that sends a backup.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Claim {
+    /// The node has applied all acknowledged writes.
+    Complete,
+    /// The leader has slots that the node has not applied in time.
+    Behind,
+    /// No leader has answered, or none was asked.
+    Unknown,
+}
+
 /// Sends a request to one node, and waits for the answer.
 type Asking<'a> = &'a mut dyn FnMut(WireAsk) -> Result<Reply, ClientError>;
 
-fn connect(config: &Config, node: NodeId, deadline: Instant) -> Result<Client<WireAsk, Reply>, BackupError> {
-    let address = *config.nodes.get(&node).ok_or(BackupError::NoMember(node))?;
-    Client::operate(address, &config.cluster, config.key.as_ref(), deadline)
-        .map_err(|error| BackupError::Unanswered(node, error))
+/// A connection to `leader`, after which it has answered a linearizable read. The connection comes first, because a node that
+/// restarts after the read can have applied fewer slots.
+fn confirmed(config: &Config, leader: NodeId, deadline: Instant) -> Result<Client<WireAsk, Reply>, BackupError> {
+    let failed = |why: &dyn Display| BackupError::NoLeader(format!("{leader} has reported that it leads, but: {why}"));
+    let (address, key) = (config.nodes[&leader], config.key.as_ref());
+    let operator = Client::operate(address, &config.cluster, key, deadline).map_err(|error| failed(&error))?;
+    let read = Ask::Read(Query::Get { key: Bytes::default() });
+    match Client::connect(address, &config.cluster, key, deadline).and_then(|mut client| client.ask(&read, deadline)) {
+        // An own state machine refuses this query, but only after the confirmation.
+        Ok(Reply::Found(_) | Reply::Failed(Failure::Unreadable)) => Ok(operator),
+        Ok(Reply::Busy) => Err(failed(&ClientError::Busy)),
+        Ok(_) => Err(failed(&"no quorum has confirmed this")),
+        Err(error) => Err(failed(&error)),
+    }
 }
 
-/// Whether `leader` answers a linearizable read. An own state machine refuses this query, but only after the confirmation.
-fn confirms(config: &Config, leader: NodeId, deadline: Instant) -> bool {
-    let read = Ask::Read(Query::Get { key: Bytes::default() });
-    let client = Client::connect(config.nodes[&leader], &config.cluster, config.key.as_ref(), deadline);
-    matches!(client.and_then(|mut client| client.ask(&read, deadline)), Ok(Reply::Found(_) | Reply::Failed(_)))
+/// Why there is no backup, if none of these `answers` comes from a leader.
+fn without_leader(mut answers: Inspected) -> BackupError {
+    // If nodes refuse this client and none accepts it, the cluster may well have a leader.
+    let refuses = answers.iter().find(|(_, answer)| matches!(answer, Err(ClientError::Refused(_))));
+    if let Some(node) = refuses.map(|(node, _)| *node).filter(|_| answers.values().all(Result::is_err))
+        && let Some(Err(refusal)) = answers.remove(&node)
+    {
+        return BackupError::Unanswered(node, refusal);
+    }
+    let lines = answers.iter().map(|(node, answer)| match answer {
+        Ok(_) => format!("{node} runs"),
+        Err(error) => format!("{node}: {error}"),
+    });
+    BackupError::NoLeader(lines.chain(silent_leader(&answers)).collect::<Vec<_>>().join("; "))
 }
 
 /// A summary without slots. `words` is the protocol in the identity of the node.

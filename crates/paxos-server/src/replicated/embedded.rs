@@ -76,7 +76,7 @@ impl Embedded {
     }
 
     fn spawn(settings: Settings, run: fn(Host) -> Result<(), NodeError>) -> Result<Self, NodeError> {
-        let (id, (nodes, config), stopping) = (settings.id, settings.for_client(), Stopping::default());
+        let (id, (nodes, config), stopping) = (settings.id, settings.for_own_cluster(), Stopping::default());
         let (phase, store, leader) = (watch::channel(Phase::Starts), watch::channel(Store::NONE), watch::channel(None));
         let reports = Reports {
             phase: phase.0.clone(),

@@ -11,17 +11,22 @@ use tokio::{
 };
 
 use super::embedded::Embedded;
-use crate::backup::{Backup, BackupError, Summary};
+use crate::backup::{Backup, BackupError, Claim, Summary};
 
 impl Embedded {
     pub(super) async fn backup(&self, path: PathBuf) -> Result<Summary, BackupError> {
+        // The summary says that writes may be missing, so the reason for a failure is not needed.
+        let (mut claim, mut confirmed) = (Claim::Unknown, Slot(0));
         let caught_up = self.reading(async {
             let slot = self.current_slot().await?;
+            claim = Claim::Behind;
             self.ask(slot, Ask::Status.into()).await.map(|_| slot)
         });
         // Each request waits for this slot, because a node that finds out that it has lost its data starts again at slot 0.
-        let confirmed = caught_up.await.ok();
-        let (is_complete, cluster, id) = (confirmed.is_some(), self.cluster.clone(), self.id);
+        if let Ok(slot) = caught_up.await {
+            (claim, confirmed) = (Claim::Complete, slot);
+        }
+        let (cluster, id) = (self.cluster.clone(), self.id);
         // Another thread does the long work. Its requests pass through this future, so they end when it is dropped.
         let (requests, mut requested) = mpsc::channel(1);
         let mut ask = move |ask| {
@@ -30,11 +35,11 @@ impl Embedded {
             replied.blocking_recv().unwrap_or(Err(ClientError::TimedOut))
         };
         let saving = spawn_blocking(move || {
-            let backup = Backup::download(&cluster, id, is_complete, &mut ask)?;
+            let backup = Backup::download(&cluster, id, claim, &mut ask)?;
             backup.save(path).map(|()| backup.summary().clone())
         });
         while let Some((ask, reply)) = requested.recv().await {
-            let answer = self.reading(self.ask(confirmed.unwrap_or(Slot(0)), ask)).await;
+            let answer = self.reading(self.ask(confirmed, ask)).await;
             let _ = reply.send(answer.map_err(|error| ClientError::Unsent(error.to_string()))); // the thread waits
         }
         saving.await.unwrap_or_else(|error| match error.try_into_panic() {

@@ -5,6 +5,7 @@ use std::{
     fmt::{self, Display},
     io::{self, Write as _},
     process::{ExitCode, exit},
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
 use serde_json::{Value, json};
@@ -18,13 +19,28 @@ pub const UNDECIDED: u8 = 3;
 pub const FAILED: u8 = 4;
 
 /// Prints a line. If the reader has closed the pipe, as `| head` does, the line is lost, and the exit code is still the
-/// verdict. Any other error ends the program with the exit code `FAILED`.
+/// verdict. Any other error ends the program with the exit code `FAILED`, or `UNDECIDED` after [`may_change_cluster`].
 pub fn say(line: impl Display) {
-    if let Err(error) = try_say(line) {
-        on_stderr(format_args!("error: cannot write to standard output: {error}"));
-        exit(FAILED.into());
+    say_bytes(format!("{line}\n").as_bytes());
+}
+
+/// The same for bytes, without a newline after them.
+pub fn say_bytes(bytes: &[u8]) {
+    if let Err(error) = write(bytes) {
+        let (rest, code) =
+            if MAY_CHANGE.load(Relaxed) { (". The command may have had its effect", UNDECIDED) } else { ("", FAILED) };
+        on_stderr(format_args!("error: cannot write to standard output: {error}{rest}"));
+        exit(code.into());
     }
 }
+
+/// Call this before a command sends a write to a cluster. From then on, a line that cannot be printed must not end the
+/// program with `FAILED`, because this code promises that nothing was written.
+pub fn may_change_cluster() {
+    MAY_CHANGE.store(true, Relaxed);
+}
+
+static MAY_CHANGE: AtomicBool = AtomicBool::new(false);
 
 /// Prints `fields` if the user wants JSON, or else `text`.
 pub fn tell(json: bool, fields: &Value, text: impl Display) {

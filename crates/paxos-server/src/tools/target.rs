@@ -3,10 +3,7 @@
 use std::{
     collections::BTreeMap,
     fmt::Display,
-    net::SocketAddr,
     path::{Path, PathBuf},
-    sync::mpsc,
-    thread,
     time::{Duration, Instant},
 };
 
@@ -15,8 +12,8 @@ use paxos_kv::{
     Ask, Reply,
     client::{Config, Error},
 };
-use paxos_node::{Address, ClientError, Fingerprint, Key};
-use paxos_process::{NodeId, NodeSet};
+use paxos_node::{Address, Belief, ClientError, Key};
+use paxos_process::NodeSet;
 
 use super::{
     command_line::{ETCD_DIRECTORY, STORE_DIRECTORY, cluster_directory},
@@ -24,8 +21,9 @@ use super::{
 };
 use crate::{
     args::{self, called, quoted},
+    binding::{LATER, Reached, Survey},
     cluster::{LocalCluster, description_at},
-    inspect::{Operator, ask},
+    inspect::ask,
     lines::on_stderr,
     tls::ClientFlags,
 };
@@ -228,8 +226,7 @@ impl Target {
         if let Some(directory) = &self.0.cluster {
             let (mut config, names) = LocalCluster::contact(directory)?;
             config.key = self.0.tls.added_to(config.key)?;
-            let (nodes, silent) = self.numbered(&names, &mut config)?;
-            config.nodes.extend(nodes);
+            let silent = self.number(&names, &mut config)?;
             // `LocalCluster::open` resolves all host names, which can take longer than the client wants to wait. So it
             // is called only if the cluster has no host names.
             let local = (names.is_empty() && directory.is_dir()).then(|| LocalCluster::open(directory)).transpose()?;
@@ -238,8 +235,7 @@ impl Target {
         let key = self.0.tls.added_to(self.0.key.as_ref().map(Key::read).transpose()?)?;
         let mut config = Config { key, ..Config::new(BTreeMap::new(), self.0.name.clone()) };
         let to: Vec<_> = self.0.to.iter().flatten().cloned().collect();
-        let (nodes, silent) = self.numbered(&to, &mut config)?;
-        config.nodes = nodes;
+        let silent = self.number(&to, &mut config)?;
         Ok(Named { config, silent, by_address: true, local: None })
     }
 
@@ -257,6 +253,15 @@ impl Target {
         Ok(config)
     }
 
+    /// The same for a client that may change to a restored cluster, as a client of the library does.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`config`](Self::config).
+    pub fn unbound_config(&self) -> Result<Config, Reported> {
+        self.config().map(|config| Config { key: config.key.map(Key::unbound), ..config })
+    }
+
     /// Reports an error in the format that the user wants.
     pub fn failed(&self, error: impl Display, is_unknown: bool) -> Reported {
         let advice = match (error.to_string().contains(OTHER_NAME), self.description()) {
@@ -267,49 +272,29 @@ impl Target {
         output::failed(format_args!("{error}{advice}"), is_unknown, self.json())
     }
 
-    /// The nodes at these addresses, and for each address without an answer the reason. If the nodes are far, they get
-    /// more time for each attempt.
-    fn numbered(
-        &self,
-        to: &[Address],
-        cluster: &mut Config,
-    ) -> anyhow::Result<(BTreeMap<NodeId, SocketAddr>, BTreeMap<String, String>)> {
-        // All nodes are asked at the same time, so a silent node does not delay the others. After the first answer, the
-        // remaining nodes have only a short time.
-        let (answers, answered) = mpsc::channel();
-        let (begin, deadline) = (Instant::now(), self.deadline());
-        for name in to {
-            let (name, cluster, answers) = (name.clone(), cluster.clone(), answers.clone());
-            thread::spawn(move || {
-                let asked = name.reach(deadline, |address, until| {
-                    let client = Operator::operate(address, &cluster.cluster, cluster.key.as_ref(), until)?;
-                    Ok((client.node(), address, client.fingerprint().clone()))
-                });
-                let _ = answers.send((name.to_string(), asked)); // the receiver may be gone
-            });
+    /// Adds the nodes at `names` to `config`, and binds it to their cluster. Returns the reason for each name without such a
+    /// node.
+    fn number(&self, names: &[Address], config: &mut Config) -> anyhow::Result<BTreeMap<String, String>> {
+        if names.is_empty() {
+            return Ok(BTreeMap::new()); // the client or the tool finds its cluster when it connects
         }
-        drop(answers);
-        let mut nodes = Vec::new();
-        let mut silent: BTreeMap<_, _> =
-            to.iter().map(|name| (name.to_string(), "it does not answer".into())).collect();
-        let mut until = deadline + LATER; // each thread sends its result at the deadline, or before
-        while let Ok((name, asked)) = answered.recv_timeout(until.saturating_duration_since(Instant::now())) {
-            match asked {
-                Ok(found) => {
-                    silent.remove(&name);
-                    if nodes.is_empty() {
-                        cluster.attempt = cluster.attempt.max(3 * begin.elapsed());
+        // The nodes whose numbers are known have a vote too.
+        let all: Vec<_> = names.iter().cloned().chain(config.nodes.values().copied().map(Address::from)).collect();
+        let (survey, unbound) = (Survey::of(&all, config, self.deadline(), |_| false), config.clone());
+        let (belief, mut runs, mut silent) = (survey.bind(config), BTreeMap::new(), BTreeMap::new());
+        for (name, result) in names.iter().zip(survey.0) {
+            match result.map_err(|error| unreached(&error)).and_then(|it| believed(it, belief.as_ref(), &unbound)) {
+                Err(why) => drop(silent.insert(name.to_string(), why)),
+                Ok(Reached { node, address, fingerprint, .. }) => {
+                    if let Some((other, run)) = runs.insert(node, (address, fingerprint.run())) {
+                        let problem = format!("{node} runs at {other}, and a copy at {address}: name only one cluster");
+                        anyhow::ensure!(run == fingerprint.run(), problem);
                     }
-                    nodes.push(found);
-                    until = until.min(deadline).min(Instant::now() + LATER);
+                    config.nodes.insert(node, address);
                 }
-                Err(error @ (ClientError::Lost(_) | ClientError::Misunderstood(_))) => {
-                    silent.insert(name, format!("{error}. {OTHER_PORT}"));
-                }
-                Err(error) => drop(silent.insert(name, error.to_string())),
             }
         }
-        Ok((of_one_cluster(&nodes, cluster, &mut silent)?, silent))
+        Ok(silent)
     }
 
     /// Reports why a client has no answer.
@@ -326,33 +311,28 @@ impl Target {
     }
 }
 
-/// The nodes of the cluster that has more than half of the answers. The others are added to `silent`: the address of a dead
-/// member can have a new owner.
-fn of_one_cluster(
-    found: &[(NodeId, SocketAddr, Fingerprint)],
-    cluster: &Config,
-    silent: &mut BTreeMap<String, String>,
-) -> anyhow::Result<BTreeMap<NodeId, SocketAddr>> {
-    let mut nodes = BTreeMap::new();
-    for (node, address, own) in found {
-        if found.len() <= 2 * found.iter().filter(|(.., other)| own.is_foreign(other)).count() {
-            let one = Config { nodes: [(*node, *address)].into(), ..cluster.clone() };
-            let members = match ask(&one, *node, &Ask::Members, Instant::now() + LATER) {
-                Ok(Reply::Members(report)) => format!(", with the members {}", names(report.configuration.nodes())),
-                _ => String::new(),
-            };
-            let why = format!("the addresses belong to different clusters: name only one. This is {node}{members}");
-            silent.insert(address.to_string(), why);
-        } else if let Some((other, run)) = nodes.insert(*node, (*address, own.run())) {
-            anyhow::ensure!(run == own.run(), "{node} runs at {other}, and a copy at {address}: name only one cluster");
-        }
+fn unreached(error: &ClientError) -> String {
+    match error {
+        ClientError::Lost(_) | ClientError::Misunderstood(_) => format!("{error}. {OTHER_PORT}"),
+        _ => error.to_string(),
     }
-    Ok(nodes.into_iter().map(|(node, (address, _))| (node, address)).collect())
+}
+
+/// Returns `node` if it belongs to the cluster of `belief`. Otherwise, says which node has answered instead.
+fn believed(reached: Reached, belief: Option<&Belief>, config: &Config) -> Result<Reached, String> {
+    let Reached { node, address, ref fingerprint, .. } = reached;
+    let Err(why) = belief.map_or(Err(Belief::SEVERAL.into()), |belief| belief.check_for_operator(fingerprint)) else {
+        return Ok(reached);
+    };
+    let one = Config { nodes: [(node, address)].into(), ..config.clone() };
+    let members = match ask(&one, node, &Ask::Members, Instant::now() + LATER) {
+        Ok(Reply::Members(report)) => format!(", with the members {}", names(report.configuration.nodes())),
+        _ => String::new(),
+    };
+    Err(format!("{why}. This is {node}{members}"))
 }
 
 /// A node refuses a client of another cluster with these words.
 const OTHER_NAME: &str = "the caller wants cluster";
 /// The advice if a program accepts the connection, but does not complete the handshake.
 const OTHER_PORT: &str = "Is this the port for clients of etcd, or for metrics? Use the address of the node in --peers";
-/// How long to wait for the numbers of the other nodes after the first node has answered.
-const LATER: Duration = Duration::from_secs(1);

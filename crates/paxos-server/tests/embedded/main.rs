@@ -5,6 +5,7 @@ mod backups;
 mod guards;
 mod handle;
 mod members;
+mod other_clusters;
 mod tls;
 mod versions;
 

@@ -45,7 +45,7 @@ impl ClusterId {
     }
 
     /// Adds the marks of `other`, as far as there is room.
-    pub(super) fn inherit(&mut self, other: &Self) {
+    pub(crate) fn inherit(&mut self, other: &Self) {
         let new: Vec<_> = other.0.difference(&self.0).take(MARKS.saturating_sub(self.0.len())).copied().collect();
         self.0.extend(new);
     }
@@ -63,6 +63,35 @@ impl ClusterId {
     /// Whether both certainly belong to different clusters.
     pub(crate) fn contradicts(&self, other: &Self) -> bool {
         !self.matches(other) && !self.nodes().intersection(other.nodes()).is_empty()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether both can belong to nodes that have met. They then have a common mark, unless one had no room for it.
+    pub(crate) fn may_match(&self, other: &Self) -> bool {
+        let is_full = MARKS <= self.0.len().max(other.0.len());
+        self.matches(other) || (is_full && !self.is_empty() && !other.is_empty() && !self.contradicts(other))
+    }
+
+    /// Whether both can belong to the same cluster, also because one of the nodes has not met another one yet.
+    pub(crate) fn may_join(&self, other: &Self) -> bool {
+        self.may_match(other) || (self.0.len().min(other.0.len()) < 2 && !self.contradicts(other))
+    }
+
+    /// Says from which backups two clusters come, if one of them was restored. `name` and `other_name` are the subjects.
+    pub(crate) fn origins(&self, name: &str, other: &Self, other_name: &str) -> Option<String> {
+        let from = |seed: Option<String>| seed.map_or_else(|| "no backup".into(), |seed| format!("the backup {seed}"));
+        let (own, its) = (self.seed(), other.seed());
+        (own.is_some() || its.is_some())
+            .then(|| format!("{name} comes from {}, and {other_name} from {}", from(own), from(its)))
+    }
+
+    /// The mark that several nodes share, because they were restored from the same backup.
+    fn seed(&self) -> Option<String> {
+        let mut seen = BTreeSet::new();
+        self.0.iter().find(|(_, mark)| !seen.insert(mark)).map(|(_, mark)| to_hex(mark))
     }
 
     /// Reads the file in a data directory. Returns `None` if there is no file.

@@ -120,7 +120,7 @@ impl KnownNodes {
             }
             return Err(Unmet::TooEarly);
         }
-        if contact.cluster.as_ref().is_some_and(|other| cluster.id.contradicts(other)) {
+        if let Some(other) = contact.cluster.as_ref().filter(|other| cluster.id.contradicts(other)) {
             // If the data IDs show a problem too, their explanation is more precise.
             let by_data = self.known().clone().recognize(node, peer, introduction);
             return Err(Unmet::Refused(match by_data {
@@ -128,7 +128,7 @@ impl KnownNodes {
                 Err(Rejection::Lost(_)) if cluster.know_other_data.contains(peer) => {
                     return self.recognize(peer, introduction).map_err(Unmet::Refused);
                 }
-                Ok(()) | Err(Rejection::Lost(_)) => other_cluster(node, peer),
+                Ok(()) | Err(Rejection::Lost(_)) => other_cluster((node, &cluster.id), (peer, other)),
             }));
         }
         self.recognize(peer, introduction).map_err(Unmet::Refused)?;
@@ -210,12 +210,20 @@ impl Cluster {
     }
 }
 
-fn other_cluster(node: NodeId, peer: NodeId) -> String {
-    format!(
-        "{node} and {peer} belong to different clusters with the same name: their files `{FILE}` have no common mark. \
-         Check the addresses and the data directories of both. If one of them has lost its data, start it with an empty \
-         directory, and without --new-cluster"
-    )
+/// Nodes with different IDs have different logs. So the advice must never be to copy an ID: a node would then take its own
+/// entries for those of the others.
+fn other_cluster((node, own): (NodeId, &ClusterId), (peer, its): (NodeId, &ClusterId)) -> String {
+    let cause = match own.origins(&node.to_string(), its, &peer.to_string()) {
+        Some(origins) => format!(
+            "{origins}. If the addresses are right, keep the nodes that have a leader: they may have acknowledged writes. \
+             Stop each other node, move its directory away, and create it as the kept nodes were created"
+        ),
+        None => format!(
+            "their files `{FILE}` have no common mark. Check the addresses and the data directories of both. If one of them \
+             has lost its data, start it with an empty directory, and without --new-cluster"
+        ),
+    };
+    format!("{node} and {peer} belong to different clusters with the same name: {cause}")
 }
 
 /// How long a node that has lost its data tries only its own peers. This is enough for several calls of each.
