@@ -302,14 +302,12 @@ impl Client {
                 continue;
             };
             match reply {
-                Reply::Done(Outcome::Failed(Failure::SessionExpired)) => {
+                // This client has not acknowledged the operation. So the session has expired, or belongs to another client.
+                Reply::Done(Outcome::Failed(failure)) if failure.is_unknown() => {
                     place.has_expired();
                     if may_be_done {
-                        return Err(Error::Unknown(Failure::SessionExpired.to_string()));
+                        return Err(Error::Unknown(failure.to_string()));
                     }
-                }
-                Reply::Done(Outcome::Failed(failure)) if failure.is_unknown() => {
-                    return Err(Error::Unknown(failure.to_string()));
                 }
                 // An earlier attempt may have reached a node that knows this command.
                 Reply::Failed(failure) if may_be_done => return Err(Error::Unknown(failure.to_string())),

@@ -45,6 +45,7 @@
 //!    with the same options.
 //! 7. `args.rs` parses command-line arguments, also for other programs of a cluster. `tls.rs` has the flags for certificates.
 //! 8. `cluster.rs` runs the nodes of a cluster as processes, and `inspect.rs` asks running nodes for their state.
+//!    `binding.rs` keeps such a tool away from other clusters.
 //! 9. `etcd.rs` has the options of a node of `paxos-etcd`, and starts it. `serving.rs` has what its server gets.
 //! 10. `backup.rs` takes and restores backups. `downloads.rs` and `restoring.rs` are its parts inside a node.
 //! 11. `samples.rs`, `comparing.rs` and `states.rs` compare the states of the nodes, and `surveying.rs` their programs.

@@ -86,7 +86,10 @@ impl Session {
         })?;
         match answered.reply {
             Reply::Done(Outcome::Opened(session)) => {
-                *self.lock() = State { open: Some((answered.link.era(), session)), ..State::default() };
+                // A cluster that goes back to a copy of its data keeps its ID, and gives this session to another client too.
+                // If each begins at a random number, neither gets a stored answer of the other.
+                let next = RandomState::new().hash_one(0) >> 1;
+                *self.lock() = State { open: Some((answered.link.era(), session)), next, ..State::default() };
                 Ok(())
             }
             _ => Err(Error::NotDone("the answer does not match the request".into())),

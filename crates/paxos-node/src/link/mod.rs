@@ -10,7 +10,7 @@
 //!    the time between two attempts to connect. `ping` measures the round trip.
 //!
 //! `roster` has the peers of a node whose cluster can change its members, and `routes` has their addresses.
-//! `fingerprint` tells a client what it has reached. `error` has the errors of all of them.
+//! `fingerprint` tells a client what it has reached, and `belief` whether it may stay there. `error` has the errors of all of them.
 
 mod address;
 mod backoff;

@@ -62,7 +62,7 @@ impl Machines {
     }
 
     /// Stops a node, and copies its data.
-    fn copy(&mut self, from: u8, to: u8) {
+    pub(crate) fn copy(&mut self, from: u8, to: u8) {
         self.stop(from);
         let [from, to] = [from, to].map(|machine| self.place.path().join(machine.to_string()));
         fs::create_dir(&to).unwrap();

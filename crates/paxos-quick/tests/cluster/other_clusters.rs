@@ -2,7 +2,7 @@
 
 use std::{fs, time::Duration};
 
-use paxos_kv::client::{Client, Config, Error};
+use paxos_kv::client::{Client, Config, Error, blocking};
 use paxos_process::NodeId;
 use tokio::{runtime::Builder, time::timeout};
 
@@ -50,6 +50,27 @@ fn a_session_ends_with_its_cluster() {
 }
 
 #[test]
+fn two_clients_with_one_session_number_get_their_own_answers() {
+    let mut all = Machines::empty("multi");
+    all.start("1", "1", "--new-cluster");
+    all.done("kv put first 1", 1);
+    all.copy(1, 2);
+    all.start("1", "1", "");
+    let one = Config { nodes: [(NodeId(1), all.at(1))].into(), ..config(&all) };
+    let [early, late] = [(); 2].map(|()| blocking::Client::new(one.clone()).unwrap());
+    early.put("early", "1").unwrap();
+    // The copy has the same cluster ID, but lacks the session.
+    erase(&mut all, 1);
+    fs::rename(all.file(2), all.file(1)).unwrap();
+    all.start("1", "1", "");
+    late.put("late", "1").unwrap();
+    assert_eq!(late.compare_and_swap("lock", None, "late"), Ok(true));
+    for client in [&early, &late, &early, &late] {
+        assert_eq!(client.compare_and_swap("lock", None, "other"), Ok(false));
+    }
+}
+
+#[test]
 fn all_tools_believe_the_same_cluster_however_its_nodes_are_named() {
     let mut all = Machines::new("multi");
     // The other cluster has the first address, and leads in a higher ballot.
@@ -86,7 +107,7 @@ fn all_tools_believe_the_same_cluster_however_its_nodes_are_named() {
             });
         }
     }
-    let client = paxos_kv::client::blocking::Client::new(config(&all)).unwrap();
+    let client = blocking::Client::new(config(&all)).unwrap();
     assert_eq!(client.get("first"), Ok(Some("1".into())));
 
     all.stop(3);

@@ -314,6 +314,7 @@ impl Target {
 fn unreached(error: &ClientError) -> String {
     match error {
         ClientError::Lost(_) | ClientError::Misunderstood(_) => format!("{error}. {OTHER_PORT}"),
+        ClientError::TimedOut => "it does not answer".into(),
         _ => error.to_string(),
     }
 }
