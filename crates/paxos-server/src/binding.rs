@@ -42,17 +42,18 @@ pub fn bind(config: &mut Config, deadline: Instant) -> Result<(), BTreeMap<NodeI
     }
     let addresses: Vec<_> = config.nodes.values().copied().map(Address::from).collect();
     let is_decided = |answers: &[Fingerprint]| Belief::is_decided(answers, addresses.len());
-    let survey = Survey::of(&addresses, config, deadline.min(Instant::now() + SLOW_NODE), is_decided);
+    let survey = Survey::of(&addresses, config, deadline.min(Instant::now() + 2 * SLOW_NODE), is_decided);
     if survey.bind(config).is_some() {
         return Ok(());
     }
-    let several = || ClientError::Refused(Belief::SEVERAL.into());
+    let tie = Belief::tie(&survey.answers());
+    let several = || ClientError::Refused(tie.clone());
     Err(config.nodes.keys().copied().zip(survey.0.into_iter().map(|it| it.err().unwrap_or_else(several))).collect())
 }
 
 impl Survey {
     /// Connects to all `addresses` at the same time, so that a silent node does not delay the others. After the first
-    /// answer, the others have only a short time, and none if the answers are `enough`.
+    /// answer, the others have only a short time, unless they can change the result. They have none if the answers are `enough`.
     pub(crate) fn of(
         addresses: &[Address],
         config: &Config,
@@ -77,14 +78,19 @@ impl Survey {
         }
         drop(results);
         let mut until = deadline + LATER; // each thread sends its result at the deadline, or before
+        let (mut silent, mut patience) = (addresses.len(), None);
         while let Ok((position, result)) = received.recv_timeout(until.saturating_duration_since(Instant::now())) {
-            if result.is_ok() {
-                // The tool needs time for its requests too.
-                until = until.min(Instant::now() + LATER.min(deadline.saturating_duration_since(Instant::now()) / 2));
-            }
             survey.0[position] = result;
-            if enough(&survey.answers()) {
+            silent -= 1;
+            let answers = survey.answers();
+            if enough(&answers) {
                 break;
+            } else if !answers.is_empty() {
+                // The tool needs time for its requests too.
+                let after =
+                    |time: Duration| Instant::now() + time.min(deadline.saturating_duration_since(Instant::now()) / 2);
+                let (short, long) = *patience.get_or_insert_with(|| (after(LATER), after(SLOW_NODE)));
+                until = if Belief::is_open(&answers, silent) { long } else { short };
             }
         }
         survey
@@ -99,7 +105,7 @@ impl Survey {
         Some(belief)
     }
 
-    fn answers(&self) -> Vec<Fingerprint> {
+    pub(crate) fn answers(&self) -> Vec<Fingerprint> {
         self.0.iter().flatten().map(|reached| reached.fingerprint.clone()).collect()
     }
 }

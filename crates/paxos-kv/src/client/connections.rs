@@ -214,11 +214,12 @@ impl Connections {
     /// Chooses the first cluster, and returns the connection to `node`.
     async fn choose(&self, node: NodeId, limits: Limits) -> Result<Shared, ClientError> {
         let mut survey = self.caller.survey(&self.given, node, limits).await;
-        let (mut cluster, belief) = (self.lock(), Belief::first(&survey.answers()));
+        let answers = survey.answers();
+        let (mut cluster, belief) = (self.lock(), Belief::first(&answers));
         cluster.belief.clone_from(&belief);
         cluster.keep(&survey);
         let connection = survey.0.remove(&node).unwrap_or(Err(ClientError::TimedOut))?;
-        let belief = belief.ok_or_else(|| ClientError::Refused(Belief::SEVERAL.into()))?;
+        let belief = belief.ok_or_else(|| ClientError::Refused(Belief::tie(&answers)))?;
         belief.check(connection.fingerprint()).map(|()| connection).map_err(ClientError::Refused)
     }
 

@@ -38,6 +38,12 @@ impl Limits {
     pub(super) fn deadline(self) -> Instant {
         self.operation.min(Instant::now() + self.node)
     }
+
+    /// The end of a wait for this number of connections. It leaves half of the time to the request.
+    fn after(self, connections: u32) -> Instant {
+        let now = Instant::now();
+        now + self.node.saturating_mul(connections).min(self.operation.saturating_duration_since(now) / 2)
+    }
 }
 
 impl Caller {
@@ -53,7 +59,8 @@ impl Caller {
     /// Connects to all nodes at the same time. Waits until their cluster is decided, and the `wanted` node has a result.
     pub(super) async fn survey(&self, given: &BTreeMap<NodeId, Address>, wanted: NodeId, limits: Limits) -> Survey {
         let ((results, mut received), mut survey) = (mpsc::unbounded_channel(), Survey(BTreeMap::new()));
-        let (mut until, end) = (limits.deadline(), Instant::now() + 2 * limits.node);
+        let end = Limits { node: limits.node.saturating_mul(LONG + 1), ..limits }.deadline();
+        let (mut until, mut patience) = (limits.deadline(), None);
         for (node, address) in given.clone() {
             let (caller, results) = (self.clone(), results.clone());
             // A late handshake still runs to its end, because a node would report an interrupted one.
@@ -61,14 +68,14 @@ impl Caller {
         }
         drop(results);
         while let Ok(Some((node, result))) = timeout_at(until, received.recv()).await {
-            if result.is_ok() && survey.answers().is_empty() {
-                // The quickest node may be the wrong one, so the others get time. But the request needs some too.
-                let now = Instant::now();
-                until = now + limits.node.min(limits.operation.saturating_duration_since(now) / 2);
-            }
             survey.0.insert(node, result);
+            let answers = survey.answers();
+            if !answers.is_empty() {
+                let (short, long) = *patience.get_or_insert_with(|| (limits.after(1), limits.after(LONG)));
+                until = if Belief::is_open(&answers, given.len() - survey.0.len()) { long } else { short };
+            }
             let is_awaited = given.contains_key(&wanted) && !survey.0.contains_key(&wanted);
-            if !is_awaited && Belief::is_decided(&survey.answers(), given.len()) {
+            if !is_awaited && Belief::is_decided(&answers, given.len()) {
                 break;
             }
         }
@@ -81,3 +88,6 @@ impl Survey {
         self.0.values().flatten().map(|connection| connection.fingerprint().clone()).collect()
     }
 }
+
+/// Addresses that can still change the result get the time of this many connections.
+const LONG: u32 = 5;

@@ -9,6 +9,8 @@
 //!
 //! Nodes up to version 0.3.0 send no cluster ID, so they are always believed.
 
+use std::collections::BTreeSet;
+
 use super::{Fingerprint, Role};
 use crate::store::ClusterId;
 
@@ -20,9 +22,6 @@ pub struct Belief(
 );
 
 impl Belief {
-    /// Why a caller has no [first](Self::first) belief, although nodes have answered.
-    pub const SEVERAL: &str = "the addresses belong to different clusters: name only one";
-
     /// The cluster of this node.
     #[must_use]
     pub fn of(node: &Fingerprint) -> Self {
@@ -47,6 +46,21 @@ impl Belief {
     pub fn is_decided(answers: &[Fingerprint], addresses: usize) -> bool {
         let ids: Vec<_> = answers.iter().filter_map(Fingerprint::marks).collect();
         majority(&ids, addresses).is_some() || addresses < 2 * (answers.len() - ids.len())
+    }
+
+    /// Whether a caller must give its `silent` addresses much more time: they could outvote the `answers`, or break a tie.
+    /// Otherwise, a near node of another cluster would win against far or busy nodes of the right one.
+    #[must_use]
+    pub fn is_open(answers: &[Fingerprint], silent: usize) -> bool {
+        answers.len() < silent || Self::first(answers).is_none()
+    }
+
+    /// Why there is no [first](Self::first) belief, although nodes have answered.
+    #[must_use]
+    pub fn tie(answers: &[Fingerprint]) -> String {
+        let seeds: BTreeSet<_> = answers.iter().filter_map(|node| node.marks()?.seed()).collect();
+        let origins: String = seeds.iter().map(|seed| format!("; one comes from the backup {seed}")).collect();
+        format!("the addresses belong to different clusters: name only one{origins}")
     }
 
     /// The cluster that has replaced this one, according to the `answers` at this number of `addresses`.
@@ -107,7 +121,7 @@ impl Belief {
 
 /// The cluster whose `ids` are more than half of `total`.
 fn majority(ids: &[&ClusterId], total: usize) -> Option<Belief> {
-    let groups = ids.iter().map(|id| ids.iter().copied().filter(|other| id.matches(other)).collect::<Vec<_>>());
+    let groups = ids.iter().map(|id| ids.iter().copied().filter(|other| id.is_same(other)).collect::<Vec<_>>());
     groups.max_by_key(Vec::len).filter(|group| total < 2 * group.len()).map(Belief::in_all)
 }
 
@@ -117,13 +131,16 @@ mod tests {
 
     use super::*;
 
-    /// A node with the marks of these nodes of a cluster: `a12` has those of n1 and n2 of the cluster A. `A12` is restored
-    /// from a backup. `a` has no marks, and `old` sends no ID.
+    /// A node with the marks of these nodes of a cluster: `a12` has those of n1 and n2 of the cluster A. `A123` has those
+    /// of the backup A, and `A123+a12` has both. `a` has no marks, and `old` sends no ID.
     fn node(text: &str) -> Fingerprint {
-        let (cluster, mut id) = (text.as_bytes()[0], ClusterId::default());
-        for number in text[1..].bytes().filter(u8::is_ascii_digit) {
-            let mark = if cluster.is_ascii_uppercase() { [cluster; 8] } else { [cluster, number, 0, 0, 0, 0, 0, 0] };
-            id.inherit(&ClusterId::common(NodeSet::only(NodeId(number - b'0')), mark));
+        let mut id = ClusterId::default();
+        for part in text.split('+').map(str::as_bytes) {
+            for &number in part.iter().filter(|byte| byte.is_ascii_digit()) {
+                let mark =
+                    if part[0].is_ascii_uppercase() { [part[0]; 8] } else { [part[0], number, 0, 0, 0, 0, 0, 0] };
+                id.inherit(&ClusterId::common(NodeSet::only(NodeId(number - b'0')), mark));
+            }
         }
         Fingerprint { cluster: (text != "old").then_some(id), run: None }
     }
@@ -150,6 +167,8 @@ mod tests {
             ("old old a123", Some("a123")),
             ("a1 a2 a3", Some("a123")),
             ("old", Some("old")),
+            ("A123+a1 A123+a2", Some("A123+a12")),
+            ("A123+a123 A123+a123 A123+b123", Some("A123+a123")),
         ] {
             let mut all = nodes(answers);
             for _ in 0..2 {
@@ -166,6 +185,10 @@ mod tests {
         {
             assert_eq!(Belief::is_decided(&nodes(answers), 3), expected, "{answers}");
         }
+        for (answers, silent, expected) in [("b123", 2, true), ("a123 b123", 1, true), ("a123", 1, false)] {
+            assert_eq!(Belief::is_open(&nodes(answers), silent), expected, "{answers}");
+        }
+        assert_eq!(Belief::tie(&nodes("A123 B123 C123")).matches("the backup 4").count(), 3);
     }
 
     #[test]
@@ -175,6 +198,10 @@ mod tests {
             ("a123", "b123", false, false),
             ("a123", "b456", false, false),
             ("a1", "b3", false, false),
+            ("A123+a123", "A123+b3", false, false),
+            ("A1+a1", "A1+b1", false, false),
+            ("A123+a123", "A123", true, true),
+            ("A123+a123", "a123", true, true),
             ("a123", "b", false, true),
             ("a123", "old", true, true),
             ("old", "a123", true, true),

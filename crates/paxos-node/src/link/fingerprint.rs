@@ -28,13 +28,13 @@ impl Fingerprint {
     /// Whether the two nodes certainly belong to different clusters. A copy of the files counts as the same cluster.
     #[must_use]
     pub fn is_foreign(&self, other: &Self) -> bool {
-        self.marks().zip(other.marks()).is_some_and(|(own, other)| own.contradicts(other))
+        self.marks().zip(other.marks()).is_some_and(|(own, other)| own.contradicts(other) || own.is_twin(other))
     }
 
     /// Whether the two nodes certainly belong to the same cluster, or to copies of it.
     #[must_use]
     pub fn is_same_cluster(&self, other: &Self) -> bool {
-        self.marks().zip(other.marks()).is_some_and(|(own, other)| own.matches(other))
+        self.marks().zip(other.marks()).is_some_and(|(own, other)| own.is_same(other))
     }
 
     /// A random number that the node has drawn at its start, if its members can change. A copy of the node has another one.

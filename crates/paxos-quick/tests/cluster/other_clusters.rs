@@ -125,12 +125,12 @@ fn nodes_from_different_backups_name_them_and_their_advice_keeps_all_writes() {
         format!("the backup {}", &saved.split("Checksum: ").nth(1).unwrap()[..16])
     });
     let peers = format!("1={},2={},3={}", all.at(1), all.at(2), all.at(3));
-    let restore = |all: &mut Machines, id: u8, file: &str| {
+    let restore = |all: &Machines, id: u8, file: &str| {
         let mut restore = paxos(&format!("restore {file} --data {id} --id {id} --peers {peers} --name second"));
         answered(restore.current_dir(all.file("")));
-        all.start(&id.to_string(), "1 2 3", "--name second");
     };
-    [(1, "early"), (2, "early"), (3, "late")].into_iter().for_each(|(id, file)| restore(&mut all, id, file));
+    [(1, "early"), (2, "early"), (3, "late")].into_iter().for_each(|(id, file)| restore(&all, id, file));
+    all.start("1 2 3", "1 2 3", "--name second");
     all.done("kv put paid yes --name second", 1);
     let names_both = |text: String| checksums.iter().all(|checksum| text.contains(checksum));
     eventually("the log names both", || names_both(fs::read_to_string(all.file("3.log")).unwrap()));
@@ -138,10 +138,24 @@ fn nodes_from_different_backups_name_them_and_their_advice_keeps_all_writes() {
 
     all.stop(3);
     fs::rename(all.file(3), all.file("away")).unwrap();
-    restore(&mut all, 3, "early");
+    restore(&all, 3, "early");
+    all.start("3", "1 2 3", "--name second");
     let mut transfer = paxos(&format!("kv transfer 3 --name second --to {},{},{}", all.at(1), all.at(2), all.at(3)));
     eventually("n3 leads", || run(&mut transfer).0 == 0);
     all.done("kv get paid --name second", 3);
+
+    // The advice for a damaged file is to remove it.
+    all.stop(3);
+    fs::remove_file(all.file(3).join("cluster-id")).unwrap();
+    all.start("3", "1 2 3", "--name second");
+    eventually("n3 leads again", || run(&mut transfer).0 == 0);
+
+    // A second cluster from the same backup takes the address of n3.
+    all.stop(3);
+    fs::remove_dir_all(all.file(3)).unwrap();
+    restore(&all, 3, "early");
+    all.start("3", "1=7 2=8 3", "--name second");
+    eventually("the twin", || run(&mut all.tool("members --name second", 1)).1.contains("but separately"));
 }
 
 #[test]

@@ -281,9 +281,10 @@ impl Target {
         // The nodes whose numbers are known have a vote too.
         let all: Vec<_> = names.iter().cloned().chain(config.nodes.values().copied().map(Address::from)).collect();
         let (survey, unbound) = (Survey::of(&all, config, self.deadline(), |_| false), config.clone());
-        let (belief, mut runs, mut silent) = (survey.bind(config), BTreeMap::new(), BTreeMap::new());
+        let belief = survey.bind(config).ok_or_else(|| Belief::tie(&survey.answers()));
+        let (mut runs, mut silent) = (BTreeMap::new(), BTreeMap::new());
         for (name, result) in names.iter().zip(survey.0) {
-            match result.map_err(|error| unreached(&error)).and_then(|it| believed(it, belief.as_ref(), &unbound)) {
+            match result.map_err(|error| unreached(&error)).and_then(|it| believed(it, &belief, &unbound)) {
                 Err(why) => drop(silent.insert(name.to_string(), why)),
                 Ok(Reached { node, address, fingerprint, .. }) => {
                     if let Some((other, run)) = runs.insert(node, (address, fingerprint.run())) {
@@ -320,9 +321,9 @@ fn unreached(error: &ClientError) -> String {
 }
 
 /// Returns `node` if it belongs to the cluster of `belief`. Otherwise, says which node has answered instead.
-fn believed(reached: Reached, belief: Option<&Belief>, config: &Config) -> Result<Reached, String> {
+fn believed(reached: Reached, belief: &Result<Belief, String>, config: &Config) -> Result<Reached, String> {
     let Reached { node, address, ref fingerprint, .. } = reached;
-    let Err(why) = belief.map_or(Err(Belief::SEVERAL.into()), |belief| belief.check_for_operator(fingerprint)) else {
+    let Err(why) = belief.clone().and_then(|belief| belief.check_for_operator(fingerprint)) else {
         return Ok(reached);
     };
     let one = Config { nodes: [(node, address)].into(), ..config.clone() };

@@ -12,6 +12,9 @@
 //!
 //! Any two majorities have a common node. So the last case ends when a majority of each cluster has met.
 //!
+//! After a restore, all first members also share a mark that comes from the backup. So clusters from the same backup have a
+//! common mark. Their nodes refuse each other by their data IDs, and clients tell them apart by their other marks.
+//!
 //! The marks are in the file [`FILE`] beside the log. The file is valid on every node of the cluster:
 //!
 //! ```text
@@ -55,7 +58,7 @@ impl ClusterId {
         self.0.iter().map(|(node, _)| *node).collect()
     }
 
-    /// Whether both certainly belong to the same cluster.
+    /// Whether both have a common mark.
     pub(crate) fn matches(&self, other: &Self) -> bool {
         !self.0.is_disjoint(&other.0)
     }
@@ -69,10 +72,24 @@ impl ClusterId {
         self.0.is_empty()
     }
 
+    /// Whether both have only the mark of a backup in common, and different marks of the same node beside it.
+    pub(crate) fn is_twin(&self, other: &Self) -> bool {
+        let common: BTreeSet<_> = self.0.intersection(&other.0).map(|(_, mark)| mark).collect();
+        let [own, its] = [(self, other), (other, self)].map(|(one, other)| Self(&one.0 - &other.0));
+        common.len() == 1 && own.contradicts(&its)
+    }
+
+    /// Whether both certainly belong to the same cluster, and not only to the same backup.
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        self.matches(other) && !self.is_twin(other)
+    }
+
     /// Whether both can belong to nodes that have met. They then have a common mark, unless one had no room for it.
     pub(crate) fn may_match(&self, other: &Self) -> bool {
-        let is_full = MARKS <= self.0.len().max(other.0.len());
-        self.matches(other) || (is_full && !self.is_empty() && !other.is_empty() && !self.contradicts(other))
+        if self.matches(other) {
+            return self.is_same(other);
+        }
+        MARKS <= self.0.len().max(other.0.len()) && !self.is_empty() && !other.is_empty() && !self.contradicts(other)
     }
 
     /// Whether both can belong to the same cluster, also because one of the nodes has not met another one yet.
@@ -82,14 +99,19 @@ impl ClusterId {
 
     /// Says from which backups two clusters come, if one of them was restored. `name` and `other_name` are the subjects.
     pub(crate) fn origins(&self, name: &str, other: &Self, other_name: &str) -> Option<String> {
-        let from = |seed: Option<String>| seed.map_or_else(|| "no backup".into(), |seed| format!("the backup {seed}"));
-        let (own, its) = (self.seed(), other.seed());
-        (own.is_some() || its.is_some())
-            .then(|| format!("{name} comes from {}, and {other_name} from {}", from(own), from(its)))
+        Some(match (self.seed(), other.seed()) {
+            (Some(own), Some(its)) if own == its => format!("both were restored from the backup {own}, but separately"),
+            (Some(own), Some(its)) => {
+                format!("{name} comes from the backup {own}, and {other_name} from the backup {its}")
+            }
+            (Some(own), None) => format!("{name} comes from the backup {own}, but {other_name} does not"),
+            (None, Some(its)) => format!("{other_name} comes from the backup {its}, but {name} does not"),
+            (None, None) => return None,
+        })
     }
 
     /// The mark that several nodes share, because they were restored from the same backup.
-    fn seed(&self) -> Option<String> {
+    pub(crate) fn seed(&self) -> Option<String> {
         let mut seen = BTreeSet::new();
         self.0.iter().find(|(_, mark)| !seen.insert(mark)).map(|(_, mark)| to_hex(mark))
     }

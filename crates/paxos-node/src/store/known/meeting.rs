@@ -165,6 +165,13 @@ impl Cluster {
                 cluster.id.add(node, known.own);
             }
             cluster.store(node);
+        } else if known.origin != Origin::Lost && cluster.id.nodes().contains(node) {
+            // A restored node has only the mark of its backup at first.
+            let before = cluster.id.clone();
+            cluster.id.add(node, known.own);
+            if cluster.id != before {
+                cluster.store(node);
+            }
         }
         Ok(cluster)
     }
@@ -215,8 +222,8 @@ impl Cluster {
 fn other_cluster((node, own): (NodeId, &ClusterId), (peer, its): (NodeId, &ClusterId)) -> String {
     let cause = match own.origins(&node.to_string(), its, &peer.to_string()) {
         Some(origins) => format!(
-            "{origins}. If the addresses are right, keep the nodes that have a leader: they may have acknowledged writes. \
-             Stop each other node, move its directory away, and create it as the kept nodes were created"
+            "{origins}. If the addresses are right, keep the nodes that have ever had a leader: they may have acknowledged \
+             writes. Stop the others, move their directories away, and create them again, so that all have the same origin"
         ),
         None => format!(
             "their files `{FILE}` have no common mark. Check the addresses and the data directories of both. If one of them \
