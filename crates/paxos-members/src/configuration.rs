@@ -22,7 +22,7 @@ pub struct Members {
     /// in Raft.
     pub window: u64,
     /// Where the nodes listen, for drivers and clients. The protocols do not read the addresses. Each has 1 to 255 visible
-    /// ASCII characters, and no comma or semicolon.
+    /// ASCII characters, and no comma or semicolon. If n0 is no member, its entry can be a note with [`Roles`](crate::Roles).
     pub addresses: BTreeMap<NodeId, String>,
 }
 

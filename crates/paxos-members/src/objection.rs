@@ -63,6 +63,8 @@ pub enum Objection {
     /// The options of this node would have no address of the log any more, so it would take itself for a copy. It must be
     /// started with this address first. The driver finds this out.
     NotStartedAt(NodeId, String),
+    /// This node should stay a learner, but it votes, or another call has added it to vote.
+    Votes(NodeId),
 }
 
 impl Objection {
@@ -131,6 +133,12 @@ impl fmt::Display for Objection {
                  elsewhere, add --listen",
                 node.0
             ),
+            Self::Votes(node) => {
+                write!(
+                    f,
+                    "{node} is a voter, or was added to become one: a learner needs its own ID and its own address"
+                )
+            }
             Self::NoIdLeft => write!(
                 f,
                 "all {} IDs are used up, because an ID is never used again. A new cluster has all IDs: stop the clients, save \

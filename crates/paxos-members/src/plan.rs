@@ -13,7 +13,7 @@ use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
 
-use crate::{Configuration, Members, Objection, text::is_address};
+use crate::{Configuration, Members, Objection, Roles, text::is_address};
 
 /// What a node knows about the members. Only a leader knows the other nodes' progress.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -166,11 +166,15 @@ impl Goal {
     ///
     /// # Errors
     ///
-    /// If the node that should be replaced is gone, or if no ID is left.
+    /// If the node that should be replaced is gone, if the learner is meant to vote, or if no ID is left.
     pub fn check(&self, now: &Configuration) -> Result<(), Objection> {
         let Some((new, _)) = self.joins else { return Ok(()) };
         if now.removed.contains(new) {
             return Err(if now.unused().is_empty() { Objection::NoIdLeft } else { Objection::Used(new) });
+        }
+        let votes = now.members.voters().contains(new) || Roles::of(&now.members).should_vote(new) == Some(true);
+        if self.only_learns && votes {
+            return Err(Objection::Votes(new));
         }
         let adds_voter = !self.only_learns && !now.members.voters().contains(new);
         match self.leaves {

@@ -8,7 +8,7 @@ use std::{
 use paxos_catalogue::StoreNode;
 use paxos_kv::{
     Reply,
-    members::{Configuration, Members, Objection, Report},
+    members::{Configuration, Members, Objection, Report, Roles},
 };
 use paxos_messages::Slot;
 use paxos_node::{Address, Counts, KnownNodes, Roster};
@@ -141,8 +141,9 @@ impl Following {
     /// The objection to a change that only a real node can have. Nodes must be able to use each address, because they read
     /// them at each start.
     pub(super) fn objection(&self, next: &Members, counts: &Counts) -> Option<Objection> {
-        let is_invalid = |at: &&String| at.parse::<Address>().ok().is_none_or(|at| at.is_unspecified());
-        if let Some(address) = next.addresses.values().find(is_invalid) {
+        let is_invalid = |at: &str| at.parse::<Address>().ok().is_none_or(|at| at.is_unspecified());
+        let mut addresses = next.addresses.iter().filter(|(node, _)| !Roles::is_note(next, **node));
+        if let Some((_, address)) = addresses.find(|(_, at)| is_invalid(at)) {
             return Some(Objection::InvalidAddress(address.clone()));
         }
         self.older_nodes(next, counts).or_else(|| self.reaching.objection(next, self.newest().1))

@@ -2,7 +2,7 @@
 
 use alloc::boxed::Box;
 
-use paxos_members::{Change, Changeable, Function, Members, Objection};
+use paxos_members::{Change, Changeable, Function, Members, Objection, Roles};
 
 use super::{Log, Service};
 use crate::{Batch, Reply, State};
@@ -30,7 +30,7 @@ impl<R: Log, S: State> Service<R, S> {
     }
 
     /// Proposes these members, or returns the reason against it.
-    pub(super) fn change(&mut self, token: u64, members: Members) -> Option<Reply> {
+    pub(super) fn change(&mut self, token: u64, mut members: Members) -> Option<Reply> {
         let report = match self.members() {
             Reply::Members(report) => report,
             fixed => return Some(fixed),
@@ -41,6 +41,7 @@ impl<R: Log, S: State> Service<R, S> {
         if let Err(objection) = report.check_with(&members, self.ready.0(&report)) {
             return Some(Reply::Objection(objection));
         }
+        Roles::carry(&report.configuration.members, &mut members);
         (!self.queue.push_alone(token, Batch::of_change(&Change::To(members)))).then_some(Reply::Busy)
     }
 }

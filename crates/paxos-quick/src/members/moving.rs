@@ -60,7 +60,8 @@ pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
         }
     }
     if target.json() {
-        let all: BTreeMap<_, _> = now.members.addresses.iter().map(|(node, at)| (node.to_string(), at)).collect();
+        let all = now.members.addresses.iter().filter(|(node, _)| now.nodes().contains(**node));
+        let all: BTreeMap<_, _> = all.map(|(node, at)| (node.to_string(), at)).collect();
         say(json!({ "changes": now.members.number, "addresses": all, "file_is_stale": is_stale }));
     }
     Ok(ExitCode::SUCCESS)
