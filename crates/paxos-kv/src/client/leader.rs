@@ -161,9 +161,12 @@ impl Leader {
         }
     }
 
-    /// Asks this node, once.
+    /// Asks this node, once. The outcome is unknown only for a change of members that the node may have proposed.
     pub(super) async fn ask_node(&self, node: NodeId, ask: &Ask, deadline: Instant) -> Result<Reply, Error> {
-        self.attempt(node, ask, deadline).await.map_err(|failed| failed.at(node))
+        self.attempt(node, ask, deadline).await.map_err(|failed| match ask {
+            Ask::Change(_) if failed.may_be_done => Error::Unknown(failed.why),
+            _ => failed.at(node),
+        })
     }
 
     /// Returns a link for several requests that must reach the node without a restart between them.
