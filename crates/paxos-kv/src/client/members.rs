@@ -1,12 +1,6 @@
 //! Adds, replaces and removes nodes. `Goal` of `paxos-members` plans each change, and the leader checks it.
 
-use std::{
-    boxed::Box,
-    collections::BTreeMap,
-    error, fmt, format,
-    string::{String, ToString},
-    time::Duration,
-};
+use std::{boxed::Box, collections::BTreeMap, error, fmt, string::String, time::Duration};
 
 use paxos_members::{Configuration, Goal, Members, Objection, Report};
 use paxos_messages::Bytes;
@@ -15,6 +9,10 @@ use tokio::time::{Instant, sleep};
 
 use super::{Client, Error};
 use crate::{Ask, Query, Reply};
+
+mod course;
+
+use course::{Course, Round};
 
 /// Why a request about the members has no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,8 +48,9 @@ impl Client {
         }
     }
 
-    /// Changes the members until `goal` is reached and the removed voters may stop, but not for longer than `limit`. A
-    /// new node becomes a learner first. Start it then: it becomes a voter when it has caught up.
+    /// Changes the members until `goal` is reached and the removed voters may stop. After `limit`, the call only
+    /// waits for the result of its last change. A new node becomes a learner first. Start it then: it becomes a voter when it
+    /// has caught up.
     ///
     /// `watch` gets each report of the leader, and the reason why the next change must wait. It is harmless to drop the
     /// future, and to repeat the call: it continues where the last one has ended.
@@ -65,7 +64,7 @@ impl Client {
         limit: Duration,
         watch: impl FnMut(&Report, Option<&Objection>),
     ) -> Result<Report, ChangeError> {
-        self.carry_out(|now| goal.check(now).and_then(|()| goal.next(now)), limit, watch).await
+        self.change_members_by(|now| goal.check(now).and_then(|()| goal.next(now)), limit, watch).await
     }
 
     /// Stores other `addresses` for some members in one change, but does not try for longer than `limit`. Start the nodes at
@@ -86,60 +85,58 @@ impl Client {
             let has_all = addresses.iter().all(|(node, at)| now.members.addresses.get(node) == Some(at));
             now.moved(addresses).map(|next| (!(has_changed && has_all)).then_some(next))
         };
-        self.carry_out(plan, limit, |_, _| {}).await
+        self.change_members_by(plan, limit, |_, _| {}).await
     }
 
-    /// Asks the leader for the changes of `plan`, until it returns `None`.
-    async fn carry_out(
+    /// Like [`change_members`](Self::change_members), with a `plan` of your own. It gets the members, and returns the next
+    /// change, or `None` when its goal is reached.
+    ///
+    /// # Errors
+    ///
+    /// If the plan or the leader objects, if no leader answers, or if the time is over.
+    pub async fn change_members_by(
         &self,
         mut plan: impl FnMut(&Configuration) -> Result<Option<Members>, Objection>,
         limit: Duration,
         mut watch: impl FnMut(&Report, Option<&Objection>),
     ) -> Result<Report, ChangeError> {
-        let (begin, mut may_be_done, mut doubted) = (Instant::now(), false, None);
+        let (begin, mut course, mut answer) = (Instant::now(), Course::new(limit, self.0.deadline), None);
         loop {
-            let report = self.members().await.map_err(|error| match error {
-                ChangeError::Unanswered(Error::NotDone(why)) if may_be_done => Error::Unknown(why).into(),
-                error => error,
-            })?;
+            let report = match answer.take() {
+                Some(report) => report,
+                None => self.members().await.map_err(|error| course.truthful(error))?,
+            };
+            course.see(report.configuration.members.number);
             watch(&report, None);
             // The leader checks the change too. But only its report includes which of its connections are closed.
             let check = |next: Option<Members>| {
                 next.iter().try_for_each(|next| report.check_with(next, report.alive)).map(|()| next)
             };
-            let objection = match plan(&report.configuration).and_then(check) {
+            let round = match plan(&report.configuration).and_then(check) {
                 Ok(None) => return Ok(report),
                 Ok(Some(next)) => {
-                    let (change, deadline) = (Ask::Change(Box::new(next)), Instant::now() + self.0.deadline);
-                    let answer = self.0.leader.ask_node(report.node, &change, deadline).await;
-                    // In all other cases, the next report shows whether the change has had an effect.
-                    if let Ok(Reply::Objection(objection)) = answer { Some(objection) } else { None }
+                    course.may_ask()?;
+                    let (number, deadline) = (next.number, Instant::now() + self.0.deadline);
+                    match self.0.leader.ask_node(report.node, &Ask::Change(Box::new(next)), deadline).await {
+                        Ok(Reply::Objection(objection)) => Round::Objected(objection),
+                        Ok(Reply::Members(after)) => {
+                            answer = Some(*after).filter(|after| number <= after.configuration.members.number);
+                            Round::Chosen
+                        }
+                        Err(Error::NotDone(_)) => Round::Declined,
+                        _ => Round::Unanswered(number),
+                    }
                 }
-                Err(objection) => Some(objection),
+                Err(objection) => Round::Objected(objection),
             };
-            may_be_done |= objection.is_none();
-            // The leader can miss a running node for a moment, but not for long.
-            let is_doubt = matches!(
-                objection,
-                Some(
-                    Objection::NoQuorum(_)
-                        | Objection::NoElection(_)
-                        | Objection::Version(_)
-                        | Objection::Unreachable { .. }
-                )
+            course.after(&round, begin.elapsed())?;
+            watch(
+                &report,
+                if let (Round::Objected(why), false) = (&round, course.is_open()) { Some(why) } else { None },
             );
-            doubted = doubted.or(Some(Instant::now())).filter(|_| is_doubt);
-            let is_late = limit <= begin.elapsed();
-            let is_certain = doubted.is_some_and(|since| is_late || DOUBT <= since.elapsed());
-            match objection {
-                Some(objection) if is_certain || !objection.may_pass() => return Err(ChangeError::Refused(objection)),
-                _ if is_late => {
-                    let why = objection.unwrap_or(Objection::InProgress).to_string();
-                    return Err(Error::Unknown(format!("the time of {limit:?} is over: {why}")).into());
-                }
-                _ => watch(&report, objection.as_ref()),
+            if answer.is_none() {
+                sleep(PAUSE).await;
             }
-            sleep(PAUSE).await;
         }
     }
 
@@ -182,5 +179,3 @@ impl error::Error for ChangeError {}
 
 /// The pause between two steps of a change.
 const PAUSE: Duration = Duration::from_millis(50);
-/// How long the leader may miss nodes before a change is refused.
-const DOUBT: Duration = Duration::from_secs(3);

@@ -1,6 +1,7 @@
 //! Changes the members, and tells the user what happens.
 
 use std::{
+    collections::BTreeMap,
     fmt::Write as _,
     process::ExitCode,
     time::{Duration, Instant},
@@ -61,15 +62,12 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
         None => None,
     };
     let goal = Goal { joins, rule: how.quorums, ..goal };
-    // The user repeats the command with the right address. The leader checks that the learner itself answers there.
-    if let Some((node, address)) = &goal.joins
-        && before.members.learners.contains(*node)
-        && before.members.addresses.get(node) != Some(address)
-        && answers_at(*node, address, &config, target)
-    {
-        let addresses = [(*node, address.clone())].into();
-        runtime.block_on(client.move_members(&addresses, how.wait)).map_err(|error| failed(&error, target))?;
-        target.description().iter().try_for_each(|file| update_addresses(file, &addresses))?;
+    let moved = moved_learner(&goal, &before, &config, target);
+    if let Some(addresses) = &moved {
+        runtime.block_on(client.move_members(addresses, how.wait)).map_err(|error| failed(&error, target))?;
+        if let Some(Err(error)) = target.description().map(|file| update_addresses(&file, addresses)) {
+            on_stderr(format_args!("warning: {error:#}. Correct the address of the learner in this file"));
+        }
     }
     let (first, last, told) = (first.quorums, before.clone(), None);
     let mut steps = Steps { target, config: config.clone(), protocol, first, last, told };
@@ -84,6 +82,10 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
             .is_err()
     });
     if let Err(error) = reached {
+        let error = match error {
+            ChangeError::Unanswered(Error::NotDone(why)) if moved.is_some() => Error::Unknown(why).into(),
+            error => error,
+        };
         return Err(failed_at(&error, &goal, now, target).into());
     }
     advise(now, &[].into(), true, target);
@@ -103,6 +105,19 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
         goal.leaves.iter().for_each(|node| say(format_args!("{node} may be stopped. If it runs, it stops by itself.")));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// The new address of a learner, if the user repeats the command with the right one. The leader checks that the learner itself
+/// answers there.
+fn moved_learner(
+    goal: &Goal,
+    now: &Configuration,
+    config: &Config,
+    target: &Target,
+) -> Option<BTreeMap<NodeId, String>> {
+    let (node, address) = goal.joins.clone().filter(|_| goal.check(now).is_ok())?;
+    let differs = now.members.learners.contains(node) && now.members.addresses.get(&node) != Some(&address);
+    (differs && answers_at(node, &address, config, target)).then(|| [(node, address)].into())
 }
 
 fn answers_at(node: NodeId, address: &str, config: &Config, target: &Target) -> bool {
@@ -137,7 +152,8 @@ pub(super) fn failed_at(error: &ChangeError, goal: &Goal, now: &Configuration, t
     if let ChangeError::Refused(objection) = error {
         remedy(objection, goal, now).into_iter().for_each(|text| on_stderr(target.advice(text)));
     }
-    if let Some((node, address)) = goal.joins.as_ref().filter(|(node, _)| now.members.learners.contains(*node)) {
+    let stays = |node| now.members.learners.contains(node) && *error != ChangeError::Refused(Objection::Votes(node));
+    if let Some((node, address)) = goal.joins.as_ref().filter(|(node, _)| stays(*node)) {
         let id = node.0;
         if matches!(error, ChangeError::Unanswered(_)) {
             on_stderr(
