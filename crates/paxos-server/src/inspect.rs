@@ -13,6 +13,7 @@ use paxos_node::{Address, ClientError};
 use paxos_process::{NodeId, NodeSet};
 use serde::de::DeserializeOwned;
 
+pub use crate::transfers::Transfers;
 use crate::{
     Inspection,
     binding::bind,
@@ -266,30 +267,38 @@ pub fn same_state(inspected: &Inspected) -> Option<(u64, u64)> {
 ///
 /// # Errors
 ///
-/// If the protocol of the store has no leader, or if the node does not become the leader before the deadline.
+/// If the protocol of the store has no leader, if the node does not become the leader before the deadline, or if other
+/// nodes are [elected instead](Transfers).
 ///
 /// # Panics
 ///
 /// If `config` does not contain the node.
 pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Option<NodeId>, TransferError> {
-    // The leader may have changed when the request arrives, and an election can fail. So the request is repeated until
-    // the node is the leader.
-    let (mut asked, mut inspected, mut unable) = (None, Inspected::new(), None);
-    let config = &mut config.clone();
-    while Instant::now() < deadline {
-        inspected = bind(config, deadline).map_or_else(unanswered, |()| inspect_patiently(config, deadline));
+    let (mut asked, mut inspected, mut unable, mut transfers) = (None, Inspected::new(), None, Transfers::default());
+    let (config, mut is_late) = (&mut config.clone(), deadline <= Instant::now());
+    while !is_late {
+        // The last look comes after the last request, and has time of its own. Otherwise, no node would seem to lead.
+        is_late = deadline <= Instant::now();
+        let until = deadline.max(Instant::now() + patience(config));
+        inspected = bind(config, until).map_or_else(unanswered, |()| inspect_patiently(config, until));
         if is_leaderless(&inspected) {
             return Err(TransferError::Leaderless);
         }
         let found = leader(&inspected);
         if found == Some(node) {
             return Ok(asked);
+        } else if is_late {
+            break;
         }
         // A leader with an older program has no verdict.
         let verdict =
             found.and_then(|from| measure(config, from, |it| it == node, deadline).ok()?.followers.remove(&node));
         unable = verdict.map_or(unable, Result::err);
         if let Some(from) = found.filter(|_| verdict.map_or(inspected[&node].is_ok(), |verdict| verdict.is_ok())) {
+            if !transfers.may_ask(inspected[&from].as_ref().ok().and_then(|leader| leader.status.ballot)) {
+                let why = "Another caller may be moving the leader. Otherwise, repeat the request";
+                return Err(TransferError::Failed(format!("{node} does not lead: {from} was elected instead. {why}")));
+            }
             asked = Some(from);
             // A node does not answer this request. The second deadline only leaves time for the request to arrive.
             let _ = connect(config, from, deadline)
@@ -299,7 +308,10 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
         }
     }
     let unable = unable.map(|why| format!(". {node} cannot vote now: it {why}")).unwrap_or_default();
-    Err(TransferError::Failed(format!("{node} does not lead: {}{unable}", obstacle(config, node, &inspected))))
+    let open = asked
+        .map(|from| format!(". {from} was asked to hand over, so {node} may still be elected"))
+        .unwrap_or_default();
+    Err(TransferError::Failed(format!("{node} does not lead: {}{unable}{open}", obstacle(config, node, &inspected))))
 }
 
 /// Why a node does not lead, as far as this is known.

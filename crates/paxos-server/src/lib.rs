@@ -40,7 +40,7 @@
 //!    `scouting.rs` whether its options are older or newer than the members.
 //!    `reaching.rs` checks the addresses of the members.
 //! 5. `event_log.rs` logs what the node does, `record.rs` records the run, and `metrics.rs` serves the counters.
-//!    `handover.rs` makes another node the leader before this one stops.
+//!    `handover.rs` makes another node the leader before this one stops. `transfers.rs` limits such requests of tools.
 //! 6. `basic.rs` is the node of a single decision, and `decree.rs` has the values that it decides. It runs in the same way,
 //!    with the same options.
 //! 7. `args.rs` parses command-line arguments, also for other programs of a cluster. `tls.rs` has the flags for certificates.
@@ -115,6 +115,7 @@ mod threads;
 pub mod tls;
 #[doc(hidden)]
 pub mod tools;
+mod transfers;
 pub mod versions;
 mod wire;
 
