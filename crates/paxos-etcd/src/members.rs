@@ -1,29 +1,37 @@
 //! The members of the cluster. The ID of a member is the number of its node, and a change is that of `paxos members`.
 //!
-//! etcd counts a new member for the quorum before it has started. Here it is a learner first, and asks for its vote when it
-//! has caught up. So a wrong address cannot stop the cluster.
+//! etcd counts a new member for the quorum before it has started. Here it is a learner first, and `roles.rs` gives it its
+//! vote when it has caught up. So a wrong address cannot stop the cluster.
 
-use std::time::Duration;
+use std::{
+    hash::{BuildHasher as _, RandomState},
+    time::Duration,
+};
 
 use paxos_coordination::{
-    Call, Error, Restore,
+    Call, Error,
     api::{Done, Empty, Header, Id, Member, MemberListResponse},
     messages,
 };
 use paxos_kv::{
     Ask, Reply,
     client::ChangeError,
-    members::{Configuration, Goal, Objection},
+    members::{Addition, Configuration, Goal, Members, Objection},
 };
 use paxos_node::Address;
 use paxos_process::NodeId;
-use tokio::time::{Instant, sleep};
-use tracing::warn;
+use paxos_server::inspect::Transfers;
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::{
     node::{Node, PAUSE, status},
     status::Status,
 };
+
+mod roles;
+mod time;
+
+pub(crate) use self::{roles::introduce, time::Time};
 
 messages! {
     /// The request for all members.
@@ -43,31 +51,45 @@ pub(crate) async fn list(node: &Node, request: ListRequest) -> Result<MemberList
     if request.linearizable {
         node.catch_up().await?;
     }
-    describe(node, &configuration(node).await?).await
+    let (now, published) = (configuration(node).await?, published(node).await?);
+    Ok(MemberListResponse { members: members(&now, &published.members), ..published })
 }
 
 pub(crate) async fn add(
     node: &Node,
     AddRequest { peer_urls, is_learner }: AddRequest,
-    deadline: Option<Instant>,
+    time: Time,
 ) -> Result<AddResponse, Status> {
     let address = address_in(&peer_urls)?;
-    let now = node.shared.running.client.members().await.map_err(unanswered)?.configuration;
-    let unused = now.unused().without(NodeId(0)).iter().next(); // in etcd, 0 means "no member"
-    let id = unused.ok_or_else(|| Status::resource_exhausted(NO_ID))?;
-    let goal = Goal { joins: Some((id, address.into())), only_learns: true, ..Goal::default() };
-    goal.next(&now).map_err(|objection| refusal(Some(objection)))?;
-    node.call::<Done>(Call::Publish(Member { id: id.0.into(), is_learner, ..Member::default() })).await?;
-    let MemberListResponse { header, members } = change(node, &goal, limit_for(deadline)).await?;
+    let call = RandomState::new().hash_one(address) as u32;
+    let add = async |mut addition: Addition| {
+        let now = carry_out(node, |now| addition.next(now), time).await?;
+        Ok((addition.id().expect("it has planned the change"), now))
+    };
+    let (id, now) = match add(Addition::new(address.into(), !is_learner, call)).await {
+        // A leader with an earlier version refuses a change with a role. The member is then a learner until its role is stored.
+        Err(ChangeError::Refused(Objection::InvalidAddress(note))) if note != address => {
+            if is_learner {
+                roles::clear_unused_flags(node).await?;
+            }
+            let (id, now) = add(Addition::without_note(address.into())).await.map_err(unanswered)?;
+            if !roles::claim(node, id, !is_learner, call).await? {
+                return Err(refusal(Some(Objection::Address(id, address.into()))));
+            }
+            (id, now)
+        }
+        added => added.map_err(unanswered)?,
+    };
+    let MemberListResponse { header, members } = changed(node, &now, time).await;
     Ok(AddResponse { header, member: members.iter().find(|member| member.id == u64::from(id.0)).cloned(), members })
 }
 
-pub(crate) async fn update(node: &Node, request: UpdateRequest) -> Result<MemberListResponse, Status> {
+pub(crate) async fn update(node: &Node, request: UpdateRequest, time: Time) -> Result<MemberListResponse, Status> {
     let (id, _) = find(node, &Id { id: request.id }).await?;
     let addresses = [(id, address_in(&request.peer_urls)?.to_owned())].into();
-    let report = node.shared.running.client.move_members(&addresses, LIMIT).await.map_err(unanswered)?;
-    node.catch_up().await?; // so that it lists the new address from now on
-    describe(node, &report.configuration).await
+    time.allow(Some(())).map_err(|late| refusal(Some(late)))?;
+    let report = node.shared.running.client.move_members(&addresses, time.left()).await.map_err(unanswered)?;
+    Ok(changed(node, &report.configuration, time).await)
 }
 
 fn address_in(peer_urls: &[String]) -> Result<&str, Status> {
@@ -76,36 +98,49 @@ fn address_in(peer_urls: &[String]) -> Result<&str, Status> {
     address.parse::<Address>().map(|_| address).map_err(|why| refusal(Some(Objection::InvalidAddress(why))))
 }
 
-pub(crate) async fn remove(node: &Node, member: Id, deadline: Option<Instant>) -> Result<MemberListResponse, Status> {
+pub(crate) async fn remove(node: &Node, member: Id, time: Time) -> Result<MemberListResponse, Status> {
     let (id, _) = find(node, &member).await?;
-    change(node, &Goal { leaves: Some(id), ..Goal::default() }, limit_for(deadline)).await
+    change(node, &Goal { leaves: Some(id), ..Goal::default() }, time).await
 }
 
-pub(crate) async fn promote(node: &Node, member: Id) -> Result<MemberListResponse, Status> {
+pub(crate) async fn promote(node: &Node, member: Id, time: Time) -> Result<MemberListResponse, Status> {
     let (id, now) = find(node, &member).await?;
     let address = now.members.addresses.get(&id).filter(|_| now.members.learners.contains(id));
     let address =
         address.ok_or_else(|| Status::failed_precondition("etcdserver: can only promote a learner member"))?;
-    change(node, &Goal { joins: Some((id, address.clone())), ..Goal::default() }, LIMIT).await
+    change(node, &Goal { joins: Some((id, address.clone())), ..Goal::default() }, time).await
 }
 
 /// Makes a member the leader. Unlike in etcd, a follower passes this request to the leader.
-pub(crate) async fn lead(node: &Node, member: Id) -> Result<Done, Status> {
-    let target = configuration(node).await?.members.voters().iter().find(|voter| member.id == i64::from(voter.0));
-    let target = target.ok_or_else(|| Status::failed_precondition("etcdserver: bad leader transferee"))?;
-    for look in 0..250 {
-        let mut now = node.status().await?;
-        if now.leader == u64::from(target.0) {
-            node.sign(&mut now.header);
-            return Ok(Done { header: now.header.filter(|_| 0 < look) }); // etcd sends no header if nothing has changed
+pub(crate) async fn lead(node: &Node, member: Id, time: Time) -> Result<Done, Status> {
+    let client = &node.shared.running.client;
+    let (mut transfers, mut asked) = (Transfers::default(), None::<Instant>);
+    loop {
+        // A quorum has confirmed the leader of this report. The one that this node knows can be out of date.
+        let report = client.members().await.map_err(unanswered)?;
+        let target = report.configuration.members.voters().iter().find(|voter| member.id == i64::from(voter.0));
+        let target = target.ok_or_else(|| Status::failed_precondition("etcdserver: bad leader transferee"))?;
+        if report.node == target {
+            let mut header = changed(node, &report.configuration, time).await.header;
+            node.sign(&mut header);
+            return Ok(Done { header: asked.and(header) }); // etcd sends no header if nothing has changed
+        } else if time.left().is_zero() {
+            return Err(status(Error::TimedOut));
         }
         // A follower passes the request on inside its process, where the leader does not check whether the target can vote.
-        if look % 25 == 0 && node.shared.running.client.members().await.map_err(unanswered)?.alive.contains(target) {
+        if report.alive.contains(target)
+            && asked.is_none_or(|asked| AGAIN <= asked.elapsed())
+            && let Ok(leader) = client.status(report.node).await
+            && leader.leads
+        {
+            if !transfers.may_ask(leader.ballot) {
+                return Err(Status::unavailable("etcdserver: leader changed"));
+            }
             drop(node.ask(Ask::Transfer(target))); // there is no answer
+            asked = Some(Instant::now());
         }
         sleep(PAUSE).await;
     }
-    Err(status(Error::TimedOut))
 }
 
 /// No version of etcd can read the data of these nodes, so none is a valid target.
@@ -117,52 +152,36 @@ pub(crate) fn refuse_downgrade(request: &DowngradeRequest) -> Status {
     }
 }
 
-/// Publishes where this node serves clients. If it is a new member that should vote, it then asks for its vote. Both can
-/// take until there is a quorum, or until the node stops.
-pub(crate) async fn introduce(node: Node) {
-    let (id, url) = (node.shared.running.id, node.shared.running.advertised.clone());
-    let introduce = async || {
-        // A restore can load a large value only when all nodes are introduced.
-        node.catch_up()
-            .await
-            .or_else(|refusal| if refusal.message() == Restore::LOADING { Ok(()) } else { Err(refusal) })?;
-        node.call::<Done>(Call::introduction(id, url.clone())).await?;
-        let published: MemberListResponse = node.call(Call::Published(Empty {})).await?;
-        let should_vote = published.members.iter().any(|member| member.id == u64::from(id.0) && !member.is_learner);
-        if should_vote && node.status().await?.is_learner {
-            let problem =
-                |status: &Status| warn!(target: "paxos::node", node = %id, why = status.message(), "has no vote yet");
-            promote(&node, Id { id: id.0.into() }).await.inspect_err(problem)?;
-        }
-        Ok::<_, Status>(())
-    };
-    while introduce().await.is_err() {
-        sleep(Duration::from_secs(1)).await;
-    }
-}
-
-/// How long adding or removing may take. A repeated request fails if the first one has had its effect, so the node waits
-/// almost as long as its client. The last second is for the reason of a refusal.
-fn limit_for(deadline: Option<Instant>) -> Duration {
-    let left = deadline.map_or(Duration::MAX, |deadline| deadline - Instant::now());
-    left.saturating_sub(Duration::from_secs(1)).clamp(LIMIT, Duration::from_secs(60))
-}
-
-async fn change(node: &Node, goal: &Goal, limit: Duration) -> Result<MemberListResponse, Status> {
-    // Each round reports `None`, and then its objection. So the last two reports have that of the last whole round.
-    let mut last = [None, None];
-    let changed =
-        node.shared.running.client.change_members(goal, limit, |_, why| last = [last[1].take(), why.cloned()]).await;
-    let now = match (changed, last) {
-        (Ok(report), _) => report.configuration,
-        (Err(ChangeError::Unanswered(_)), [behind @ Some(Objection::Behind(_)), _]) => return Err(refusal(behind)),
-        (Err(error), _) => return Err(unanswered(error)),
-    };
+async fn change(node: &Node, goal: &Goal, time: Time) -> Result<MemberListResponse, Status> {
+    let now = carry_out(node, |now| goal.check(now).and_then(|()| goal.next(now)), time).await.map_err(unanswered)?;
     if goal.leaves == Some(node.shared.running.id) {
         return Ok(MemberListResponse { header: None, members: members(&now, &[]) }); // its process has stopped
     }
-    node.catch_up().await?; // so that it lists the new members from now on
-    describe(node, &now).await
+    Ok(changed(node, &now, time).await)
+}
+
+/// Makes the changes of `plan`. If the time ends while the leader objects, the call is refused for this reason.
+async fn carry_out(
+    node: &Node,
+    mut plan: impl FnMut(&Configuration) -> Result<Option<Members>, Objection>,
+    time: Time,
+) -> Result<Configuration, ChangeError> {
+    // Each round reports `None`, and then its objection. So the last two reports have that of the last whole round.
+    let mut last = [None, None];
+    let watch = |_: &_, why: Option<&Objection>| last = [last[1].take(), why.cloned()];
+    let reached = node.shared.running.client.change_members_by(|now| time.allow(plan(now)?), time.left(), watch).await;
+    match (reached, last) {
+        (Err(ChangeError::Unanswered(_)), [Some(objection), _]) => Err(ChangeError::Refused(objection)),
+        (reached, _) => reached.map(|report| report.configuration),
+    }
+}
+
+/// The answer after a change that was made, so it cannot be an error. If there is time, this node first applies the change, so
+/// that it lists the new members from now on, and copies the roles, which it would otherwise do a moment later.
+async fn changed(node: &Node, now: &Configuration, time: Time) -> MemberListResponse {
+    let _ = timeout(time.to_answer(), async { node.catch_up().await.and(roles::copy_roles(node).await) }).await;
+    let published = published(node).await.unwrap_or_default();
+    MemberListResponse { members: members(now, &published.members), ..published }
 }
 
 /// The node with this ID, and the members as the leader knows them.
@@ -177,9 +196,8 @@ async fn configuration(node: &Node) -> Result<Configuration, Status> {
     Ok(report.configuration)
 }
 
-async fn describe(node: &Node, now: &Configuration) -> Result<MemberListResponse, Status> {
-    let published: MemberListResponse = node.call(Call::Published(Empty {})).await?;
-    Ok(MemberListResponse { members: members(now, &published.members), ..published })
+async fn published(node: &Node) -> Result<MemberListResponse, Status> {
+    node.call(Call::Published(Empty {})).await
 }
 
 /// As in etcd, a member has no name before its first start.
@@ -206,6 +224,7 @@ fn refusal(objection: Option<Objection>) -> Status {
         Some(Objection::InvalidAddress(_)) => {
             return Status::invalid_argument("etcdserver: given member URLs are invalid");
         }
+        Some(Objection::NoIdLeft) => return Status::resource_exhausted(NO_ID),
         Some(Objection::Address(..)) => "etcdserver: Peer URLs already exists".into(),
         Some(Objection::Behind(_)) => {
             "etcdserver: can only promote a learner member which is in sync with leader".into()
@@ -225,5 +244,5 @@ fn refusal(objection: Option<Objection>) -> Status {
 
 const NO_ID: &str = "all IDs of members were used: save the store with `etcdctl snapshot save store.backup`, and restore \
     it into a new cluster";
-/// How long a change may usually take. By default, `etcdctl` waits for five seconds.
-const LIMIT: Duration = Duration::from_secs(4);
+/// The pause before a request to hand over is repeated.
+const AGAIN: Duration = Duration::from_millis(500);

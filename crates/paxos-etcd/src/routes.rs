@@ -11,7 +11,8 @@ use prost::{Message, bytes::Bytes};
 use tokio::time::Instant;
 
 use crate::{
-    backup, health, members,
+    backup, health,
+    members::{self, Time},
     metrics::Monitor,
     node::{Node, read},
     queue,
@@ -55,15 +56,23 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes, deadline: Optio
         "/v3electionpb.Election/Leader" => signed!(Box::pin(queue::leader(node, read(bytes)?))),
 
         "/etcdserverpb.Cluster/MemberList" => signed!(Box::pin(members::list(node, read(bytes)?))),
-        "/etcdserverpb.Cluster/MemberAdd" => signed!(Box::pin(members::add(node, read(bytes)?, deadline))),
-        "/etcdserverpb.Cluster/MemberRemove" => signed!(Box::pin(members::remove(node, read(bytes)?, deadline))),
-        "/etcdserverpb.Cluster/MemberUpdate" => signed!(Box::pin(members::update(node, read(bytes)?))),
-        "/etcdserverpb.Cluster/MemberPromote" => signed!(Box::pin(members::promote(node, read(bytes)?))),
+        "/etcdserverpb.Cluster/MemberAdd" => signed!(Box::pin(members::add(node, read(bytes)?, Time::until(deadline)))),
+        "/etcdserverpb.Cluster/MemberRemove" => {
+            signed!(Box::pin(members::remove(node, read(bytes)?, Time::until(deadline))))
+        }
+        "/etcdserverpb.Cluster/MemberUpdate" => {
+            signed!(Box::pin(members::update(node, read(bytes)?, Time::until(deadline))))
+        }
+        "/etcdserverpb.Cluster/MemberPromote" => {
+            signed!(Box::pin(members::promote(node, read(bytes)?, Time::until(deadline))))
+        }
 
         "/etcdserverpb.Maintenance/Status" => signed!(node.status()),
         "/etcdserverpb.Maintenance/HashKV" => signed!(node.call::<HashKvResponse>(Call::Hash(read(bytes)?))),
         "/etcdserverpb.Maintenance/Hash" => signed!(node.call::<HashKvResponse>(Call::Hash(HashKvRequest::default()))),
-        "/etcdserverpb.Maintenance/MoveLeader" => Box::pin(members::lead(node, read(bytes)?)).await?.encode_to_vec(),
+        "/etcdserverpb.Maintenance/MoveLeader" => {
+            Box::pin(members::lead(node, read(bytes)?, Time::until(deadline))).await?.encode_to_vec()
+        }
         // The store is in memory, and frees it by itself.
         "/etcdserverpb.Maintenance/Defragment" => Vec::new(),
         "/etcdserverpb.Maintenance/Alarm" => signed!(node.call::<AlarmResponse>(Call::Alarm(read(bytes)?))),
