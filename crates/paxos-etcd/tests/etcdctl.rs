@@ -19,6 +19,9 @@ use paxos_server::{
 };
 use tempfile::TempDir;
 
+#[path = "etcdctl/members.rs"]
+mod members;
+
 const PROGRAM: &str = env!("CARGO_BIN_EXE_paxos-etcd");
 
 struct Cluster {
