@@ -15,7 +15,7 @@
 //! | `configuration.rs` | [`Members`], [`Change`], and what a change does to a [`Configuration`] |
 //! | `membership.rs` | [`Membership`]: how a replica finds the changes in its log, and remembers their results |
 //! | `plan.rs` | [`Goal`]: the changes that add, replace or remove a node, and the reasons against them |
-//! | `roles.rs` | [`Addition`] and [`Roles`]: a change that also says whether its learner should vote later |
+//! | `roles.rs`, `addition.rs` | [`Roles`] and [`Addition`]: a change that also says whether its learner should vote later |
 //! | `text.rs` | the text form, which scripts, logs, snapshots and clients use |
 //!
 //! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
@@ -41,6 +41,7 @@
 
 extern crate alloc;
 
+mod addition;
 mod configuration;
 mod membership;
 mod objection;
@@ -48,6 +49,7 @@ mod plan;
 mod roles;
 mod text;
 
+pub use addition::Addition;
 pub use configuration::{Change, Configuration, Members};
 pub use membership::{Changeable, Commands, Function, Membership};
 pub use objection::Objection;
@@ -55,7 +57,7 @@ pub use paxos_messages as messages;
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 pub use plan::{Goal, Report};
-pub use roles::{Addition, Roles};
+pub use roles::Roles;
 
 #[cfg(test)]
 mod tests;
