@@ -161,12 +161,9 @@ impl Leader {
         }
     }
 
-    /// Asks this node, once. The outcome is unknown only for a change of members that the node may have proposed.
+    /// Asks this node, once.
     pub(super) async fn ask_node(&self, node: NodeId, ask: &Ask, deadline: Instant) -> Result<Reply, Error> {
-        self.attempt(node, ask, deadline).await.map_err(|failed| match ask {
-            Ask::Change(_) if failed.may_be_done => Error::Unknown(failed.why),
-            _ => failed.at(node),
-        })
+        self.attempt(node, ask, deadline).await.map_err(|failed| failed.at(node))
     }
 
     /// Returns a link for several requests that must reach the node without a restart between them.
@@ -174,9 +171,12 @@ impl Leader {
         self.link(node, deadline).await.map_err(|failed| failed.at(node))
     }
 
-    /// Asks this node once, on this link.
+    /// Asks this node once, on this link. The outcome is unknown only for a change of members that the node may have proposed.
     pub(super) async fn ask_on(&self, node: NodeId, link: &Link, ask: &Ask, deadline: Instant) -> Result<Reply, Error> {
-        self.attempt_on(node, link, ask, deadline).await.map_err(|failed| failed.at(node))
+        self.attempt_on(node, link, ask, deadline).await.map_err(|failed| match ask {
+            Ask::Change(_) if failed.may_be_done => Error::Unknown(failed.why),
+            _ => failed.at(node),
+        })
     }
 
     fn patience(&self) -> MutexGuard<'_, Patience> {

@@ -7,7 +7,7 @@ use paxos_messages::Bytes;
 use paxos_process::NodeId;
 use tokio::time::{Instant, sleep};
 
-use super::{Client, Error};
+use super::{Client, Error, connections::Era, leader::REPLACED};
 use crate::{Ask, Query, Reply};
 
 mod course;
@@ -30,9 +30,15 @@ impl Client {
     ///
     /// If no leader answers in time, or if its members cannot change.
     pub async fn members(&self) -> Result<Report, ChangeError> {
+        self.members_in(&mut None).await
+    }
+
+    /// The members in this `era`. If there is none, the cluster that answers sets it.
+    async fn members_in(&self, era: &mut Option<Era>) -> Result<Report, ChangeError> {
         match self.ask_leader(&Ask::Members).await? {
-            Reply::Members(report) => Ok(*report),
-            other => Err(ChangeError::of(other)),
+            (_, its) if *era.get_or_insert(its) != its => Err(Error::NotDone(REPLACED.into()).into()),
+            (Reply::Members(report), _) => Ok(*report),
+            (other, _) => Err(ChangeError::of(other)),
         }
     }
 
@@ -42,7 +48,7 @@ impl Client {
     ///
     /// The same as for [`members`](Self::members).
     pub async fn founding(&self) -> Result<(Members, String), ChangeError> {
-        match self.ask_leader(&Ask::Founding).await? {
+        match self.ask_leader(&Ask::Founding).await?.0 {
             Reply::Founding { members, protocol } => Ok((*members, protocol)),
             other => Err(ChangeError::of(other)),
         }
@@ -101,10 +107,11 @@ impl Client {
         mut watch: impl FnMut(&Report, Option<&Objection>),
     ) -> Result<Report, ChangeError> {
         let (begin, mut course, mut answer) = (Instant::now(), Course::new(limit, self.0.deadline), None);
+        let mut era = None; // the plan is for one cluster
         loop {
             let report = match answer.take() {
                 Some(report) => report,
-                None => self.members().await.map_err(|error| course.truthful(error))?,
+                None => self.members_in(&mut era).await.map_err(|error| course.truthful(error))?,
             };
             course.see(report.configuration.members.number);
             watch(&report, None);
@@ -116,8 +123,8 @@ impl Client {
                 Ok(None) => return Ok(report),
                 Ok(Some(next)) => {
                     course.may_ask()?;
-                    let (number, deadline) = (next.number, Instant::now() + self.0.deadline);
-                    match self.0.leader.ask_node(report.node, &Ask::Change(Box::new(next)), deadline).await {
+                    let number = next.number;
+                    match self.propose(report.node, next, era).await {
                         Ok(Reply::Objection(objection)) => Round::Objected(objection),
                         Ok(Reply::Members(after)) => {
                             answer = Some(*after).filter(|after| number <= after.configuration.members.number);
@@ -140,15 +147,25 @@ impl Client {
         }
     }
 
+    /// Asks the leader `node` of this `era` for a change.
+    async fn propose(&self, node: NodeId, next: Members, era: Option<Era>) -> Result<Reply, Error> {
+        let (leader, deadline) = (&self.0.leader, Instant::now() + self.0.deadline);
+        let link = leader.link_to(node, deadline).await?;
+        if Some(link.era()) != era {
+            return Err(Error::NotDone(REPLACED.into()));
+        }
+        leader.ask_on(node, &link, &Ask::Change(Box::new(next)), deadline).await
+    }
+
     /// Every node answers requests about the members. So a read finds the leader first. Both use the same connection,
     /// because a leader that restarts between them can forget which changes are chosen.
-    async fn ask_leader(&self, ask: &Ask) -> Result<Reply, Error> {
+    async fn ask_leader(&self, ask: &Ask) -> Result<(Reply, Era), Error> {
         let (leader, deadline) = (&self.0.leader, Instant::now() + self.0.deadline);
         loop {
             let read = leader.ask(&Ask::Read(Query::Get { key: Bytes::default() }), deadline).await?;
             match leader.ask_on(read.node, &read.link, ask, deadline).await {
                 Err(_) if Instant::now() + PAUSE < deadline => sleep(PAUSE).await,
-                answer => return answer,
+                answer => return Ok((answer?, read.link.era())),
             }
         }
     }

@@ -37,7 +37,7 @@ use crate::{
 /// Reaches `goal`, with the node `new` as a member. With `is_member`, this node must be a member already.
 pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> anyhow::Result<ExitCode> {
     let (target, config, runtime) = (&how.target, how.target.config()?, crate::load::runtime()?);
-    let client = Client::new(config.clone());
+    let client = Client::new(config.clone()).stay();
     let asked = runtime.block_on(async { Ok((client.founding().await?, client.members().await?.configuration)) });
     let ((first, protocol), before) = asked.map_err(|error| failed(&error, target))?;
     if let (Some(old), Some((node, _))) = (goal.leaves, &new)

@@ -26,7 +26,7 @@ pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
     let (target, runtime) = (&how.target, crate::load::runtime()?);
     let mut config = target.config()?;
     find(&mut config); // the leader can be one of the nodes that have moved
-    let client = Client::new(config);
+    let client = Client::new(config).stay();
     let asked = runtime.block_on(async { Ok((client.founding().await?.0, client.members().await?.configuration)) });
     let (first, before) = asked.map_err(|error| failed(&error, target))?;
     let moved = runtime.block_on(client.move_members(&addresses, how.wait));

@@ -2,7 +2,10 @@
 
 use std::{fs, time::Duration};
 
-use paxos_kv::client::{Client, Config, Error, blocking};
+use paxos_kv::{
+    client::{Client, Config, Error, blocking},
+    members::Goal,
+};
 use paxos_process::NodeId;
 use tokio::{runtime::Builder, time::timeout};
 
@@ -47,6 +50,22 @@ fn a_session_ends_with_its_cluster() {
         assert_eq!(runtime.block_on(busy.get("old")), Ok(None), "{protocol}");
         assert!(matches!(runtime.block_on(staying.get("lock")), Err(Error::NotDone(_))), "{protocol}");
     }
+}
+
+#[test]
+fn a_change_of_members_ends_with_its_cluster() {
+    let mut all = Machines::new("multi");
+    let client = blocking::Client::new(config(&all)).unwrap();
+    let (goal, mut is_replaced) = (Goal { leaves: Some(NodeId(3)), ..Goal::default() }, false);
+    // The cluster is created again after the first report, from which the client plans its change.
+    let changed = client.change_members(&goal, PATIENCE, |_, _| {
+        if !std::mem::replace(&mut is_replaced, true) {
+            (1..=3).for_each(|machine| erase(&mut all, machine));
+            all.start("1 2 3", "1 2 3", "--new-cluster");
+        }
+    });
+    assert!(changed.as_ref().is_err_and(|error| error.to_string().contains("replaced")), "{changed:?}");
+    assert_eq!(client.members().unwrap().configuration.members.number, 0);
 }
 
 #[test]
