@@ -38,11 +38,12 @@ use std::path::Path;
 
 use crate::{Protocol, StateMachine, lines::on_stderr};
 
+pub use crate::disagreement::has_disagreed;
 pub use create::{MAX_NODES, is_empty};
 pub use description::LocalCluster;
 pub(crate) use description::{DESCRIPTION, OPTIONS, description_at};
 pub use process::{ChildProcess, Nodes};
-pub use restarter::{NodeEvent, Restarter};
+pub use restarter::{NodeEvent, Restarter, Unstopped};
 pub use supervisor::{Event, Events, Interrupted, Remote, Supervisor, has_old_copy, is_port_taken, must_stay_down};
 
 /// Runs a cluster of three nodes with the state machine `M` until Ctrl-C or SIGTERM. The cluster is in `directory`, and is
@@ -80,6 +81,6 @@ pub fn run<M: StateMachine>(directory: &Path) -> anyhow::Result<()> {
             NodeEvent::Stopped(_) => {}
         }
     }
-    nodes.supervisor.stop();
+    nodes.stop().failed.iter().for_each(|(node, why)| on_stderr(format_args!("{node} has failed: {why}")));
     Ok(())
 }

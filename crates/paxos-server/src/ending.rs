@@ -92,7 +92,13 @@ pub(crate) fn on_request(with_stdin: bool, stop: impl Fn(Haste) + Clone + Send +
 /// From now on, a panic in any thread ends the process with exit code 4. A program that continues without one of its
 /// threads looks healthy, but does only a part of its work. A panic that fails only one request is logged instead.
 pub fn at_a_panic() {
-    panic::set_hook(Box::new(|panic| {
+    at_a_panic_with(Box::new(str::to_owned));
+}
+
+/// The same as [`at_a_panic`]. Before the process ends, `explain` gets the message of the panic, and returns the text for
+/// the operator.
+pub(crate) fn at_a_panic_with(explain: Box<dyn Fn(&str) -> String + Send + Sync>) {
+    panic::set_hook(Box::new(move |panic| {
         let trace = Backtrace::capture(); // empty, unless RUST_BACKTRACE is set
         if trace.status() == BacktraceStatus::Captured {
             on_stderr(&trace);
@@ -103,9 +109,9 @@ pub fn at_a_panic() {
             tracing::error!(target: "paxos::node", "a request has panicked at {place}, and the node continues: {said}");
             return;
         }
-        let thread = thread.name().unwrap_or("without a name");
+        let (thread, explained) = (thread.name().unwrap_or("without a name"), explain(said));
         on_stderr(format_args!("thread {thread:?} panicked at {place}"));
-        on_stderr(format_args!("error: {}", paxos_node::NodeError::Panicked(said.to_owned())));
+        on_stderr(format_args!("error: {}", paxos_node::NodeError::Panicked(explained)));
         process::exit(FAILED);
     }));
 }

@@ -16,6 +16,7 @@ use tracing::{info, warn};
 
 use crate::{
     NodeError, cluster,
+    disagreement::Evidence,
     ending::Stopping,
     listening,
     owner::{Owner, Ready},
@@ -101,7 +102,10 @@ impl Host {
             }
             Err(_) => handle.stop(), // the port and the directory must be free when the error is reported
         }
-        node.join().map_err(NodeError::of_driver)?;
+        node.join().map_err(|error| match NodeError::of_driver(error) {
+            NodeError::Panicked(message) => NodeError::Panicked(Evidence::of(settings).secure(&message)),
+            error => error,
+        })?;
         drop(server?);
         info!(target: "paxos::node", node = %id, dropped = handle.dropped(), "stopped");
         if roster.is_some_and(|roster| roster.is_removed()) {

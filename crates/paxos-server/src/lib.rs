@@ -35,6 +35,7 @@
 //! 2. `paxos-catalogue`, a crate of its own, has the protocols of the store.
 //! 3. `host.rs` runs a process as a node, and `listening.rs` decides at which address it listens. `advice.rs` says what to
 //!    do if the node cannot start with its data. `paxos-node` finds out whether the node has lost them.
+//!    `disagreement.rs` protects the data of a node that has found a violated invariant, with a file of `marks.rs`.
 //! 4. `answering.rs` answers the requests of clients. `following.rs` connects the node to new members, and
 //!    `members_file.rs` stores them. `joining.rs` finds out whether a node without data is a new member, and
 //!    `scouting.rs` whether its options are older or newer than the members.
@@ -76,6 +77,7 @@ pub mod cluster;
 mod comparing;
 mod config;
 mod decree;
+mod disagreement;
 mod downloads;
 pub mod ending;
 pub mod etcd;
@@ -91,6 +93,7 @@ mod joining;
 pub mod lines;
 mod listening;
 pub mod logging;
+mod marks;
 mod members_file;
 mod metrics;
 mod node_error;

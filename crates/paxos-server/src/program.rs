@@ -8,6 +8,7 @@ use serde_json::json;
 
 use crate::{
     LogFormat, NodeError, args,
+    disagreement::Evidence,
     ending::{self, Stopping},
     flags::{Flags, Given},
     host::Host,
@@ -40,10 +41,11 @@ impl Flags {
         let ended = match prepared {
             Ok((settings, serve)) => {
                 let (stopping, owner) = (Stopping::listen(with_stdin)?, Arc::new(Program { id, format, serve }));
-                ending::at_a_panic();
+                let evidence = Evidence::of(&settings);
+                ending::at_a_panic_with(Box::new(move |message| evidence.secure(message)));
                 run(Host { settings, stopping, owner }, &given)
             }
-            Err(NodeError::Removed) => Err(NodeError::Removed),
+            Err(error @ (NodeError::Removed | NodeError::Panicked(_) | NodeError::Disk(_))) => Err(error),
             Err(problem) => return Ok(args::usage(problem)),
         };
         match ended {

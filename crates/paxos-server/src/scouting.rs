@@ -7,7 +7,7 @@
 //! cluster IDs match.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
     path::PathBuf,
     sync::{
@@ -18,7 +18,7 @@ use std::{
 };
 
 use paxos_kv::{Ask, Reply, client::Config, members::Configuration};
-use paxos_node::{Address, Fingerprint, Roster};
+use paxos_node::{Address, ClientError, Fingerprint, Roster};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use tracing::warn;
@@ -81,7 +81,12 @@ impl Scout {
     }
 
     /// Asks all addresses at the same time. The answers end after `limit`, or when all addresses have answered or failed.
-    pub(super) fn look(&self, limit: Duration) -> mpsc::IntoIter<Sighting> {
+    pub(super) fn look(&self, limit: Duration) -> impl Iterator<Item = Sighting> + use<> {
+        self.ask_all(limit).flatten()
+    }
+
+    /// The same as [`look`](Self::look), but also with the reason of each node that runs and refuses this one.
+    fn ask_all(&self, limit: Duration) -> mpsc::IntoIter<Result<Sighting, String>> {
         let ((found, answers), deadline) = (mpsc::channel(), Instant::now() + limit);
         for address in self.addresses.values() {
             let (scout, address, found) = (self.clone(), address.clone(), found.clone());
@@ -91,22 +96,22 @@ impl Scout {
         answers.into_iter()
     }
 
-    fn ask(&self, address: Address, deadline: Instant) -> Option<Sighting> {
+    fn ask(&self, address: Address, deadline: Instant) -> Option<Result<Sighting, String>> {
         let Config { cluster, key, .. } = &self.cluster;
         let operator = address.reach(deadline, |at, until| Operator::operate(at, cluster, key.as_ref(), until));
+        if let Err(ClientError::Refused(why)) = operator {
+            return Some(Err(format!("The node at {address} runs, but refuses this one: {why}")));
+        }
         let mut operator = operator.ok().filter(|operator| operator.node() != self.node)?;
         let Reply::Founding { members, protocol } = operator.ask(&Ask::Founding, deadline).ok()? else { return None };
         let Reply::Members(report) = operator.ask(&Ask::Members, deadline).ok()? else { return None };
         let (node, has_begun, now) = (report.node, 0 < report.learned.0, report.configuration);
         let is_same = Fingerprint::of_directory(&self.data).is_same_cluster(operator.fingerprint());
         let certainly_removed = if is_same { now.may_stop() } else { NodeSet::EMPTY };
-        (protocol == self.protocol).then_some(Sighting {
-            node,
-            address,
-            first: members.quorums,
-            now,
-            has_begun,
-            certainly_removed,
+        Some(if protocol == self.protocol {
+            Ok(Sighting { node, address, first: members.quorums, now, has_begun, certainly_removed })
+        } else {
+            Err(format!("{node} at {address} runs, but uses {protocol:?}, and this node {:?}", self.protocol))
         })
     }
 
@@ -148,7 +153,9 @@ impl Scout {
             }
             let peers = (0..NodeId::LIMIT).map(NodeId).filter(|peer| *peer != self.node);
             self.addresses = peers.filter_map(|peer| Some((peer, roster.address(peer)?))).collect();
-            let (own, foreign): (Vec<_>, Vec<_>) = self.look(PATIENCE).partition(|other| other.first == self.first);
+            let answers: Vec<_> = self.ask_all(PATIENCE).collect();
+            let refusals: BTreeSet<_> = answers.iter().filter_map(|answer| answer.clone().err()).collect();
+            let (own, foreign): (Vec<_>, Vec<_>) = answers.into_iter().flatten().partition(|it| it.first == self.first);
             let may_be_wrong = is_unused && status.applied.0 == 0 && !own.iter().any(|other| other.has_begun);
             if let Some(other) = foreign.into_iter().find(|it| may_be_wrong && it.has_begun) {
                 return Some(other);
@@ -158,7 +165,7 @@ impl Scout {
             }
             if ROUNDS < rounds
                 && !roster.is_removed()
-                && let Some(advice) = self.advice(&own).filter(|advice| *advice != logged)
+                && let Some(advice) = self.advice(&own, &refusals).filter(|advice| *advice != logged)
             {
                 warn!(target: "paxos::node", node = %self.node, "finds no leader. {advice}");
                 logged = advice;
@@ -167,8 +174,8 @@ impl Scout {
         None
     }
 
-    /// What to do with a node without a leader, if these peers answer.
-    fn advice(&self, peers: &[Sighting]) -> Option<String> {
+    /// What to do with a node without a leader, if these peers answer, and others refuse it.
+    fn advice(&self, peers: &[Sighting], refusals: &BTreeSet<String>) -> Option<String> {
         // A node that has lost its disk has no cluster ID to compare.
         let reports = peers.iter().filter(|other| other.now.may_stop().contains(self.node));
         if let Some(Sighting { node, address, .. }) = reports.min_by_key(|other| other.node) {
@@ -178,7 +185,9 @@ impl Scout {
                 self.node
             ));
         }
-        (peers.len() < self.addresses.len().max(1)).then(|| format!("Start the other nodes. {OLD_PEERS}"))
+        let is_silent = peers.len() + refusals.len() < self.addresses.len().max(1);
+        let causes = refusals.iter().map(String::as_str).chain(is_silent.then_some("Start the other nodes"));
+        Some(Vec::from_iter(causes).join(". ")).filter(|it| !it.is_empty()).map(|it| format!("{it}. {OLD_PEERS}"))
     }
 }
 

@@ -4,11 +4,9 @@
 //! could also belong to another cluster with the same name, key and first member. So no data is removed, and the operator
 //! can overrule the stop.
 
-use std::fs;
-
 use tracing::warn;
 
-use crate::{NodeError, Start, advice::without_data, settings::Settings};
+use crate::{NodeError, Start, advice::without_data, marks, settings::Settings};
 
 impl Settings {
     /// Whether a start without data creates a cluster that needs no other node.
@@ -18,7 +16,7 @@ impl Settings {
 
     /// Marks the data directory, because a service manager would start the node again at once.
     pub(super) fn stop_second_cluster(&self, why: &str) -> NodeError {
-        if let Err(error) = fs::write(self.data.join(MARK), why) {
+        if let Err(error) = marks::write(&self.data, MARK, why) {
             warn!(target: "paxos::node", node = %self.id, %error, "the data directory cannot be marked as a second cluster");
         }
         self.second_cluster(why)
@@ -26,7 +24,7 @@ impl Settings {
 
     /// Fails if an earlier run has marked the data directory.
     pub(super) fn refuse_second_cluster(&self) -> Result<(), NodeError> {
-        fs::read_to_string(self.data.join(MARK)).map_or(Ok(()), |why| Err(self.second_cluster(&why)))
+        marks::read(&self.data, MARK)?.map_or(Ok(()), |why| Err(self.second_cluster(&why)))
     }
 
     fn second_cluster(&self, why: &str) -> NodeError {

@@ -6,7 +6,6 @@ use std::{
     time::Duration,
 };
 
-use anyhow::Context as _;
 use paxos_catalogue::Options;
 use paxos_kv::{client, members::Configuration};
 use paxos_node::{Address, Key, KnownNodes, Leases, Roster, Tls};
@@ -18,6 +17,7 @@ use crate::{
     advice::unexpected,
     args::{self, quoted},
     cluster::DESCRIPTION,
+    disagreement::Evidence,
     members_file::{MEMBERS, MembersFile},
 };
 
@@ -54,6 +54,8 @@ impl Settings {
         let mut peers = config.members().map_err(invalid)?;
         let members_file = config.members_file().map_err(NodeError::DamagedData)?;
         if members_file.as_ref().is_some_and(|file| file.removed.contains(id)) {
+            // The message about a removal says that the data is no longer needed.
+            Evidence::new(id, &config.data, protocol, machine).refuse_start()?;
             return Err(NodeError::Removed);
         }
         let rule = config.quorums.filter(|_| config.start != Start::Join).unwrap_or(protocol.quorums());
@@ -166,8 +168,10 @@ impl Settings {
         let shortest = *self.config.election.start();
         let wait = if self.config.leases { shortest } else { Duration::ZERO };
         let unknown = if KnownNodes::exist_in(&self.data) { shortest } else { Duration::ZERO };
-        let leases = Leases::open(&self.data, wait, unknown);
-        leases.with_context(|| format!("cannot write to {}", self.data.display())).map_err(NodeError::disk)
+        Leases::open(&self.data, wait, unknown).map_err(|error| match error.kind() {
+            std::io::ErrorKind::InvalidData => NodeError::DamagedData(error.to_string()),
+            _ => NodeError::Disk(format!("cannot write to {}: {error}", self.data.display())),
+        })
     }
 }
 

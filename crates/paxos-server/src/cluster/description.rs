@@ -252,7 +252,13 @@ impl LocalCluster {
 
     /// The message of the last line in the log file of a node. A process that has ended before can have written it.
     pub fn last_words(&self, id: NodeId) -> String {
-        let text = fs::read_to_string(self.log(id)).unwrap_or_default();
+        let bytes = match fs::read(self.log(id)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                return format!("cannot read its log: {error}");
+            }
+            read => read.unwrap_or_default(),
+        };
+        let text = String::from_utf8_lossy(&bytes);
         let last = text.lines().next_back().unwrap_or("its log is empty");
         let line: Value = serde_json::from_str(last).unwrap_or_default();
         line["message"].as_str().unwrap_or(last).to_owned()

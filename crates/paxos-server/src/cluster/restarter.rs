@@ -12,7 +12,7 @@ use anyhow::bail;
 use paxos_process::NodeId;
 use serde_json::Value;
 
-use super::{Event, Supervisor, has_old_copy, must_stay_down};
+use super::{Event, Supervisor, has_disagreed, has_old_copy, must_stay_down};
 use crate::lines::on_stderr;
 
 /// A running cluster, whose nodes are started again when they fail.
@@ -45,8 +45,8 @@ pub enum NodeEvent {
     },
     /// The user has stopped this node, or has [removed](super::LocalCluster::removed) it. It stays down.
     Stopped(NodeId),
-    /// A node has an [old copy](has_old_copy) of its data, or has lost them and its protocol has no recovery rule. It stays
-    /// down.
+    /// A node [disagrees](has_disagreed) with the others, has an [old copy](has_old_copy) of its data, or has lost them and
+    /// its protocol has no recovery rule. It stays down.
     MustStayDown {
         /// The node.
         node: NodeId,
@@ -66,6 +66,16 @@ pub enum NodeEvent {
     },
     /// The cluster must [stop](Supervisor::stop), as for [`Event::Interrupted`].
     Interrupted,
+}
+
+/// The nodes that have not stopped in order. No process of them runs.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Unstopped {
+    /// These nodes have not stopped in time.
+    pub killed: Vec<NodeId>,
+    /// These nodes have ended with an error, for example because their last sync has failed.
+    pub failed: BTreeMap<NodeId, String>,
 }
 
 impl Restarter {
@@ -110,6 +120,20 @@ impl Restarter {
         }
     }
 
+    /// [Stops](Supervisor::stop) all nodes, and returns those that have not stopped in order.
+    pub fn stop(&mut self) -> Unstopped {
+        let mut unstopped = Unstopped::default();
+        for (node, status) in self.supervisor.stop_each() {
+            match status.map(|status| status.code()) {
+                None => unstopped.killed.push(node),
+                // A signal shows no fault of the node: a service manager can send it to all processes.
+                Some(Some(0) | None) => {}
+                Some(Some(_)) => _ = unstopped.failed.insert(node, self.supervisor.cluster.last_words(node)),
+            }
+        }
+        unstopped
+    }
+
     /// Handles a line in which a node reports other members. So it does not matter which program has changed them.
     fn follow(&mut self, line: &Value) -> anyhow::Result<()> {
         let Some(now) = line["members"].as_str().and_then(|text| text.parse().ok()) else { return Ok(()) };
@@ -130,7 +154,7 @@ impl Restarter {
             Some(_) => why(),
             None => String::new(),
         };
-        if must_stay_down(&why) || has_old_copy(&why) {
+        if must_stay_down(&why) || has_old_copy(&why) || has_disagreed(&why) {
             return Ok(NodeEvent::MustStayDown { node, why });
         }
         let before = self.down.remove(&node);

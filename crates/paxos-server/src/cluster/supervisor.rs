@@ -179,7 +179,9 @@ impl<N: Nodes> Supervisor<N> {
         self.started += 1;
         let (number, sender) = (self.started, self.events.sender.clone());
         thread::spawn(move || {
-            let lines = BufReader::new(output).lines().map_while(Result::ok).map(Some);
+            // A line that is not UTF-8 must not look like the end of the process.
+            let text = |line: Vec<u8>| String::from_utf8_lossy(&line).trim_end_matches('\r').to_owned();
+            let lines = BufReader::new(output).split(b'\n').map_while(Result::ok).map(text).map(Some);
             for line in lines.chain([None]) {
                 let _ = sender.send(Message::Printed(node, number, line)); // the receiver may be gone
             }
@@ -208,10 +210,15 @@ impl<N: Nodes> Supervisor<N> {
     /// Stops all nodes. A node that does not stop in time is killed. No data is lost in either case, because nodes
     /// write their promises and votes to disk before they send them. Returns the nodes that were killed.
     pub fn stop(&mut self) -> Vec<NodeId> {
+        self.stop_each().into_iter().filter_map(|(node, status)| status.is_none().then_some(node)).collect()
+    }
+
+    /// Stops all nodes like [`stop`](Self::stop). Returns the exit status of each, or `None` if it was killed.
+    pub fn stop_each(&mut self) -> BTreeMap<NodeId, Option<ExitStatus>> {
         self.running.values_mut().for_each(|(_, process)| process.close_stdin());
         let deadline = Instant::now() + PATIENCE;
         let stopping = std::mem::take(&mut self.running).into_iter();
-        stopping.filter_map(|(node, (_, mut process))| process.ends_by(deadline).is_none().then_some(node)).collect()
+        stopping.map(|(node, (_, mut process))| (node, process.ends_by(deadline))).collect()
     }
 
     /// Waits for the next event until `deadline`. Returns `None` if there is none.
