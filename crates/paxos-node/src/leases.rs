@@ -8,8 +8,8 @@
 //!    peer. A leader limits its leases by the waiting times of all nodes that are connected to it. A node without leases
 //!    does not wait, so while it is connected, the leader asks a quorum for each read.
 //! 2. **A node keeps its earlier promise to wait.** It stores its waiting time before it reports it. If it starts with a
-//!    shorter one, it opens and accepts no connections until the earlier time is over. Its own election timer runs in
-//!    the meantime, so this delays an election only if the earlier time was longer than the new one.
+//!    shorter one, its process receives no message until the earlier time is over: see [`Seclusion`]. So the node helps
+//!    to elect no leader, not even itself if it is a quorum alone.
 //!
 //! The waiting time is a part of the text that describes the members and quorums: `, with leases and --election from
 //! 200ms`. Nodes of this version ignore it when they compare the text. Earlier versions do not: they refuse a node with
@@ -23,11 +23,16 @@ use std::{
     time::{Duration, Instant},
 };
 
+use paxos_process::{NodeId, Process};
 use paxos_text::duration;
 use paxos_wal::replace_file;
-use tracing::warn;
+use tracing::{info, warn};
 
 use crate::Identity;
+
+mod seclusion;
+
+pub(crate) use seclusion::Seclusion;
 
 /// The waiting times of a node and of the nodes that are connected to it. Clones share them.
 #[derive(Clone, Default)]
@@ -37,8 +42,8 @@ pub struct Leases(Arc<Shared>);
 struct Shared {
     /// How long this node votes for no other node after it has answered a leader. Zero if it has no leases.
     wait: Duration,
-    /// How long this node has no connections after its start, and the file in which the end of this time is noted.
-    earlier: Option<(Duration, PathBuf)>,
+    /// The end of the seclusion after the start, and the file that gets the new waiting time then.
+    earlier: Option<(Instant, PathBuf)>,
     followers: Mutex<Followers>,
 }
 
@@ -63,19 +68,19 @@ impl Leases {
     ///
     /// # Errors
     ///
-    /// If the waiting time cannot be stored. Then the node could not keep its promise after a restart.
+    /// If the waiting time cannot be stored, because the node could not keep its promise after a restart. Or, with
+    /// [`InvalidData`](io::ErrorKind::InvalidData), if the earlier one cannot be read.
     pub fn open(directory: impl AsRef<Path>, wait: Duration, unknown: Duration) -> io::Result<Self> {
         let file = directory.as_ref().join(FILE);
-        let stored = fs::read_to_string(&file).ok().and_then(|text| duration(text.trim_end()).ok());
-        let earlier = stored.unwrap_or(unknown);
-        let is_kept = earlier <= wait;
-        if is_kept && stored != Some(wait) {
+        let stored = read(&file)?;
+        let seclusion = seclusion_after(stored.unwrap_or(unknown), wait);
+        if seclusion.is_none() && stored != Some(wait) {
             let is_stored = store(&file, wait);
             if !wait.is_zero() {
                 is_stored?; // without leases, it only saves the next start from waiting
             }
         }
-        let earlier = (!is_kept).then_some((earlier, file));
+        let earlier = seclusion.map(|length| (Instant::now() + length, file));
         Ok(Self(Arc::new(Shared { wait, earlier, followers: Mutex::default() })))
     }
 
@@ -96,11 +101,18 @@ impl Leases {
         identity
     }
 
-    /// Waits until all leases have ended that this node may have confirmed before its start. The node must not have any
-    /// connection before.
-    pub(crate) async fn earlier_have_ended(&self) {
-        let Some((earlier, file)) = &self.0.earlier else { return };
-        tokio::time::sleep(*earlier).await;
+    /// The time in which leases can be valid that this node has confirmed before its start.
+    pub(crate) fn seclusion<P: Process>(&self) -> Seclusion<P> {
+        Seclusion::until(self.0.earlier.as_ref().map(|(end, _)| *end))
+    }
+
+    /// Waits for the end of the [`seclusion`](Self::seclusion). The node must not have any connection before. If it stops
+    /// in the meantime, the file keeps the earlier time, and the next start waits again.
+    pub(crate) async fn earlier_have_ended(&self, node: NodeId) {
+        let Some((end, file)) = &self.0.earlier else { return };
+        let wait_ms = end.saturating_duration_since(Instant::now()).as_millis() as u64;
+        info!(target: "paxos::node", %node, wait_ms, "waits until the leases that it may have confirmed have ended");
+        tokio::time::sleep_until((*end).into()).await;
         if let Err(error) = store(file, self.0.wait) {
             warn!(file = %file.display(), %error, "the time without leases cannot be stored: the next start is as slow");
         }
@@ -131,6 +143,28 @@ pub(crate) fn without_leases(membership: &str) -> &str {
     membership.split_once(WITH_LEASES).map_or(membership, |(membership, _)| membership)
 }
 
+/// The length of the seclusion of a node that has promised to wait for the `earlier` time. `None` if its protocol keeps
+/// this promise, because it waits for `wait` after each start.
+fn seclusion_after(earlier: Duration, wait: Duration) -> Option<Duration> {
+    (wait < earlier).then_some(earlier)
+}
+
+/// The stored waiting time, if there is a file. No guess can replace a file that is unreadable, because it may be too short.
+fn read(file: &Path) -> io::Result<Option<Duration>> {
+    let problem = match fs::read_to_string(file).map(|text| duration(text.trim_end())) {
+        Ok(Ok(stored)) => return Ok(Some(stored)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Ok(Err(problem)) => problem,
+        Err(error) => error.to_string(),
+    };
+    let text = format!(
+        "cannot read {}: {problem}. This file says how long the node has promised to respect a lease. Keep the node down for \
+         the longest --election that it has had, and then remove only this file",
+        file.display()
+    );
+    Err(io::Error::new(io::ErrorKind::InvalidData, text))
+}
+
 fn store(file: &Path, wait: Duration) -> io::Result<()> {
     replace_file(file, &format!("{wait:?}\n"))
 }
@@ -142,8 +176,6 @@ const FILE: &str = "leases";
 
 #[cfg(test)]
 mod tests {
-    use paxos_process::NodeId;
-
     use super::*;
 
     const MS: Duration = Duration::from_millis(1);
@@ -152,9 +184,11 @@ mod tests {
         Leases::open(directory, wait, unknown).unwrap()
     }
 
-    /// The time without connections after the start.
-    fn pause(leases: &Leases) -> Duration {
-        leases.0.earlier.as_ref().map_or(Duration::ZERO, |(earlier, _)| *earlier)
+    /// Starts a node, and checks the length of its seclusion.
+    fn check_pause(start: impl Fn() -> Leases, expected: Duration) {
+        let (before, leases, after) = (Instant::now(), start(), Instant::now());
+        let begin = leases.0.earlier.as_ref().map(|(end, _)| *end - expected);
+        assert!(begin.map_or(expected.is_zero(), |begin| (before..=after).contains(&begin)), "{expected:?}");
     }
 
     /// The description of the members that a node with this waiting time sends.
@@ -196,14 +230,15 @@ mod tests {
     fn a_node_keeps_its_promise_to_wait_after_a_restart() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
         let directory = tempfile::tempdir().unwrap();
-        assert_eq!(pause(&open(directory.path(), Duration::ZERO, 70 * MS)), 70 * MS, "an earlier version has run here");
+        check_pause(|| open(directory.path(), Duration::ZERO, 70 * MS), 70 * MS); // an earlier version has run here
         let new = tempfile::tempdir().unwrap();
-        assert_eq!(pause(&open(new.path(), Duration::ZERO, Duration::ZERO)), Duration::ZERO);
+        check_pause(|| open(new.path(), Duration::ZERO, Duration::ZERO), Duration::ZERO);
         for (wait, expected) in [(0, 0), (30, 0), (30, 0), (50, 0), (20, 50), (0, 20), (0, 0)] {
             let start = || open(new.path(), wait * MS, 999 * MS);
-            assert_eq!([pause(&start()), pause(&start())], [expected * MS; 2], "also after a crash: {wait}");
+            check_pause(start, expected * MS);
+            check_pause(start, expected * MS); // also after a crash
             let begin = Instant::now();
-            runtime.block_on(start().earlier_have_ended());
+            runtime.block_on(start().earlier_have_ended(NodeId(1)));
             assert!(expected * MS <= begin.elapsed(), "{wait}");
         }
     }

@@ -11,6 +11,7 @@ use paxos_process::{Event, EventOf, NodeSet, Overdue, Process, TimerOp};
 use crate::{
     Answers, Clock, Inbox,
     clients::{ClientRequest, Input, PendingRequests, Place, Posted},
+    leases::Seclusion,
     network::Network,
 };
 
@@ -36,6 +37,7 @@ pub struct Local<P: Process, A: Answers<P>> {
     has_heard: bool,
     /// The connections of a [`Node`](crate::Node), which the thread of the process serves.
     network: Option<Network>,
+    seclusion: Seclusion<P>,
 }
 
 impl<P: Process, A: Answers<P>> Local<P, A> {
@@ -64,12 +66,18 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
             closed,
             has_heard,
             network,
+            seclusion: Seclusion::until(None),
         }
     }
 
     /// Serves `network` while the process waits for inputs.
     pub(crate) fn serving(self, network: Network) -> Self {
         Self { network: Some(network), ..self }
+    }
+
+    /// Passes no message to the process before the end of `seclusion`.
+    pub(crate) fn secluded(self, seclusion: Seclusion<P>) -> Self {
+        Self { seclusion, ..self }
     }
 
     /// Lets the connections write the messages that `pass` passes to them.
@@ -89,7 +97,11 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
             return;
         }
         let (now, awaited) = (Instant::now(), |timer| process.awaited(timer));
-        operations.drain(..).for_each(|operation| self.clock.apply_for(operation, process, now));
+        for operation in operations.drain(..) {
+            let is_late = self.seclusion.end().is_some()
+                && matches!(operation, TimerOp::Set(timer) if process.wait(timer).is_some());
+            self.clock.apply_for(operation, process, if is_late { self.seclusion.begin_of_wait(now) } else { now });
+        }
         if std::mem::take(&mut self.has_heard) {
             self.clock.hear(awaited, now);
         }
@@ -134,6 +146,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         if batch.is_empty() {
             self.taken.clear();
         }
+        let limit = self.seclude(batch, limit);
         let now = self.looked.take().unwrap_or_else(|| self.collect(limit));
         let Overdue { first, admits_messages, admits_requests, .. } = Overdue::of(process, self.clock.overdue(now));
         if admits_messages {
@@ -166,6 +179,14 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         self.looked = Some(now).filter(|_| !admits_requests || first.is_some() && !self.arrived.is_empty());
         let Self { pending, answers, .. } = self;
         pending.sweep(|token| answers.forget(token));
+    }
+
+    /// Applies the seclusion to the events of the node itself. Returns how long the node may wait for further inputs.
+    fn seclude(&mut self, batch: &mut Vec<EventOf<P>>, limit: Option<Duration>) -> Option<Duration> {
+        let Some(end) = self.seclusion.end() else { return limit };
+        let now = Instant::now();
+        self.seclusion.filter(batch, now);
+        limit.into_iter().chain([end.saturating_duration_since(now)]).min()
     }
 
     /// Takes inputs from the inbox, and then returns the time. Waits for the first one, but not longer than `limit`.

@@ -153,6 +153,7 @@ where
     {
         let Config { identity, listen, peers: addresses, durations, answers, key, seed, delay } = config;
         let ((postbox, inbox), id) = (mailbox(INBOX), identity.node);
+        let seclusion = peers.leases.clone().unwrap_or_default().seclusion();
         let endpoint = Endpoint { identity, listen, peers: addresses, key, seed, delay };
         let Connections { address, net, receivers, pasts, stats, network, relief } =
             endpoint.connect(peers, Arc::new(postbox.clone()))?;
@@ -160,7 +161,7 @@ where
         stats.lock().log_bytes = disk.len_bytes();
         let measured = stats.measure(disk);
         let clock = Clock::new(seed, durations).paced(Pacing::new(id, stats.clone()));
-        let local = Local::new(inbox, clock, answers, BATCH).serving(network);
+        let local = Local::new(inbox, clock, answers, BATCH).serving(network).secluded(seclusion);
         let run = move || {
             // Also a panic drops `local`, which closes the connections.
             let (mut local, mut disk, mut net) = (local, measured, net.proving(pasts.clone()));

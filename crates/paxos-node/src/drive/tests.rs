@@ -10,6 +10,8 @@ use super::*;
 use crate::{Clock, Matching, Postbox, mailbox};
 use paxos_process::{Awaited, EffectsOf, NodeSet};
 
+mod seclusion;
+
 const ME: NodeId = NodeId(1);
 const PEER: NodeSet = NodeSet::only(NodeId(2));
 /// The only timer that waits for messages.

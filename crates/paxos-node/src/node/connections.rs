@@ -82,7 +82,7 @@ impl Endpoint {
             let listener = tokio::net::TcpListener::from_std(listener).expect("the runtime supports sockets");
             tokio::spawn(stop_if_unfit(id, known, watched.clone(), roster, process));
             watching.map(tokio::spawn);
-            leases.earlier_have_ended().await;
+            leases.earlier_have_ended(id).await;
             watched.until_replayed().await;
             tokio::spawn(links);
             incoming.run(listener).await;
