@@ -1,6 +1,6 @@
 //! How far the disk of a node has come, in a few numbers that only grow.
 
-use core::fmt;
+use core::{cmp::Reverse, fmt};
 
 use crate::NodeId;
 
@@ -26,11 +26,15 @@ pub struct Past {
     proposed: u64,
     answered: u64,
     committed: u64,
+    /// See [`entry`](Self::entry). Released versions cannot read this field, so a driver sends it separately.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    entry: Option<(u64, Reverse<u64>)>,
 }
 
 impl Past {
     /// Nothing is stored, or nothing is known.
-    pub const NONE: Self = Self { opened: None, voted: (0, None, 0), proposed: 0, answered: 0, committed: 0 };
+    pub const NONE: Self =
+        Self { opened: None, voted: (0, None, 0), proposed: 0, answered: 0, committed: 0, entry: None };
 
     /// Lacks nothing. This is the past of a node that knows that it has lost its data, and recovers by a rule of its protocol.
     pub const ALL: Self = Self {
@@ -39,6 +43,7 @@ impl Past {
         proposed: u64::MAX,
         answered: u64::MAX,
         committed: u64::MAX,
+        entry: None,
     };
 
     /// The node has opened a ballot of its own in this round.
@@ -55,6 +60,25 @@ impl Past {
     #[must_use]
     pub const fn voted(round: u64, owner: Option<NodeId>, end: u64) -> Self {
         Self { voted: (round, owner, end), ..Self::NONE }
+    }
+
+    /// For a log in which a leader replaces the entries of earlier terms: the leader of `term` has put an entry into `slot`.
+    /// The own past of a node has the last entry of its log.
+    ///
+    /// The length of such a log proves little, because its end can be stale. But a node that has [voted](Self::voted) beyond
+    /// `slot` in `term` has an entry of this term. So an own past whose entry has a lower term lacks this vote.
+    ///
+    /// A merge keeps the highest term, and its lowest slot. `serde` leaves this fact out: see
+    /// [`known_entry`](Self::known_entry).
+    #[must_use]
+    pub const fn entry(term: u64, slot: u64) -> Self {
+        Self { entry: Some((term, Reverse(slot))), ..Self::NONE }
+    }
+
+    /// The term and the slot of the [`entry`](Self::entry) in this past.
+    #[must_use]
+    pub fn known_entry(self) -> Option<(u64, u64)> {
+        self.entry.map(|(term, Reverse(slot))| (term, slot))
     }
 
     /// The node has given this number to a command of its own.
@@ -85,6 +109,7 @@ impl Past {
             proposed: self.proposed.max(other.proposed),
             answered: self.answered.max(other.answered),
             committed: self.committed.max(other.committed),
+            entry: self.entry.max(other.entry),
         }
     }
 
@@ -93,12 +118,19 @@ impl Past {
     pub fn lacks(self, known: Self) -> Option<MissingPast> {
         let facts = [
             known.opened.filter(|_| self.opened < known.opened).map(Fact::Opened),
-            (self.voted < known.voted).then_some(Fact::Voted(known.voted)),
+            (self.voted < known.voted || self.has_stale_end(known)).then_some(Fact::Voted(known.voted)),
             (self.proposed < known.proposed).then_some(Fact::Proposed(known.proposed)),
             (self.answered < known.answered).then_some(Fact::Answered(known.answered)),
             (self.committed < known.committed).then_some(Fact::Committed(known.committed)),
         ];
         facts.into_iter().flatten().next().map(MissingPast)
+    }
+
+    /// Whether this log has no entry of its current term, although the votes in `known` include one.
+    fn has_stale_end(self, known: Self) -> bool {
+        let (term, _, end) = known.voted;
+        let includes_entry = known.known_entry().is_some_and(|(of, slot)| of == term && slot < end);
+        includes_entry && self.voted.0 == term && self.known_entry().is_some_and(|(of, _)| of < term)
     }
 }
 

@@ -6,14 +6,17 @@ use paxos_process::{NodeId, Past, Value};
 use super::Acceptor;
 
 impl<V: Value> Acceptor<V> {
-    /// The promise of this acceptor, and the end of its votes. A slot that is known to be chosen counts as a vote. While the
+    /// The promise of this acceptor, and the end of its votes in this ballot. Votes in lower ballots do not count, because
+    /// they would hide a missing vote in an earlier slot. A slot that is known to be chosen counts as a vote. While the
     /// acceptor recovers, it lacks nothing, because it relies on nothing.
     #[must_use]
     pub fn own_past(&self) -> Past {
         if self.mute {
             return Past::ALL;
         }
-        self.promised.map_or(Past::NONE, |promised| promised.as_voted(self.votes.end().max(self.from)))
+        let Some(promised) = self.promised else { return Past::NONE };
+        let last = self.votes.iter().filter(|(_, vote)| vote.ballot == promised).last();
+        promised.as_voted(last.map_or(self.from, |(slot, _)| slot.next()))
     }
 
     /// The ballot of the last vote, if it belongs to `proposer`. A promise does not count: after the loss of its disk, a

@@ -10,6 +10,9 @@
 //! - The heartbeats of the peer on the connection. They repeat what the peer has proved to *any* node. Without them, only a
 //!   leader would know the votes of a follower, and no node would know those of the leader.
 //!
+//! A node also adds the newest [entry](Past::entry) of a leader to what it has heard from a peer. It shows which votes of the
+//! peer were for entries of the current term.
+//!
 //! An old copy catches up when its node runs: a waiting client can make it use the missing command number again. So a node
 //! compares with its past at its start, as long as the peer can know nothing of the current run.
 
@@ -46,6 +49,10 @@ pub(crate) struct Testimony {
     recorded: Past,
 }
 
+/// The [entries](Past::entry) of the own past in a testimony, and of what its sender has heard. They have their own field in
+/// the handshake, which earlier versions ignore.
+pub(crate) type Entries = [Option<(u64, u64)>; 2];
+
 struct Shared {
     node: NodeId,
     run: u64,
@@ -60,6 +67,8 @@ struct Shared {
 struct State {
     /// What the messages of this run prove, also those of this node to itself.
     proved: Past,
+    /// The newest entry in the messages of any node.
+    entry: Past,
     /// The peers that can have received messages of this run.
     met: NodeSet,
     peers: BTreeMap<NodeId, Peer>,
@@ -97,6 +106,7 @@ impl Pasts {
     pub(crate) fn proves(&self, past: Past) {
         let mut state = self.state();
         state.proved = state.proved.merge(past);
+        state.see_entry(past);
     }
 
     /// What the messages of this node have proved since its start.
@@ -107,8 +117,9 @@ impl Pasts {
     /// Messages or a heartbeat of `peer` have proved `past`.
     pub(crate) fn heard(&self, peer: NodeId, past: Past) {
         let mut state = self.state();
+        let entry = state.see_entry(past);
         let heard = &mut state.peers.entry(peer).or_default().heard;
-        *heard = heard.merge(past);
+        *heard = heard.merge(past).merge(entry);
     }
 
     /// Whether the version of `peer` can read heartbeats that contain a past.
@@ -180,7 +191,25 @@ impl Pasts {
     }
 }
 
+impl Testimony {
+    /// What the encoding of this testimony leaves out.
+    pub(crate) fn entries(&self) -> Entries {
+        [self.own, self.heard].map(Past::known_entry)
+    }
+
+    /// Adds the [`entries`](Self::entries) to a decoded testimony.
+    pub(crate) fn with_entries(self, [own, heard]: Entries) -> Self {
+        Self { own: with_entry(self.own, own), heard: with_entry(self.heard, heard), ..self }
+    }
+}
+
 impl State {
+    /// Notes the entry in `past`, and returns the newest one.
+    fn see_entry(&mut self, past: Past) -> Past {
+        self.entry = with_entry(self.entry, past.known_entry());
+        self.entry
+    }
+
     /// What this node lacks, if it had the past `own` at its start. `proved` grows before a message leaves, so it is never
     /// older than the testimony.
     fn lacks(&self, own: Past, peer: NodeId, testimony: &Testimony) -> Option<MissingPast> {
@@ -202,6 +231,10 @@ impl Peer {
         };
         own.lacks(if has_met { self.heard } else { self.heard.merge(self.recorded) }).filter(|_| is_new_run)
     }
+}
+
+fn with_entry(past: Past, entry: Option<(u64, u64)>) -> Past {
+    entry.map_or(past, |(term, slot)| past.merge(Past::entry(term, slot)))
 }
 
 /// While the past of a node grows, it sends a heartbeat with it this often.
