@@ -37,6 +37,7 @@
 //! caller tries again with version 7: see `versions.rs`.
 //!
 //! Field 5 has the testimony of `pasts.rs`. If the caller sends it, the heartbeats of the node can contain its past.
+//! Field 12 has the entries of this testimony, if its protocol has any.
 //!
 //! Field 9 has the [`Presence`] of a node whose members can change. A client sends no fields.
 //!
@@ -101,12 +102,17 @@ impl Fields {
     /// Adds what this node says about its own past, and about that of the other node.
     pub(crate) fn testifying(mut self, testimony: Option<Testimony>) -> Self {
         self.0.extend(testimony.map(|testimony| (TESTIMONY, encoded(&testimony))));
+        let entries = testimony.map(|testimony| testimony.entries()).filter(|entries| *entries != [None; 2]);
+        self.0.extend(entries.map(|entries| (ENTRIES, encoded(&entries))));
         self
     }
 
     /// Returns the testimony of the other node, unless its version has none.
     pub(crate) fn testimony(&self) -> Result<Option<Testimony>, String> {
-        let field = self.0.get(&TESTIMONY).map(|bytes| decode(bytes)).transpose();
+        let entries = self.0.get(&ENTRIES).map_or(Ok([None; 2]), |bytes| decode(bytes));
+        let whole = |bytes| Ok(decode::<Testimony>(bytes)?.with_entries(entries?));
+        let field: Result<_, paxos_codec::DecodeError> =
+            self.0.get(&TESTIMONY).map(Vec::as_slice).map(whole).transpose();
         field.map_err(|error| format!("invalid past: {error}"))
     }
 
@@ -219,7 +225,7 @@ impl Hello {
         if frame.len() <= FRAME_HEADER + HANDSHAKE {
             return Ok(frame);
         }
-        fields.iter_mut().for_each(|fields| _ = fields.0.remove(&TESTIMONY));
+        fields.iter_mut().for_each(|fields| fields.0.retain(|number, _| ![TESTIMONY, ENTRIES].contains(number)));
         framed_with(self, fields.as_ref())
     }
 
@@ -323,6 +329,8 @@ const CLUSTER: u8 = 4;
 const TESTIMONY: u8 = 5;
 /// The number of the field with the presence.
 const PRESENCE: u8 = 9;
+/// The number of the field with the entries of the testimony.
+const ENTRIES: u8 = 12;
 
 #[cfg(test)]
 mod tests {
