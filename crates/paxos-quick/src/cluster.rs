@@ -7,7 +7,9 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 use paxos_server::{
     Key, Protocol, Tls,
-    cluster::{Events, LocalCluster, MAX_NODES, NodeEvent, Restarter, Supervisor, has_old_copy, is_port_taken},
+    cluster::{
+        Events, LocalCluster, MAX_NODES, NodeEvent, Restarter, Supervisor, has_disagreed, has_old_copy, is_port_taken,
+    },
     lines::on_stdout,
     tls::NodeFlags,
     tools::command_line::{STORE_DIRECTORY, any_case, cluster_directory, needs_leader, protocols},
@@ -133,7 +135,11 @@ impl Cluster {
                 event => self.report(&event, &nodes.supervisor),
             }
         }
-        let killed: Vec<_> = nodes.supervisor.stop().iter().map(NodeId::to_string).collect();
+        let unstopped = nodes.stop();
+        for (node, why) in &unstopped.failed {
+            self.tell("failed", json!({ "node": node.to_string(), "why": why }), &format!("{node} has failed: {why}"));
+        }
+        let killed: Vec<_> = unstopped.killed.iter().map(NodeId::to_string).collect();
         let text = if killed.is_empty() {
             "All nodes have stopped."
         } else {
@@ -248,7 +254,7 @@ impl Cluster {
                 let text = format!("{node} was stopped on purpose, and stays down");
                 self.tell("stopped on purpose", json!({ "node": node.to_string() }), &text);
             }
-            NodeEvent::MustStayDown { node, why } if has_old_copy(why) => {
+            NodeEvent::MustStayDown { node, why } if has_old_copy(why) || has_disagreed(why) => {
                 let text = format!("{node} has stopped, and is not restarted: {why}");
                 self.tell("stays away", json!({ "node": node.to_string(), "why": why }), &text);
             }
