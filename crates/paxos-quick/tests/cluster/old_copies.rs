@@ -130,7 +130,7 @@ fn the_supervisor_leaves_it_down_and_it_recovers_with_an_empty_directory() {
 }
 
 /// A new store with one key, whose nodes all know each other.
-fn founded(protocol: &'static str) -> Cluster {
+pub(crate) fn founded(protocol: &'static str) -> Cluster {
     let mut cluster = Cluster::store(protocol);
     assert!((1..=3).all(|node| cluster.start_as(node, founding)));
     let known = |node| fs::read_to_string(cluster.data(node).join("known-nodes")).unwrap();
@@ -139,7 +139,7 @@ fn founded(protocol: &'static str) -> Cluster {
     cluster
 }
 
-fn kv(cluster: &Cluster, arguments: &str) -> String {
+pub(crate) fn kv(cluster: &Cluster, arguments: &str) -> String {
     answered(&mut cluster.kv(arguments)).trim_end().to_owned()
 }
 
@@ -153,7 +153,7 @@ fn stops(cluster: &mut Cluster, node: usize, words: &[&str]) {
     assert!(last.contains("has an old copy of its data") && words.iter().all(|words| last.contains(words)), "{log}");
 }
 
-fn copy(data: &Path, name: &str) -> PathBuf {
+pub(crate) fn copy(data: &Path, name: &str) -> PathBuf {
     let copy = data.with_extension(name);
     fs::create_dir(&copy).unwrap();
     restore(data, &copy);
@@ -161,7 +161,7 @@ fn copy(data: &Path, name: &str) -> PathBuf {
 }
 
 /// Replaces all files of `data`.
-fn restore(copy: &Path, data: &Path) {
+pub(crate) fn restore(copy: &Path, data: &Path) {
     fs::remove_dir_all(data).unwrap();
     fs::create_dir(data).unwrap();
     for file in fs::read_dir(copy).unwrap().map(Result::unwrap) {
