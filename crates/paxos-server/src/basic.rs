@@ -10,7 +10,6 @@ use paxos_quorums::Rule;
 
 use crate::{
     Decree, LogFormat, NodeError, advice, args,
-    disagreement::Evidence,
     flags::{Common, Flags},
     host::{Host, Hosted},
     settings::Settings,
@@ -94,7 +93,7 @@ impl Visitor<Decree> for OneDecision {
     /// Runs the node until it is stopped.
     fn decision<P: Decision<Decree>>(self, make: impl Make<P>) -> Self::Output {
         let Self { host, log_format, words, retry } = self;
-        Evidence::of(&host.settings).refuse_start()?;
+        host.settings.evidence().refuse_start()?;
         let (settings, listen) = (&host.settings, host.address()?);
         let (id, data) = (settings.id, &settings.data);
         settings.expect_data()?;

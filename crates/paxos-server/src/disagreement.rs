@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use paxos_process::NodeId;
 
-use crate::{NodeError, Protocol, args::quoted, identity::COORDINATION, marks, settings::Settings};
+use crate::{NodeError, Protocol, args::quoted, identity::COORDINATION, marks};
 
 /// The data of a node, and what it needs to explain how to save them.
 pub(super) struct Evidence {
@@ -18,10 +18,6 @@ pub(super) struct Evidence {
 }
 
 impl Evidence {
-    pub(super) fn of(settings: &Settings) -> Self {
-        Self::new(settings.id, &settings.data, settings.protocol, settings.machine.as_deref())
-    }
-
     pub(super) fn new(node: NodeId, data: &Path, protocol: Protocol, machine: Option<&str>) -> Self {
         Self { data: data.to_owned(), advice: advice(node, data, protocol, machine) }
     }

@@ -16,7 +16,6 @@ use tracing::{info, warn};
 
 use crate::{
     NodeError, cluster,
-    disagreement::Evidence,
     ending::Stopping,
     listening,
     owner::{Owner, Ready},
@@ -103,7 +102,7 @@ impl Host {
             Err(_) => handle.stop(), // the port and the directory must be free when the error is reported
         }
         node.join().map_err(|error| match NodeError::of_driver(error) {
-            NodeError::Panicked(message) => NodeError::Panicked(Evidence::of(settings).secure(&message)),
+            NodeError::Panicked(message) => NodeError::Panicked(settings.evidence().secure(&message)),
             error => error,
         })?;
         drop(server?);

@@ -8,7 +8,6 @@ use serde_json::json;
 
 use crate::{
     LogFormat, NodeError, args,
-    disagreement::Evidence,
     ending::{self, Stopping},
     flags::{Flags, Given},
     host::Host,
@@ -41,7 +40,7 @@ impl Flags {
         let ended = match prepared {
             Ok((settings, serve)) => {
                 let (stopping, owner) = (Stopping::listen(with_stdin)?, Arc::new(Program { id, format, serve }));
-                let evidence = Evidence::of(&settings);
+                let evidence = settings.evidence();
                 ending::at_a_panic_with(Box::new(move |message| evidence.secure(message)));
                 run(Host { settings, stopping, owner }, &given)
             }

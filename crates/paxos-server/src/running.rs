@@ -26,7 +26,6 @@ use crate::{
     answering::Answering,
     bookmark::BookmarkFile,
     cluster, comparing,
-    disagreement::Evidence,
     event_log::{EventLog, Recovery},
     following::Following,
     handover,
@@ -62,7 +61,7 @@ impl Host {
     /// lost its data, starts the node again with the recovery rule of its protocol. If the protocol has no such rule, this
     /// is an error.
     pub(super) fn run<R: StoreNode>(mut self, make: impl Make<R>) -> Result<(), NodeError> {
-        Evidence::of(&self.settings).refuse_start()?;
+        self.settings.evidence().refuse_start()?;
         self.settings.refuse_second_cluster()?;
         self.settings.restore()?;
         self.find_first_members()?;

@@ -86,6 +86,10 @@ impl Settings {
         })
     }
 
+    pub(super) fn evidence(&self) -> Evidence {
+        Evidence::new(self.id, &self.data, self.protocol, self.machine.as_deref())
+    }
+
     pub(super) fn options(&self) -> Options {
         let mut options = Options { thrifty: self.config.thrifty, leases: self.config.leases, ..Options::default() };
         options.store.pipeline = self.config.pipeline.map_or(options.store.pipeline, usize::from);
