@@ -9,7 +9,9 @@
 //!
 //! etcdctl requires the last two parts. In etcd, the rest is a file of the database bbolt.
 
-use std::{fs, mem::take, path::Path};
+mod source;
+
+use std::{fs, mem::take, path::Path, sync::Arc};
 
 use paxos_coordination::{
     Call, Load,
@@ -19,7 +21,6 @@ use paxos_coordination::{
 use paxos_server::backup::{Backup, BackupError};
 use prost::{Message as _, bytes::Bytes};
 use sha2::{Digest as _, Sha256};
-use tracing::warn;
 
 use crate::{node::Node, responses::Responses, status::Status};
 
@@ -30,10 +31,8 @@ messages! {
 
 /// Sends the file page by page, so that the node continues to work.
 pub(crate) async fn save(node: &Node, responses: &Responses) -> Result<(), Status> {
-    // Without a quorum, a backup is needed most. It then has what this node knows.
-    if node.catch_up().await.is_err() {
-        warn!(target: "paxos::node", node = %node.shared.running.id, "has no leader, so its backup may lack writes");
-    }
+    let node = &Node::new(Arc::clone(&node.shared), false); // `source.rs` decides whether a leader is needed
+    source::check(node).await?;
     let LeaseLeasesResponse { mut header, leases } = node.call(Call::Leases(Empty {})).await?;
     let (revision, size) = (header.as_ref().map_or(0, |header| header.revision), node.status().await?.db_size as u64);
     node.sign(&mut header);

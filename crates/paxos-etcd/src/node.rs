@@ -153,7 +153,7 @@ impl Node {
     pub(crate) async fn catch_up(&self) -> Result<(), Status> {
         let read = RangeRequest { key: Bytes::from_static(&[0]), count_only: true, ..Default::default() };
         match self.insist::<Done>(Call::Range(read.clone())).await {
-            Err(refusal) if refusal.message() == Error::NoLeader.to_string() => {
+            Err(refusal) if refusal.is(Error::NoLeader) => {
                 Box::pin(self.end_restore()).await?;
                 self.insist(Call::Range(read)).await?
             }
@@ -175,9 +175,14 @@ impl Node {
         }
     }
 
+    /// Whether this node has caught up since it has started.
+    pub(crate) fn has_caught_up(&self) -> bool {
+        self.shared.has_caught_up.load(Relaxed)
+    }
+
     /// A node that has just started can be far behind. A new watch would then report old changes.
     pub(crate) async fn caught_up_once(&self) -> Result<(), Status> {
-        if self.shared.has_caught_up.load(Relaxed) { Ok(()) } else { Box::pin(self.catch_up()).await }
+        if self.has_caught_up() { Ok(()) } else { Box::pin(self.catch_up()).await }
     }
 
     /// Reads all pages of a range. They are from one revision. If it was the current one, and is compacted between two

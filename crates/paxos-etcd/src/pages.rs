@@ -103,7 +103,7 @@ async fn page(monitor: &Monitor, method: &str, target: &str) -> (StatusCode, &'s
 /// Why the node is not healthy, in the words of etcd.
 async fn obstacle(monitor: &Monitor, needs_quorum: bool, counts_alarm: bool) -> Option<String> {
     if needs_quorum && let Err(status) = health::can_read(&Node::new(Arc::clone(&monitor.shared), true)).await {
-        let has_no_leader = status.message() == Error::NoLeader.to_string();
+        let has_no_leader = status.is(Error::NoLeader);
         return Some(if has_no_leader { "RAFT NO LEADER".into() } else { format!("RANGE ERROR:{}", status.message()) });
     }
     match timeout(health::PATIENCE, monitor.port.look(|member: &Member| member.store().has_alarm())).await {

@@ -1,6 +1,7 @@
 //! How a call of gRPC ends.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
+use paxos_coordination::Error;
 
 macro_rules! codes {
     ($($name:ident $(= $make:ident)?,)+) => {
@@ -59,6 +60,11 @@ impl Status {
 
     pub(crate) fn message(&self) -> &str {
         &self.1
+    }
+
+    /// Whether this is the status for `error`.
+    pub(crate) fn is(&self, error: Error) -> bool {
+        self.1 == error.to_string()
     }
 
     /// The last headers of a response.

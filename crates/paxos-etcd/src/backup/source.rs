@@ -1,0 +1,109 @@
+//! Whether a node may save its store.
+//!
+//! `etcdctl snapshot save` shows no warning, so it must fail if the file would lack writes. The exception is a cluster
+//! without a leader, where a backup is needed most. A node then saves what it has, unless it knows that it lacks writes.
+
+use std::{future::pending, sync::Arc};
+
+use paxos_coordination::{Error, Restore, api::StatusResponse};
+use paxos_kv::{Ask, Reply};
+use tokio::select;
+use tracing::warn;
+
+use crate::{
+    node::{Node, status},
+    status::Status,
+};
+
+/// What a node knows when it has failed to catch up.
+#[derive(Clone, Copy)]
+struct Facts {
+    /// The node follows a leader, or a leader has answered it as a client.
+    has_leader: bool,
+    /// The node has lost its data, and has not caught up since it has started.
+    has_lost_data: bool,
+    /// The first slot that it has not applied, and the first one that it does not know to be chosen.
+    applied: u64,
+    chosen: u64,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Refusal {
+    CatchesUp,
+    LacksWrites,
+}
+
+/// Waits until the node has all acknowledged writes, or has found that there is no leader.
+///
+/// A refusal does not have the code `Unavailable`, after which `etcdctl` would repeat its call without end.
+pub(super) async fn check(node: &Node) -> Result<(), Status> {
+    let Some((facts, now)) = gather(node).await? else { return Ok(()) };
+    let id = node.shared.running.id;
+    let closed = now.errors.into_iter().find(|error| [Restore::STARTING, Restore::LOADING].contains(&error.as_str()));
+    Err(Status::failed_precondition(match (closed, refusal(facts)) {
+        (Some(closed), _) => closed,
+        (None, Some(Refusal::CatchesUp)) => {
+            format!("{id} has not caught up with the leader: repeat this later, or use another endpoint")
+        }
+        (None, Some(Refusal::LacksWrites)) => format!(
+            "{id} has no leader, and knows that it lacks writes: use another endpoint. If no other node is left, \
+             `paxos-etcd backup FILE --node {}` saves what this one has",
+            id.0
+        ),
+        (None, None) => {
+            warn!(target: "paxos::node", node = %id, "has no leader, so its backup may lack writes");
+            return Ok(());
+        }
+    }))
+}
+
+/// Returns `None` if the node has caught up.
+async fn gather(node: &Node) -> Result<Option<(Facts, StatusResponse)>, Status> {
+    // A node that has just started needs time to hear of the leader, so the first attempt waits for one.
+    let [patient, impatient] = [false, true].map(|needs_leader| Node::new(Arc::clone(&node.shared), needs_leader));
+    let mut is_confirmed = false;
+    let confirm = async {
+        is_confirmed = node.shared.running.client.get(&b""[..]).await.is_ok();
+        pending().await
+    };
+    let first = select! {
+        caught_up = patient.catch_up() => caught_up,
+        never = confirm => never,
+    };
+    let Err(failure) = (if first.is_ok() { first } else { impatient.catch_up().await }) else { return Ok(None) };
+    let Reply::Recovery { goes_on } = node.ask(Ask::Recovery).await? else { return Err(status(Error::Unreadable)) };
+    let now = node.status().await?;
+    let facts = Facts {
+        has_leader: is_confirmed || !failure.is(Error::NoLeader),
+        has_lost_data: goes_on && !node.has_caught_up(),
+        applied: now.raft_applied_index,
+        chosen: now.raft_index,
+    };
+    Ok(Some((facts, now)))
+}
+
+const fn refusal(Facts { has_leader, has_lost_data, applied, chosen }: Facts) -> Option<Refusal> {
+    if has_leader {
+        Some(Refusal::CatchesUp)
+    } else if has_lost_data || applied == 0 || applied < chosen {
+        Some(Refusal::LacksWrites)
+    } else {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_node_without_a_leader_and_without_a_known_gap_saves_what_it_has() {
+        let alone = Facts { has_leader: false, has_lost_data: false, applied: 9, chosen: 9 };
+        assert_eq!(refusal(alone), None);
+        assert_eq!(refusal(Facts { has_leader: true, ..alone }), Some(Refusal::CatchesUp));
+        let (lost, empty) = (Facts { has_lost_data: true, ..alone }, Facts { applied: 0, chosen: 0, ..alone });
+        for facts in [lost, empty, Facts { chosen: 10, ..alone }] {
+            assert_eq!(refusal(facts), Some(Refusal::LacksWrites));
+        }
+    }
+}
