@@ -23,6 +23,8 @@ pub struct Clerk {
     pub(crate) keeps_history: bool,
     /// For how many ticks this leader has seen each waiting half of a long write.
     halves: BTreeMap<u64, u8>,
+    /// The second halves from clients of the service that have not met their first: their tokens and IDs.
+    pub(crate) lone: BTreeMap<u64, u64>,
     /// The writes that this node has decoded and not applied yet, by their IDs.
     pub(crate) decoded: BTreeMap<u64, Decoded>,
     /// The answers to the applied writes of this node's clients.

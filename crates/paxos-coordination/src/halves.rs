@@ -4,6 +4,9 @@
 //! The one that comes first waits in the store, and therefore in its snapshots. The other one executes the whole write. If
 //! it never comes, because its node has failed, the leader removes the waiting half: see `clerk.rs`.
 //!
+//! The store has the same outcome for a half that waits as for an executed write, and older programs store this outcome in
+//! their sessions. So the leader corrects its reply: a client gets no success for a second half that has not met its first.
+//!
 //! An older program stops at a half, in the log or in a snapshot. So nodes send none before all members are updated.
 
 use alloc::{vec, vec::Vec};
@@ -18,8 +21,9 @@ use crate::{
 };
 
 impl Request {
-    /// The commands that execute this write: one, or two if it is too long for that. The one that is applied last has the
-    /// outcome. The leader refuses a half with `Failure::ValueTooLong` while a member is [outdated](Store::outdated).
+    /// The commands that execute this write: one, or two if it is too long for that. Send them in order: the last one has
+    /// the outcome. It is [`TimedOut`](crate::Error::TimedOut) if the leader has not seen the halves meet. The leader refuses
+    /// a half with `Failure::ValueTooLong` while a member is [outdated](Store::outdated).
     #[must_use]
     pub fn commands(&self) -> Vec<Bytes> {
         let bytes = self.encode_to_vec();
@@ -57,6 +61,12 @@ pub(crate) fn removal(id: u64) -> Bytes {
 
 pub(crate) fn is_half(command: &[u8]) -> bool {
     Label::decode(command).is_ok_and(|label| label.half.is_some())
+}
+
+/// The ID of the request, if this command is its second half.
+pub(crate) fn second_half(command: &[u8]) -> Option<u64> {
+    let Label { id, half, .. } = Label::decode(command).ok()?;
+    half?.is_second.then_some(id)
 }
 
 fn command(id: u64, half: Half) -> Bytes {

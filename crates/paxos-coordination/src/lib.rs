@@ -75,6 +75,6 @@ pub use envelope::{Kind, clock_reading, decode};
 pub use error::Error;
 pub use member::{Hosted, Member, Message, NEWS};
 pub use prost::{self, bytes::Bytes};
-pub use restoring::Restore;
+pub use restoring::{Difference, Restore};
 pub use store::{Lease, MAX_TTL, MIN_TTL, Store};
 pub use watches::WatchCounts;

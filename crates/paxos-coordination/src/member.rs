@@ -207,6 +207,7 @@ impl<S: Hosted> Member<S> {
         for output in inner.outputs {
             match output {
                 Output::Answer { token, reply } if RELAYED <= token => self.on_served(token, reply, out),
+                Output::Answer { token, reply } => self.on_service_reply(token, reply, out),
                 other => out.emit(other),
             }
         }

@@ -4,6 +4,9 @@
 //! on all nodes, and after an interruption. The last step moves the revision to the time in microseconds since 1970. No
 //! cluster makes a million revisions in a second, so this is above all revisions of the lost cluster, and of an earlier
 //! restore from the same backup. The time comes through the log, so all nodes agree on it.
+//!
+//! The answers to the parts do not prove that the store has them: a half can be removed, and a lease can be refused. So the
+//! caller compares the store with the backup before the last step, and loads the [`Difference`].
 
 use core::{num::NonZeroU64, time::Duration};
 
@@ -12,7 +15,7 @@ use paxos_process::{NodeId, NodeSet};
 use prost::Message as _;
 
 use crate::{
-    Call, Error, Load, Store,
+    Call, Error, Load, MIN_TTL, Store,
     api::{KeyValue, LeaseGrantRequest, LeaseStatus},
     envelope::{Label, Step},
     history::{hash, size},
@@ -52,6 +55,16 @@ impl Restore {
     }
 }
 
+/// How a store differs from a backup.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Difference {
+    /// The keys and leases that the store lacks.
+    pub missing: Load,
+    /// The number of keys and leases that no load can repair: other versions, other durations, and further keys.
+    pub conflicts: usize,
+}
+
 impl Step {
     fn into_command(self) -> Operation {
         Operation::Custom { command: Label { step: Some(self), ..Label::default() }.encode_to_vec().into() }
@@ -63,10 +76,32 @@ impl Store {
     ///
     /// # Errors
     ///
-    /// If the keys do not fit the revision, or are too large for a store.
+    /// If the keys do not fit the revision or are too large for a store, or if a lease cannot be granted.
     pub fn prepared(backup: Load) -> Result<Self, Error> {
         let mut store = Self { restore: Some(Step::default()), ..Self::default() };
-        store.load(backup).map(|()| store)
+        store.load(backup.clone())?;
+        if store.difference(&backup).is_none() { Ok(store) } else { Err(Error::Unreadable) }
+    }
+
+    /// Compares the current keys and leases with a backup, also during a restore. Returns `None` if the store has all of
+    /// them, and no other key. Other leases do not count, because they have no keys then.
+    #[must_use]
+    pub fn difference(&self, backup: &Load) -> Option<Difference> {
+        let (mut missing, mut equal) = (Load { revision: backup.revision, ..Load::default() }, 0);
+        for kv in &backup.kvs {
+            match self.history.now(&kv.key) {
+                Some(now) => equal += usize::from(**now == *kv),
+                None => missing.kvs.push(kv.clone()),
+            }
+        }
+        let mut conflicts = self.key_count().saturating_sub(equal);
+        for lease in &backup.leases {
+            match self.lease(lease.id) {
+                Some(now) => conflicts += usize::from(now.ttl != lease.ttl.max(MIN_TTL)),
+                None => missing.leases.push(lease.clone()),
+            }
+        }
+        (0 < conflicts + missing.kvs.len() + missing.leases.len()).then_some(Difference { missing, conflicts })
     }
 
     /// The current keys and leases, or `None` if a restore has loaded only a part of them. The members, the leader and the
@@ -132,6 +167,7 @@ impl Store {
         kvs.retain(|kv| self.history.now(&kv.key).is_none()); // an interrupted restore begins again
         self.check_room(kvs.iter().map(size).sum())?;
         self.continue_at(revision + 1);
+        // All versions must execute this command alike, so a refused lease does not fail it. `difference` shows the lease.
         leases.iter().for_each(|lease| _ = self.grant(&LeaseGrantRequest { id: lease.id, ttl: lease.ttl }));
         for kv in kvs {
             self.history.hash = hash(self.history.hash, &kv);

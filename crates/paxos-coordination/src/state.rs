@@ -84,6 +84,9 @@ impl State for Store {
             Some(None) => return Outcome::Found(Found::Value(None)),
             joined => joined.flatten(),
         };
+        if joined.is_some() {
+            clerk.lone.retain(|_, lone| *lone != id);
+        }
         let (bytes, decoded) = (joined.as_deref().unwrap_or(command), clerk.decoded.remove(&id));
         let is_wanted = decoded.as_ref().is_some_and(|decoded| decoded.is_wanted);
         let call = match decoded {

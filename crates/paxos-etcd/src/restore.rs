@@ -1,20 +1,13 @@
 //! Restores a file of `paxos backup` or of `etcdctl snapshot save`: into new directories, or into a cluster that runs.
-//! `restoring.rs` in `paxos-coordination` has the rules.
+//! `restore/loading.rs` does the latter, and `restoring.rs` in `paxos-coordination` has the rules.
 
-use std::{
-    hash::{BuildHasher as _, RandomState},
-    num::NonZeroU64,
-    path::Path,
-    process::ExitCode,
-    time::UNIX_EPOCH,
-};
+mod loading;
 
-use anyhow::{Context as _, bail};
-use paxos_coordination::{Call, Error, Load, Request, Restore, Store, api::Empty, decode};
-use paxos_kv::{
-    Failure, Found, Machine, Operation, Outcome, Reply,
-    client::{self, Client},
-};
+use std::{collections::BTreeSet, num::NonZeroU64, path::Path, process::ExitCode};
+
+use anyhow::bail;
+use paxos_coordination::{Error, Load, Restore, Store, api::LeaseStatus};
+use paxos_kv::{Machine, client};
 use paxos_server::{
     backup::{Backup, BackupError},
     etcd::{MACHINE, is_other_cluster},
@@ -26,6 +19,7 @@ use paxos_server::{
     },
 };
 
+use self::loading::{Cluster, Mismatch};
 use crate::backup;
 
 /// Reads a file for the commands that this program shares with `paxos`.
@@ -41,60 +35,33 @@ pub(crate) fn into_running(file: &Path, cluster: &Path, tls: &ClientFlags, json:
     if is_other_cluster(cluster) {
         bail!(invalid(format_args!("the cluster in {name} does not serve the API of etcd")));
     }
-    let (content, _, description) =
-        read(file).map_err(|error| invalid(format_args!("cannot restore {}: {error}", file.display())))?;
+    let unusable = |error| invalid(format_args!("cannot restore {}: {error}", file.display()));
+    let (content, _, description) = read(file).map_err(unusable)?;
+    Store::prepared(content.clone()).map_err(|_| unusable(BackupError::Damaged))?;
     let (nodes, mut config) = client::file::read(&cluster.join("cluster.toml")).map_err(invalid)?;
     config.key = tls.added_to(config.key).map_err(invalid)?;
-    let client = Client::at(nodes, config);
-    let (keys, leases, revision) = (content.kvs.len(), content.leases.len(), content.revision);
     let checksum = NonZeroU64::new(u64::from_str_radix(&description.checksum[..16], 16)?).unwrap_or(NonZeroU64::MIN);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(load(&client, Restore::of(checksum), content)).map_err(|error| {
-        let problem = match error.downcast_ref() {
-            Some(Error::NotEmpty) => {
+    Cluster::at(nodes, config)?.restore(Restore::of(checksum), &content).map_err(|error| {
+        let problem = match (error.downcast_ref(), error.downcast_ref::<Mismatch>()) {
+            (Some(Error::NotEmpty), _) => {
                 format!("clients have written to {name}, or it has another backup: restore into a new cluster")
             }
+            (Some(Error::NoSpace), _) => format!("the cluster in {name} has not loaded the file: {error}. {DISARM}"),
+            (_, Some(mismatch)) => format!("the cluster in {name} differs from the file: {mismatch}"),
             _ => {
                 format!("the cluster in {name} has not loaded the file: {error}. Start all its nodes, and repeat this")
             }
         };
         failed(problem, false, json)
     })?;
+    let (keys, leases, revision) = (content.kvs.len(), content.leases.len(), content.revision);
     tell(json, &description.fields, format_args!("Restored {keys} keys and {leases} leases from revision {revision}."));
     Ok(ExitCode::SUCCESS)
 }
 
-async fn load(client: &Client, restore: Restore, content: Load) -> anyhow::Result<()> {
-    let is_closed = match execute(client, restore.begin(content.revision)).await {
-        Err(error) if error.downcast_ref() == Some(&Error::Compacted) => return Ok(()), // an earlier run has done all
-        Err(error) if matches!(error.downcast_ref(), Some(client::Error::Failed(Failure::Unreadable))) => {
-            on_stderr(OLD_NODES);
-            false
-        }
-        begun => begun.map(|()| true)?,
-    };
-    for part in backup::parts(content) {
-        for command in Request::new(RandomState::new().hash_one(0), Call::Load(part)).commands() {
-            execute(client, Operation::Custom { command }).await?;
-        }
-    }
-    if is_closed {
-        execute(client, restore.end(UNIX_EPOCH.elapsed().context("the clock is before 1970")?)).await?;
-    }
-    Ok(())
-}
-
-async fn execute(client: &Client, command: Operation) -> anyhow::Result<()> {
-    match client.execute(command).await? {
-        Outcome::Found(Found::Value(None)) => Ok(()),
-        Outcome::Found(refusal) => Ok(decode::<Empty>(&Reply::Found(refusal)).map(drop)?),
-        other => bail!("the cluster has answered {other:?}"),
-    }
-}
-
 /// The keys and leases in a file, the name of their cluster if the file has it, and the description for the user.
 fn read(file: &Path) -> Result<(Load, Option<String>, Description), BackupError> {
-    let (content, source, description) = match Backup::read(file) {
+    let (mut content, source, description) = match Backup::read(file) {
         Ok(backup) if backup.summary().machine.as_deref() == Some(MACHINE) => {
             let machine: Machine<Store> = backup.machine()?;
             let content = machine.state().backup().ok_or(BackupError::Unfinished)?;
@@ -107,9 +74,43 @@ fn read(file: &Path) -> Result<(Load, Option<String>, Description), BackupError>
         }
         Err(error) => return Err(error),
     };
+    let added = add_missing_leases(&mut content);
+    if 0 < added {
+        on_stderr(format_args!(
+            "warning: keys in the backup belong to {added} leases that it lacks. A restore grants them for {MISSING_TTL} s, so \
+             these keys are deleted unless a client renews their lease or writes them again."
+        ));
+    }
     let description = description.with_counts(content.kvs.len(), content.leases.len(), content.revision);
     Ok((content, source, description))
 }
 
-const OLD_NODES: &str = "warning: a node has an older program. So this cluster serves clients while it loads the keys, and \
-    uses the revisions after the backup again. For a safe restore, update all nodes, and use `restore --new-cluster`.";
+/// A cluster that an older program has restored can have keys without their lease. They would never expire. Returns the
+/// number of the added leases.
+fn add_missing_leases(Load { leases, kvs, .. }: &mut Load) -> usize {
+    let (mut known, before): (BTreeSet<_>, _) =
+        (leases.iter().map(|lease| lease.id).chain([0]).collect(), leases.len());
+    leases.extend(
+        kvs.iter().filter(|kv| known.insert(kv.lease)).map(|kv| LeaseStatus { id: kv.lease, ttl: MISSING_TTL }),
+    );
+    leases.len() - before
+}
+
+const DISARM: &str = "If `etcdctl alarm list` shows an alarm, use `etcdctl alarm disarm`. Then repeat this";
+/// The seconds of a lease that is missing in a backup.
+const MISSING_TTL: i64 = 3_600;
+
+#[cfg(test)]
+mod tests {
+    use paxos_coordination::api::KeyValue;
+
+    use super::*;
+
+    #[test]
+    fn each_key_with_a_lease_gets_one() {
+        let kvs = [0, 7, 8, 8].map(|lease| KeyValue { lease, ..KeyValue::default() }).into();
+        let mut backup = Load { revision: 1, leases: vec![LeaseStatus { id: 7, ttl: 5 }], kvs };
+        assert_eq!(add_missing_leases(&mut backup), 1);
+        assert_eq!(backup.leases, [LeaseStatus { id: 7, ttl: 5 }, LeaseStatus { id: 8, ttl: MISSING_TTL }]);
+    }
+}

@@ -75,7 +75,7 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes, deadline: Optio
         }
         // The store is in memory, and frees it by itself.
         "/etcdserverpb.Maintenance/Defragment" => Vec::new(),
-        "/etcdserverpb.Maintenance/Alarm" => signed!(node.call::<AlarmResponse>(Call::Alarm(read(bytes)?))),
+        ALARM => signed!(node.call::<AlarmResponse>(Call::Alarm(read(bytes)?))),
         "/etcdserverpb.Maintenance/Downgrade" => return Err(members::refuse_downgrade(&read(bytes)?)),
 
         "/etcdserverpb.Auth/AuthStatus" => signed!(auth_status(node)),
@@ -100,13 +100,15 @@ async fn auth_status(node: &Node) -> Result<AuthStatusResponse, Status> {
     Ok(AuthStatusResponse { header: node.status().await?.header, enabled: false, auth_revision: 1 })
 }
 
-/// The calls that a node answers before it has caught up for the first time.
-pub(crate) const WITHOUT_LEADER: [&str; 5] =
-    [HEALTH, HEALTH_WATCH, SNAPSHOT, "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Cluster/MemberList"];
+/// The calls that a node answers before it has caught up for the first time. An alarm can stop a restore, during which no
+/// node catches up.
+pub(crate) const WITHOUT_LEADER: [&str; 6] =
+    [HEALTH, HEALTH_WATCH, SNAPSHOT, ALARM, "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Cluster/MemberList"];
 
 const HEALTH: &str = "/grpc.health.v1.Health/Check";
 const HEALTH_WATCH: &str = "/grpc.health.v1.Health/Watch";
 const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";
+const ALARM: &str = "/etcdserverpb.Maintenance/Alarm";
 const WATCH: &str = "/etcdserverpb.Watch/Watch";
 const KEEP_ALIVE: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
 const OBSERVE: &str = "/v3electionpb.Election/Observe";

@@ -2,7 +2,7 @@
 
 use alloc::{string::ToString as _, vec::Vec};
 
-use paxos_kv::{Ask, Command, Failure, Operation, Output, Reply, members::Changeable as _};
+use paxos_kv::{Ask, Command, Failure, Found, Operation, Outcome, Output, Reply, members::Changeable as _};
 use paxos_messages::{Bytes, Slot};
 use paxos_process::{EffectsOf, Event};
 use prost::Message as _;
@@ -12,8 +12,8 @@ use crate::{
     Answer, Call, Error, Request,
     api::{LeaseResponse, LeaseTimeToLiveResponse, StatusResponse},
     clerk::Decoded,
-    envelope::{Label, open},
-    halves::is_half,
+    envelope::{Label, encode, open},
+    halves::{is_half, second_half},
 };
 
 impl<S: Hosted> Member<S> {
@@ -30,8 +30,23 @@ impl<S: Hosted> Member<S> {
             {
                 out.emit(Output::Answer { token, reply: Reply::Failed(Failure::Unreadable) });
             }
-            Err(ask) => self.drive(Event::Request(paxos_kv::Request::client(token, ask)), out),
+            Err(ask) => {
+                if let Ask::Execute(Command::Do { operation: Operation::Custom { command }, .. }) = &ask {
+                    self.service.part_mut().lone.extend(second_half(command.as_slice()).map(|id| (token, id)));
+                }
+                self.drive(Event::Request(paxos_kv::Request::client(token, ask)), out);
+            }
         }
+    }
+
+    /// Passes on a reply of the service to one of its own clients. A lone half is no success: see `halves.rs`.
+    pub(super) fn on_service_reply(&mut self, token: u64, mut reply: Reply, out: &mut EffectsOf<Self>) {
+        if self.service.part_mut().lone.remove(&token).is_some()
+            && let Reply::Done(Outcome::Found(found @ Found::Value(None))) = &mut reply
+        {
+            *found = encode(Err(Error::TimedOut));
+        }
+        out.emit(Output::Answer { token, reply });
     }
 
     /// Handles the request of a client. Returns the answer, unless the request waits.
