@@ -241,6 +241,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
                     }
                 }
             }
+            Input::Local { request, reply } if reply.is_closed() && self.answers.ends_with_caller(&request) => {}
             Input::Local { request, reply } => {
                 if let Some(token) = self.pending.add_local(reply) {
                     self.request(token, request, batch, process);

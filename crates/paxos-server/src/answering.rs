@@ -99,6 +99,11 @@ impl<P: StoreNode> Answers<P> for Answering {
         }
     }
 
+    /// All calls of the coordination service are `ReadStale`, also its writes.
+    fn ends_with_caller(&self, ask: &WireAsk) -> bool {
+        matches!(ask, WireAsk::Ask(Ask::Execute(_) | Ask::Read(_) | Ask::ReadStale(_)))
+    }
+
     fn at_once(&mut self, ask: &WireAsk, process: &P) -> Option<Reply> {
         let question = match ask {
             WireAsk::Question(question) => question,

@@ -25,6 +25,13 @@ pub trait Answers<P: Process> {
         false
     }
 
+    /// Whether this request from the same program is dropped if its caller stops waiting before the process takes it. By
+    /// default, the process still gets it.
+    fn ends_with_caller(&self, ask: &Self::Ask) -> bool {
+        let _ = ask;
+        false
+    }
+
     /// Answers a request by looking at the process, between two of its steps. With `None`, which is the default, the
     /// request goes to [`ask`](Self::ask). The process waits meanwhile, so this must not take long.
     fn at_once(&mut self, ask: &Self::Ask, process: &P) -> Option<Self::Reply> {

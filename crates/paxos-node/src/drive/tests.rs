@@ -387,3 +387,5 @@ fn an_idle_loop_waits_for_its_timer_and_syncs_when_it_is_quiet() {
         assert_eq!(answer.blocking_recv(), Ok(5));
     }
 }
+
+mod callers;
