@@ -8,7 +8,6 @@ use std::{
     path::{Path, PathBuf},
     process::ExitCode,
     str::FromStr,
-    sync::Arc,
     time::Duration,
 };
 
@@ -18,7 +17,7 @@ use paxos_process::NodeId;
 use paxos_quorums::Quorums;
 
 pub use self::progress::Progress;
-pub use crate::serving::{Port, Running, Start};
+pub use crate::serving::{Port, Running, Start, Stop};
 use crate::{
     Protocol, args,
     cluster::DESCRIPTION,
@@ -172,7 +171,8 @@ impl Node {
             let tls = given.client_tls.clone();
             let scheme = if tls.is_some() { "https" } else { "http" };
             let advertised = settings.client_url(advertise.or_else(|| given.advertise.clone()), scheme, listen)?;
-            Ok(Some(Serve { start: Box::new(start), tls, metrics: Arc::default(), listen, advertised }))
+            let (metrics, warning) = Default::default();
+            Ok(Some(Serve { start: Box::new(start), tls, metrics, warning, listen, advertised }))
         };
         flags.run(Some(MACHINE), prepare, |host, given| {
             let (options, keep_history) = (host.settings.options(), keep_history || given.keep_history);

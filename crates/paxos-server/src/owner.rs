@@ -24,6 +24,11 @@ pub(crate) trait Owner: Send + Sync {
     /// The node listens at all its addresses.
     fn ready(&self, ready: &Ready<'_>);
 
+    /// The user has asked the node to stop. It stops when `stop` is called.
+    fn before_stop(&self, stop: Box<dyn FnOnce() + Send>) {
+        stop();
+    }
+
     /// Further metrics, in the text format of Prometheus.
     fn metrics(&self) -> Option<String> {
         None

@@ -87,6 +87,13 @@ impl Owner for Program {
         });
     }
 
+    fn before_stop(&self, stop: Box<dyn FnOnce() + Send>) {
+        match &self.serve {
+            Some(serve) => serve.before_stop(stop),
+            None => stop(),
+        }
+    }
+
     fn metrics(&self) -> Option<String> {
         self.serve.as_ref()?.metrics.lock().ok()?.as_ref().map(|text| text())
     }

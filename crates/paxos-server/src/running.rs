@@ -180,7 +180,11 @@ impl Host {
         }
         let (monitor, election, stopped) =
             (answering.monitor.clone(), *settings.config.election.end(), Arc::clone(&node));
-        stopping.stops(move |haste| handover::stop(&monitor, Arc::clone(&stopped), election, haste));
+        let asked = Arc::clone(owner);
+        stopping.stops(move |haste| {
+            let (monitor, stopped) = (monitor.clone(), Arc::clone(&stopped));
+            asked.before_stop(Box::new(move || handover::stop(&monitor, stopped, election, haste)));
+        });
         kept.push(owner.attach(settings, Arc::clone(&node))?);
         let (findings, comparing) =
             comparing::start(settings, answering, Arc::clone(&node)).map_err(NodeError::system)?;

@@ -38,7 +38,20 @@ pub struct Port {
     pub tls: Option<HttpTls>,
     node: Arc<dyn Access>,
     metrics: Metrics,
+    warning: Warning,
 }
+
+/// A request of the user to stop the node. The node continues to run until this is dropped.
+pub struct Stop(Option<Box<dyn FnOnce() + Send>>);
+
+impl Drop for Stop {
+    fn drop(&mut self) {
+        self.0.take().into_iter().for_each(|stop| stop());
+    }
+}
+
+/// Passes the first request to stop to the server that runs now.
+type Warning = Arc<Mutex<Option<oneshot::Sender<Stop>>>>;
 
 /// Returns the metrics of the server that runs now.
 type Metrics = Arc<Mutex<Option<Box<dyn Fn() -> String + Send>>>>;
@@ -55,6 +68,15 @@ impl Port {
     pub fn add_metrics(&self, text: impl Fn() -> String + Send + 'static) {
         *self.metrics.lock().expect("a panic ends the node") = Some(Box::new(text));
     }
+
+    /// Receives the first request to stop the node, so that the server can still use the node for its last writes. A second
+    /// request stops the node at once.
+    #[must_use]
+    pub fn before_stop(&self) -> oneshot::Receiver<Stop> {
+        let (sender, receiver) = oneshot::channel();
+        *self.warning.lock().expect("a panic ends the node") = Some(sender);
+        receiver
+    }
 }
 
 /// A [`Start`] that also gets the [`Port`].
@@ -65,15 +87,25 @@ pub(super) struct Serve {
     pub(super) start: StartAt,
     pub(super) tls: Option<HttpTls>,
     pub(super) metrics: Metrics,
+    pub(super) warning: Warning,
     pub(super) listen: SocketAddr,
     pub(super) advertised: String,
 }
 
 impl Serve {
+    /// Calls `stop` when the server allows it, or at once if the server does not wait for it.
+    pub(super) fn before_stop(&self, stop: Box<dyn FnOnce() + Send>) {
+        let (stop, server) = (Stop(Some(stop)), self.warning.lock().expect("a panic ends the node").take());
+        if let Some(server) = server {
+            let _ = server.send(stop); // the server may have ended
+        }
+    }
+
     /// Starts the server of this node.
     pub(super) fn start(&self, settings: &Settings, node: Arc<dyn Access>) -> anyhow::Result<Box<dyn Any>> {
         let (nodes, config) = settings.for_own_cluster();
-        let port = Port { tls: self.tls.clone(), node: Arc::clone(&node), metrics: Arc::clone(&self.metrics) };
+        let (metrics, warning) = (Arc::clone(&self.metrics), Arc::clone(&self.warning));
+        let port = Port { tls: self.tls.clone(), node: Arc::clone(&node), metrics, warning };
         let running = Running {
             id: settings.id,
             cluster: settings.cluster.clone(),
