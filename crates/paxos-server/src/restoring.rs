@@ -1,5 +1,7 @@
 //! The start of a node with [`Start::FromBackup`].
 
+use std::io::ErrorKind;
+
 use crate::{
     NodeError, Start,
     backup::{Backup, BackupError},
@@ -13,15 +15,20 @@ impl Settings {
         self.expect_data()?;
         let (backup, name) = (Backup::read(file), file.display());
         if self.data.join("wal").exists() {
-            // The operator may have removed the file since the first start.
-            if backup.is_ok_and(|backup| backup.seed().contradicts(&self.data)) {
-                return Err(NodeError::ForeignData(format!(
-                    "the data in {} do not come from {name}. To restore this backup, use an empty directory. To continue \
-                     with the data, start the node as a member",
-                    self.data.display()
-                )));
-            }
-            return Ok(());
+            let data = self.data.display();
+            let problem = match backup {
+                Ok(backup) if backup.seed().contradicts(&self.data) => {
+                    format!("the data in {data} do not come from {name}")
+                }
+                Ok(_) => return Ok(()),
+                // The operator may have removed the file since the first start.
+                Err(BackupError::Read(_, error)) if error.kind() == ErrorKind::NotFound => return Ok(()),
+                Err(error) => format!("cannot check whether the data in {data} come from {name}: {error}"),
+            };
+            return Err(NodeError::ForeignData(format!(
+                "{problem}. To restore this backup, use an empty directory. To continue with the data, start the node as a \
+                 member"
+            )));
         }
         let restored = backup.and_then(|backup| match &backup.summary().machine {
             other if *other != self.machine => Err(BackupError::Machine(other.clone())),

@@ -100,6 +100,8 @@ async fn only_nodes_from_the_same_backup_form_a_cluster() {
     assert!(matches!(start(second.clone()).await, Err(NodeError::ForeignData(_))));
     fs::remove_dir_all(second.data()).unwrap();
     let second = start(second).await.unwrap();
+    fs::write(&late, "damaged").unwrap();
+    assert!(matches!(start(first.clone()).await, Err(NodeError::ForeignData(why)) if why.contains("cannot check")));
     fs::remove_file(&late).unwrap();
     let _first = start(first).await.unwrap();
     assert_eq!(second.read(|sum| sum.0).await, Ok(2));
