@@ -90,6 +90,13 @@ choice! {
 pub type Answer = Result<Vec<u8>, Error>;
 
 impl Call {
+    /// A write that changes nothing, and that all versions execute.
+    #[must_use]
+    pub fn without_effect() -> Self {
+        let never = Operation::Delete(DeleteRangeRequest { key: vec![0].into(), ..Default::default() });
+        Self::Txn(TxnRequest { failure: vec![never.into()], ..Default::default() })
+    }
+
     /// Whether the client accepts the state of this node, which can be old.
     pub(crate) fn is_local(&self) -> bool {
         match self {

@@ -7,6 +7,7 @@
 //! |---|---|---|
 //! | to a member | any [`Request`], also a write | `Ask::ReadStale` with `Query::Custom`, the only request with free bytes that needs no leader |
 //! | to a member | a reading of the clock | the same, with a [`Label`] and no call |
+//! | to a member | a [`Notice`] about a request | the same, beside the call or in its place |
 //! | from a member | an [`Answer`] | `Found::Value`: a zero and the response, or the number of the error |
 //! | to the leader, and in the log | a write, or a [`Half`] of it | `Operation::Custom`, in the session of the asking node |
 //! | to the leader, and in the log | a [`Step`] of a restore | `Operation::Custom`, with a [`Label`] and no call |
@@ -33,6 +34,12 @@ messages! {
         /// In milliseconds.
         clock: Option<u64> = [uint64, optional],
         step: Option<Step> = [message],
+    }
+    /// What a driver tells its own member about a request: see `member/withdrawals.rs`. It never reaches another node.
+    Notice {
+        withdraws: Option<u64> = [fixed64, optional, tag = "110"],
+        collects: Option<u64> = [fixed64, optional],
+        is_followed: bool = [bool],
     }
     /// The beginning or the end of a restore: see `restoring.rs`. `revision` is that of the backup, or the new one.
     Step { backup: u64 = [fixed64], revision: i64 = [int64], is_end: bool = [bool] }
@@ -72,6 +79,28 @@ impl Request {
         self.encode_raw(&mut bytes);
         to_member(bytes)
     }
+
+    /// The same as [`ask`](Self::ask), for a write whose caller must find out the outcome. After `TimedOut`, the member
+    /// continues to look for this write in the log, until you ask for its [`late_answer`].
+    #[must_use]
+    pub fn ask_followed(&self) -> Ask {
+        to_member([self.encode_to_vec(), Notice { is_followed: true, ..Notice::default() }.encode_to_vec()].concat())
+    }
+}
+
+/// Tells a [`Member`](crate::Member) that the caller of the request with this ID has gone. The member sends the request to no
+/// node from now on, and answers it soon.
+#[must_use]
+pub fn withdrawal(id: u64) -> Ask {
+    to_member(Notice { withdraws: Some(id), ..Notice::default() }.encode_to_vec())
+}
+
+/// Asks once for the answer to a [followed](Request::ask_followed) write that has timed out. First let the same member
+/// execute another write: the followed one is never executed after it. The answer is `TimedOut` if the member has not applied
+/// the write. Then it was not executed, unless the member has skipped it by installing a snapshot.
+#[must_use]
+pub fn late_answer(id: u64) -> Ask {
+    to_member(Notice { collects: Some(id), ..Notice::default() }.encode_to_vec())
 }
 
 /// Tells a [`Member`](crate::Member) the time since any fixed moment, so that leases end on time although its ticks are late.

@@ -71,7 +71,7 @@ pub use call::{
 };
 pub use clerk::Clerk;
 pub use deadlines::{Deadlines, TICK};
-pub use envelope::{Kind, clock_reading, decode};
+pub use envelope::{Kind, clock_reading, decode, late_answer, withdrawal};
 pub use error::Error;
 pub use member::{Hosted, Member, Message, NEWS};
 pub use prost::{self, bytes::Bytes};

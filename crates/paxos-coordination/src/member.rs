@@ -2,11 +2,12 @@
 //!
 //! The service answers only on the leader. This process lets every node answer its own clients: see `relay.rs`.
 //! `member/clients.rs` takes their calls, and `member/leader.rs` is what the leader does for all nodes.
-//! `member/backlog.rs` makes long work wait for its turn.
+//! `member/backlog.rs` makes long work wait for its turn, and `member/withdrawals.rs` ends the calls that have failed.
 
 mod backlog;
 mod clients;
 mod leader;
+mod withdrawals;
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::{fmt, mem::take, time::Duration};
@@ -65,6 +66,10 @@ pub struct Member<S: Hosted = Store> {
     pub(crate) relay: Relay,
     pub(crate) watches: Watches,
     backlog: Backlog,
+    /// The ID for the next fence, if a write that was sent has timed out since the last one.
+    fence: Option<u64>,
+    /// The IDs of the followed writes, with the answer of each that was applied after its timeout.
+    followed: BTreeMap<u64, Option<Answer>>,
     /// The leader, and the last `Lead` in the store, when this node has last sent its requests.
     asked: (Option<NodeId>, Lead),
     /// The ticks since this node has had a leader, up to [`LEADERLESS`].
@@ -101,8 +106,8 @@ impl<S: Hosted> Member<S> {
 
     pub(crate) fn around(mut service: Service<Replica<Batch>, S>, keeps_history: bool) -> Self {
         service.part_mut().keeps_history = keeps_history;
-        let (relay, watches, backlog, asked, serving, told) = Default::default();
-        Self { service, relay, watches, backlog, asked, leaderless: 0, serving, told, has_news: false }
+        let (relay, watches, backlog, fence, followed, asked, serving, told) = Default::default();
+        Self { service, relay, watches, backlog, fence, followed, asked, leaderless: 0, serving, told, has_news: false }
     }
 
     /// The service, with the replica and the state.
@@ -235,13 +240,14 @@ impl<S: Hosted> Member<S> {
             self.asked = now;
             self.relay.repeat_all();
         }
+        self.relay_fence();
         let written = self.relay_long_writes(out);
         self.relay.asks(self.asked.0.is_some()).into_iter().for_each(|(id, ask)| self.ask_leader(id, ask, out));
         self.serve_together(out);
-        while let Some(Waiting { token, work: Work::Confirmed(call, _, seconds), .. }) =
+        while let Some((id, Waiting { token, work: Work::Confirmed(call, _, seconds), .. })) =
             self.relay.next_read(self.service.machine().applied())
         {
-            self.read_soon(token, call, seconds).into_iter().for_each(|result| answer(token, result, out));
+            self.read_soon(token, id, call, seconds).into_iter().for_each(|result| answer(token, result, out));
         }
         self.round(written, out);
     }

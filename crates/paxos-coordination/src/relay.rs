@@ -6,6 +6,9 @@
 //!
 //! For a read, the leader confirms that it still leads, and names the slots that it has applied. This node answers when it
 //! has applied them too (Ongaro's dissertation, 2014, §6.4).
+//!
+//! A write that was sent times out only after all earlier writes have ended. So each later write acknowledges it, and the
+//! session never executes it after one of them.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -47,6 +50,8 @@ pub(crate) struct Waiting {
     pub(crate) token: u64,
     request: Bytes,
     needs_leader: bool,
+    /// Whether the caller has gone. The request is then not repeated.
+    is_withdrawn: bool,
     /// The ticks since it has arrived, and since it was first sent.
     age: u8,
     silence: Option<u8>,
@@ -62,6 +67,13 @@ pub(crate) enum Work {
     Confirmed(Call, Slot, i64),
 }
 
+impl Waiting {
+    /// Whether this is a write that was sent. It must not be reported as refused.
+    pub(crate) const fn may_be_chosen(&self) -> bool {
+        matches!(self.work, Work::Write(_)) && self.silence.is_some()
+    }
+}
+
 impl Relay {
     /// Adds a request. `bytes` is its encoded form. Without `read`, it is a write.
     pub(crate) fn add(&mut self, token: u64, request: &Request, bytes: Bytes, read: Option<Call>) -> Result<(), Error> {
@@ -75,7 +87,8 @@ impl Relay {
         let work = read.map_or(Work::Write(self.next), Work::Read);
         let numbers = 1 + u64::from(self.is_long(&bytes));
         self.bytes += bytes.len();
-        self.waiting.insert(id, Waiting { token, request: bytes, needs_leader, age: 0, silence, work });
+        self.waiting
+            .insert(id, Waiting { token, request: bytes, needs_leader, is_withdrawn: false, age: 0, silence, work });
         if silence.is_some() {
             self.ask(id);
         } else {
@@ -108,6 +121,15 @@ impl Relay {
             Work::Read(_) => {}
         }
         Some(waiting)
+    }
+
+    /// The caller of a request has gone. Returns whether the request can be removed at once, or `None` if it is not here.
+    pub(crate) fn withdraw(&mut self, id: u64) -> Option<bool> {
+        let waiting = self.waiting.get_mut(&id)?;
+        waiting.is_withdrawn = true;
+        // A repetition may be due in this step. The request for a session can have the same ID, and is repeated at each tick.
+        self.asks.retain(|(asked, _)| *asked != id);
+        Some(!waiting.may_be_chosen())
     }
 
     /// Takes what to ask the leader now. Writes wait while there is no leader, or while the session or the leader would have
@@ -158,9 +180,9 @@ impl Relay {
     }
 
     /// Takes a confirmed read that needs only the slots below `applied`.
-    pub(crate) fn next_read(&mut self, applied: Slot) -> Option<Waiting> {
+    pub(crate) fn next_read(&mut self, applied: Slot) -> Option<(u64, Waiting)> {
         let (_, id) = *self.confirmed.first().filter(|(slot, _)| *slot <= applied)?;
-        self.remove(id)
+        Some((id, self.remove(id)?))
     }
 
     /// There is a new leader, which may know none of the requests.
@@ -176,12 +198,13 @@ impl Relay {
         // While answers arrive, a request probably only waits behind others, and a copy would add to the load.
         let is_stuck = !core::mem::take(&mut self.has_answered);
         let is_due = |ticks: u8| ticks.is_multiple_of(8) || (is_stuck && 1 < ticks && ticks.is_power_of_two());
+        let wanted = self.writes.iter().find(|(_, id)| !self.waiting[id].is_withdrawn);
+        let first_wanted = wanted.map_or(u64::MAX, |(number, _)| *number);
         for (id, waiting) in &mut self.waiting {
             (waiting.age, waiting.silence) = (waiting.age + 1, waiting.silence.map(|ticks| ticks + 1));
-            // A write that was sent may still be chosen, so it must not be reported as refused.
-            let may_be_chosen = matches!(waiting.work, Work::Write(_)) && waiting.silence.is_some();
-            let is_refused = !has_leader && waiting.needs_leader && !may_be_chosen;
-            if is_refused || PATIENCE <= waiting.age {
+            let is_refused = !has_leader && waiting.needs_leader && !waiting.may_be_chosen();
+            let is_given_up = matches!(waiting.work, Work::Write(number) if number < first_wanted);
+            if is_refused || is_given_up || PATIENCE <= waiting.age {
                 late.push((*id, if is_refused { Error::NoLeader } else { Error::TimedOut }));
             } else if waiting.silence.is_some_and(is_due) {
                 silent.push(*id);
@@ -198,7 +221,7 @@ impl Relay {
     }
 
     fn ask(&mut self, id: u64) {
-        let Some(Waiting { request, work, .. }) = self.waiting.get(&id) else { return };
+        let Some(Waiting { request, work, is_withdrawn: false, .. }) = self.waiting.get(&id) else { return };
         match (work, self.session, self.writes.first_key_value()) {
             (&Work::Write(number), Some(session), Some((&acknowledged, _))) => {
                 let order = |(sequence, command)| {

@@ -86,8 +86,8 @@ pub(crate) fn begin(
 }
 
 impl Call {
-    /// A call keeps its places until the process has answered, also if it is cancelled. Otherwise, a client that cancels its
-    /// calls could fill the process.
+    /// A call keeps its places until the process has answered or has taken the withdrawal. Otherwise, a client that cancels
+    /// its calls could fill the process.
     async fn short(&self, out: &mut Out) -> Result<(), Status> {
         let admitted = async {
             let request = self.requests.only().await?;
@@ -101,7 +101,16 @@ impl Call {
             status = out.cancelled() => return Err(status),
             status = self.expired() => return Err(status),
         };
-        let response = Box::pin(routes::unary(&self.node, self.uri.path(), request, self.deadline)).await?;
+        let answered = select! {
+            biased;
+            status = out.cancelled() => Err(status),
+            status = self.expired() => Err(status),
+            response = Box::pin(routes::unary(&self.node, self.uri.path(), request, self.deadline)) => Ok(response),
+        };
+        if answered.is_err() {
+            self.node.flush().await;
+        }
+        let response = answered??;
         // The client of a write must learn its outcome. A read can still be refused.
         if CALL < response.len() && self.uri.path().ends_with("/Range") {
             self.account.check()?;
@@ -150,8 +159,8 @@ impl Call {
         select! {
             biased;
             ended = send => ended,
-            never = answer => never,
             status = self.expired() => Err(status),
+            never = answer => never,
         }
     }
 
@@ -161,7 +170,9 @@ impl Call {
 
     async fn expired(&self) -> Status {
         let Some(deadline) = self.deadline else { return pending().await };
-        sleep_until(deadline).await;
+        if Instant::now() < deadline {
+            sleep_until(deadline).await; // it can be pending although the deadline has passed
+        }
         Status::deadline_exceeded("context deadline exceeded")
     }
 }

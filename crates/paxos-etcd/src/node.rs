@@ -1,4 +1,6 @@
 //! The way from a call of gRPC to the process of the node, and back.
+//!
+//! If the future of a request is dropped, its caller has gone, and the request is withdrawn.
 
 use std::{
     hash::{BuildHasher as _, RandomState},
@@ -15,7 +17,7 @@ use paxos_coordination::{
         CompactionRequest, Done, Empty, Header, LeaseResponse, MemberListResponse, RangeRequest, RangeResponse,
         ResponseHeader, StatusResponse, Watch, WatchRequest,
     },
-    decode,
+    decode, withdrawal,
 };
 use paxos_kv::{Ask, Fold, Reply};
 use paxos_node::AskError;
@@ -23,7 +25,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_server::etcd::Running;
 use prost::{Message, bytes::Bytes};
 use tokio::{
-    sync::Mutex,
+    sync::{Mutex, watch},
     time::{Instant, sleep, sleep_until},
 };
 
@@ -38,13 +40,16 @@ pub(crate) struct Shared {
     has_caught_up: AtomicBool,
     /// Long ranges take turns for their further pages, so that the server handles other calls between any two of them.
     paging: Mutex<()>,
+    /// Whether the node stops. A call keeps a receiver while it has something to take back.
+    pub(crate) stopping: watch::Sender<bool>,
 }
 
 impl Shared {
     pub(crate) fn new(running: Running) -> Self {
         let cluster_id = Fold::new().bytes(running.cluster.as_bytes()).finish();
         let next = AtomicU64::new(RandomState::new().hash_one(running.id));
-        Self { running, cluster_id, next, has_caught_up: AtomicBool::new(false), paging: Mutex::new(()) }
+        let (has_caught_up, paging, stopping) = Default::default();
+        Self { running, cluster_id, next, has_caught_up, paging, stopping }
     }
 }
 
@@ -67,13 +72,40 @@ impl Node {
             AskError::Busy => status(Error::TooManyRequests),
             AskError::TooLong | AskError::Unwritable(_) => status(Error::TooLarge),
         });
-        async { asked?.await.map_err(|_| Status::unavailable("etcdserver: server stopped")) }
+        async { asked?.await.map_err(|_| Status::unavailable(STOPPED)) }
     }
 
     /// Sends a request at once, and returns a future with its response. The header lacks the IDs: see [`sign`](Self::sign).
     pub(crate) fn call<T: Message + Default>(&self, call: Call) -> impl Future<Output = Result<T, Status>> + use<T> {
-        let reply = self.ask(Request { call: Some(call), ..self.request() }.ask());
+        let request = Request { call: Some(call), ..self.request() };
+        let reply = self.while_awaited(request.id, self.ask(request.ask()));
         async { decode(&reply.await?).map_err(status) }
+    }
+
+    /// Withdraws the request with this ID if the returned future is dropped before `reply` is ready.
+    fn while_awaited<F: Future>(&self, id: u64, reply: F) -> impl Future<Output = F::Output> + use<F> {
+        let awaited = Awaited(Some(self.clone()), id);
+        async move {
+            let reply = reply.await;
+            awaited.end();
+            reply
+        }
+    }
+
+    /// Tells the process that the caller of the request with this ID has gone.
+    pub(crate) fn withdraw(&self, id: u64) {
+        self.tell(withdrawal(id));
+    }
+
+    /// Waits until the process has taken all earlier requests, unless it has no room for another one.
+    pub(crate) async fn flush(&self) {
+        let _ = self.ask(withdrawal(self.next_id())).await; // no request has this ID
+    }
+
+    /// Sends a request at once, and repeats it in a task of its own while the node is busy.
+    fn tell(&self, ask: Ask) {
+        // Without a runtime, the node has stopped.
+        let _ = tokio::runtime::Handle::try_current().map(|runtime| runtime.spawn(self.repeat::<Empty>(ask)));
     }
 
     /// Like [`call`](Self::call), with the message of a client, which only the process decodes.
@@ -82,11 +114,12 @@ impl Node {
             return Err(status(Error::TooLarge));
         }
         let request = self.request();
-        let mut answer = decode(&self.ask(request.ask_with(kind, message)).await?);
+        let attempt = || self.while_awaited(request.id, self.ask(request.ask_with(kind, message)));
+        let mut answer = decode(&attempt().await?);
         // Far below this length, the refusal is for the ranges of a transaction.
         if matches!(answer, Err(Error::TooLarge)) && MAX_REQUEST / 2 < message.len() {
             Box::pin(self.all_updated()).await?;
-            answer = decode(&self.ask(request.ask_with(kind, message)).await?);
+            answer = decode(&attempt().await?);
         }
         answer.map_err(status)
     }
@@ -131,10 +164,12 @@ impl Node {
 
     /// Renews a lease like [`insist`](Self::insist), with the message of a client.
     pub(crate) fn renew(&self, message: &[u8]) -> impl Future<Output = Result<LeaseResponse, Status>> + use<> {
-        self.repeat(self.request().ask_with(Kind::KeepAlive, message))
+        let request = self.request();
+        self.while_awaited(request.id, self.repeat(request.ask_with(Kind::KeepAlive, message)))
     }
 
-    fn repeat<T: Message + Default>(&self, ask: Ask) -> impl Future<Output = Result<T, Status>> + use<T> {
+    /// Sends a request at once, and again while the node is busy.
+    pub(crate) fn repeat<T: Message + Default>(&self, ask: Ask) -> impl Future<Output = Result<T, Status>> + use<T> {
         // The pause counts from the attempt, so that requests that were refused together do not wait one after the other.
         let (node, mut attempt, mut sent) = (self.clone(), self.ask(ask.clone()), Instant::now());
         async move {
@@ -232,12 +267,27 @@ impl Node {
     }
 
     /// The next request, still without its call.
-    fn request(&self) -> Request {
+    pub(crate) fn request(&self) -> Request {
         Request { call: None, id: self.next_id(), needs_leader: self.needs_leader }
     }
 
     fn next_id(&self) -> u64 {
         self.shared.next.fetch_add(1, Relaxed)
+    }
+}
+
+/// A request with this ID that has no reply yet. Dropping it withdraws the request.
+struct Awaited(Option<Node>, u64);
+
+impl Awaited {
+    fn end(mut self) {
+        self.0 = None;
+    }
+}
+
+impl Drop for Awaited {
+    fn drop(&mut self) {
+        self.0.iter().for_each(|node| node.withdraw(self.1));
     }
 }
 
@@ -261,10 +311,8 @@ impl Watches {
 
 impl Drop for Watches {
     fn drop(&mut self) {
-        let node = Node::new(Arc::clone(&self.node.shared), false);
         let close = Call::Close(Stream { stream: self.stream, request: None });
-        // Without a runtime, the node has stopped.
-        let _ = tokio::runtime::Handle::try_current().map(|runtime| runtime.spawn(node.insist::<Empty>(close)));
+        self.node.tell(Request::new(self.node.next_id(), close).ask());
     }
 }
 
@@ -280,6 +328,7 @@ pub(crate) fn status(error: Error) -> Status {
     Status::new(Code::from_i32(error.code()), error.to_string())
 }
 
+pub(crate) const STOPPED: &str = "etcdserver: server stopped";
 /// The pause between two looks at the node, and how often to look: for a minute.
 pub(crate) const PAUSE: Duration = Duration::from_millis(20);
 const LOOKS: usize = 3_000;

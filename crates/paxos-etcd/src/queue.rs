@@ -1,22 +1,25 @@
 //! Locks and elections. Both are a queue: each client writes a key below the name, with its lease, and the client with the
 //! oldest key is first. Most clients of etcd do this themselves, with the same keys, so both ways work together.
+//!
+//! `queue/candidacy.rs` enters a queue, and leaves it if the call fails.
+
+mod candidacy;
 
 use paxos_coordination::{
     Call, Error, Events,
     api::{
-        Compare, DeleteRangeRequest, Done, Header, KeyValue, LeaseGrantRequest, LeaseResponse, Operation, Outcome,
-        PutRequest, RangeRequest, TxnRequest, TxnResponse, Watch, WatchCreateRequest, WatchResponse, compare,
-        end_of_prefix, event, sort,
+        Compare, DeleteRangeRequest, Done, Header, KeyValue, Operation, Outcome, PutRequest, RangeRequest, TxnRequest,
+        TxnResponse, Watch, WatchCreateRequest, WatchResponse, compare, end_of_prefix, event, sort,
     },
     messages,
 };
 use prost::bytes::Bytes;
-use tokio::{select, sync::oneshot};
 
+pub(crate) use self::candidacy::{LEFT_KEYS, campaign};
 use crate::{
     node::{Node, Watches, status},
     responses::Responses,
-    status::Status,
+    status::{Code, Status},
 };
 
 messages! {
@@ -43,25 +46,6 @@ pub(crate) async fn lock(node: &Node, request: Candidate) -> Result<LockResponse
 
 pub(crate) async fn unlock(node: &Node, UnlockRequest { key }: UnlockRequest) -> Result<Done, Status> {
     node.call(Call::Delete(DeleteRangeRequest { key, ..Default::default() })).await
-}
-
-/// Enters the queue, and waits until this client is first. A task of its own removes the key if the client gives up.
-pub(crate) async fn campaign(node: &Node, request: Candidate) -> Result<CampaignResponse, Status> {
-    let (node, (mut client, answer)) = (node.clone(), oneshot::channel());
-    tokio::spawn(async move {
-        let place = match enter(&node, request).await {
-            Ok(place) => place,
-            Err(status) => return drop(client.send(Err(status))),
-        };
-        let result = select! {
-            header = wait(&node, &place) => header.map(|header| CampaignResponse { header, leader: Some(place.clone()) }),
-            () = client.closed() => Err(Status::cancelled("the client has gone")),
-        };
-        if result.is_err() | client.send(result).is_err() {
-            let _ = leave(&node, place).await; // if this fails, the key goes with its lease
-        }
-    });
-    answer.await.unwrap_or_else(|_| Err(Status::unavailable("etcdserver: server stopped")))
 }
 
 pub(crate) async fn proclaim(node: &Node, LeaderRequest { leader, value }: LeaderRequest) -> Result<Done, Status> {
@@ -108,54 +92,41 @@ pub(crate) async fn observe(node: &Node, request: Candidate, responses: &Respons
                 response.events.into_iter().filter_map(|it| Some(it.kv?.mod_revision)).collect();
             revisions.dedup();
             for revision in revisions {
-                // After a compaction, only the current leader is known.
-                let then = first(node, &request.name, revision).await;
-                leaders.push(if let Ok(then) = then { then } else { first(node, &request.name, 0).await? });
+                leaders.push(match first(node, &request.name, revision).await {
+                    // After a compaction, only the current leader is known.
+                    Err(status) if status.code() == Code::OutOfRange => first(node, &request.name, 0).await?,
+                    then => then?,
+                });
             }
         }
     }
 }
 
-/// Writes the key of a client. If the key is in the queue already, it keeps its place.
-async fn enter(node: &Node, Candidate { name, mut lease, value }: Candidate) -> Result<Place, Status> {
-    if lease == 0 {
-        lease = node.call::<LeaseResponse>(Call::Grant(LeaseGrantRequest { ttl: DEFAULT_TTL, id: 0 })).await?.id;
-    }
-    let key: Bytes = [&name[..], format!("/{lease:x}").as_bytes()].concat().into();
-    let mut place = Place { name, key: key.clone(), revision: 0, lease };
-    let put = Operation::Put(PutRequest { key: key.clone(), value, lease, ..Default::default() });
-    let get = Operation::Range(RangeRequest { key, ..Default::default() });
-    let response = if_created(node, &place, vec![put.clone()], vec![get, put]).await?;
-    place.revision = found(&response).map_or(revision(&response.header), |kv| kv.create_revision);
-    Ok(place)
-}
-
-/// Removes the key of a call that has failed, unless another call with the same lease has written it too. That call may hold
-/// the lock.
-async fn leave(node: &Node, Place { key, revision, .. }: Place) -> Result<TxnResponse, Status> {
-    let compare =
-        vec![Compare { key: key.clone(), mod_revision: revision, target: compare::MOD, ..Default::default() }];
-    let success = vec![Operation::Delete(DeleteRangeRequest { key, ..Default::default() }).into()];
-    node.call(Call::Txn(TxnRequest { compare, success, failure: Vec::new() })).await
-}
-
 // ANCHOR: wait
 /// Waits until there is no older key. Each client watches only the key before its own, so a deletion wakes one client.
-async fn wait(node: &Node, place: &Place) -> Result<Header, Status> {
+///
+/// Returns `None` if another call with the same lease has written the key too, and the key is gone. That call may have failed.
+async fn wait(node: &Node, place: &Place) -> Result<Option<Header>, Status> {
     let older =
         RangeRequest { sort_order: sort::DESCEND, max_create_revision: place.revision - 1, ..oldest(&place.name) };
+    let mut is_shared = false;
     loop {
         let response = if_created(node, place, vec![Operation::Range(older.clone())], Vec::new()).await?;
         if !response.succeeded {
-            return Err(Status::unknown("mutex: session is expired")); // the lease has ended, and the key with it
+            // Usually the lease has ended, and the key with it.
+            return if is_shared { Ok(None) } else { Err(Status::unknown("mutex: session is expired")) };
         }
-        let Some(before) = found(&response) else { return Ok(response.header) };
+        let Some(before) = found(&response) else { return Ok(Some(response.header)) };
         let (watches, start_revision) = (node.watches().await?, revision(&response.header) + 1);
-        for key in [before.key.clone(), place.key.clone()] {
-            let watch = WatchCreateRequest { key, start_revision, filters: vec![event::PUT], ..Default::default() };
+        for (key, filters) in [(before.key.clone(), vec![event::PUT]), (place.key.clone(), Vec::new())] {
+            let watch = WatchCreateRequest { key, start_revision, filters, ..Default::default() };
             watches.request(Some(Watch::Create(watch))).await?;
         }
-        while next(&watches).await?.iter().all(|response| response.created) {}
+        let mut responses = Vec::new();
+        while responses.iter().all(|response: &WatchResponse| response.created) {
+            responses = next(&watches).await?;
+        }
+        is_shared |= responses.iter().flat_map(|response| &response.events).any(|it| it.kind == event::PUT);
     }
 }
 // ANCHOR_END: wait
@@ -179,17 +150,22 @@ fn oldest(name: &[u8]) -> RangeRequest {
     RangeRequest { key, range_end, limit: 1, sort_order, sort_target, ..Default::default() }
 }
 
-/// A transaction with the condition that the key of `place` was created at its revision. With 0, the key must not exist.
+/// Executes a transaction with the condition that the key of `place` was [`created`] at its revision.
 async fn if_created(
     node: &Node,
     place: &Place,
     success: Vec<Operation>,
     failure: Vec<Operation>,
 ) -> Result<TxnResponse, Status> {
+    node.call(created(place, success, failure)).await
+}
+
+/// A transaction with the condition that the key of `place` was created at its revision. With 0, the key must not exist.
+fn created(place: &Place, success: Vec<Operation>, failure: Vec<Operation>) -> Call {
     let (key, create_revision) = (place.key.clone(), place.revision);
     let compare = vec![Compare { key, create_revision, target: compare::CREATE, ..Default::default() }];
     let [success, failure] = [success, failure].map(|branch| branch.into_iter().map(Into::into).collect());
-    node.call(Call::Txn(TxnRequest { compare, success, failure })).await
+    Call::Txn(TxnRequest { compare, success, failure })
 }
 
 /// The first key that the first operation of a transaction has read.
@@ -204,6 +180,3 @@ fn revision(header: &Header) -> i64 {
 fn no_place() -> Status {
     Status::unknown("\"leader\" field must be provided")
 }
-
-/// The seconds of the lease that a client gets if it names none, as in etcd. It is not renewed.
-const DEFAULT_TTL: i64 = 60;

@@ -15,14 +15,14 @@ use std::{
 
 use anyhow::Context as _;
 use paxos_node::HttpTls;
-use paxos_server::etcd::{Port, Running};
+use paxos_server::etcd::{Port, Running, Stop};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::{
     io::AsyncReadExt as _,
     net::{TcpListener, TcpStream},
     runtime::{Builder, Handle},
     select,
-    sync::watch,
+    sync::{oneshot, watch},
     task::yield_now,
     time::{sleep, timeout},
 };
@@ -35,6 +35,7 @@ use crate::{
     metrics::Monitor,
     node::{Node, PAUSE, Shared},
     pages,
+    queue::LEFT_KEYS,
     wire::{HTTP2, Io, Wire},
 };
 
@@ -80,17 +81,29 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
     clock::start(&shared)?;
     runtime.spawn(members::introduce(Node::new(Arc::clone(&shared), false)));
     info!(target: "paxos::node", node = %id, %address, connections, tls = tls.is_some(), "serves the clients of etcd");
+    let before_stop = port.before_stop();
     let monitor = Monitor::new(shared, port, runtime.handle().clone());
     let server = Arc::new(Server { monitor, tls, stopped, logged: Mutex::new((Instant::now(), 0)) });
-    let run = move || runtime.block_on(server.run(listener, connections));
+    let run = move || runtime.block_on(server.run(listener, connections, before_stop));
     serving.1.push(thread::Builder::new().name(format!("{id} grpc")).spawn(run)?);
     Ok(Box::new(serving))
 }
 
 impl Server {
-    async fn run(self: Arc<Self>, listener: TcpListener, limit: usize) {
+    async fn run(self: Arc<Self>, listener: TcpListener, limit: usize, before_stop: oneshot::Receiver<Stop>) {
         let accepting = tokio::spawn(Arc::clone(&self).accept(listener, limit));
-        let _ = self.stopped.clone().changed().await; // an error also means that the node stops
+        let (shared, mut stopped) = (&self.monitor.shared, self.stopped.clone());
+        let stop = select! {
+            _ = stopped.changed() => None, // an error also means that the node has stopped
+            Ok(stop) = before_stop => Some(stop),
+        };
+        shared.stopping.send_replace(true);
+        if timeout(LAST_WRITES, shared.stopping.closed()).await.is_err() {
+            let calls = shared.stopping.receiver_count();
+            warn!(target: "paxos::node", node = %shared.running.id, calls, "{LEFT_KEYS}");
+        }
+        drop(stop);
+        let _ = stopped.wait_for(|stopped| *stopped).await;
         accepting.abort();
         let end = Instant::now() + LAST_ANSWERS;
         while 0 < self.monitor.usage.connections.load(Relaxed) && Instant::now() < end {
@@ -205,5 +218,7 @@ fn cause(error: h2::Error) -> io::Error {
 /// After this many new connections, the open ones get their turn.
 const ACCEPTED_AT_ONCE: usize = 32;
 const LINES_PER_SECOND: usize = 10;
+/// How long a node that stops may take to remove the keys of the calls that wait for a lock.
+const LAST_WRITES: Duration = Duration::from_secs(3);
 /// How long the open calls may still take when the node has stopped. A node that is removed answers that request then.
 const LAST_ANSWERS: Duration = Duration::from_millis(500);

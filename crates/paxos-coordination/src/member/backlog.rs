@@ -21,8 +21,8 @@ use crate::{
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Backlog {
-    /// Each read has its token, and the arguments of [`Member::read`]. It may see any later state of the store.
-    reads: VecDeque<(u64, Call, i64)>,
+    /// Each read has its token and ID, and the arguments of [`Member::read`]. It may see any later state of the store.
+    reads: VecDeque<(u64, u64, Call, i64)>,
     writes: VecDeque<Write>,
     /// The size of all these calls.
     bytes: usize,
@@ -44,12 +44,12 @@ struct Write {
 
 impl<S: Hosted> Member<S> {
     /// Returns the answer to a short read. A long one waits.
-    pub(super) fn read_soon(&mut self, token: u64, call: Call, seconds: i64) -> Option<Answer> {
+    pub(super) fn read_soon(&mut self, token: u64, id: u64, call: Call, seconds: i64) -> Option<Answer> {
         if let Some((answer, _)) = self.read_within(&call, seconds, Cost::SHORT) {
             return Some(answer);
         }
         let room = self.backlog.reserve(call.encoded_len());
-        room.map(|()| self.backlog.reads.push_back((token, call, seconds))).err().map(Err)
+        room.map(|()| self.backlog.reads.push_back((token, id, call, seconds))).err().map(Err)
     }
 
     /// Relays a call at once, unless it is a long write.
@@ -74,7 +74,10 @@ impl<S: Hosted> Member<S> {
             work += cost.unwrap_or(Cost::MAX).work();
             match cost.ok_or(Error::TooLarge).and_then(|_| self.relay_call(token, &request, bytes, call)) {
                 Ok(()) => drop(self.backlog.sent.insert(request.id)),
-                Err(error) => answer(token, Err(error), out),
+                Err(error) => {
+                    self.followed.remove(&request.id);
+                    answer(token, Err(error), out);
+                }
             }
         }
         work
@@ -87,7 +90,7 @@ impl<S: Hosted> Member<S> {
         }
         let mut work = 0;
         while work < ROUND
-            && let Some((token, call, seconds)) = self.backlog.reads.pop_front()
+            && let Some((token, _, call, seconds)) = self.backlog.reads.pop_front()
         {
             self.backlog.bytes -= call.encoded_len();
             let refusal = (Err(Error::TooLarge), Cost::MAX.work());
@@ -120,9 +123,25 @@ impl<S: Hosted> Member<S> {
                 _ => return true,
             };
             self.backlog.bytes -= write.bytes.len();
+            self.followed.remove(&write.request.id);
             answer(write.token, Err(error), out);
             false
         });
+    }
+
+    /// Refuses the long call with this ID, if it still waits for its turn.
+    pub(super) fn withdraw_from_backlog(&mut self, id: u64, out: &mut EffectsOf<Self>) {
+        let Backlog { reads, writes, bytes, .. } = &mut self.backlog;
+        let write = writes.iter().position(|write| write.request.id == id).and_then(|at| writes.remove(at));
+        let found = write.map(|write| (write.token, write.bytes.len())).or_else(|| {
+            let (token, _, call, _) = reads.remove(reads.iter().position(|(_, read, ..)| *read == id)?)?;
+            Some((token, call.encoded_len()))
+        });
+        if let Some((token, length)) = found {
+            *bytes -= length;
+            self.followed.remove(&id);
+            answer(token, Err(Error::TooManyRequests), out);
+        }
     }
 
     /// The answer to a read and the work for it, unless it exceeds `limit`.

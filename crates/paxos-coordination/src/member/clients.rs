@@ -12,7 +12,7 @@ use crate::{
     Answer, Call, Error, Request,
     api::{LeaseResponse, LeaseTimeToLiveResponse, StatusResponse},
     clerk::Decoded,
-    envelope::{Label, encode, open},
+    envelope::{Label, Notice, encode, open},
     halves::{is_half, second_half},
 };
 
@@ -54,6 +54,9 @@ impl<S: Hosted> Member<S> {
         let mut request = match Request::checked(bytes.as_slice()) {
             Ok(request) => request,
             Err(error) => {
+                if let Some(result) = Notice::decode(bytes.as_slice()).ok().and_then(|it| self.on_notice(&it, out)) {
+                    return result.map(Some);
+                }
                 let now = Label::decode(bytes.as_slice()).ok().and_then(|label| label.clock).ok_or(error)?;
                 self.with_clerk(|clerk, store| clerk.on_clock(now, store));
                 return Ok(Some(Vec::new()));
@@ -66,14 +69,14 @@ impl<S: Hosted> Member<S> {
         let follows = self.asked.0.is_some_and(|leader| leader != self.service.replica().id());
         let decided_here = request.call.as_ref().filter(|call| !follows || matches!(call, Call::Watch(_)));
         decided_here.map_or(Ok(()), |call| self.store().admit(call))?;
+        let is_plain = request.encoded_len() == bytes.len();
+        let is_followed = !is_plain && Notice::decode(bytes.as_slice()).is_ok_and(|notice| notice.is_followed);
         if let Some(Call::Grant(grant)) = &mut request.call
             && grant.id == 0
         {
             grant.id = (request.id.cast_signed() & i64::MAX).max(1);
             bytes = request.encode_to_vec().into();
-        } else if request.encoded_len() != bytes.len()
-            || Label::decode(bytes.as_slice()) != Ok(Label { id: request.id, ..Label::default() })
-        {
+        } else if !is_plain || Label::decode(bytes.as_slice()) != Ok(Label { id: request.id, ..Label::default() }) {
             // A field that this program skips must not reach the log, where a newer program could read it.
             bytes = request.encode_to_vec().into();
             // A negative number can be longer now. The other nodes check these bytes when they join the halves.
@@ -95,11 +98,14 @@ impl<S: Hosted> Member<S> {
                 return Ok(Some(Vec::new()));
             }
             Call::Status(_) => return Ok(Some(self.status().encode_to_vec())),
-            call if call.is_local() => return self.read_soon(token, call, 0).transpose(),
+            call if call.is_local() => return self.read_soon(token, request.id, call, 0).transpose(),
             Call::Lead(_) | Call::Expire(_) | Call::Free(_) => return Err(Error::Unreadable),
             call => call,
         };
-        self.relay_soon(token, request, bytes, call).map(|()| None)
+        let followed = (is_followed && !call.is_read()).then_some((request.id, None));
+        self.relay_soon(token, request, bytes, call)?;
+        self.followed.extend(followed);
+        Ok(None)
     }
 
     /// Lets a call wait for the leader. `bytes` is the whole request.
@@ -156,14 +162,6 @@ impl<S: Hosted> Member<S> {
 
     pub(super) fn on_reply(&mut self, id: u64, reply: &Reply, applied: Slot, out: &mut EffectsOf<Self>) {
         self.relay.answered(id, reply, applied).into_iter().for_each(|id| self.finish(id, Err(Error::TimedOut), out));
-    }
-
-    pub(super) fn finish(&mut self, id: u64, result: Answer, out: &mut EffectsOf<Self>) {
-        self.service.part_mut().decoded.remove(&id);
-        self.backlog.sent.remove(&id);
-        if let Some(waiting) = self.relay.remove(id) {
-            answer(waiting.token, result, out);
-        }
     }
 }
 
