@@ -5,10 +5,11 @@ use std::{collections::BTreeMap, mem::take, num::NonZeroU64, time::Duration};
 use paxos_coordination::{
     Call, Error, Kind, MAX_CALL, MAX_REQUEST, Member, Message, Request, Restore, Store, TICK,
     api::{self, Done, Id, LeaseGrantRequest, LeaseResponse, Operation, PutRequest, TxnRequest},
-    clock_reading, decode,
+    clock_reading, decode, late_answer,
     prost::Message as _,
+    withdrawal,
 };
-use paxos_kv::{Ask, Command, Machine, Options, Outcome, Output, Query, Reply, Request::Campaign, Timer};
+use paxos_kv::{Ask, Command, Found, Machine, Options, Outcome, Output, Query, Reply, Request::Campaign, Timer};
 use paxos_messages::multi;
 use paxos_multi::Replica;
 use paxos_process::{Effects, Event, EventOf, NodeId, NodeSet, Outgoing, Process as _};
@@ -116,6 +117,78 @@ fn the_leader_removes_the_half_of_a_lost_node() {
 }
 
 #[test]
+fn a_second_half_is_a_success_only_if_it_meets_the_first() {
+    for (ticks, revision) in [(0, 2), (70, 1)] {
+        let (mut cluster, mut halves) = (Cluster::new(), (1..).zip(Request::new(1, put(LONGEST)).commands()));
+        let execute = |command| Event::Request(paxos_kv::Request::client(0, Ask::Execute(command)));
+        cluster.run(N1, [execute(Command::Open { nonce: 1 })]);
+        let Reply::Done(Outcome::Opened(session)) = cluster.answers[&0] else { panic!("no session") };
+        let [first, second] = [(); 2].map(|()| {
+            let (sequence, command) = halves.next().unwrap();
+            execute(Command::Do {
+                session,
+                sequence,
+                acknowledged: 0,
+                operation: paxos_kv::Operation::Custom { command },
+            })
+        });
+        cluster.run(N1, [first]);
+        (0..ticks).for_each(|_| cluster.run(N1, [TICKED]));
+        cluster.run(N1, [second]);
+        let is_success = cluster.answers[&0] == Reply::Done(Outcome::Found(Found::Value(None)));
+        assert_eq!((cluster.store().revision(), is_success), (revision, revision == 2));
+    }
+}
+
+#[test]
+fn a_write_that_is_withdrawn_before_it_leaves_is_never_executed() {
+    let large = Operation::Put(PutRequest { key: "key".into(), ..PutRequest::default() });
+    let inner = TxnRequest {
+        compare: vec![api::Compare { key: "key".into(), ..Default::default() }; 100],
+        ..Default::default()
+    };
+    let success = [Operation::Txn(inner.clone()), Operation::Txn(inner), large].map(Into::into).into();
+    let waits_for_turn = Call::Txn(TxnRequest { success, ..TxnRequest::default() });
+    for (node, call) in [(N1, put(0)), (N2, put(0)), (N2, put(LONGEST)), (N2, GRANT), (N2, waits_for_turn)] {
+        let mut cluster = Cluster::new();
+        let before = cluster.store().clone();
+        cluster.run(node, [ask(1, call), notice(withdrawal(1))]);
+        (0..10).for_each(|_| cluster.run(node, [TICKED]));
+        assert!(cluster.revision(1).is_err() && *cluster.store() == before);
+    }
+}
+
+#[test]
+fn a_withdrawn_write_is_not_repeated_and_a_delayed_copy_is_not_executed() {
+    let mut cluster = Cluster::new();
+    let (earlier, delayed) = (cluster.held(ask(1, put(1))), cluster.held(ask(2, put(2))));
+    cluster.run(N2, [notice(withdrawal(2))]);
+    cluster.run(N2, [TICKED]);
+    assert!(!cluster.answers.contains_key(&2), "a fence would not acknowledge it yet");
+    cluster.run(N3, [Event::Request(Campaign)]);
+    cluster.run(N2, [TICKED]);
+    cluster.run(N3, [earlier, delayed].concat());
+    assert_eq!([1, 2].map(|id| cluster.revision(id)), [Ok(2), Err(Error::TimedOut)]);
+    assert_eq!(cluster.members[&N3].store().revision(), 2);
+}
+
+#[test]
+fn a_followed_write_has_its_answer_after_a_timeout() {
+    for (arrives, outcome) in [(true, Ok(2)), (false, Err(Error::TimedOut))] {
+        let mut cluster = Cluster::new();
+        let delayed =
+            cluster.held(Event::Request(paxos_kv::Request::client(1, Request::new(1, put(0)).ask_followed())));
+        cluster.run(N2, [notice(withdrawal(1))]);
+        cluster.held(TICKED);
+        assert_eq!(cluster.revision(1), Err(Error::TimedOut));
+        cluster.run(N1, delayed.into_iter().filter(|_| arrives));
+        cluster.run(N2, [ask(2, GRANT)]);
+        cluster.run(N2, [notice(late_answer(1))]);
+        assert_eq!(cluster.revision(0), outcome);
+    }
+}
+
+#[test]
 fn no_renewal_of_a_burst_has_to_be_repeated() {
     let mut cluster = Cluster::new();
     cluster.run(N1, [ask(1, GRANT)]);
@@ -200,9 +273,16 @@ impl Cluster {
 
     /// The two messages that n2 sends for a long write with the ID 1.
     fn halves(&mut self) -> Vec<EventOf<Member>> {
+        let halves = self.held(ask(1, put(LONGEST)));
+        assert_eq!(halves.len(), 2);
+        halves
+    }
+
+    /// The messages that n2 sends after this event. They are not delivered.
+    fn held(&mut self, event: EventOf<Member>) -> Vec<EventOf<Member>> {
         let mut out = Effects::new();
-        self.members.get_mut(&N2).unwrap().step(ask(1, put(LONGEST)), &mut out);
-        assert_eq!(out.sends.len(), 2);
+        self.members.get_mut(&N2).unwrap().step(event, &mut out);
+        self.answers.extend(take(&mut out.outputs).into_iter().filter_map(Output::answer));
         out.sends.into_iter().map(|Outgoing { message, .. }| Event::Receive { from: N2, message }).collect()
     }
 
@@ -221,6 +301,10 @@ impl Cluster {
 
 fn ask(id: u64, call: Call) -> EventOf<Member> {
     Event::Request(paxos_kv::Request::client(id, Request::new(id, call).ask()))
+}
+
+fn notice(ask: Ask) -> EventOf<Member> {
+    Event::Request(paxos_kv::Request::client(0, ask))
 }
 
 fn put(length: usize) -> Call {

@@ -3,8 +3,8 @@
 use std::{num::NonZeroU64, time::Duration};
 
 use paxos_coordination::{
-    Call, Error, Lead, Restore, Store,
-    api::{Empty, LeaseGrantRequest, PutRequest, RangeRequest},
+    Call, Error, Lead, Load, MAX_TTL, Restore, Store,
+    api::{AlarmRequest, Empty, LeaseGrantRequest, PutRequest, RangeRequest, alarm},
     decode,
 };
 use paxos_kv::{Found, Machine, Operation, Outcome, Reply};
@@ -47,6 +47,28 @@ fn an_interrupted_restore_refuses_clients_until_it_is_repeated() {
     assert_eq!(run(&mut store, &this.end(NOW)), None);
     assert_eq!(run(&mut store, &this.begin(2)), Some(Error::Compacted));
     assert!(store.apply(put(), true).is_ok());
+}
+
+#[test]
+fn a_difference_shows_what_a_load_has_left_out() {
+    let (mut store, backup) = (Store::default(), old().backup().unwrap());
+    let difference = |store: &Store, backup: &Load| store.difference(backup).map(|it| (it.missing, it.conflicts));
+    let [keys, leases] = [Load { leases: Vec::new(), ..backup.clone() }, Load { kvs: Vec::new(), ..backup.clone() }];
+    assert_eq!(difference(&store, &backup), Some((backup.clone(), 0)));
+    let alarm = |action| Call::Alarm(AlarmRequest { action, member_id: 1, alarm: alarm::NO_SPACE });
+    for call in [Call::Load(keys), alarm(alarm::ACTIVATE), Call::Load(leases.clone()), alarm(alarm::DEACTIVATE)] {
+        store.apply(call, false).unwrap();
+    }
+    assert_eq!(difference(&store, &backup), Some((leases.clone(), 0)), "the store has ignored the lease");
+    store.apply(Call::Load(leases.clone()), false).unwrap();
+    assert_eq!(difference(&store, &backup), None);
+
+    let [mut value, mut ttl] = [backup.clone(), backup];
+    (value.kvs[0].value, ttl.leases[0].ttl) = ("other".into(), MAX_TTL + 1);
+    for other in [&value, &ttl, &leases] {
+        assert_eq!(difference(&store, other), Some((Load { revision: 2, ..Load::default() }, 1)));
+    }
+    assert_eq!(Store::prepared(ttl).err(), Some(Error::Unreadable));
 }
 
 #[test]

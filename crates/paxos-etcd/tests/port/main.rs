@@ -1,5 +1,9 @@
-//! The port for clients, on one real node: bursts, too many connections, probes and TLS.
+//! The port for clients, on one real node: bursts, too many connections, probes and TLS. The modules have failed calls and
+//! backups.
 #![cfg(unix)]
+
+mod backups;
+mod failures;
 
 use std::{
     env, fs,
@@ -10,8 +14,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use paxos_coordination::api::Done;
 use paxos_node::free_addresses;
 use paxos_process::NodeSet;
+use prost::Message;
 use tempfile::TempDir;
 
 struct Node {
@@ -33,10 +39,40 @@ impl Node {
              --clients {clients} --metrics {metrics} {options}"
         );
         let mut shell = Command::new("sh");
-        shell.args(["-c", &script, env!("CARGO_BIN_EXE_paxos-etcd")]).current_dir(&directory).stdin(Stdio::piped());
+        shell.args(["-c", &script, PROGRAM]).current_dir(&directory).stdin(Stdio::piped());
         let node = Self { process: shell.spawn().unwrap(), clients, metrics, directory };
         node.logs("is ready");
         node
+    }
+
+    /// Starts the second node.
+    fn peer(&self, options: &str) -> Peer {
+        let clients = free_addresses(NodeSet::first(1)).unwrap().into_values().next().unwrap();
+        let script = format!(
+            "exec \"$0\" node --config cluster.toml --id 2 --stop-with-stdin --clients {clients} {options} >peer 2>&1"
+        );
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &script, PROGRAM]).current_dir(&self.directory).stdin(Stdio::piped());
+        let peer = Peer(shell.spawn().unwrap());
+        until("200 OK", || get(self.clients, "/health"));
+        peer
+    }
+
+    /// Begins a call on a connection of its own. `header` can set a time limit.
+    fn begin(&self, path: &str, header: [&str; 2], request: &impl Message) -> TcpStream {
+        let mut socket = http2(self);
+        socket.write_all(&call_with(1, path, header, &request.encode_to_vec())).unwrap();
+        socket
+    }
+
+    /// Makes a call that must succeed, and returns the revision of its response.
+    fn ask(&self, path: &str, request: &impl Message) -> i64 {
+        let response = exchange(&self.begin(path, NO_LIMIT, request), Vec::new(), 1, 1);
+        Done::decode(&response[..]).unwrap().header.unwrap().revision
+    }
+
+    fn has_metric(&self, words: &str) {
+        until(words, || get(self.clients, "/metrics"));
     }
 
     fn logs(&self, words: &str) {
@@ -53,6 +89,14 @@ impl Node {
 impl Drop for Node {
     fn drop(&mut self) {
         let _ = (self.process.kill(), self.process.wait());
+    }
+}
+
+struct Peer(Child);
+
+impl Drop for Peer {
+    fn drop(&mut self) {
+        let _ = (self.0.kill(), self.0.wait());
     }
 }
 
@@ -232,6 +276,8 @@ fn clients_need_a_certificate_if_the_node_has_an_authority() {
     }
 }
 
+const PROGRAM: &str = env!("CARGO_BIN_EXE_paxos-etcd");
+const NO_LIMIT: [&str; 2] = ["te", "trailers"];
 // The kinds of frames.
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
