@@ -1,36 +1,29 @@
 //! Whether a node may save its store.
 //!
 //! `etcdctl snapshot save` shows no warning, so it must fail if the file would lack writes. The exception is a cluster
-//! without a leader, where a backup is needed most. A node then saves what it has, unless it knows that it lacks writes.
+//! without a leader, where a backup is needed most. A node then saves what it knows, unless this is nothing.
 
 use std::{future::pending, sync::Arc};
 
 use paxos_coordination::{Error, Restore, api::StatusResponse};
-use paxos_kv::{Ask, Reply};
 use tokio::select;
 use tracing::warn;
 
-use crate::{
-    node::{Node, status},
-    status::Status,
-};
+use crate::{node::Node, status::Status};
 
 /// What a node knows when it has failed to catch up.
 #[derive(Clone, Copy)]
 struct Facts {
     /// The node follows a leader, or a leader has answered it as a client.
     has_leader: bool,
-    /// The node has lost its data, and has not caught up since it has started.
-    has_lost_data: bool,
-    /// The first slot that it has not applied, and the first one that it does not know to be chosen.
+    /// The number of slots that it has applied.
     applied: u64,
-    chosen: u64,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 enum Refusal {
     CatchesUp,
-    LacksWrites,
+    Empty,
 }
 
 /// Waits until the node has all acknowledged writes, or has found that there is no leader.
@@ -45,9 +38,9 @@ pub(super) async fn check(node: &Node) -> Result<(), Status> {
         (None, Some(Refusal::CatchesUp)) => {
             format!("{id} has not caught up with the leader: repeat this later, or use another endpoint")
         }
-        (None, Some(Refusal::LacksWrites)) => format!(
-            "{id} has no leader, and knows that it lacks writes: use another endpoint. If no other node is left, \
-             `paxos-etcd backup FILE --node {}` saves what this one has",
+        (None, Some(Refusal::Empty)) => format!(
+            "{id} has no leader, and has applied no write: use another endpoint. If no other node is left, \
+             `paxos-etcd backup FILE --node {}` also saves the writes that it has only voted for",
             id.0
         ),
         (None, None) => {
@@ -71,22 +64,16 @@ async fn gather(node: &Node) -> Result<Option<(Facts, StatusResponse)>, Status> 
         never = confirm => never,
     };
     let Err(failure) = (if first.is_ok() { first } else { impatient.catch_up().await }) else { return Ok(None) };
-    let Reply::Recovery { goes_on } = node.ask(Ask::Recovery).await? else { return Err(status(Error::Unreadable)) };
     let now = node.status().await?;
-    let facts = Facts {
-        has_leader: is_confirmed || !failure.is(Error::NoLeader),
-        has_lost_data: goes_on && !node.has_caught_up(),
-        applied: now.raft_applied_index,
-        chosen: now.raft_index,
-    };
+    let facts = Facts { has_leader: is_confirmed || !failure.is(Error::NoLeader), applied: now.raft_applied_index };
     Ok(Some((facts, now)))
 }
 
-const fn refusal(Facts { has_leader, has_lost_data, applied, chosen }: Facts) -> Option<Refusal> {
+const fn refusal(Facts { has_leader, applied }: Facts) -> Option<Refusal> {
     if has_leader {
         Some(Refusal::CatchesUp)
-    } else if has_lost_data || applied == 0 || applied < chosen {
-        Some(Refusal::LacksWrites)
+    } else if applied == 0 {
+        Some(Refusal::Empty)
     } else {
         None
     }
@@ -97,13 +84,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_node_without_a_leader_and_without_a_known_gap_saves_what_it_has() {
-        let alone = Facts { has_leader: false, has_lost_data: false, applied: 9, chosen: 9 };
-        assert_eq!(refusal(alone), None);
-        assert_eq!(refusal(Facts { has_leader: true, ..alone }), Some(Refusal::CatchesUp));
-        let (lost, empty) = (Facts { has_lost_data: true, ..alone }, Facts { applied: 0, chosen: 0, ..alone });
-        for facts in [lost, empty, Facts { chosen: 10, ..alone }] {
-            assert_eq!(refusal(facts), Some(Refusal::LacksWrites));
-        }
+    fn only_a_node_with_data_and_without_a_leader_saves_what_it_has() {
+        let all = [(false, 9), (false, 0), (true, 9), (true, 0)];
+        let refusals = all.map(|(has_leader, applied)| refusal(Facts { has_leader, applied }));
+        assert_eq!(refusals, [None, Some(Refusal::Empty), Some(Refusal::CatchesUp), Some(Refusal::CatchesUp)]);
     }
 }

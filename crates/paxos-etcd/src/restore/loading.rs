@@ -51,7 +51,7 @@ pub(super) enum Mismatch {
 impl Cluster {
     pub(super) fn at(nodes: BTreeMap<NodeId, Address>, config: Config) -> io::Result<Self> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
-        Ok(Self { client: Client::at(nodes.clone(), config.clone()), nodes, config, runtime })
+        Ok(Self { client: Client::at(nodes.clone(), config.clone()).stay(), nodes, config, runtime })
     }
 
     /// Begins or continues a restore, and ends it.
