@@ -16,15 +16,18 @@ use paxos_coordination::{
 use paxos_kv::{
     Ask, Reply,
     client::ChangeError,
-    members::{Addition, Configuration, Goal, Members, Objection},
+    members::{Addition, Configuration, Goal, Members, Objection, Report},
 };
 use paxos_node::Address;
 use paxos_process::NodeId;
 use paxos_server::inspect::Transfers;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, sleep, timeout},
+};
 
 use crate::{
-    node::{Node, PAUSE, status},
+    node::{Node, PAUSE, STOPPED, status},
     status::Status,
 };
 
@@ -62,30 +65,51 @@ pub(crate) async fn add(
 ) -> Result<AddResponse, Status> {
     let address = address_in(&peer_urls)?;
     let call = RandomState::new().hash_one(address) as u32;
-    let add = async |mut addition: Addition| {
-        let now = carry_out(node, |now| addition.next(now), time).await?;
-        Ok((addition.id().expect("it has planned the change"), now))
-    };
-    let (id, now) = match add(Addition::new(address.into(), !is_learner, call)).await {
-        // A leader with an earlier version refuses a change with a role. The member is then a learner until its role is stored.
+    let mut addition = Addition::new(address.into(), !is_learner, call);
+    let (id, now) = match carry_out(node, |now| addition.next(now), time).await {
         Err(ChangeError::Refused(Objection::InvalidAddress(note))) if note != address => {
-            if is_learner {
-                roles::clear_unused_flags(node).await?;
-            }
-            let (id, now) = add(Addition::without_note(address.into())).await.map_err(unanswered)?;
-            if !roles::claim(node, id, !is_learner, call).await? {
-                return Err(refusal(Some(Objection::Address(id, address.into()))));
-            }
-            (id, now)
+            // The role must also be stored if the client goes away after the change, so a task of its own does both.
+            let ((client, added), node, address) = (oneshot::channel(), node.clone(), address.to_owned());
+            tokio::spawn(async move {
+                let added = add_and_claim(&node, address, (!is_learner, call), time, || !client.is_closed()).await;
+                let _ = client.send(added); // the client may have gone
+            });
+            added.await.map_err(|_| Status::unavailable(STOPPED))??
         }
-        added => added.map_err(unanswered)?,
+        now => {
+            let now = now.map_err(unanswered)?;
+            (addition.id().expect("it has planned the change"), now)
+        }
     };
     let MemberListResponse { header, members } = changed(node, &now, time).await;
     Ok(AddResponse { header, member: members.iter().find(|member| member.id == u64::from(id.0)).cloned(), members })
 }
 
+/// Adds a member in two steps, because a leader with an earlier version refuses a change with a role. So does a cluster with a
+/// node n0. The member is a learner until its role is stored.
+async fn add_and_claim(
+    node: &Node,
+    address: String,
+    (should_vote, call): (bool, u32),
+    time: Time,
+    is_wanted: impl Fn() -> bool,
+) -> Result<(NodeId, Configuration), Status> {
+    if !should_vote {
+        roles::clear_unused_flags(node).await?;
+    }
+    let mut addition = Addition::without_note(address.clone());
+    let plan = |now: &_| match addition.next(now)? {
+        Some(_) if !is_wanted() => Err(Objection::InProgress),
+        next => Ok(next),
+    };
+    let now = carry_out(node, plan, time).await.map_err(unanswered)?;
+    let id = addition.id().expect("it has planned the change");
+    let is_own = roles::claim(node, id, should_vote, call).await?;
+    if is_own { Ok((id, now)) } else { Err(refusal(Some(Objection::Address(id, address)))) }
+}
+
 pub(crate) async fn update(node: &Node, request: UpdateRequest, time: Time) -> Result<MemberListResponse, Status> {
-    let (id, _) = find(node, &Id { id: request.id }).await?;
+    let (id, _) = find(node, &Id { id: request.id }, time).await?;
     let addresses = [(id, address_in(&request.peer_urls)?.to_owned())].into();
     time.allow(Some(())).map_err(|late| refusal(Some(late)))?;
     let report = node.shared.running.client.move_members(&addresses, time.left()).await.map_err(unanswered)?;
@@ -99,12 +123,12 @@ fn address_in(peer_urls: &[String]) -> Result<&str, Status> {
 }
 
 pub(crate) async fn remove(node: &Node, member: Id, time: Time) -> Result<MemberListResponse, Status> {
-    let (id, _) = find(node, &member).await?;
+    let (id, _) = find(node, &member, time).await?;
     change(node, &Goal { leaves: Some(id), ..Goal::default() }, time).await
 }
 
 pub(crate) async fn promote(node: &Node, member: Id, time: Time) -> Result<MemberListResponse, Status> {
-    let (id, now) = find(node, &member).await?;
+    let (id, now) = find(node, &member, time).await?;
     let address = now.members.addresses.get(&id).filter(|_| now.members.learners.contains(id));
     let address =
         address.ok_or_else(|| Status::failed_precondition("etcdserver: can only promote a learner member"))?;
@@ -117,7 +141,7 @@ pub(crate) async fn lead(node: &Node, member: Id, time: Time) -> Result<Done, St
     let (mut transfers, mut asked) = (Transfers::default(), None::<Instant>);
     loop {
         // A quorum has confirmed the leader of this report. The one that this node knows can be out of date.
-        let report = client.members().await.map_err(unanswered)?;
+        let report = report(node, time).await.map_err(unanswered)?;
         let target = report.configuration.members.voters().iter().find(|voter| member.id == i64::from(voter.0));
         let target = target.ok_or_else(|| Status::failed_precondition("etcdserver: bad leader transferee"))?;
         if report.node == target {
@@ -166,6 +190,7 @@ async fn carry_out(
     mut plan: impl FnMut(&Configuration) -> Result<Option<Members>, Objection>,
     time: Time,
 ) -> Result<Configuration, ChangeError> {
+    report(node, time).await?;
     // Each round reports `None`, and then its objection. So the last two reports have that of the last whole round.
     let mut last = [None, None];
     let watch = |_: &_, why: Option<&Objection>| last = [last[1].take(), why.cloned()];
@@ -184,9 +209,19 @@ async fn changed(node: &Node, now: &Configuration, time: Time) -> MemberListResp
     MemberListResponse { members: members(now, &published.members), ..published }
 }
 
+/// What the leader knows. The call waits for a leader as long as its own client does.
+async fn report(node: &Node, time: Time) -> Result<Report, ChangeError> {
+    loop {
+        match node.shared.running.client.members().await {
+            Err(ChangeError::Unanswered(_)) if !time.left().is_zero() => sleep(PAUSE).await,
+            report => return report,
+        }
+    }
+}
+
 /// The node with this ID, and the members as the leader knows them.
-async fn find(node: &Node, member: &Id) -> Result<(NodeId, Configuration), Status> {
-    let now = node.shared.running.client.members().await.map_err(unanswered)?.configuration;
+async fn find(node: &Node, member: &Id, time: Time) -> Result<(NodeId, Configuration), Status> {
+    let now = report(node, time).await.map_err(unanswered)?.configuration;
     let id = now.members.nodes().iter().find(|id| member.id == i64::from(id.0));
     Ok((id.ok_or_else(|| Status::not_found("etcdserver: member not found"))?, now))
 }

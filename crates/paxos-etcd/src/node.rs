@@ -29,7 +29,10 @@ use tokio::{
     time::{Instant, sleep, sleep_until},
 };
 
-use crate::status::{Code, Status};
+use crate::{
+    queue::Failures,
+    status::{Code, Status},
+};
 
 /// What all calls share.
 pub(crate) struct Shared {
@@ -42,14 +45,20 @@ pub(crate) struct Shared {
     paging: Mutex<()>,
     /// Whether the node stops. A call keeps a receiver while it has something to take back.
     pub(crate) stopping: watch::Sender<bool>,
+    failures: std::sync::Mutex<Failures>,
 }
 
 impl Shared {
     pub(crate) fn new(running: Running) -> Self {
         let cluster_id = Fold::new().bytes(running.cluster.as_bytes()).finish();
         let next = AtomicU64::new(RandomState::new().hash_one(running.id));
-        let (has_caught_up, paging, stopping) = Default::default();
-        Self { running, cluster_id, next, has_caught_up, paging, stopping }
+        let (has_caught_up, paging, stopping, failures) = Default::default();
+        Self { running, cluster_id, next, has_caught_up, paging, stopping, failures }
+    }
+
+    /// The calls for locks and elections at this node.
+    pub(crate) fn failures(&self) -> std::sync::MutexGuard<'_, Failures> {
+        self.failures.lock().expect("a panic ends the node")
     }
 }
 

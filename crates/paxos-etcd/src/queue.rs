@@ -1,9 +1,10 @@
 //! Locks and elections. Both are a queue: each client writes a key below the name, with its lease, and the client with the
 //! oldest key is first. Most clients of etcd do this themselves, with the same keys, so both ways work together.
 //!
-//! `queue/candidacy.rs` enters a queue, and leaves it if the call fails.
+//! `queue/candidacy.rs` enters a queue, and leaves it if the call fails and `queue/failures.rs` allows this.
 
 mod candidacy;
+mod failures;
 
 use paxos_coordination::{
     Call, Error, Events,
@@ -15,7 +16,10 @@ use paxos_coordination::{
 };
 use prost::bytes::Bytes;
 
-pub(crate) use self::candidacy::{LEFT_KEYS, campaign};
+pub(crate) use self::{
+    candidacy::{LEFT_KEYS, campaign},
+    failures::Failures,
+};
 use crate::{
     node::{Node, Watches, status},
     responses::Responses,
@@ -105,18 +109,21 @@ pub(crate) async fn observe(node: &Node, request: Candidate, responses: &Respons
 // ANCHOR: wait
 /// Waits until there is no older key. Each client watches only the key before its own, so a deletion wakes one client.
 ///
-/// Returns `None` if another call with the same lease has written the key too, and the key is gone. That call may have failed.
-async fn wait(node: &Node, place: &Place) -> Result<Option<Header>, Status> {
+/// This call has `written` its key at this revision. Returns `None` if the key is gone after another call with the same lease
+/// has written it too. That call may have failed, and removed it.
+async fn wait(node: &Node, place: &Place, written: i64) -> Result<Option<Header>, Status> {
     let older =
         RangeRequest { sort_order: sort::DESCEND, max_create_revision: place.revision - 1, ..oldest(&place.name) };
-    let mut is_shared = false;
+    let reads = [older, RangeRequest { key: place.key.clone(), ..Default::default() }].map(Operation::Range);
+    let mut is_shared = true; // until the first look
     loop {
-        let response = if_created(node, place, vec![Operation::Range(older.clone())], Vec::new()).await?;
+        let response = if_created(node, place, reads.to_vec(), Vec::new()).await?;
         if !response.succeeded {
             // Usually the lease has ended, and the key with it.
             return if is_shared { Ok(None) } else { Err(Status::unknown("mutex: session is expired")) };
         }
-        let Some(before) = found(&response) else { return Ok(Some(response.header)) };
+        let Some(before) = found(&response, 0) else { return Ok(Some(response.header)) };
+        is_shared = found(&response, 1).is_some_and(|own| own.mod_revision != written);
         let (watches, start_revision) = (node.watches().await?, revision(&response.header) + 1);
         for (key, filters) in [(before.key.clone(), vec![event::PUT]), (place.key.clone(), Vec::new())] {
             let watch = WatchCreateRequest { key, start_revision, filters, ..Default::default() };
@@ -168,9 +175,13 @@ fn created(place: &Place, success: Vec<Operation>, failure: Vec<Operation>) -> C
     Call::Txn(TxnRequest { compare, success, failure })
 }
 
-/// The first key that the first operation of a transaction has read.
-fn found(response: &TxnResponse) -> Option<&KeyValue> {
-    if let Some(Outcome::Range(range)) = &response.responses.first()?.response { range.kvs.first() } else { None }
+/// The first key that the operation with this number in a transaction has read.
+fn found(response: &TxnResponse, operation: usize) -> Option<&KeyValue> {
+    if let Some(Outcome::Range(range)) = &response.responses.get(operation)?.response {
+        range.kvs.first()
+    } else {
+        None
+    }
 }
 
 fn revision(header: &Header) -> i64 {

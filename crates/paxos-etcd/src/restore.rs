@@ -44,7 +44,7 @@ pub(crate) fn into_running(file: &Path, cluster: &Path, tls: &ClientFlags, json:
     Cluster::at(nodes, config)?.restore(Restore::of(checksum), &content).map_err(|error| {
         let problem = match (error.downcast_ref(), error.downcast_ref::<Mismatch>()) {
             (Some(Error::NotEmpty), _) => {
-                format!("clients have written to {name}, or it has another backup: restore into a new cluster")
+                format!("clients have written to {name}, a lease has expired there, or it has another backup: restore into a new cluster")
             }
             (Some(Error::NoSpace), _) => format!("the cluster in {name} has not loaded the file: {error}. {DISARM}"),
             (_, Some(mismatch)) => format!("the cluster in {name} differs from the file: {mismatch}"),

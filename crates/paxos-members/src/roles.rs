@@ -86,5 +86,5 @@ impl fmt::Display for Roles {
     }
 }
 
-/// The ID whose address is the note. Clients of etcd take it for a missing member, so no node of their cluster has it.
+/// The ID whose address is the note. Clients of etcd take it for a missing member, so their clusters rarely have this node.
 pub(crate) const NOTE: NodeId = NodeId(0);

@@ -52,18 +52,19 @@ pub(super) async fn check(node: &Node) -> Result<(), Status> {
 
 /// Returns `None` if the node has caught up.
 async fn gather(node: &Node) -> Result<Option<(Facts, StatusResponse)>, Status> {
-    // A node that has just started needs time to hear of the leader, so the first attempt waits for one.
-    let [patient, impatient] = [false, true].map(|needs_leader| Node::new(Arc::clone(&node.shared), needs_leader));
+    // A node that has just started needs time to hear of the leader, so its first attempt waits for one.
+    let [first, second] =
+        [node.has_caught_up(), true].map(|needs_leader| Node::new(Arc::clone(&node.shared), needs_leader));
     let mut is_confirmed = false;
     let confirm = async {
         is_confirmed = node.shared.running.client.get(&b""[..]).await.is_ok();
         pending().await
     };
     let first = select! {
-        caught_up = patient.catch_up() => caught_up,
+        caught_up = first.catch_up() => caught_up,
         never = confirm => never,
     };
-    let Err(failure) = (if first.is_ok() { first } else { impatient.catch_up().await }) else { return Ok(None) };
+    let Err(failure) = (if first.is_ok() { first } else { second.catch_up().await }) else { return Ok(None) };
     let now = node.status().await?;
     let facts = Facts { has_leader: is_confirmed || !failure.is(Error::NoLeader), applied: now.raft_applied_index };
     Ok(Some((facts, now)))

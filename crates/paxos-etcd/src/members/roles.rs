@@ -2,7 +2,8 @@
 //!
 //! The change that adds a member carries its role: see [`Roles`]. Earlier versions store a flag by the ID, before their change.
 //! This flag counts only for a member without a role of its own. It gets a copy of each role, because these versions read
-//! nothing else, and because their leaders do not carry the roles into the next change.
+//! nothing else, and because their leaders do not carry the roles into the next change. If a change cannot carry
+//! a role, its call stores a [`claim`] afterwards.
 
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ pub(crate) async fn introduce(node: Node) {
         node.catch_up()
             .await
             .or_else(|refusal| if refusal.message() == Restore::LOADING { Ok(()) } else { Err(refusal) })?;
-        // An update restarts each node. So the last node finds all flags that earlier versions have left.
+        // If an update restarts each node, the last one finds all flags that earlier versions have left.
         if has_run(id, &published(&node).await?.members) {
             clear_unused_flags(&node).await?;
         }
@@ -36,28 +37,28 @@ pub(crate) async fn introduce(node: Node) {
     while introduce().await.is_err() {
         sleep(BETWEEN_LOOKS).await;
     }
+    let mut time = PROMOTION;
     loop {
-        let _ = promote_learners(&node).await; // the next look tries again
+        // On a slow network, a promotion needs more time. But a short first attempt reports an obstacle soon.
+        time = if promote_learners(&node, time).await.is_ok() { PROMOTION } else { (2 * time).min(12 * PROMOTION) };
         sleep(BETWEEN_LOOKS).await;
     }
 }
 
 /// Each node does this, because a learner with an earlier version looks only once whether it should vote.
-async fn promote_learners(node: &Node) -> Result<(), Status> {
-    let own = node.shared.running.id;
+async fn promote_learners(node: &Node, time: Duration) -> Result<(), Status> {
+    let (own, mut result) = (node.shared.running.id, Ok(()));
     for learner in copy_roles(node).await? {
         if learner == own || node.shared.running.client.members().await.map_err(unanswered)?.alive.contains(learner) {
-            let promoted =
-                promote(node, Id { id: learner.0.into() }, Time::until(Some(Instant::now() + PROMOTION))).await;
-            if let Err(status) = promoted
-                && learner == own
-                && node.status().await?.is_learner
-            {
+            let promoted = promote(node, Id { id: learner.0.into() }, Time::until(Some(Instant::now() + time))).await;
+            let Err(status) = promoted else { continue };
+            if learner == own && node.status().await?.is_learner {
                 warn!(target: "paxos::node", node = %own, why = status.message(), "has no vote yet");
             }
+            result = Err(status);
         }
     }
-    Ok(())
+    result
 }
 
 /// Corrects the flags of the learners. Returns those learners that have started, and should vote.

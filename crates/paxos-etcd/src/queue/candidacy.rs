@@ -8,10 +8,7 @@ use std::{pin::pin, sync::Arc, time::Duration};
 
 use paxos_coordination::{
     Call, Error, Request,
-    api::{
-        Compare, DeleteRangeRequest, Done, Id, LeaseGrantRequest, LeaseResponse, Operation, PutRequest, RangeRequest,
-        TxnRequest, TxnResponse, compare,
-    },
+    api::{Done, Id, LeaseGrantRequest, LeaseResponse, Operation, PutRequest, RangeRequest, TxnResponse},
     decode, late_answer,
 };
 use prost::{Message as _, bytes::Bytes};
@@ -22,7 +19,7 @@ use tokio::{
 };
 use tracing::warn;
 
-use super::{CampaignResponse, Candidate, Place, created, found, oldest, revision, wait};
+use super::{CampaignResponse, Candidate, Place, created, found, revision, wait};
 use crate::{
     node::{Node, STOPPED, status},
     status::{Code, Status},
@@ -53,31 +50,40 @@ impl Candidacy {
                 Err(failure) => return self.fail(failure),
             }
         }
-        let mut undo = None;
-        while let Some((place, written)) = self.enter(request.clone()).await {
-            undo = Some(leave(&place, written));
-            match self.while_wanted(wait(&node, &place)).await {
+        let key: Bytes = [&request.name[..], format!("/{:x}", request.lease).as_bytes()].concat().into();
+        node.shared.failures().begin(&key);
+        let outcome = self.compete(&request, &key).await;
+        let removal = node.shared.failures().decide(&key, outcome.clone().err().flatten());
+        let revocation = (has_own_lease && outcome.is_err()).then_some(Call::Revoke(Id { id: request.lease }));
+        if let Some(undo) = revocation.or(removal) {
+            self.take_back(undo).await;
+        }
+        node.shared.failures().end(&key);
+    }
+
+    /// Answers the client. If the call fails, the error has its last write of the key, if there was one.
+    async fn compete(&mut self, request: &Candidate, key: &Bytes) -> Result<(), Option<(Place, i64)>> {
+        let node = self.node.clone();
+        while let Some((place, written)) = self.enter(request.clone(), key.clone()).await {
+            match self.while_wanted(wait(&node, &place, written)).await {
                 Ok(None) => continue,
                 Ok(Some(header)) => {
-                    let response = Ok(CampaignResponse { header, leader: Some(place) });
+                    let response = Ok(CampaignResponse { header, leader: Some(place.clone()) });
                     if self.client.take().is_some_and(|client| client.send(response).is_ok()) {
-                        return;
+                        return Ok(());
                     }
                 }
                 Err(failure) => self.fail(failure),
             }
-            break;
+            return Err(Some((place, written)));
         }
-        if let Some(undo) = has_own_lease.then_some(Call::Revoke(Id { id: request.lease })).or(undo) {
-            self.take_back(undo).await;
-        }
+        Err(None)
     }
 
     /// Writes the key of the client. If the key is in the queue already, it keeps its place. Returns the place and the revision
     /// of the write, also if the call has failed meanwhile.
-    async fn enter(&mut self, Candidate { name, lease, value }: Candidate) -> Option<(Place, i64)> {
+    async fn enter(&mut self, Candidate { name, lease, value }: Candidate, key: Bytes) -> Option<(Place, i64)> {
         self.while_wanted(async { Ok(()) }).await.map_err(|failure| self.fail(failure)).ok()?;
-        let key: Bytes = [&name[..], format!("/{lease:x}").as_bytes()].concat().into();
         let mut place = Place { name, key: key.clone(), revision: 0, lease };
         let put = Operation::Put(PutRequest { key: key.clone(), value, lease, ..Default::default() });
         let get = Operation::Range(RangeRequest { key, ..Default::default() });
@@ -95,14 +101,27 @@ impl Candidacy {
             Ok(response) => response,
             Err(failure) => {
                 self.fail(failure.clone());
-                failure.is(Error::TimedOut).then_some(())?;
-                self.execute(&Call::without_effect()).await.ok()?; // any later write decides the outcome
-                self.node.repeat(late_answer(request.id)).await.ok()?
+                self.late_response(request.id, failure).await?
             }
         };
         let written = revision(&response.header);
-        place.revision = found(&response).map_or(written, |kv| kv.create_revision);
+        place.revision = found(&response, 0).map_or(written, |kv| kv.create_revision);
         Some((place, written))
+    }
+
+    /// The response to the write with this ID, if it was executed although it has ended with `failure`.
+    async fn late_response(&self, id: u64, mut failure: Status) -> Option<TxnResponse> {
+        if failure.is(Error::TimedOut) {
+            // Any later write decides the outcome.
+            match self.execute(&Call::without_effect()).await {
+                Ok(()) => return self.node.repeat(late_answer(id)).await.ok(),
+                Err(undecided) => failure = undecided,
+            }
+        } else if failure.message() != STOPPED {
+            return None; // it was refused
+        }
+        self.give_up(&failure);
+        None
     }
 
     /// Does `work`, unless the client has gone or the node stops.
@@ -129,17 +148,23 @@ impl Candidacy {
         if failure.message() != STOPPED
             || running.client.execute(paxos_kv::Operation::Custom { command }).await.is_err()
         {
-            warn!(target: "paxos::node", node = %running.id, why = failure.message(), "{LEFT_KEYS}");
+            self.give_up(&failure);
         }
     }
 
-    /// Repeats a write until the store has executed or refused it. Fails if the process has ended, or if the node stops without
-    /// a leader.
+    fn give_up(&self, failure: &Status) {
+        warn!(target: "paxos::node", node = %self.node.shared.running.id, why = failure.message(), "{LEFT_KEYS}");
+    }
+
+    /// Repeats a write until the store has executed it. Fails if the write is refused, if the process has ended, or if the node
+    /// stops without a leader.
     async fn execute(&self, write: &Call) -> Result<(), Status> {
         let node = Node::new(Arc::clone(&self.node.shared), true);
         while let Err(failure) = node.call::<Done>(write.clone()).await {
-            if !matches!(failure.code(), Code::Unavailable | Code::ResourceExhausted) {
-                break;
+            match failure.code() {
+                Code::Unavailable | Code::ResourceExhausted => {}
+                Code::NotFound => break, // the lease has ended by itself
+                _ => return Err(failure),
             }
             if *self.stopping.borrow() && (failure.message() == STOPPED || failure.is(Error::NoLeader)) {
                 return Err(failure);
@@ -150,54 +175,9 @@ impl Candidacy {
     }
 }
 
-/// The transaction that removes the key of a failed call, which has written it at the revision `written`.
-///
-/// Calls with the same lease have the same key. It stays if a later call has written it, because that call removes it in
-/// turn. It also stays if an earlier call has created it and it is first, because that call may hold the lock.
-fn leave(place: &Place, written: i64) -> Call {
-    let mut delete = Operation::Delete(DeleteRangeRequest { key: place.key.clone(), ..Default::default() });
-    if place.revision != written {
-        let RangeRequest { key, range_end, .. } = oldest(&place.name);
-        let (target, result, create_revision) = (compare::CREATE, compare::GREATER, place.revision - 1);
-        let is_first = Compare { key, range_end, target, result, create_revision, ..Default::default() };
-        delete =
-            Operation::Txn(TxnRequest { compare: vec![is_first], success: Vec::new(), failure: vec![delete.into()] });
-    }
-    let is_last = Compare { key: place.key.clone(), mod_revision: written, target: compare::MOD, ..Default::default() };
-    Call::Txn(TxnRequest { compare: vec![is_last], success: vec![delete.into()], failure: Vec::new() })
-}
-
 pub(crate) const LEFT_KEYS: &str = "cannot remove the keys of failed calls for a lock or an election, so they last as long as \
     their leases";
 /// The seconds of the lease that a client gets if it names none, as in etcd. It is not renewed.
 const DEFAULT_TTL: i64 = 60;
 /// The pause between two attempts to take something back.
 const PAUSE: Duration = Duration::from_millis(100);
-
-#[cfg(test)]
-mod tests {
-    use paxos_coordination::Store;
-
-    use super::*;
-
-    #[test]
-    fn a_failed_call_removes_its_key_unless_another_call_may_need_it() {
-        // The keys that are written from revision 2 on, the two revisions of the failed call for `l/b`, and whether it stays.
-        for (keys, created, written, stays) in [
-            (&["l/b"][..], 2, 2, false),
-            (&["l/a", "l/b"], 3, 3, false),
-            (&["l/a", "l/b", "l/b"], 3, 3, true),
-            (&["l/a", "l/b", "l/b"], 3, 4, false),
-            (&["l/b", "l/a", "l/b"], 2, 4, true),
-        ] {
-            let mut store = Store::default();
-            for key in keys {
-                store.apply(Call::Put(PutRequest { key: (*key).into(), ..Default::default() }), false).unwrap();
-            }
-            let before = store.key_count();
-            let place = Place { name: "l".into(), key: "l/b".into(), revision: created, lease: 0 };
-            store.apply(leave(&place, written), false).unwrap();
-            assert_eq!(store.key_count() == before, stays, "{keys:?}, {written}");
-        }
-    }
-}

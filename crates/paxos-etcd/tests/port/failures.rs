@@ -33,15 +33,11 @@ fn a_node_that_stops_removes_the_keys_of_its_waiters() {
 fn a_waiter_keeps_a_key_if_another_call_with_its_lease_fails() {
     let node = Node::start("", 1, "");
     let waiter = queue(&node, NO_LIMIT);
-    node.has_metric("\netcd_debugging_mvcc_watcher_total 2\n");
-    let second = lock(&node, 2, NO_LIMIT);
-    // The waiter has seen the write, and both calls watch.
-    node.has_metric("\netcd_debugging_mvcc_events_total 1\n");
-    node.has_metric("\netcd_debugging_mvcc_watcher_total 4\n");
-    drop(second);
-    node.has_metric("\netcd_debugging_mvcc_current_revision 6\n"); // the key was deleted, and written again
+    let _second = lock(&node, 2, SOON);
+    node.has_metric(r#""DeadlineExceeded",grpc_method="Lock""#);
     node.ask("/v3lockpb.Lock/Unlock", &UnlockRequest { key: "l/1".into() });
     assert!(exchange(&waiter, Vec::new(), 1, 1).ends_with(b"l/2"));
+    node.has_metric("\netcd_debugging_mvcc_keys_total 1\n");
 }
 
 #[test]

@@ -105,7 +105,8 @@ fn a_member_that_has_joined_refuses_another_cluster() {
     connect(&[&a1, &a2, &a4]);
     a4.restart();
     assert_apart(&a4, &b3);
-    assert_eq!(a4.call(&b3), Err(Unmet::Refused(other_cluster(NodeId(3), NodeId(4)))));
+    let none = &ClusterId::default();
+    assert_eq!(a4.call(&b3), Err(Unmet::Refused(other_cluster((NodeId(3), none), (NodeId(4), none)))));
     // The ID outlives all first members.
     let a5 = Node::new(5, Origin::Lost);
     connect(&[&a4, &a5]);
