@@ -49,6 +49,27 @@ fn a_follower_that_has_not_reached_the_entries_of_its_leader_lacks_nothing() {
 }
 
 #[test]
+#[should_panic(expected = "Agreement: s1 is chosen")]
+fn a_follower_does_not_confirm_an_entry_that_contradicts_its_snapshot() {
+    let mut node = raft_follower();
+    (0..3).for_each(|end| node.receive(append(1, (end.min(1), end), Some(1))));
+    let (before, chosen) = (Position { term: Term(1), end: Slot(3) }, Slot(3));
+    node.receive(raft::Message::AppendEntries {
+        term: Term(1),
+        before,
+        entry: None,
+        chosen,
+        everywhere: chosen,
+        round: 0,
+    });
+    let compact = Request::Compact { upto: chosen, state: [0].as_slice().into() };
+    node.process.step(Event::Request(compact), &mut Effects::new());
+    assert_eq!(node.process.log().entry(Slot(1)), None);
+    // The next leader has started with a copy that has only the first entry.
+    node.receive(append(2, (1, 1), Some(2)));
+}
+
+#[test]
 fn no_node_with_its_own_data_is_taken_for_an_old_copy() {
     let options = paxos_multi::Options { retain: 1, ..Default::default() };
     for seed in 1..=20 {

@@ -140,7 +140,9 @@ impl Cluster {
             self.tell("failed", json!({ "node": node.to_string(), "why": why }), &format!("{node} has failed: {why}"));
         }
         let killed: Vec<_> = unstopped.killed.iter().map(NodeId::to_string).collect();
-        let text = if killed.is_empty() {
+        let text = if !unstopped.failed.is_empty() {
+            "No node runs any more, but some have failed. Check their logs before the next start."
+        } else if killed.is_empty() {
             "All nodes have stopped."
         } else {
             "All nodes have stopped. Some did not stop in time and were killed, but no data is lost."

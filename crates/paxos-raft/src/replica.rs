@@ -215,7 +215,10 @@ impl<V: Value> Process for Replica<V> {
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Start => self.on_start(out),
-            Event::Receive { from, message } if self.listens_to(from) => self.receive(from, message, out),
+            Event::Receive { from, message } if self.listens_to(from) => {
+                self.check_leader(&message);
+                self.receive(from, message, out);
+            }
             Event::Receive { .. } => {}
             Event::Timeout(timer) => self.timeout(timer, out),
             Event::Request(request) => self.request(request, out),

@@ -81,7 +81,7 @@ fn advice(node: NodeId, data: &Path, protocol: Protocol, machine: Option<&str>) 
 }
 
 /// The names with which the protocols begin the message of such a panic.
-const INVARIANTS: [&str; 4] = ["Agreement", "ChosenStaysChosen", "OneValuePerBallot", "Election Safety"];
+const INVARIANTS: [&str; 2] = ["Agreement", "Election Safety"];
 const ONLY_COPY: &str = "may have the only copy of acknowledged writes";
 /// The name of the file in the data directory.
 const MARK: &str = "disagreement";

@@ -94,6 +94,7 @@ impl Pasts {
         let peer = |id| (id, Peer { recorded: past(id), ..Peer::default() });
         let peers = peers.without(self.0.node).iter().map(peer).collect();
         self.state().peers = peers;
+        self.state().see_entry(past(self.0.node));
         let _ = self.0.at_start.set(past(self.0.node)); // a node starts once
     }
 

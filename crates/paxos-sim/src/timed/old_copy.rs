@@ -90,8 +90,16 @@ impl<S: System> Engine<'_, S> {
     fn missing_past(&self, id: NodeId, process: &S::Process) -> Option<(NodeId, MissingPast)> {
         let stored = process.past(id);
         self.witnesses(id).find_map(|(peer, witnessed)| {
-            Some((peer, stored.lacks(witnessed.past.merge(self.world.process(peer).past(id)))?))
+            let known = witnessed.past.merge(self.world.process(peer).past(id)).merge(self.newest_entry(peer));
+            Some((peer, stored.lacks(known)?))
         })
+    }
+
+    /// The newest [entry](Past::entry) that `node` has in its log, or has seen in a message of any node.
+    fn newest_entry(&self, node: NodeId) -> Past {
+        let heard = self.nodes[self.position(node)].witnessed.values().map(|witnessed| witnessed.past);
+        let all = heard.fold(self.world.process(node).past(node), Past::merge);
+        all.known_entry().map_or(Past::NONE, |(term, slot)| Past::entry(term, slot))
     }
 
     /// The running peers that can reach node `id`, and what they have received from it.
