@@ -51,6 +51,7 @@ fn all_services_hold() {
 #[test]
 fn the_services_of_the_mutants_hold() {
     let [_, etcd, _] = Undone::ALL.map(|mutant| holds(Some(mutant.protocol())));
+    assert!(0 < etcd["withdrawn writes"], "{etcd:?}");
     assert!(0 < etcd["writes in halves"] && 0 < etcd["commands refused as too new"], "{etcd:?}");
 }
 

@@ -1,4 +1,5 @@
 //! A cluster with the coordination service. Clients at random nodes write, read, compact, hold leases and watch.
+//! Some of them give up a request before its answer.
 //!
 //! `record.rs` checks what they saw. After the faults, each request must get an answer, a new write must reach all nodes
 //! and all watches, and all client leases must end, because no client renews them.
@@ -14,7 +15,7 @@ use paxos_coordination::{
         CompactionRequest, Compare, DeleteRangeRequest, Done, Id, LeaseGrantRequest, Operation, PutRequest,
         RangeRequest, TxnRequest, compare,
     },
-    decode,
+    decode, withdrawal,
 };
 use paxos_kv::{Ask, Output, Timer};
 use paxos_messages::Observed;
@@ -163,6 +164,16 @@ impl CoordinationLoad {
         }
     }
 
+    /// From time to time, withdraws the oldest write that waits. The check still gets the answer of the node, so a write that
+    /// the node refuses must have no effect.
+    fn give_up(&mut self) -> Option<(NodeId, paxos_kv::Request)> {
+        let is_write = |call: &Call| matches!(call, Call::Put(_) | Call::Delete(_) | Call::Txn(_));
+        let (id, (node, ..)) = self.waiting.iter().find(|(_, (.., call))| is_write(call))?;
+        let request = self.number.is_multiple_of(16).then(|| (*node, paxos_kv::Request::client(0, withdrawal(*id))))?;
+        self.record.count("withdrawn writes", 1);
+        Some(request)
+    }
+
     fn put(&self, key: usize, lease: i64) -> PutRequest {
         PutRequest { key: KEYS[key].into(), value: self.number.to_string().into(), lease, ..PutRequest::default() }
     }
@@ -194,6 +205,7 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
         } else if self.mended.is_none() {
             let call = self.random_call();
             requests.push(self.send(now, node, call));
+            requests.extend(self.give_up());
             if self.has_updates
                 && let Some(old) = world.process(node).member().outdated().iter().next()
                 && self.rng.random_bool(0.3)
