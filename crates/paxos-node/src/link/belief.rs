@@ -103,7 +103,7 @@ impl Belief {
         } else if own.may_join(its) {
             Err("it has not met the other nodes yet, and may belong to another cluster".into())
         } else {
-            let origins = its.origins("it", own, "the cluster of this client").map(|text| format!(": {text}"));
+            let origins = its.origins("the node", own, "the cluster of this client").map(|text| format!(": {text}"));
             Err(format!("it belongs to another cluster with the same name{}", origins.unwrap_or_default()))
         }
     }

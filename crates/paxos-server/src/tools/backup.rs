@@ -298,8 +298,10 @@ impl Description {
 
     /// A file of `etcdctl snapshot save` does not say where it comes from.
     pub fn of_etcdctl(checksum: String) -> Self {
-        let text =
-            format!("The backup has the coordination service, from `etcdctl snapshot save`.\nChecksum: {checksum}");
+        let text = format!(
+            "The backup has the coordination service, from `etcdctl snapshot save`.\nWrites may be missing if its node had no \
+             leader.\nChecksum: {checksum}"
+        );
         Self { fields: json!({ "machine": COORDINATION, "checksum": checksum }), text, checksum }
     }
 
