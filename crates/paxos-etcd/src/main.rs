@@ -7,7 +7,8 @@
 //!    `grpc.rs`, `requests.rs`, `responses.rs` and `status.rs` run one call. `methods.rs` and `routes.rs` list all calls.
 //! 2. `node.rs` passes a request to the process of the node, and `clock.rs` the time.
 //! 3. `streams.rs` has the streams of watches and of renewals, and `events.rs` the responses of watches.
-//! 4. `queue.rs` builds locks and elections from keys, leases and watches, as a client could.
+//! 4. `queue.rs` builds locks and elections from keys, leases and watches, as a client could. `candidates.rs` decides
+//!    when the key of a failed call is removed.
 //! 5. `members.rs` lists and changes the members. `backup.rs` saves all keys, and `restore.rs` restores them.
 //! 6. `health.rs`, `pages.rs` and `metrics.rs` answer probes and monitoring.
 
@@ -24,6 +25,7 @@ use paxos_server::{
 
 mod authority;
 mod backup;
+mod candidates;
 mod clock;
 mod events;
 mod grpc;

@@ -30,7 +30,7 @@ use tokio::{
 };
 
 use crate::{
-    queue::Failures,
+    candidates::Candidates,
     status::{Code, Status},
 };
 
@@ -45,20 +45,20 @@ pub(crate) struct Shared {
     paging: Mutex<()>,
     /// Whether the node stops. A call keeps a receiver while it has something to take back.
     pub(crate) stopping: watch::Sender<bool>,
-    failures: std::sync::Mutex<Failures>,
+    candidates: std::sync::Mutex<Candidates>,
 }
 
 impl Shared {
     pub(crate) fn new(running: Running) -> Self {
         let cluster_id = Fold::new().bytes(running.cluster.as_bytes()).finish();
         let next = AtomicU64::new(RandomState::new().hash_one(running.id));
-        let (has_caught_up, paging, stopping, failures) = Default::default();
-        Self { running, cluster_id, next, has_caught_up, paging, stopping, failures }
+        let (has_caught_up, paging, stopping, candidates) = Default::default();
+        Self { running, cluster_id, next, has_caught_up, paging, stopping, candidates }
     }
 
     /// The calls for locks and elections at this node.
-    pub(crate) fn failures(&self) -> std::sync::MutexGuard<'_, Failures> {
-        self.failures.lock().expect("a panic ends the node")
+    pub(crate) fn candidates(&self) -> std::sync::MutexGuard<'_, Candidates> {
+        self.candidates.lock().expect("a panic ends the node")
     }
 }
 

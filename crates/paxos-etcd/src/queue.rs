@@ -1,10 +1,9 @@
 //! Locks and elections. Both are a queue: each client writes a key below the name, with its lease, and the client with the
 //! oldest key is first. Most clients of etcd do this themselves, with the same keys, so both ways work together.
 //!
-//! `queue/candidacy.rs` enters a queue, and leaves it if the call fails and `queue/failures.rs` allows this.
+//! `queue/candidacy.rs` enters a queue, and leaves it if the call fails and `candidates.rs` allows this.
 
 mod candidacy;
-mod failures;
 
 use paxos_coordination::{
     Call, Error, Events,
@@ -16,10 +15,7 @@ use paxos_coordination::{
 };
 use prost::bytes::Bytes;
 
-pub(crate) use self::{
-    candidacy::{LEFT_KEYS, campaign},
-    failures::Failures,
-};
+pub(crate) use self::candidacy::{LEFT_KEYS, campaign};
 use crate::{
     node::{Node, Watches, status},
     responses::Responses,

@@ -8,14 +8,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_kv::client::Config;
-use paxos_node::{Address, Belief, ClientError, Fingerprint, Key};
+use paxos_kv::{Ask, Reply, client::Config};
+use paxos_node::{Address, Belief, Client, ClientError, Fingerprint, Key};
 use paxos_process::NodeId;
 
-use crate::{
-    inspect::{Operator, SLOW_NODE},
-    threads::spawn,
-};
+use crate::threads::spawn;
 
 /// The result at each address, in the order of the addresses.
 pub(crate) struct Survey(pub(crate) Vec<Result<Reached, ClientError>>);
@@ -66,7 +63,7 @@ impl Survey {
             let (config, results) = (config.clone(), results.clone());
             let spawned = spawn("survey", move || {
                 let reached = name.reach(deadline, |address, until| {
-                    let operator = Operator::operate(address, &config.cluster, config.key.as_ref(), until)?;
+                    let operator = Client::<Ask, Reply>::operate(address, &config.cluster, config.key.as_ref(), until)?;
                     let fingerprint = operator.fingerprint().clone();
                     Ok(Reached { node: operator.node(), address, fingerprint, time: begin.elapsed() })
                 });
@@ -112,3 +109,5 @@ impl Survey {
 
 /// How long to wait for the other nodes after the first one has answered.
 pub(crate) const LATER: Duration = Duration::from_secs(1);
+/// How long a healthy node can need for a connection and an answer, with round trips or syncs of one second.
+pub(crate) const SLOW_NODE: Duration = Duration::from_secs(6);

@@ -13,6 +13,7 @@ use paxos_node::{Address, ClientError};
 use paxos_process::{NodeId, NodeSet};
 use serde::de::DeserializeOwned;
 
+pub(crate) use crate::binding::SLOW_NODE;
 pub use crate::transfers::Transfers;
 use crate::{
     Inspection,
@@ -356,7 +357,5 @@ pub(crate) fn patience(config: &Config) -> Duration {
 
 /// How long to wait for the answer of a near node.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// How long a healthy node can need for a connection and an answer, with round trips or syncs of one second.
-pub(crate) const SLOW_NODE: Duration = Duration::from_secs(6);
 /// The pause between a request to change the leader and the next check which node leads.
 const BETWEEN_LOOKS: Duration = Duration::from_millis(200);

@@ -21,6 +21,7 @@ use tracing::warn;
 
 use super::{CampaignResponse, Candidate, Place, created, found, revision, wait};
 use crate::{
+    candidates::Writes,
     node::{Node, STOPPED, status},
     status::{Code, Status},
 };
@@ -51,18 +52,18 @@ impl Candidacy {
             }
         }
         let key: Bytes = [&request.name[..], format!("/{:x}", request.lease).as_bytes()].concat().into();
-        node.shared.failures().begin(&key);
+        node.shared.candidates().begin(&key);
         let outcome = self.compete(&request, &key).await;
-        let removal = node.shared.failures().decide(&key, outcome.clone().err().flatten());
+        let removal = node.shared.candidates().decide(&key, outcome.clone().err().flatten());
         let revocation = (has_own_lease && outcome.is_err()).then_some(Call::Revoke(Id { id: request.lease }));
         if let Some(undo) = revocation.or(removal) {
             self.take_back(undo).await;
         }
-        node.shared.failures().end(&key);
+        node.shared.candidates().end(&key);
     }
 
     /// Answers the client. If the call fails, the error has its last write of the key, if there was one.
-    async fn compete(&mut self, request: &Candidate, key: &Bytes) -> Result<(), Option<(Place, i64)>> {
+    async fn compete(&mut self, request: &Candidate, key: &Bytes) -> Result<(), Option<Writes>> {
         let node = self.node.clone();
         while let Some((place, written)) = self.enter(request.clone(), key.clone()).await {
             match self.while_wanted(wait(&node, &place, written)).await {
@@ -75,7 +76,7 @@ impl Candidacy {
                 }
                 Err(failure) => self.fail(failure),
             }
-            return Err(Some((place, written)));
+            return Err(Some(Writes::one(place.name, place.revision, written)));
         }
         Err(None)
     }

@@ -78,7 +78,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
                 Err(ClientError::Refused(reason)) if is_older(&reason) => call(None),
                 connected => connected,
             }?;
-            Key::admit(key, role, &client.fingerprint).map(|()| client)
+            Key::admit(key, *role == Role::Operator, &client.fingerprint).map(|()| client)
         };
         let first = attempt(key).map_err(ClientError::while_connecting);
         let Err(ClientError::Refused(reason)) = &first else { return first };
@@ -113,7 +113,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
             pull::<Admission>(&mut stream, &mut inbound, deadline)?.map_err(ClientError::Refused)?;
         }
         inbound.admit(reached.incoming);
-        let (out, fingerprint) = (Outbound::new(reached.outgoing), Fingerprint::of(reached.fields.as_ref()));
+        let (out, fingerprint) = (Outbound::new(reached.outgoing), Fields::fingerprint(reached.fields.as_ref()));
         Ok(Self {
             stream,
             inbound,

@@ -129,8 +129,8 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
             let mut channel = Channel::new(stream.map_err(|error| ClientError::of_handshake(error.into()))?);
             let caller = Caller::new(cluster, key, Role::Client, fields)?;
             let (node, fields) = channel.call(&caller).await.map_err(ClientError::of_handshake)?;
-            let fingerprint = Fingerprint::of(fields.as_ref());
-            Key::admit(key, &Role::Client, &fingerprint)?;
+            let fingerprint = Fields::fingerprint(fields.as_ref());
+            Key::admit(key, false, &fingerprint)?;
             Ok(Self::begin(channel, node, fingerprint))
         };
         let connecting = async {

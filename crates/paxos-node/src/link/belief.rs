@@ -11,7 +11,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Fingerprint, Role};
+use super::Fingerprint;
 use crate::store::ClusterId;
 
 /// The cluster that a caller believes.
@@ -83,7 +83,7 @@ impl Belief {
     ///
     /// If the node may belong to another cluster. The text says why.
     pub fn check(&self, node: &Fingerprint) -> Result<(), String> {
-        self.check_as(&Role::Client, node)
+        self.check_as(false, node)
     }
 
     /// The same for the requests of an operator. These can also go to a node without marks, which has just joined or lost its
@@ -93,12 +93,12 @@ impl Belief {
     ///
     /// If the node has only marks of another cluster. The text says so.
     pub fn check_for_operator(&self, node: &Fingerprint) -> Result<(), String> {
-        self.check_as(&Role::Operator, node)
+        self.check_as(true, node)
     }
 
-    pub(crate) fn check_as(&self, role: &Role, node: &Fingerprint) -> Result<(), String> {
+    pub(crate) fn check_as(&self, is_operator: bool, node: &Fingerprint) -> Result<(), String> {
         let (Some(own), Some(its)) = (self.marks(), &node.cluster) else { return Ok(()) };
-        if own.may_match(its) || (its.is_empty() && *role == Role::Operator) {
+        if own.may_match(its) || (its.is_empty() && is_operator) {
             Ok(())
         } else if own.may_join(its) {
             Err("it has not met the other nodes yet, and may belong to another cluster".into())

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use super::hello::Fields;
 use crate::store::ClusterId;
 
 /// What a node says about itself in the handshake with a client. An earlier version says nothing.
@@ -14,11 +13,6 @@ pub struct Fingerprint {
 }
 
 impl Fingerprint {
-    pub(crate) fn of(fields: Option<&Fields>) -> Self {
-        let cluster = fields.and_then(|fields| fields.cluster_id().ok()?);
-        Self { cluster, run: fields.and_then(Fields::presence).map(|presence| presence.run) }
-    }
-
     /// The fingerprint of the cluster to which a data directory belongs. It says nothing if the directory has no valid ID.
     #[must_use]
     pub fn of_directory(directory: &Path) -> Self {

@@ -55,6 +55,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{
     error::ReadError,
+    fingerprint::Fingerprint,
     frames::{HANDSHAKE, framed},
     pasts::Testimony,
     roster::Presence,
@@ -151,6 +152,12 @@ impl Fields {
     pub(crate) fn cluster_id(&self) -> Result<Option<ClusterId>, String> {
         let field = self.0.get(&CLUSTER).map(|bytes| decode(bytes)).transpose();
         field.map_err(|error| format!("invalid cluster ID: {error}"))
+    }
+
+    /// What these fields of a node tell a client. An earlier version sends none.
+    pub(crate) fn fingerprint(fields: Option<&Self>) -> Fingerprint {
+        let cluster = fields.and_then(|fields| fields.cluster_id().ok()?);
+        Fingerprint { cluster, run: fields.and_then(Self::presence).map(|presence| presence.run) }
     }
 
     /// Whether the sender of these fields knows that an [`Admission`] can have a proof.

@@ -15,7 +15,7 @@ use hmac::{Hmac, Mac};
 use sha2::Sha256;
 
 use super::{
-    Belief, ClientError, Fingerprint, Role,
+    Belief, ClientError, Fingerprint,
     tls::{Tls, is_about_tls},
 };
 use crate::hex::{from_hex, to_hex};
@@ -133,11 +133,11 @@ impl Key {
     }
 
     /// Checks the `node` that a client or operator with this key has reached.
-    pub(crate) fn admit(key: Option<&Self>, role: &Role, node: &Fingerprint) -> Result<(), ClientError> {
+    pub(crate) fn admit(key: Option<&Self>, is_operator: bool, node: &Fingerprint) -> Result<(), ClientError> {
         match key.and_then(|key| key.binding.as_ref()) {
             None => Ok(()),
-            Some(Binding::Fixed(belief)) => belief.check_as(role, node),
-            Some(Binding::Directory(path)) => Belief::of(&Fingerprint::of_directory(path)).check_as(role, node),
+            Some(Binding::Fixed(belief)) => belief.check_as(is_operator, node),
+            Some(Binding::Directory(path)) => Belief::of(&Fingerprint::of_directory(path)).check_as(is_operator, node),
         }
         .map_err(ClientError::Refused)
     }

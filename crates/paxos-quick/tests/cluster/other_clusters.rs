@@ -144,10 +144,11 @@ fn nodes_from_different_backups_name_them_and_their_advice_keeps_all_writes() {
         format!("the backup {}", &saved.split("Checksum: ").nth(1).unwrap()[..16])
     });
     let peers = format!("1={},2={},3={}", all.at(1), all.at(2), all.at(3));
-    let restore = |all: &Machines, id: u8, file: &str| {
-        let mut restore = paxos(&format!("restore {file} --data {id} --id {id} --peers {peers} --name second"));
+    let restore_on = |all: &Machines, id: u8, machine: u8, file: &str| {
+        let mut restore = paxos(&format!("restore {file} --data {machine} --id {id} --peers {peers} --name second"));
         answered(restore.current_dir(all.file("")));
     };
+    let restore = |all: &Machines, id: u8, file: &str| restore_on(all, id, id, file);
     [(1, "early"), (2, "early"), (3, "late")].into_iter().for_each(|(id, file)| restore(&all, id, file));
     all.start("1 2 3", "1 2 3", "--name second");
     all.done("kv put paid yes --name second", 1);
@@ -170,10 +171,12 @@ fn nodes_from_different_backups_name_them_and_their_advice_keeps_all_writes() {
     eventually("n3 leads again", || run(&mut transfer).0 == 0);
 
     // A second cluster from the same backup takes the address of n3.
-    all.stop(3);
-    fs::remove_dir_all(all.file(3)).unwrap();
-    restore(&all, 3, "early");
-    all.start("3", "1=7 2=8 3", "--name second");
+    (1..=2).for_each(|machine| all.stop(machine));
+    erase(&mut all, 3);
+    [(1, 7), (3, 3)].into_iter().for_each(|(id, machine)| restore_on(&all, id, machine, "early"));
+    all.start("1=7 3", "1=7 2=8 3", "--name second");
+    all.done("kv put twin 1 --name second", 3);
+    all.start("1 2", "1 2 3", "--name second");
     eventually("the twin", || run(&mut all.tool("members --name second", 1)).1.contains("but separately"));
 }
 

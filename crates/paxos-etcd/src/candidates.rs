@@ -7,15 +7,13 @@ use std::collections::BTreeMap;
 
 use paxos_coordination::{
     Call,
-    api::{Compare, DeleteRangeRequest, Operation, RangeRequest, TxnRequest, compare},
+    api::{Compare, DeleteRangeRequest, Operation, TxnRequest, compare, end_of_prefix},
 };
 use prost::bytes::Bytes;
 
-use super::{Place, oldest};
-
 /// The calls of this node, by their keys.
 #[derive(Default)]
-pub(crate) struct Failures(BTreeMap<Bytes, Calls>);
+pub(crate) struct Candidates(BTreeMap<Bytes, Calls>);
 
 /// The calls with one key that overlap in time.
 #[derive(Default)]
@@ -27,41 +25,43 @@ struct Calls {
     failed: Option<Writes>,
 }
 
-/// The writes of failed calls since the key was created.
+/// The writes of failed calls since their key was created.
 #[derive(Clone)]
-struct Writes {
-    place: Place,
-    count: i64,
-    /// The revision of the last one.
+pub(crate) struct Writes {
+    /// The name of the lock or the election.
+    name: Bytes,
+    /// The revisions of the creation, and of the last of these writes.
+    created: i64,
     last: i64,
+    count: i64,
 }
 
-impl Failures {
+impl Candidates {
     /// A call with this key begins.
-    pub(super) fn begin(&mut self, key: &Bytes) {
+    pub(crate) fn begin(&mut self, key: &Bytes) {
         let calls = self.0.entry(key.clone()).or_default();
         calls.open += 1;
         calls.undecided += 1;
     }
 
-    /// A call has its outcome. If it has failed after a write, `failed` has its place and the revision of this write. The last
-    /// call that is decided gets the transaction that removes the key for all of them.
-    pub(super) fn decide(&mut self, key: &Bytes, failed: Option<(Place, i64)>) -> Option<Call> {
+    /// A call has its outcome. If it has failed after a write, `failed` has this write. The last call that is decided gets the
+    /// transaction that removes the key for all of them.
+    pub(crate) fn decide(&mut self, key: &Bytes, failed: Option<Writes>) -> Option<Call> {
         let calls = self.0.get_mut(key)?;
         calls.undecided -= 1;
         match (failed, &mut calls.failed) {
-            (Some((place, written)), Some(writes)) if place.revision == writes.place.revision => {
-                (writes.count, writes.last) = (writes.count + 1, writes.last.max(written));
+            (Some(new), Some(all)) if new.created == all.created => {
+                (all.count, all.last) = (all.count + new.count, all.last.max(new.last));
             }
-            (Some((place, _)), Some(writes)) if place.revision < writes.place.revision => {} // that key is gone
-            (Some((place, last)), writes) => *writes = Some(Writes { place, count: 1, last }),
+            (Some(new), Some(all)) if new.created < all.created => {} // that key is gone
+            (Some(new), all) => *all = Some(new),
             (None, _) => {}
         }
-        calls.failed.as_ref().filter(|_| calls.undecided == 0).map(Writes::removal)
+        calls.failed.as_ref().filter(|_| calls.undecided == 0).map(|writes| writes.removal(key))
     }
 
     /// A call with this key has nothing more to do.
-    pub(super) fn end(&mut self, key: &Bytes) {
+    pub(crate) fn end(&mut self, key: &Bytes) {
         self.0.get_mut(key).into_iter().for_each(|calls| calls.open -= 1);
         if self.0.get(key).is_some_and(|calls| calls.open == 0) {
             self.0.remove(key);
@@ -70,19 +70,24 @@ impl Failures {
 }
 
 impl Writes {
+    /// One write at the revision `written`.
+    pub(crate) const fn one(name: Bytes, created: i64, written: i64) -> Self {
+        Self { name, created, last: written, count: 1 }
+    }
+
     /// Removes the key if these were all its writes. If a call at another node has written it too, the key stays if that call
     /// came later, because it then decides. It also stays if it is first, because an earlier call may hold the lock.
-    fn removal(&self) -> Call {
-        let own = || Compare { key: self.place.key.clone(), ..Default::default() };
+    fn removal(&self, key: &Bytes) -> Call {
+        let own = || Compare { key: key.clone(), ..Default::default() };
         let choice = |compare, success: Option<Operation>, failure: Option<Operation>| {
             let [success, failure] = [success, failure].map(|branch| branch.into_iter().map(Into::into).collect());
             TxnRequest { compare, success, failure }
         };
-        let delete = Operation::Delete(DeleteRangeRequest { key: self.place.key.clone(), ..Default::default() });
-        let RangeRequest { key, range_end, .. } = oldest(&self.place.name);
-        let (target, create_revision) = (compare::CREATE, self.place.revision);
-        let result = compare::GREATER;
-        let is_first = Compare { key, range_end, target, result, create_revision: create_revision - 1, ..own() };
+        let delete = Operation::Delete(DeleteRangeRequest { key: key.clone(), ..Default::default() });
+        let queue: Bytes = [&self.name[..], b"/"].concat().into();
+        let (target, create_revision) = (compare::CREATE, self.created);
+        let (range_end, result) = (end_of_prefix(&queue), compare::GREATER);
+        let is_first = Compare { key: queue, range_end, target, result, create_revision: create_revision - 1, ..own() };
         let is_last = Compare { target: compare::MOD, mod_revision: self.last, ..own() };
         let unless_first = Operation::Txn(choice(vec![is_first], None, Some(delete.clone())));
         let if_last = Operation::Txn(choice(vec![is_last], Some(unless_first), None));
@@ -113,25 +118,25 @@ mod tests {
             ("another a failed", true),
             ("a waits failed", true),
         ] {
-            let (mut store, mut failures, key) = (Store::default(), Failures::default(), Bytes::from("l/b"));
+            let (mut store, mut calls, key) = (Store::default(), Candidates::default(), Bytes::from("l/b"));
             let writes: Vec<_> = (2..).zip(writes.split(' ')).collect();
             for (_, write) in &writes {
                 let key = if *write == "a" { "l/a".into() } else { key.clone() };
                 if ["failed", "waits"].contains(write) {
-                    failures.begin(&key);
+                    calls.begin(&key);
                 }
                 store.apply(Call::Put(PutRequest { key, ..Default::default() }), false).unwrap();
             }
             let created = writes.iter().find(|(_, write)| *write != "a").unwrap().0;
-            let (before, place) = (store.key_count(), Place { name: "l".into(), key, revision: created, lease: 0 });
+            let before = store.key_count();
             for (revision, _) in writes.iter().filter(|(_, write)| *write == "failed") {
-                if let Some(removal) = failures.decide(&place.key, Some((place.clone(), *revision))) {
+                if let Some(removal) = calls.decide(&key, Some(Writes::one("l".into(), created, *revision))) {
                     store.apply(removal, false).unwrap();
                 }
-                failures.end(&place.key);
+                calls.end(&key);
             }
             assert_eq!(store.key_count() == before, stays, "{writes:?}");
-            assert_eq!(failures.0.is_empty(), writes.iter().all(|(_, write)| *write != "waits"));
+            assert_eq!(calls.0.is_empty(), writes.iter().all(|(_, write)| *write != "waits"));
         }
     }
 }
