@@ -180,10 +180,14 @@ impl Host {
         }
         let (monitor, election, stopped) =
             (answering.monitor.clone(), *settings.config.election.end(), Arc::clone(&node));
-        let asked = Arc::clone(owner);
+        let asked = Arc::downgrade(owner); // the handle of an embedded node keeps `stopping` after the node has ended
         stopping.stops(move |haste| {
             let (monitor, stopped) = (monitor.clone(), Arc::clone(&stopped));
-            asked.before_stop(Box::new(move || handover::stop(&monitor, stopped, election, haste)));
+            let stop = move || handover::stop(&monitor, stopped, election, haste);
+            match asked.upgrade() {
+                Some(owner) => owner.before_stop(Box::new(stop)),
+                None => stop(),
+            }
         });
         kept.push(owner.attach(settings, Arc::clone(&node))?);
         let (findings, comparing) =

@@ -10,13 +10,13 @@ use std::{
 
 use paxos_kv::{Custom, Failure, Operation};
 use paxos_server::{
-    Config, Protocol, Replicated, Start, StateMachine, client,
+    Config, NodeError, Protocol, Replicated, Start, StateMachine, client,
     inspect::inspect,
     states::{Comparison, compare},
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{PATIENCE, start_all, until};
+use crate::{PATIENCE, soon, start_all, until};
 
 /// Its answers never show its number.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -117,15 +117,26 @@ async fn nodes_compare_their_states_while_writes_go_on_also_after_a_restart() {
 async fn a_node_notices_that_a_majority_has_returned_to_old_copies() {
     let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
     // The majority fetches the slots that it has not decided again.
-    with_old_copies(configs(&dirs[0], |config| config), 0).await;
-    // The majority stays below the snapshot of the third node, so there is no slot at which digests could differ.
+    let multi = configs(&dirs[0], |config| config);
+    let (_majority, newer) = with_old_copies(&multi, 0).await;
+    let newer = newer.unwrap();
+    until(async || 0 < metric(&newer, DIFFERENT)).await;
+    let is_alarm = |found: Comparison| found.ahead.contains(&newer.id()) || found.different.is_some();
+    until(async || is_alarm(status(&multi))).await;
+    // The majority stays below the snapshot of the third node. This node still must not confirm the entries of its leader.
     let mut raft = configs(&dirs[1], |config| config.protocol(Protocol::Raft));
     raft[2] = raft[2].clone().checkpoint_past(1_000);
-    with_old_copies(raft, 200_000).await;
+    let (_majority, newer) = with_old_copies(&raft, 200_000).await;
+    let why = match newer {
+        Ok(newer) => soon(newer.ended()).await,
+        Err(why) => why,
+    };
+    assert!(matches!(&why, NodeError::Panicked(text) if text.contains("may have the only copy")), "{why}");
 }
 
-async fn with_old_copies(configs: Vec<Config>, padding: usize) {
-    let nodes = start_all::<Faulty>(&configs).await;
+/// Returns the two nodes that run with old copies, and the start of the third one.
+async fn with_old_copies(configs: &[Config], padding: usize) -> ([Node; 2], Result<Node, NodeError>) {
+    let nodes = start_all::<Faulty>(configs).await;
     for node in &nodes {
         node.apply(Command::Increase).await.unwrap();
     }
@@ -140,11 +151,10 @@ async fn with_old_copies(configs: Vec<Config>, padding: usize) {
     copies.iter().for_each(|(file, bytes)| fs::write(file, bytes).unwrap());
     let majority = [restart(&configs[0]).await, restart(&configs[1]).await];
     majority[0].apply(Command::Set(100)).await.unwrap();
-    let newer = restart(&configs[2]).await;
-    until(async || 0 < metric(&newer, DIFFERENT)).await;
-    let is_alarm = |found: Comparison| found.ahead.contains(&newer.id()) || found.different.is_some();
-    until(async || is_alarm(status(&configs))).await;
+    (majority, Node::start(configs[2].clone().start(Start::Member).deadline(PATIENCE)).await)
 }
+
+type Node = Replicated<Faulty>;
 
 #[tokio::test]
 async fn each_kind_of_read_fails_alone_if_it_panics() {
