@@ -11,6 +11,7 @@
 use std::{
     boxed::Box,
     collections::BTreeMap,
+    mem,
     string::{String, ToString},
     sync::{
         Arc, Mutex, MutexGuard,
@@ -29,7 +30,7 @@ use tokio::{
 
 use super::{
     Config,
-    survey::{Caller, Limits, Shared, Survey},
+    survey::{Caller, Late, Limits, Shared, Survey},
 };
 use crate::Ask;
 
@@ -74,6 +75,8 @@ struct Node {
 #[derive(Default)]
 struct State {
     connection: Option<Shared>,
+    /// A handshake at the given address that a survey has begun.
+    late: Option<Late>,
     /// The address that another node has reported last.
     reported: Option<Address>,
     /// Whether the reported address is tried before the given one.
@@ -217,8 +220,8 @@ impl Connections {
         let answers = survey.answers();
         let (mut cluster, belief) = (self.lock(), Belief::first(&answers));
         cluster.belief.clone_from(&belief);
-        cluster.keep(&survey);
-        let connection = survey.0.remove(&node).unwrap_or(Err(ClientError::TimedOut))?;
+        cluster.keep(&mut survey);
+        let connection = survey.results.remove(&node).unwrap_or(Err(ClientError::TimedOut))?;
         let belief = belief.ok_or_else(|| ClientError::Refused(Belief::tie(&answers)))?;
         belief.check(connection.fingerprint()).map(|()| connection).map_err(ClientError::Refused)
     }
@@ -227,7 +230,8 @@ impl Connections {
         let (mut result, deadline) = (Err(ClientError::TimedOut), limits.deadline());
         for address in entry.addresses() {
             let is_given = entry.given.as_ref() == Some(&address);
-            result = self.caller.connect(node, &address, deadline).await;
+            let late = if is_given { entry.late(deadline).await } else { None };
+            result = if let Some(late) = late { Ok(late) } else { self.caller.connect(node, &address, deadline).await };
             if let Some(why) = result.as_ref().ok().and_then(|connection| self.admit(connection, entry.era).err()) {
                 result = Err(ClientError::Refused(why));
                 if is_given && entry.era == self.era() {
@@ -264,12 +268,12 @@ impl Connections {
             return;
         }
         let before = self.era();
-        let survey = self.caller.survey(&self.given, node, limits).await;
+        let mut survey = self.caller.survey(&self.given, node, limits).await;
         let mut cluster = self.lock();
         let successor = cluster.belief.as_ref().and_then(|own| own.successor(&survey.answers(), self.given.len()));
         if successor.is_some() && cluster.era == before {
             *cluster = Cluster::new(Era(before.0 + 1), successor, &self.given);
-            cluster.keep(&survey);
+            cluster.keep(&mut survey);
         }
     }
 
@@ -301,17 +305,28 @@ impl Cluster {
     }
 
     /// Keeps those connections of a survey that lead to this cluster.
-    fn keep(&self, survey: &Survey) {
+    fn keep(&self, survey: &mut Survey) {
         let Some(belief) = &self.belief else { return };
-        for connection in survey.0.values().flatten().filter(|it| belief.check(it.fingerprint()).is_ok()) {
+        for connection in survey.results.values().flatten().filter(|it| belief.check(it.fingerprint()).is_ok()) {
             if let Some(Some(entry)) = self.nodes.get(&connection.node()) {
                 entry.lock().connection = Some(connection.clone());
+            }
+        }
+        for (node, late) in mem::take(&mut survey.late) {
+            if let Some(Some(entry)) = self.nodes.get(&node) {
+                entry.lock().late = Some(late);
             }
         }
     }
 }
 
 impl Node {
+    /// The connection that a survey has begun, if it is open by `deadline`.
+    async fn late(&self, deadline: Instant) -> Option<Shared> {
+        let late = self.lock().late.take()?;
+        timeout_at(deadline, late).await.ok()?.ok()?.ok().filter(|connection| !connection.is_over())
+    }
+
     /// The open connection and its era.
     fn kept(&self) -> Option<(Shared, Era)> {
         self.lock().connection.clone().filter(|connection| !connection.is_over()).map(|it| (it, self.era))

@@ -1,12 +1,12 @@
 //! Connects to all addresses that the caller has given, to find out which cluster answers there. `Belief` in `paxos-node`
 //! draws the conclusions.
 
-use std::{boxed::Box, collections::BTreeMap, format, string::String, time::Duration, vec::Vec};
+use std::{boxed::Box, collections::BTreeMap, format, iter, string::String, time::Duration, vec::Vec};
 
 use paxos_node::{Address, Belief, ClientError, Connection, Fingerprint, Key};
 use paxos_process::NodeId;
 use tokio::{
-    sync::mpsc,
+    sync::{mpsc, oneshot},
     time::{Instant, timeout_at},
 };
 
@@ -30,8 +30,17 @@ pub(super) struct Limits {
     pub(super) operation: Instant,
 }
 
-/// The result at each address that has given one in time.
-pub(super) struct Survey(pub(super) BTreeMap<NodeId, Result<Shared, ClientError>>);
+/// The connections to the given addresses.
+#[derive(Default)]
+pub(super) struct Survey {
+    /// The result at each address that has given one in time.
+    pub(super) results: BTreeMap<NodeId, Result<Shared, ClientError>>,
+    /// The handshakes with the other addresses go on, so that the client need not connect twice.
+    pub(super) late: BTreeMap<NodeId, Late>,
+}
+
+/// A handshake that may not have ended yet.
+pub(super) type Late = oneshot::Receiver<Result<Shared, ClientError>>;
 
 impl Limits {
     /// The deadline for a connection that begins now.
@@ -58,34 +67,42 @@ impl Caller {
 
     /// Connects to all nodes at the same time. Waits until their cluster is decided, and the `wanted` node has a result.
     pub(super) async fn survey(&self, given: &BTreeMap<NodeId, Address>, wanted: NodeId, limits: Limits) -> Survey {
-        let ((results, mut received), mut survey) = (mpsc::unbounded_channel(), Survey(BTreeMap::new()));
+        let ((results, mut received), mut survey) = (mpsc::unbounded_channel(), Survey::default());
         let end = Limits { node: limits.node.saturating_mul(LONG + 1), ..limits }.deadline();
         let (mut until, mut patience) = (limits.deadline(), None);
         for (node, address) in given.clone() {
             let (caller, results) = (self.clone(), results.clone());
-            // A late handshake still runs to its end, because a node would report an interrupted one.
-            tokio::spawn(async move { drop(results.send((node, caller.connect(node, &address, end).await))) });
+            let (late, receiver) = oneshot::channel();
+            survey.late.insert(node, receiver);
+            tokio::spawn(async move {
+                if let Err(unsent) = results.send((node, caller.connect(node, &address, end).await)) {
+                    let _ = late.send(unsent.0.1); // the client may not need it
+                }
+            });
         }
         drop(results);
         while let Ok(Some((node, result))) = timeout_at(until, received.recv()).await {
-            survey.0.insert(node, result);
+            survey.results.insert(node, result);
             let answers = survey.answers();
             if !answers.is_empty() {
                 let (short, long) = *patience.get_or_insert_with(|| (limits.after(1), limits.after(LONG)));
-                until = if Belief::is_open(&answers, given.len() - survey.0.len()) { long } else { short };
+                until = if Belief::is_open(&answers, given.len() - survey.results.len()) { long } else { short };
             }
-            let is_awaited = given.contains_key(&wanted) && !survey.0.contains_key(&wanted);
+            let is_awaited = given.contains_key(&wanted) && !survey.results.contains_key(&wanted);
             if !is_awaited && Belief::is_decided(&answers, given.len()) {
                 break;
             }
         }
+        received.close();
+        survey.results.extend(iter::from_fn(|| received.try_recv().ok()));
+        survey.late.retain(|node, _| !survey.results.contains_key(node));
         survey
     }
 }
 
 impl Survey {
     pub(super) fn answers(&self) -> Vec<Fingerprint> {
-        self.0.values().flatten().map(|connection| connection.fingerprint().clone()).collect()
+        self.results.values().flatten().map(|connection| connection.fingerprint().clone()).collect()
     }
 }
 
