@@ -30,26 +30,26 @@
 //!
 //! To read the source, take the files in this order:
 //!
-//! 1. `config.rs` has the options of a node, and `settings.rs` checks them. `running.rs` is the life of the node. It has one
-//!    of two owners (`owner.rs`): the handle in `replicated.rs`, or `program.rs` with `flags.rs`.
+//! 1. `config.rs` has the options of a node, and `settings.rs` checks them. `start/life.rs` is the life of the node. It has one
+//!    of two owners (`owner.rs`): the handle in `replicated.rs`, or `program/process.rs` with `flags.rs`.
 //! 2. `paxos-catalogue`, a crate of its own, has the protocols of the store.
-//! 3. `host.rs` runs a process as a node, and `listening.rs` decides at which address it listens. `advice.rs` says what to
+//! 3. `host.rs` runs a process as a node, and `start/listen_address.rs` decides at which address it listens. `advice.rs` says what to
 //!    do if the node cannot start with its data. `paxos-node` finds out whether the node has lost them.
 //!    `disagreement.rs` protects the data of a node that has found a violated invariant, with a file of `marks.rs`.
-//! 4. `answering.rs` answers the requests of clients. `following.rs` connects the node to new members, and
-//!    `members_file.rs` stores them. `joining.rs` finds out whether a node without data is a new member, and
-//!    `scouting.rs` whether its options are older or newer than the members.
-//!    `reaching.rs` checks the addresses of the members.
+//! 4. `node/answers.rs` answers the requests of clients. `node/membership.rs` connects the node to new members, and
+//!    `members_file.rs` stores them. `start/join.rs` finds out whether a node without data is a new member, and
+//!    `start/scout.rs` whether its options are older or newer than the members.
+//!    `node/reachability.rs` checks the addresses of the members.
 //! 5. `event_log.rs` logs what the node does, `record.rs` records the run, and `metrics.rs` serves the counters.
 //!    `handover.rs` makes another node the leader before this one stops. `transfers.rs` limits such requests of tools.
 //! 6. `basic.rs` is the node of a single decision, and `decree.rs` has the values that it decides. It runs in the same way,
 //!    with the same options.
 //! 7. `args.rs` parses command-line arguments, also for other programs of a cluster. `tls.rs` has the flags for certificates.
 //! 8. `cluster.rs` runs the nodes of a cluster as processes, and `inspect.rs` asks running nodes for their state.
-//!    `binding.rs` keeps such a tool away from other clusters.
-//! 9. `etcd.rs` has the options of a node of `paxos-etcd`, and starts it. `serving.rs` has what its server gets.
-//! 10. `backup.rs` takes and restores backups. `downloads.rs` and `restoring.rs` are its parts inside a node.
-//! 11. `samples.rs`, `comparing.rs` and `states.rs` compare the states of the nodes, and `surveying.rs` their programs.
+//!    `operator/survey.rs` keeps such a tool away from other clusters.
+//! 9. `etcd.rs` has the options of a node of `paxos-etcd`, and starts it. `program/client_port.rs` has what its server gets.
+//! 10. `backup.rs` takes and restores backups. `downloads.rs` and `start/restore.rs` are its parts inside a node.
+//! 11. `samples.rs`, `node/comparison.rs` and `states.rs` compare the states of the nodes, and `node/programs.rs` their programs.
 
 use std::process::ExitCode;
 
@@ -65,79 +65,45 @@ pub use paxos_quorums::Rule;
 #[cfg(feature = "simulation")]
 pub use paxos_workload::Simulation;
 
-mod advice;
-mod answering;
-pub mod args;
 pub mod backup;
-mod basic;
-#[doc(hidden)]
-pub mod binding;
-mod bookmark;
 pub mod cluster;
-mod comparing;
-mod config;
-mod decree;
-mod disagreement;
-mod downloads;
-pub mod ending;
-pub mod etcd;
-mod event_log;
-mod flags;
-mod float;
-mod following;
-mod handover;
-mod host;
-mod identity;
-pub mod inspect;
-mod joining;
-pub mod lines;
-mod listening;
-pub mod logging;
-mod marks;
-mod members_file;
-mod metrics;
-mod node_error;
-pub mod overview;
-mod owner;
-mod probe;
+mod data;
+mod embedded;
+mod node;
+mod operator;
+mod options;
+mod os;
 mod program;
-mod reaching;
-pub mod readiness;
-mod record;
-mod replicated;
-mod restoring;
-mod running;
-mod samples;
-mod scouting;
-mod second_cluster;
-mod serving;
-mod settings;
-pub mod states;
-mod surveying;
-mod threads;
-pub mod tls;
-#[doc(hidden)]
-pub mod tools;
-mod transfers;
-pub mod versions;
-mod wire;
+mod start;
 
-pub use config::{Config, Start};
-pub use decree::Decree;
-use flags::Flags;
-pub use float::Float;
-use host::Host;
-pub use identity::identity;
-use identity::words_with;
-use logging::LogFormat;
-pub use members_file::{update_addresses, update_members};
-pub use node_error::NodeError;
+pub use data::members_file::{update_addresses, update_members};
+pub use embedded::{
+    float::Float,
+    replicated::{Error, Replicated},
+};
+#[doc(hidden)]
+pub use operator::survey;
+pub use operator::{inspect, overview, readiness, states, versions};
+use options::identity::words_with;
+pub use options::{
+    args,
+    config::{Config, Start},
+    identity::identity,
+    node_error::NodeError,
+    tls,
+};
+use os::logging::LogFormat;
+pub use os::{ending, lines, logging};
 /// The earlier names of the requests and answers.
 #[doc(hidden)]
 pub use paxos_kv::{Ask as Asked, Reply as Replied};
 pub use paxos_kv::{Inspection, PeerConnection as Connection};
 pub use paxos_node::found;
-pub use replicated::{Error, Replicated};
+#[doc(hidden)]
+pub use program::tools;
+use program::{basic, flags::Flags};
+pub use program::{decree::Decree, etcd};
+use start::host::Host;
 
 /// Whether the code of the nodes was compiled with optimisation: for size, or with at least level 2. If not,
 /// measurements come with a warning.

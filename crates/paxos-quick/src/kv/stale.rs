@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use paxos_kv::client::Config;
-use paxos_server::{binding::bind, overview::readiness, readiness::Readiness};
+use paxos_server::{overview::readiness, readiness::Readiness, survey::bind};
 
 use super::Target;
 use crate::{knowledge::backup, output::Reported};

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     Protocol,
-    identity::{COORDINATION, words_with},
+    options::identity::{COORDINATION, words_with},
 };
 
 impl Backup {

@@ -20,8 +20,8 @@ use super::{
 use crate::{
     Protocol,
     cluster::LocalCluster,
-    identity::{COORDINATION, identity, words_with},
-    surveying,
+    data::programs,
+    options::identity::{COORDINATION, identity, words_with},
 };
 
 impl Backup {
@@ -53,7 +53,7 @@ impl Backup {
             Protocol::Raft => self.seed().create(directory, owner, members, RaftRecord::restored(&self.content)),
             _ => return Err(BackupError::Protocol),
         }?;
-        let note = |program| surveying::note_program(directory, node, program);
+        let note = |program| programs::note_program(directory, node, program);
         self.content.program.iter().try_for_each(note).map_err(|error| BackupError::writing(directory, error))
     }
 

@@ -5,7 +5,7 @@ use std::fmt;
 use paxos_process::NodeId;
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::{Protocol, identity::COORDINATION};
+use crate::{Protocol, options::identity::COORDINATION};
 
 /// Where a backup comes from, and what it may lack. `Display` says this in sentences.
 // This is also the header of the file, so another field needs a new version of the format.

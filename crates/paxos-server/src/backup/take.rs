@@ -21,10 +21,12 @@ use super::{
 };
 use crate::{
     Protocol,
-    binding::bind,
-    inspect::{self, Inspected, inspect_members, silent_leader},
-    surveying,
-    wire::{Question, WireAsk, unpack},
+    data::programs,
+    operator::{
+        inspect::{self, Inspected, inspect_members, silent_leader},
+        survey::bind,
+        wire::{Question, WireAsk, unpack},
+    },
 };
 
 impl Backup {
@@ -96,7 +98,7 @@ impl Backup {
         let source = source(&owner.cluster, owner.node, &owner.protocol)?;
         let replay = if source.protocol == Protocol::Raft { replay::<RaftRecord> } else { replay::<MultiRecord> };
         let mut known = replay(directory, owner.node)?;
-        known.content.program = surveying::program_in(directory, owner.node);
+        known.content.program = programs::program_in(directory, owner.node);
         known.is_behind |= OldCopy::check(directory).is_err();
         Self::of_knowledge(source, known)
     }

@@ -35,8 +35,8 @@ use serde_json::Value;
 use super::Nodes;
 use crate::{
     Protocol,
-    args::{self, called},
-    members_file::{MEMBERS, MembersFile, update_members},
+    data::members_file::{MEMBERS, MembersFile, update_members},
+    options::args::{self, called},
 };
 
 /// A cluster on this machine, and its directory.

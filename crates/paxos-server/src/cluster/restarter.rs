@@ -13,7 +13,7 @@ use paxos_process::NodeId;
 use serde_json::Value;
 
 use super::{Event, Supervisor, has_disagreed, has_old_copy, must_stay_down};
-use crate::lines::on_stderr;
+use crate::os::lines::on_stderr;
 
 /// A running cluster, whose nodes are started again when they fail.
 pub struct Restarter {

@@ -20,7 +20,7 @@ use paxos_process::NodeId;
 use serde_json::Value;
 
 use super::{ChildProcess, LocalCluster, Nodes};
-use crate::ending::on_request;
+use crate::os::ending::on_request;
 
 /// An event of the processes.
 pub enum Event {

@@ -1,0 +1,123 @@
+//! Protects the data of a node that has found a violated invariant of agreement.
+//!
+//! A protocol panics if another node contradicts what is chosen. The node that panics need not be the one that is wrong: if
+//! a quorum has started with old copies of its data, the only node with all acknowledged writes is the one that stops. At its
+//! next start, it may not know any more which entries were chosen, and would let the leader replace them. So the node marks
+//! its directory, does not start while the mark is there, and says how to save the writes.
+
+use std::path::{Path, PathBuf};
+
+use paxos_process::NodeId;
+
+use crate::{
+    NodeError, Protocol,
+    data::marks,
+    options::{args::quoted, identity::COORDINATION},
+};
+
+/// The data of a node, and what it needs to explain how to save them.
+pub(crate) struct Evidence {
+    data: PathBuf,
+    advice: String,
+}
+
+impl Evidence {
+    pub(crate) fn new(node: NodeId, data: &Path, protocol: Protocol, machine: Option<&str>) -> Self {
+        Self { data: data.to_owned(), advice: advice(node, data, protocol, machine) }
+    }
+
+    /// Call this when the node has panicked with `message`. After a disagreement, marks the directory and adds the advice.
+    pub(crate) fn secure(&self, message: &str) -> String {
+        if !is_disagreement(message) {
+            return message.to_owned();
+        }
+        match marks::write(&self.data, MARK, message) {
+            Ok(()) => self.explained(message),
+            Err(error) => {
+                format!("{message}. {}. Do not start this node: its directory cannot be marked ({error})", self.advice)
+            }
+        }
+    }
+
+    /// Fails if an earlier run has marked the directory. Call this before anything is written there.
+    pub(crate) fn refuse_start(&self) -> Result<(), NodeError> {
+        marks::read(&self.data, MARK)?.map_or(Ok(()), |message| Err(NodeError::Panicked(self.explained(&message))))
+    }
+
+    fn explained(&self, message: &str) -> String {
+        let (message, mark) = (message.trim_end(), self.data.join(MARK));
+        format!("{message}. {}. This node does not start while {} exists", self.advice, mark.display())
+    }
+}
+
+/// Whether the last log line of a node reports that it disagrees with other nodes about what is chosen. Its directory may
+/// then have the only copy of acknowledged writes.
+pub fn has_disagreed(last_words: &str) -> bool {
+    last_words.contains(ONLY_COPY)
+}
+
+/// Whether a panic with this message reports that the nodes contradict each other.
+fn is_disagreement(message: &str) -> bool {
+    message.split_once(": ").is_some_and(|(name, _)| INVARIANTS.contains(&name))
+}
+
+/// How to save the writes in the directory `data` of `node`. No step changes this directory.
+fn advice(node: NodeId, data: &Path, protocol: Protocol, machine: Option<&str>) -> String {
+    let data = quoted(&data.display().to_string());
+    let save = if protocol.has_leader() {
+        let new = if machine == Some(COORDINATION) { " --new-cluster" } else { "" };
+        format!(
+            "To save them, run `paxos backup {node}.backup --data {data}`. Then `paxos restore {node}.backup --cluster \
+             saved-{node}{new}` creates a new cluster with them. The other nodes can have acknowledged writes that {node} \
+             lacks, so stop the clients and these nodes, and save each of them in the same way"
+        )
+    } else {
+        format!(
+            "To save them, stop the clients and all nodes, and copy each directory. To read what {node} knows, remove the file \
+             `{MARK}` from its copy, and start only {node} with this copy. A store then answers stale reads, such as \
+             `paxos kv range --stale`"
+        )
+    };
+    format!(
+        "The nodes disagree about what is chosen, perhaps because others were started with old copies of their data. The \
+         directory {data} {ONLY_COPY}: do not delete or replace it. {save}"
+    )
+}
+
+/// The names with which the protocols begin the message of such a panic.
+const INVARIANTS: [&str; 2] = ["Agreement", "Election Safety"];
+const ONLY_COPY: &str = "may have the only copy of acknowledged writes";
+/// The name of the file in the data directory.
+const MARK: &str = "disagreement";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::{has_old_copy, must_stay_down};
+
+    #[test]
+    fn only_a_disagreement_forbids_the_next_start() {
+        for (message, expected) in [
+            ("Agreement: s3 is chosen, but its entry would be overwritten", true),
+            ("Agreement: learned 'a', and now also 'b'", true),
+            ("Election Safety: this node and n2 both lead in t3", true),
+            ("PromisesOnlyGrow: promised b1.1 after b2.1", false),
+            ("no Agreement: the sum is too large", false),
+        ] {
+            let directory = tempfile::tempdir().unwrap();
+            let evidence = Evidence::new(NodeId(1), directory.path(), Protocol::Raft, None);
+            let text = evidence.secure(message);
+            assert!(text.starts_with(message) && has_disagreed(&text) == expected, "{text}");
+            assert_eq!(evidence.refuse_start().err(), expected.then_some(NodeError::Panicked(text)));
+        }
+    }
+
+    #[test]
+    fn the_advice_is_not_taken_for_that_about_useless_data() {
+        for protocol in Protocol::ALL {
+            let text = advice(NodeId(1), Path::new("a b"), protocol, Some(COORDINATION));
+            assert!(has_disagreed(&text) && !has_old_copy(&text) && !must_stay_down(&text), "{text}");
+            assert_eq!(text.contains("saved-n1 --new-cluster`"), protocol.has_leader(), "{text}");
+        }
+    }
+}

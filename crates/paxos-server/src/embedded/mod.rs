@@ -1,0 +1,4 @@
+//! A node inside your own program.
+
+pub(crate) mod float;
+pub(crate) mod replicated;

@@ -1,0 +1,91 @@
+//! Publishes what a node reports, in channels that its handles can wait for.
+
+use std::{any::Any, net::SocketAddr, sync::Arc};
+
+use paxos_kv::Output;
+use paxos_messages::Slot;
+use paxos_process::NodeId;
+use tokio::sync::watch::Sender;
+
+use crate::{
+    NodeError,
+    node::{
+        owner::{Access, Owner, Ready},
+        settings::Settings,
+    },
+};
+
+/// The [`Owner`] of an embedded node. Only the node has it, so the channels close when the node has ended.
+pub(super) struct Reports {
+    pub(super) phase: Sender<Phase>,
+    pub(super) store: Sender<Store>,
+    pub(super) leader: Sender<Option<NodeId>>,
+    /// Without a leader, each store reports that it leads.
+    pub(super) has_leader: bool,
+}
+
+#[derive(Clone)]
+pub(super) enum Phase {
+    Starts,
+    /// See [`Owner::waits`].
+    Waits,
+    Runs {
+        metrics: Option<SocketAddr>,
+    },
+    /// The ports and the directory are free.
+    Ended(NodeError),
+}
+
+/// The running store. Both fields are in one channel, because a store that starts again begins at an earlier slot.
+pub(super) struct Store {
+    pub(super) access: Option<Arc<dyn Access>>,
+    /// The first slot that it has not applied.
+    pub(super) applied: Slot,
+}
+
+impl Store {
+    pub(super) const NONE: Self = Self { access: None, applied: Slot(0) };
+}
+
+impl Owner for Reports {
+    fn is_whole_process(&self) -> bool {
+        false
+    }
+
+    fn waits(&self) {
+        self.phase.send_replace(Phase::Waits);
+    }
+
+    fn attach(&self, _: &Settings, node: Arc<dyn Access>) -> Result<Box<dyn Any>, NodeError> {
+        self.store.send_modify(|store| store.access = Some(node));
+        Ok(Box::new(Attached(self.store.clone(), self.leader.clone())))
+    }
+
+    fn ready(&self, ready: &Ready<'_>) {
+        self.phase.send_replace(Phase::Runs { metrics: ready.metrics });
+    }
+
+    fn told(&self, output: &Output) {
+        match output {
+            Output::Applied { slot, .. } => self.store.send_modify(|store| store.applied = slot.next()),
+            Output::Restored { upto } => self.store.send_modify(|store| store.applied = *upto),
+            Output::Leads { ballot } if self.has_leader => publish(&self.leader, Some(ballot.node)),
+            Output::Follows { leader } if self.has_leader => publish(&self.leader, *leader),
+            Output::Leads { .. } | Output::Follows { .. } | Output::Answer { .. } => {}
+        }
+    }
+}
+
+/// Withdraws the reports of a store when it has ended.
+struct Attached(Sender<Store>, Sender<Option<NodeId>>);
+
+impl Drop for Attached {
+    fn drop(&mut self) {
+        self.0.send_replace(Store::NONE);
+        publish(&self.1, None);
+    }
+}
+
+fn publish(channel: &Sender<Option<NodeId>>, leader: Option<NodeId>) {
+    channel.send_if_modified(|known| std::mem::replace(known, leader) != leader);
+}

@@ -1,0 +1,142 @@
+//! Hands over leadership before a node stops.
+//!
+//! If a leader just stops, clients wait until the other nodes notice this and elect a new leader. If it hands over
+//! first, they wait only for one round trip.
+
+use std::{sync::Arc, time::Duration};
+
+use paxos_kv::{Ask, Status};
+use tokio::{
+    runtime::Builder,
+    time::{Instant, sleep, timeout},
+};
+use tracing::info;
+
+use crate::{
+    node::{metrics::status, monitor::Monitor, owner::Access},
+    operator::readiness::{Obstacle, is_settled},
+    os::{ending::Haste, threads::spawn},
+};
+
+/// Stops a node. If it may take its time, it first [hands over](hand_over) its leadership. It never waits longer than
+/// two `election` timeouts for this, or two of those that its links and disks need.
+pub(crate) fn stop(monitor: &Monitor, handle: Arc<dyn Access>, election: Duration, haste: Haste) {
+    if haste == Haste::HandOver {
+        let (monitor, handle) = (monitor.clone(), Arc::clone(&handle));
+        let election = election.max(handle.stats().delay().timeout());
+        // This has its own thread, so that the user can still stop the node at once.
+        let stop = move || {
+            if let Ok(waiting) = Builder::new_current_thread().enable_time().build() {
+                let _ =
+                    waiting.block_on(async { timeout(2 * election, hand_over(&monitor, &*handle, election)).await });
+            }
+            handle.stop();
+        };
+        if spawn("stop", stop).is_ok() {
+            return;
+        }
+    }
+    handle.stop();
+}
+
+/// If this node leads, makes another node the leader. Returns when this node knows the new leader and has answered the
+/// clients whose commands it has proposed, or when no other node can lead.
+async fn hand_over(monitor: &Monitor, handle: &dyn Access, election: Duration) {
+    let (mut asked, begin, mut next) = (Vec::new(), Instant::now(), Instant::now());
+    loop {
+        let (status, own) = (status(handle).await, monitor.readiness());
+        let (node, leads) = (own.node, status.is_some_and(|status| status.leads));
+        let voters = own.members.map_or(own.connected, |now| now.members.voters().intersection(own.connected));
+        let is_over = |status: Status| asked.is_empty() || (status.leader.is_some() && status.under_way == 0);
+        if voters.is_empty() || (!leads && status.is_some_and(is_over)) {
+            return;
+        }
+        let mut peers = own.followers;
+        peers.retain(|peer, verdict| voters.contains(*peer) && matches!(verdict, Ok(_) | Err(Obstacle::Unmeasured)));
+        if leads && peers.is_empty() && asked.is_empty() {
+            return;
+        }
+        // A follower that has just fallen behind would stop the writes for longer than an election does.
+        let settled = peers.into_iter().filter(|(_, verdict)| is_settled(*verdict, begin.elapsed()));
+        let best = settled.min_by_key(|(peer, verdict)| (asked.contains(peer), verdict.ok()));
+        if let Some((to, _)) = best.filter(|_| leads && next <= Instant::now()) {
+            info!(target: "paxos::node", %node, %to, "hands over its leadership before it stops");
+            let _ = handle.ask(Ask::Transfer(to).into()); // there is no answer
+            asked.push(to);
+            next = Instant::now() + election / 2;
+        }
+        sleep(BETWEEN_LOOKS).await;
+    }
+}
+
+/// The pause between two looks at the status of the node.
+const BETWEEN_LOOKS: Duration = Duration::from_millis(2);
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use paxos_catalogue::{Make, Options, StoreNode, Visitor, enter};
+    use paxos_node::{Handle, Node, Store, free_addresses};
+    use paxos_process::{NodeId, NodeSet};
+    use paxos_quorums::Quorums;
+
+    use super::*;
+    use crate::{
+        Protocol,
+        node::answers::{Answering, tests::config},
+    };
+
+    /// Only n1 starts an election by itself. So after it has stopped, another node leads only if n1 has handed over.
+    struct HandOver(Protocol);
+
+    impl Visitor<String> for HandOver {
+        type Output = ();
+
+        fn store<R: StoreNode>(self, make: impl Make<R>) {
+            let members = NodeSet::first(3);
+            let (quorums, addresses) = (Quorums::majority(members).unwrap(), free_addresses(members).unwrap());
+            let data = tempfile::tempdir().unwrap();
+            let mut monitors = BTreeMap::new();
+            let start = |id: NodeId| {
+                let identity = crate::identity(self.0.words(), id, "three", &quorums);
+                let (store, _) = Store::open(data.path().join(id.to_string()), identity.clone()).unwrap();
+                let election = if id == NodeId(1) { Duration::from_millis(100) } else { PATIENCE };
+                let config = config(identity, &addresses, election);
+                let monitor = config.answers.monitor.clone();
+                let node = Node::start(config, make(id, quorums), vec![], store, monitor.clone()).unwrap();
+                monitor.counts_of(node.handle().stats());
+                monitors.insert(id, monitor);
+                (id, node)
+            };
+            let mut nodes: BTreeMap<_, _> = members.iter().map(start).collect();
+            let waiting = Builder::new_current_thread().enable_time().build().unwrap();
+            let has_led =
+                |handle: &Handle<R, Answering>| waiting.block_on(status(handle)).is_some_and(|status| status.leads);
+            let first = nodes.remove(&NodeId(1)).unwrap();
+            let until_one_leads = |handles: &[Handle<R, Answering>]| {
+                let begin = Instant::now();
+                while !handles.iter().any(&has_led) {
+                    assert!(begin.elapsed() < PATIENCE / 2, "no node leads");
+                }
+            };
+            until_one_leads(&[first.handle()]);
+            stop(&monitors[&NodeId(1)], Arc::new(first.handle()), PATIENCE, Haste::HandOver);
+            first.join().unwrap();
+            until_one_leads(&nodes.values().map(Node::handle).collect::<Vec<_>>());
+            // The other leader stops at once if the user does not want to wait.
+            nodes.iter().for_each(|(id, node)| stop(&monitors[id], Arc::new(node.handle()), PATIENCE, Haste::AtOnce));
+            nodes.into_values().for_each(|node| node.join().unwrap());
+        }
+    }
+
+    #[test]
+    fn a_leader_hands_over_before_it_stops() {
+        for protocol in Protocol::ALL.into_iter().filter(|protocol| protocol.has_leader()) {
+            enter(protocol.world(), &Options::default(), HandOver(protocol)).unwrap();
+        }
+    }
+
+    /// The election timeout of all nodes except n1: far longer than the test needs.
+    const PATIENCE: Duration = Duration::from_secs(60);
+}

@@ -1,0 +1,362 @@
+//! Requests of an operator to the nodes of a running cluster: to report their state, and to change the leader.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    net::SocketAddr,
+    thread,
+    time::{Duration, Instant},
+};
+
+use paxos_kv::{Ask, Reply, client::Config, members::Configuration};
+use paxos_node::{Address, ClientError};
+use paxos_process::{NodeId, NodeSet};
+use serde::de::DeserializeOwned;
+
+pub(crate) use crate::operator::survey::SLOW_NODE;
+pub use crate::operator::transfers::Transfers;
+use crate::{
+    Inspection,
+    operator::{
+        readiness::{Obstacle, Readiness, is_settled},
+        survey::bind,
+        wire::{Question, Strays, WireAsk, unpack},
+    },
+    os::threads::each,
+};
+
+/// The client of an operator. It can connect to a node that accepts no more clients, and sends only requests about this
+/// node.
+pub type Operator = paxos_node::Client<Ask, Reply>;
+
+/// The state of each node of a cluster, or the reason why the node gave no answer.
+pub type Inspected = BTreeMap<NodeId, Result<Inspection, ClientError>>;
+
+/// Sends one node a request about this node: for its state, or to hand over leadership. A node refuses other requests
+/// from an operator.
+///
+/// # Errors
+///
+/// If the node refuses the connection, or does not answer in time.
+///
+/// # Panics
+///
+/// If `config` does not contain the node.
+pub fn ask(config: &Config, node: NodeId, asked: &Ask, deadline: Instant) -> Result<Reply, ClientError> {
+    connect(config, node, deadline)?.ask(&asked.clone().into(), deadline)
+}
+
+fn connect(
+    config: &Config,
+    node: NodeId,
+    deadline: Instant,
+) -> Result<paxos_node::Client<WireAsk, Reply>, ClientError> {
+    let address = config.nodes[&node];
+    let operator = paxos_node::Client::operate(address, &config.cluster, config.key.as_ref(), deadline)?;
+    if operator.node() != node {
+        return Err(ClientError::Unsent(format!("expected {node} at {address}, but found {}", operator.node())));
+    }
+    Ok(operator)
+}
+
+/// Asks one node a question, like [`ask`]. `T` is the type of its answer. If the program of the node is too old for the
+/// question, the error is [`ClientError::Dismissed`].
+pub(crate) fn question<T: DeserializeOwned>(
+    config: &Config,
+    node: NodeId,
+    question: Question,
+    deadline: Instant,
+) -> Result<T, ClientError> {
+    unpack(&connect(config, node, deadline)?.ask(&WireAsk::from(question), deadline)?)
+}
+
+/// Asks one node for its readiness. A leader is asked again until its verdicts on the `awaited` followers are settled.
+pub(crate) fn measure(
+    config: &Config,
+    node: NodeId,
+    awaited: impl Fn(NodeId) -> bool,
+    deadline: Instant,
+) -> Result<Readiness, ClientError> {
+    let (mut operator, begin) = (connect(config, node, deadline)?, Instant::now());
+    let mut ask = || unpack::<Readiness>(&operator.ask(&Question::Readiness.into(), deadline)?);
+    let (mut ago, mut answer) = (Duration::ZERO, ask()?);
+    loop {
+        let open = answer.followers.iter_mut().filter(|(node, verdict)| awaited(**node) && !is_settled(**verdict, ago));
+        let open: Vec<_> = open.collect();
+        if open.is_empty() {
+            return Ok(answer);
+        }
+        thread::sleep(BETWEEN_LOOKS / 10);
+        ago = begin.elapsed();
+        match ask() {
+            Ok(next) => answer = next,
+            Err(ClientError::TimedOut) => {
+                open.into_iter().for_each(|(_, verdict)| *verdict = Err(Obstacle::Unmeasured));
+                return Ok(answer);
+            }
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+/// Sends the same request to all these nodes at the same time. Waits for the answers until `deadline`, but at most one
+/// second, or up to six if [`Config::attempt`] is longer.
+pub fn ask_all(
+    config: &Config,
+    nodes: impl IntoIterator<Item = NodeId>,
+    asked: &Ask,
+    deadline: Instant,
+) -> BTreeMap<NodeId, Result<Reply, ClientError>> {
+    ask_until(config, nodes.into_iter().collect(), asked, deadline.min(Instant::now() + patience(config)))
+}
+
+fn ask_until(
+    config: &Config,
+    nodes: NodeSet,
+    asked: &Ask,
+    deadline: Instant,
+) -> BTreeMap<NodeId, Result<Reply, ClientError>> {
+    each(nodes, |node| ask(config, node, asked, deadline))
+}
+
+/// Asks all nodes for their state. Waits for the answers until `deadline`, but no longer than [`ask_all`].
+pub fn inspect(config: &Config, deadline: Instant) -> Inspected {
+    inspect_until(config, config.nodes.keys().copied().collect(), deadline.min(Instant::now() + patience(config)))
+}
+
+/// The same as [`inspect`]. But if this finds no leader, slow nodes get a second and longer chance.
+pub fn inspect_patiently(config: &Config, deadline: Instant) -> Inspected {
+    let mut inspected = inspect(config, deadline);
+    let is_slow = |node: &NodeId| {
+        inspected[node].as_ref().is_err_and(|error| match error {
+            ClientError::Unreachable(error) => error.kind() == std::io::ErrorKind::TimedOut,
+            error => matches!(error, ClientError::TimedOut),
+        })
+    };
+    if leader(&inspected).is_none() && !is_leaderless(&inspected) {
+        let slow = config.nodes.keys().copied().filter(is_slow).collect();
+        // The caller has further requests.
+        let time = SLOW_NODE.min(deadline.saturating_duration_since(Instant::now()) * 2 / 3);
+        inspected.extend(inspect_until(config, slow, Instant::now() + time));
+    }
+    inspected
+}
+
+fn inspect_until(config: &Config, nodes: NodeSet, deadline: Instant) -> Inspected {
+    let answers = ask_until(config, nodes, &Ask::Inspect, deadline).into_iter();
+    let inspection = |reply| match reply {
+        Reply::Inspected(inspection) => Ok(*inspection),
+        _ => Err(ClientError::Misunderstood("unexpected answer".into())),
+    };
+    answers.map(|(node, answer)| (node, answer.and_then(inspection))).collect()
+}
+
+fn unanswered(errors: BTreeMap<NodeId, ClientError>) -> Inspected {
+    errors.into_iter().map(|(node, error)| (node, Err(error))).collect()
+}
+
+/// Asks all nodes for their state like [`inspect`], and for the members. Returns the newest members that a node knows, or
+/// `None` if none can tell. If they have changed, `config` and the result have the new nodes, and not the removed ones.
+///
+/// If nodes of several clusters answer, only the cluster with more than half of the answers counts. Afterwards, all
+/// connections with `config` refuse the nodes of other clusters.
+pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Option<Configuration>) {
+    if let Err(errors) = bind(config, deadline) {
+        return (unanswered(errors), None);
+    }
+    let (mut inspected, mut answers) = thread::scope(|scope| {
+        let members = scope.spawn(|| ask_all(config, config.nodes.keys().copied(), &Ask::Members, deadline));
+        (inspect_patiently(config, deadline), members.join().expect("asking does not panic"))
+    });
+    let is_slow =
+        |node: &NodeId| inspected[node].is_ok() && !matches!(answers[node], Ok(_) | Err(ClientError::Dismissed(_)));
+    let slow: NodeSet = inspected.keys().copied().filter(is_slow).collect();
+    answers.extend(ask_until(config, slow, &Ask::Members, deadline.min(Instant::now() + SLOW_NODE)));
+    let all = answers
+        .into_values()
+        .filter_map(|answer| if let Ok(Reply::Members(report)) = answer { Some(report.configuration) } else { None });
+    let newest = all.max_by_key(|now| (now.members.number, now.old.is_none()));
+    if let Some(now) = newest.as_ref().filter(|now| 0 < now.members.number) {
+        inspect_others(config, &mut inspected, now, deadline);
+        config.nodes.retain(|node, _| !now.may_stop().contains(*node));
+        inspected.retain(|node, _| config.nodes.contains_key(node));
+    }
+    (inspected, newest)
+}
+
+/// Asks the members that have not answered yet at their addresses in `now`, and adds them to `config` and `inspected`. A node
+/// of another cluster counts as one that refuses the connection.
+pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, now: &Configuration, deadline: Instant) {
+    let running: NodeSet = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
+    let mut others = resolved(now, running, deadline);
+    others.retain(|node, address| config.nodes.get(node) != Some(address));
+    if others.is_empty() || bind(config, deadline).is_err() {
+        return;
+    }
+    let new = Config { nodes: others, ..config.clone() };
+    for (node, found) in inspect(&new, deadline) {
+        if found.is_ok() || !config.nodes.contains_key(&node) {
+            config.nodes.insert(node, new.nodes[&node]);
+            inspected.insert(node, found);
+        }
+    }
+}
+
+/// The members that do not answer at their address, each with the address at which an inspected node has found it.
+pub fn strays(config: &Config, inspected: &Inspected, deadline: Instant) -> BTreeMap<NodeId, String> {
+    let running = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
+    let until = deadline.min(Instant::now() + patience(config));
+    let of = |node| {
+        // An earlier version has no run, and would log the question as an error.
+        let mut operator = connect(config, node, until).ok().filter(|it| it.fingerprint().run().is_some())?;
+        unpack::<Strays>(&operator.ask(&Question::Strays.into(), until).ok()?).ok()
+    };
+    each(running, of).into_values().flatten().flatten().collect()
+}
+
+/// The addresses of the nodes of `now`, except those of the `known` ones. A name that cannot be resolved within a second is
+/// left out.
+pub fn resolved(now: &Configuration, known: NodeSet, deadline: Instant) -> BTreeMap<NodeId, SocketAddr> {
+    let until = deadline.min(Instant::now() + PATIENCE);
+    let resolve = |node| {
+        let address: Address = now.members.addresses.get(&node)?.parse().ok()?;
+        Some((node, *address.resolve(until).ok()?.first()?))
+    };
+    now.nodes().difference(known).iter().filter_map(resolve).collect()
+}
+
+/// Returns the node that reports that it leads. If several nodes do, this is the node with the highest ballot.
+pub fn leader(inspected: &Inspected) -> Option<NodeId> {
+    let leads = inspected.iter().filter_map(|(node, found)| {
+        let status = found.as_ref().ok()?.status;
+        status.leads.then_some((status.ballot, *node))
+    });
+    leads.max().map(|(_, node)| node)
+}
+
+/// If no node has reported that it leads, but a node follows a leader that has not answered: a sentence about this. A tool
+/// that cannot reach the leader must not report that there is none.
+#[doc(hidden)]
+#[must_use]
+pub fn silent_leader(inspected: &Inspected) -> Option<String> {
+    let followed = inspected.iter().filter_map(|(node, found)| Some((*node, found.as_ref().ok()?.status.leader?)));
+    let mut silent = followed.filter(|(_, leader)| inspected.get(leader).is_none_or(Result::is_err));
+    let (follower, leader) = silent.next().filter(|_| leader(inspected).is_none())?;
+    Some(format!(
+        "{follower} follows the leader {leader}, which does not answer this command. Check that you can reach {leader}. If it \
+         has just failed, try again in a moment"
+    ))
+}
+
+/// Whether more than half of the nodes report that their protocol has no leader.
+pub fn is_leaderless(inspected: &Inspected) -> bool {
+    let answer = inspected.values().filter(|found| found.as_ref().is_ok_and(|found| found.status.leaderless));
+    inspected.len() < 2 * answer.count()
+}
+
+/// If all nodes have the same state, returns its digest and the first slot that is not applied.
+pub fn same_state(inspected: &Inspected) -> Option<(u64, u64)> {
+    let mut states = BTreeSet::new();
+    for found in inspected.values() {
+        // A store without a log reports the digest 0, so its states cannot be compared.
+        let status = found.as_ref().ok().map(|found| found.status).filter(|status| status.digest != 0)?;
+        states.insert((status.digest, status.applied.0));
+    }
+    if states.len() == 1 { states.pop_first() } else { None }
+}
+
+/// Makes `node` the leader. Returns the leader that was asked to hand over, or `None` if the node already led.
+///
+/// # Errors
+///
+/// If the protocol of the store has no leader, if the node does not become the leader before the deadline, or if other
+/// nodes are [elected instead](Transfers).
+///
+/// # Panics
+///
+/// If `config` does not contain the node.
+pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Option<NodeId>, TransferError> {
+    let (mut asked, mut inspected, mut unable, mut transfers) = (None, Inspected::new(), None, Transfers::default());
+    let (config, mut is_late) = (&mut config.clone(), deadline <= Instant::now());
+    while !is_late {
+        // The last look comes after the last request, and has time of its own. Otherwise, no node would seem to lead.
+        is_late = deadline <= Instant::now();
+        let until = deadline.max(Instant::now() + patience(config));
+        inspected = bind(config, until).map_or_else(unanswered, |()| inspect_patiently(config, until));
+        if is_leaderless(&inspected) {
+            return Err(TransferError::Leaderless);
+        }
+        let found = leader(&inspected);
+        if found == Some(node) {
+            return Ok(asked);
+        } else if is_late {
+            break;
+        }
+        // A leader with an older program has no verdict.
+        let verdict =
+            found.and_then(|from| measure(config, from, |it| it == node, deadline).ok()?.followers.remove(&node));
+        unable = verdict.map_or(unable, Result::err);
+        if let Some(from) = found.filter(|_| verdict.map_or(inspected[&node].is_ok(), |verdict| verdict.is_ok())) {
+            if !transfers.may_ask(inspected[&from].as_ref().ok().and_then(|leader| leader.status.ballot)) {
+                let why = "Another caller may be moving the leader. Otherwise, repeat the request";
+                return Err(TransferError::Failed(format!("{node} does not lead: {from} was elected instead. {why}")));
+            }
+            asked = Some(from);
+            // A node does not answer this request. The second deadline only leaves time for the request to arrive.
+            let _ = connect(config, from, deadline)
+                .and_then(|mut leader| leader.ask(&Ask::Transfer(node).into(), Instant::now() + BETWEEN_LOOKS));
+        } else {
+            thread::sleep(BETWEEN_LOOKS);
+        }
+    }
+    let unable = unable.map(|why| format!(". {node} cannot vote now: it {why}")).unwrap_or_default();
+    let open = asked
+        .map(|from| format!(". {from} was asked to hand over, so {node} may still be elected"))
+        .unwrap_or_default();
+    Err(TransferError::Failed(format!("{node} does not lead: {}{unable}{open}", obstacle(config, node, &inspected))))
+}
+
+/// Why a node does not lead, as far as this is known.
+fn obstacle(config: &Config, node: NodeId, inspected: &Inspected) -> String {
+    let leader = leader(inspected).and_then(|leader| Some((leader, inspected[&leader].as_ref().ok()?)));
+    match (inspected.get(&node), leader) {
+        (None, _) => "there was no time to ask the nodes".into(),
+        (Some(Err(error)), _) => format!("no answer from {}: {error}", config.nodes[&node]),
+        (Some(Ok(_)), None) => silent_leader(inspected)
+            .unwrap_or_else(|| "there is no leader. Check that more than half of the nodes are running".into()),
+        (Some(Ok(own)), Some((leader, its))) => {
+            let [own, its] = [own, its].map(|inspection| inspection.status.applied.0);
+            format!("{leader} leads. It has applied {its} slots, and {node} has applied {own}")
+        }
+    }
+}
+
+/// The reason why a node did not become the leader.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TransferError {
+    /// The protocol of the store has no leader.
+    Leaderless,
+    /// The node did not become the leader in time. The text says why, as far as this is known.
+    Failed(String),
+}
+
+impl fmt::Display for TransferError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Leaderless => f.write_str("this store has no leader: every node answers"),
+            Self::Failed(why) => f.write_str(why),
+        }
+    }
+}
+
+impl std::error::Error for TransferError {}
+
+/// How long to wait for the answer of one node. The tools raise `attempt` if the nodes are far.
+pub(crate) fn patience(config: &Config) -> Duration {
+    config.attempt.clamp(PATIENCE, SLOW_NODE)
+}
+
+/// How long to wait for the answer of a near node.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// The pause between a request to change the leader and the next check which node leads.
+const BETWEEN_LOOKS: Duration = Duration::from_millis(200);

@@ -1,0 +1,6 @@
+//! What a node needs from the operating system: signals, threads, its log and its output.
+
+pub mod ending;
+pub mod lines;
+pub mod logging;
+pub(crate) mod threads;

@@ -1,0 +1,162 @@
+//! `paxos node basic`: a node that decides a single value. It runs like a node of the store: see `host.rs`.
+
+use std::{ops::RangeInclusive, process::ExitCode, time::Duration};
+
+use clap::Arg;
+use paxos_catalogue::{Decision, ENTRIES, Make, Options, Purpose, Visitor, enter};
+use paxos_messages::single::{Output, Request, Timer};
+use paxos_node::{KnownNodes, Leases, Matching, Origin, Store, known_nodes};
+use paxos_quorums::Rule;
+
+use crate::{
+    Decree, LogFormat, NodeError,
+    node::settings::Settings,
+    options::{advice, args},
+    program::{
+        flags::{Common, Flags},
+        tools::command_line::{adapted_option, as_called, one_of},
+    },
+    start::host::{Host, Hosted},
+};
+
+mod log;
+
+/// Run one node of a Basic Paxos cluster
+///
+/// The nodes of the cluster choose one value. Each node stores its promises and votes in its data directory, and runs
+/// until it is stopped by Ctrl-C or SIGTERM. Its log on stderr shows every message with its phase. RUST_LOG sets the
+/// log level, such as RUST_LOG=debug or RUST_LOG=warn.
+///
+/// Do not start a node again that has lost its data: it could vote again, and another value could be chosen.
+#[derive(clap::Args)]
+#[command(after_help = as_called(include_str!("basic.txt")), mut_args(adapted_option), mut_args(for_one_decision))]
+pub(crate) struct Basic {
+    #[command(flatten)]
+    common: Common,
+    /// Protocol of the decision. It must be the same on every node
+    #[arg(long, default_value = "basic", value_parser = one_of(protocols()))]
+    protocol: String,
+    /// The released spelling of --protocol fast
+    #[arg(long, hide = true, conflicts_with = "protocol")]
+    fast: bool,
+    /// How long to wait for a decision before trying again: a random time in this range
+    #[arg(long, default_value = "150ms..300ms", value_name = "MIN..MAX", value_parser = args::milliseconds)]
+    retry: RangeInclusive<Duration>,
+}
+
+fn protocols() -> Vec<(&'static str, String)> {
+    ENTRIES.iter().filter(|it| it.purpose == Purpose::Decision).map(|it| (it.name, it.about.into())).collect()
+}
+
+/// Changes an option of the store for a single decision. There is no file with options, and the environment variables
+/// belong to the store, except those that protect the user from a mistake.
+fn for_one_decision(option: Arg) -> Arg {
+    match option.get_id().as_str() {
+        "expect_data" => option,
+        "record" => option.hide(true),
+        "id" | "peers" | "data" => option.env(None::<&str>).required(true),
+        _ => option.env(None::<&str>),
+    }
+}
+
+impl Basic {
+    pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
+        let Self { mut common, protocol, fast, retry } = self;
+        let fast = fast || protocol == "fast";
+        let (protocol, words) = if fast { ("fast", FAST) } else { ("basic", PROTOCOL) };
+        if fast {
+            common.quorums.get_or_insert(Rule::Fast);
+        }
+        if !common.json {
+            common.log_format.get_or_insert(LogFormat::Text); // PAXOS_LOG_FORMAT belongs to the store
+        }
+        let mut flags = Flags::default();
+        flags.common = common;
+        let prepare =
+            |settings: &Settings, _: &_| settings.config.record.as_ref().map_or(Ok(None), |_| Err(NO_RECORD.into()));
+        flags.run(None, prepare, |host, given| {
+            let node = OneDecision { host, log_format: given.log_format, words, retry };
+            let ended = enter(protocol, &Options::default(), node).expect("the catalogue has both protocols");
+            ended.map_err(|error| advice::if_old_copy(error, "the node must stay down permanently"))
+        })
+    }
+}
+
+/// A node of Basic Paxos or Fast Paxos. `words` is the version of its records and messages.
+struct OneDecision {
+    host: Host,
+    log_format: LogFormat,
+    words: &'static str,
+    retry: RangeInclusive<Duration>,
+}
+
+impl Visitor<Decree> for OneDecision {
+    type Output = Result<(), NodeError>;
+
+    /// Runs the node until it is stopped.
+    fn decision<P: Decision<Decree>>(self, make: impl Make<P>) -> Self::Output {
+        let Self { host, log_format, words, retry } = self;
+        host.settings.evidence().refuse_start()?;
+        let (settings, listen) = (&host.settings, host.address()?);
+        let (id, data) = (settings.id, &settings.data);
+        settings.expect_data()?;
+        // A directory without a log belongs to a new node, unless it contains the file of the known nodes.
+        let is_new = !data.join("wal").exists();
+        if is_new && KnownNodes::exist_in(data) {
+            let data = data.display();
+            let problem = format!("{id} has lost its log: {data} has other files of {id}, but no log");
+            return Err(NodeError::LostData(format!("{problem}. {MUST_STAY_DOWN}")));
+        }
+        let identity = crate::identity(words, id, &settings.cluster, &settings.quorums);
+        let (store, records) =
+            Store::open(data, identity.clone()).map_err(|error| match NodeError::of_store(&error) {
+                NodeError::DamagedData(text) => {
+                    NodeError::DamagedData(format!("{text} {} the node must stay down permanently", advice::COPY))
+                }
+                error => error,
+            })?;
+        let hosted = Hosted {
+            identity,
+            process: make(id, settings.quorums),
+            records,
+            store,
+            known: known_nodes(data, id, if is_new { Origin::NewCluster } else { Origin::Earlier })
+                .map_err(NodeError::of_known_nodes)?,
+            leases: Leases::default(),
+            roster: None,
+            durations: Box::new(move |Timer::Retry| retry.clone()),
+            answers: Matching::new(answers),
+            observer: log::Log::new(id, log_format),
+        };
+        let lost = host.drive(listen, hosted, |handle| {
+            host.stopping.stops(move |_| handle.stop());
+            Ok(None)
+        })?;
+        match lost {
+            Some(why) => Err(NodeError::LostData(format!("{why}. {MUST_STAY_DOWN}"))),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Whether `output` answers `request`. Only a chosen value answers a proposal. A request to learn is also answered if
+/// no value is chosen yet.
+fn answers(request: &Request<Decree>, output: &Output<Decree>) -> bool {
+    match (request, output) {
+        (Request::Propose(_) | Request::Learn, Output::Learned(_)) => true,
+        (Request::Learn, Output::NothingChosen { .. }) => true,
+        (Request::Propose(_), Output::NothingChosen { .. }) => false,
+    }
+}
+
+/// A recorded run contains each request as `Display` shows it, and `Display` shows only the beginning of a [`Decree`].
+/// So a replay of the run could propose another value.
+const NO_RECORD: &str = "a node of Basic Paxos does not record its run (--record, PAXOS_RECORD): its values can be \
+                         longer than a line of a recorded run. To record a run of the same protocol, use `paxos sim \
+                         basic --record FILE`. To record a node of the replicated store, use `paxos node --record \
+                         FILE`";
+const MUST_STAY_DOWN: &str = "It could vote again, and another value could be chosen, so it must stay down permanently";
+/// The version of the records and messages of Basic Paxos. The number grows when they change. [`FAST`] is the same for
+/// Fast Paxos.
+pub(crate) const PROTOCOL: &str = "basic-paxos/1";
+const FAST: &str = "fast-paxos/1";

@@ -1,0 +1,126 @@
+//! What a server for clients gets from its node: see `etcd.rs`.
+
+use std::{
+    any::Any,
+    net::SocketAddr,
+    sync::{Arc, Mutex},
+};
+
+use paxos_kv::{Ask, Query, Reply, client::Client};
+use paxos_node::{AskError, HttpTls};
+use paxos_process::NodeId;
+use tokio::sync::oneshot;
+
+use crate::node::{owner::Access, settings::Settings};
+
+/// A running node, for its gRPC server.
+pub struct Running {
+    /// The ID of the node.
+    pub id: NodeId,
+    /// The name of its cluster.
+    pub cluster: String,
+    /// The address at which it must serve clients.
+    pub listen: SocketAddr,
+    /// The URL at which clients reach it.
+    pub advertised: String,
+    /// Sends a request to its process.
+    pub ask: Box<dyn Fn(Ask) -> Result<oneshot::Receiver<Reply>, AskError> + Send + Sync>,
+    /// A client of the cluster, for changes of members.
+    pub client: Client,
+}
+
+/// Starts a server. It stops when the result is dropped.
+pub type Start = fn(Running) -> anyhow::Result<Box<dyn Any>>;
+
+/// What a server needs for TLS and for metrics.
+pub struct Port {
+    /// The certificates, if clients must use TLS.
+    pub tls: Option<HttpTls>,
+    node: Arc<dyn Access>,
+    metrics: Metrics,
+    warning: Warning,
+}
+
+/// A request of the user to stop the node. The node continues to run until this is dropped.
+pub struct Stop(Option<Box<dyn FnOnce() + Send>>);
+
+impl Drop for Stop {
+    fn drop(&mut self) {
+        self.0.take().into_iter().for_each(|stop| stop());
+    }
+}
+
+/// Passes the first request to stop to the server that runs now.
+type Warning = Arc<Mutex<Option<oneshot::Sender<Stop>>>>;
+
+/// Returns the metrics of the server that runs now.
+type Metrics = Arc<Mutex<Option<Box<dyn Fn() -> String + Send>>>>;
+
+impl Port {
+    /// Calls `look` on the thread of the node. Returns `None` if its state is not an `S`, or if it is busy or has stopped.
+    pub async fn look<S: 'static, T: Send + 'static>(&self, look: fn(&S) -> T) -> Option<T> {
+        let (sender, seen) = oneshot::channel();
+        self.node.visit(Box::new(move |state| drop(sender.send(state.downcast_ref().map(look))))).ok()?;
+        seen.await.ok()?
+    }
+
+    /// Adds the result of `text` to the metrics that the node serves at `--metrics`.
+    pub fn add_metrics(&self, text: impl Fn() -> String + Send + 'static) {
+        *self.metrics.lock().expect("a panic ends the node") = Some(Box::new(text));
+    }
+
+    /// Receives the first request to stop the node, so that the server can still use the node for its last writes. A second
+    /// request stops the node at once.
+    #[must_use]
+    pub fn before_stop(&self) -> oneshot::Receiver<Stop> {
+        let (sender, receiver) = oneshot::channel();
+        *self.warning.lock().expect("a panic ends the node") = Some(sender);
+        receiver
+    }
+}
+
+/// A [`Start`] that also gets the [`Port`].
+pub(crate) type StartAt = Box<dyn Fn(Running, Port) -> anyhow::Result<Box<dyn Any>> + Send + Sync>;
+
+/// How a node serves clients.
+pub(crate) struct Serve {
+    pub(crate) start: StartAt,
+    pub(crate) tls: Option<HttpTls>,
+    pub(crate) metrics: Metrics,
+    pub(crate) warning: Warning,
+    pub(crate) listen: SocketAddr,
+    pub(crate) advertised: String,
+}
+
+impl Serve {
+    /// Calls `stop` when the server allows it, or at once if the server does not wait for it.
+    pub(crate) fn before_stop(&self, stop: Box<dyn FnOnce() + Send>) {
+        let (stop, server) = (Stop(Some(stop)), self.warning.lock().expect("a panic ends the node").take());
+        if let Some(server) = server {
+            let _ = server.send(stop); // the server may have ended
+        }
+    }
+
+    /// Starts the server of this node.
+    pub(crate) fn start(&self, settings: &Settings, node: Arc<dyn Access>) -> anyhow::Result<Box<dyn Any>> {
+        let (nodes, config) = settings.for_own_cluster();
+        let (metrics, warning) = (Arc::clone(&self.metrics), Arc::clone(&self.warning));
+        let port = Port { tls: self.tls.clone(), node: Arc::clone(&node), metrics, warning };
+        let running = Running {
+            id: settings.id,
+            cluster: settings.cluster.clone(),
+            listen: self.listen,
+            advertised: self.advertised.clone(),
+            ask: Box::new(move |ask| match &ask {
+                // The process divides a call that is too long for a frame.
+                Ask::ReadStale(Query::Custom { query }) => {
+                    let bytes = query.len();
+                    node.ask_sized(ask.into(), bytes)
+                }
+                _ => node.ask(ask.into()),
+            }),
+            client: Client::at(nodes, config),
+        };
+        (self.start)(running, port)
+    }
+}

@@ -1,0 +1,29 @@
+//! The option for the time between the reports of progress of a watch.
+
+use std::{path::Path, time::Duration};
+
+use crate::{cluster::DESCRIPTION, program::flags::file};
+
+/// The option `--watch-progress-notify-interval`.
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub struct Progress {
+    /// Time between the reports of progress to a quiet watch that has asked for them, such as 5s or 1m30s. It is rounded up
+    /// to a multiple of 100ms [default, also for 0: 10m]
+    #[arg(long, env = "PAXOS_WATCH_PROGRESS_NOTIFY_INTERVAL", value_name = "TIME", value_parser = crate::options::args::interval)]
+    #[arg(visible_alias = "experimental-watch-progress-notify-interval")]
+    pub(super) watch_progress_notify_interval: Option<Duration>,
+}
+
+impl Progress {
+    /// The option for the nodes of the cluster in `directory`: the given one, or that of its last start.
+    ///
+    /// # Errors
+    ///
+    /// If there is a cluster whose files are invalid. The error is for the user.
+    pub fn for_nodes(self, directory: &Path) -> Result<Option<String>, String> {
+        let file = directory.join(DESCRIPTION);
+        let stored = if file.exists() { file::read(&file)?.progress()? } else { None };
+        let interval = self.watch_progress_notify_interval.or(stored).filter(|interval| !interval.is_zero());
+        Ok(interval.map(|interval| format!("--watch-progress-notify-interval={interval:?}")))
+    }
+}

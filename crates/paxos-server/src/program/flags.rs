@@ -1,0 +1,292 @@
+//! The options of a node. They come from the command line, from environment variables, and from a file. If several of
+//! them set an option, the first one in this order counts.
+
+use std::{
+    env,
+    net::SocketAddr,
+    ops::RangeInclusive,
+    path::{Path, PathBuf},
+    str::FromStr,
+    time::Duration,
+};
+
+use clap::{ValueEnum, builder::BoolishValueParser};
+use paxos_node::{DiskFaults, HttpTls, Key};
+use paxos_process::NodeId;
+use paxos_quorums::Rule;
+
+use crate::{
+    Config, LogFormat, Protocol, Start,
+    options::{
+        args::{self, Member},
+        tls::NodeFlags,
+    },
+    os::lines,
+    program::tools::command_line::{adapted_option, any_case, needs_leader},
+};
+
+pub(crate) mod file;
+
+use file::{Written, WrittenId, in_file, members, or_written, read};
+
+/// The options of a store. What is not given here is looked up in the file.
+#[derive(Default, clap::Args)]
+#[command(mut_args(adapted_option))]
+pub(crate) struct Flags {
+    /// File with options, in TOML
+    #[arg(long, env = "PAXOS_CONFIG", value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Protocol of the store. It must be the same on every node, and it can never change [default: multi]
+    #[arg(long, env = "PAXOS_PROTOCOL", value_enum, value_name = "PROTOCOL")]
+    protocol: Option<Protocol>,
+    #[command(flatten)]
+    pub(crate) common: Common,
+    /// Start this node as a member of a new cluster. Use this option only for the first start. Without it, a node with an
+    /// empty directory has lost its data. With Multi-Paxos, it votes again after all other nodes have reported what it may
+    /// have promised. With another protocol, it does not start
+    #[arg(long)]
+    new_cluster: bool,
+    /// Start this node as one that `cargo paxos members` adds to a running cluster. --peers must name this node, and at
+    /// least one member. The option can stay after the first start: a node that loses its data later is recognised
+    #[arg(long, conflicts_with = "new_cluster")]
+    join: bool,
+    /// When this node leads, it asks only as many nodes for votes as it needs. It sends fewer messages, but it must
+    /// wait for the slowest of these nodes. Only with Multi-Paxos
+    #[arg(long)]
+    thrifty: bool,
+    #[arg(long, help = needs_leader(
+        "A leader answers most reads at once, without asking other nodes. This is only correct if no clock runs more than \
+         a quarter faster than another, and if no machine is suspended. Use this option on every node: while a node \
+         without it is connected, the leader asks a quorum for each read"
+    ))]
+    leases: bool,
+    /// Maximum number of batches in progress. `paxos bench` sets it
+    #[arg(long, hide = true, value_parser = clap::value_parser!(u8).range(1..=64))]
+    pipeline: Option<u8>,
+    /// Serve counters at this address over HTTP, in the Prometheus text format. The path is /metrics, and /ready reports
+    /// whether the node can vote now
+    #[arg(long, env = "PAXOS_METRICS", value_name = "ADDR", value_parser = args::address)]
+    metrics: Option<SocketAddr>,
+    /// Time between two heartbeats of the leader. With --protocol cas: the minimum time before a change is tried again
+    /// [default: 40ms]
+    #[arg(long, env = "PAXOS_HEARTBEAT", value_name = "TIME", value_parser = args::duration)]
+    heartbeat: Option<Duration>,
+    /// How long to wait for a leader before this node tries to lead: a random time in this range. Use several times the
+    /// heartbeat. It grows on slow links and disks. Without leases, it is shorter after a crash of the leader [default: 200ms..400ms]
+    #[arg(long, env = "PAXOS_ELECTION", value_name = "MIN..MAX", value_parser = args::milliseconds)]
+    election: Option<RangeInclusive<Duration>>,
+    /// Compact the log on disk when it is larger than this many MiB
+    #[arg(long, default_value_t = 64, value_name = "MIB", value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
+    checkpoint_past: u64,
+    /// Inject disk faults for tests: fsync:P,full:P,short:P,slow:P,lie:P,seed:N, where P is a probability for each
+    /// sync. With fsync, a sync fails. With full, the disk is full. With short, it becomes full in the middle of a
+    /// write. With slow, a sync takes up to half a second. With lie, the disk reports a sync that it has not done, and
+    /// data can be lost
+    #[arg(long, value_name = "FAULTS", value_parser = any_case::<DiskFaults>)]
+    disk_faults: Option<DiskFaults>,
+}
+
+/// The options of every node: of a store, and of a single decision.
+#[derive(Default, clap::Args)]
+pub(crate) struct Common {
+    /// Number of this node, which must be in --peers
+    #[arg(long, env = "PAXOS_ID", value_parser = args::node_id)]
+    id: Option<NodeId>,
+    /// The first nodes of the cluster, including this one: ID=HOST:PORT,ID=HOST:PORT,... Host names are resolved again for
+    /// each connection
+    #[arg(long, env = "PAXOS_PEERS", value_delimiter = ',', value_name = "ID=ADDR")]
+    #[arg(value_parser = args::listed(Member::from_str))]
+    peers: Vec<Option<Member>>,
+    /// Data directory of this node. It is created if it does not exist. Each node has its own directory, and must
+    /// always use the same one, with the same first members and quorums. Addresses can change
+    #[arg(long, env = "PAXOS_DATA", value_name = "DIR")]
+    data: Option<PathBuf>,
+    /// End with an error if the data directory is empty, for example because its disk is not mounted. Use this option in
+    /// service files
+    #[arg(long, env = "PAXOS_EXPECT_DATA", value_parser = BoolishValueParser::new())]
+    expect_data: bool,
+    /// Listen at this address instead of the address in --peers
+    #[arg(long, env = "PAXOS_LISTEN", value_name = "ADDR", value_parser = args::address)]
+    listen: Option<SocketAddr>,
+    /// Quorums: majority, flexible:P1,P2 (number of nodes in each phase), grid:COLUMNS or weighted:P1,P2:W,W,...
+    /// (weight in each phase, and the weight of each node). The same on every node [default: majority, or fast for
+    /// Fast Paxos]
+    #[arg(long, env = "PAXOS_QUORUMS", value_name = "RULE", value_parser = any_case::<Rule>)]
+    pub(crate) quorums: Option<Rule>,
+    /// Name of the cluster. Nodes and clients of other clusters are refused [default: paxos]
+    #[arg(long = "name", alias = "cluster", env = "PAXOS_CLUSTER", value_name = "NAME")]
+    cluster: Option<String>,
+    /// File with the cluster key, 64 hexadecimal digits. Nodes and clients without this key are refused
+    #[arg(long, env = "PAXOS_KEY", value_name = "FILE")]
+    key: Option<PathBuf>,
+    /// Record the run of this node at the end of this file, in the format paxos-run/1, for `cargo paxos trace`. Use
+    /// this option from the first start of the node. The file grows without limit
+    #[arg(long, env = "PAXOS_RECORD", value_name = "FILE", alias = "trace")]
+    record: Option<PathBuf>,
+    /// Format of the log, and of the line that the node prints when it is ready [default: text] [env:
+    /// PAXOS_LOG_FORMAT]
+    #[arg(long, value_enum, value_name = "FORMAT")]
+    pub(crate) log_format: Option<LogFormat>,
+    /// The same as --log-format json
+    #[arg(long, conflicts_with = "log_format")]
+    pub(crate) json: bool,
+    /// Delay each message to another node by this time, to simulate a slow network on one machine
+    #[arg(long, default_value = "0ms", value_name = "TIME", value_parser = args::duration)]
+    delay: Duration,
+    /// Stop when stdin is closed, so that the node ends together with the program that started it
+    #[arg(long)]
+    pub(crate) stop_with_stdin: bool,
+    #[command(flatten)]
+    tls: NodeFlags,
+}
+
+/// What the flags, the environment and the file say together.
+pub(crate) struct Given {
+    pub(crate) config: Config,
+    pub(crate) log_format: LogFormat,
+    /// The certificates for the clients of etcd.
+    pub(crate) client_tls: Option<HttpTls>,
+    /// Only for `etcd.rs`: options of the file.
+    pub(crate) clients: Option<String>,
+    pub(crate) advertise: Option<String>,
+    pub(crate) keep_history: bool,
+    pub(crate) progress: Option<Duration>,
+}
+
+impl Flags {
+    /// Whether the command line names a key or a certificate, and not only the environment.
+    pub(crate) fn has_credentials(&self) -> bool {
+        let Common { key, tls, .. } = &self.common;
+        let files = [
+            (key, "PAXOS_KEY"),
+            (&tls.clients.cert_file, "PAXOS_CERT_FILE"),
+            (&tls.peer_cert_file, "PAXOS_PEER_CERT_FILE"),
+        ];
+        files.into_iter().any(|(file, variable)| file.is_some() && *file != env::var_os(variable).map(PathBuf::from))
+    }
+
+    /// Reads missing options from the file. `machine` is the name of the state machine of this program, if it is not the
+    /// key-value store. The error is for the user.
+    pub(crate) fn complete(mut self, machine: Option<&str>) -> Result<Given, String> {
+        let common = &self.common;
+        lines::set_json(common.log_format() == Ok(Some(LogFormat::Json))); // for errors in the file
+        let written = self.config.as_deref().map(read).transpose()?.unwrap_or_default();
+        if self.config.is_some() && written.machine.as_deref() != machine {
+            let name = |machine: Option<&str>| machine.unwrap_or("the key-value store").to_owned();
+            let (written, own) = (name(written.machine.as_deref()), name(machine));
+            let add = machine.map(|machine| format!(". Is it a new file? Then add the line `machine = {machine:?}`"));
+            let add = add.or((written == "etcd/1").then(|| format!(": use `{} etcd node`", args::called())));
+            return Err(format!(
+                "the cluster in the --config file is for {written}, but this program is for {own}{}",
+                add.unwrap_or_default()
+            ));
+        }
+        let log_format = common.log_format()?.or(written.log_format).unwrap_or(LogFormat::Text);
+        lines::set_json(log_format == LogFormat::Json); // also for errors in the other options
+        let mut client_tls = None;
+        if machine == Some("etcd/1") {
+            let files = written.tls_for_clients(self.config.as_deref().and_then(Path::parent).unwrap_or(Path::new("")));
+            client_tls = self.common.tls.take_for_etcd(files, written.client_cert_auth)?;
+        }
+        let (config, progress) = (self.with_file(&written)?, written.progress()?);
+        let Written { clients, advertise, keep_history, .. } = written;
+        Ok(Given { config, log_format, client_tls, clients, advertise, keep_history, progress })
+    }
+
+    fn with_file(self, written: &Written) -> Result<Config, String> {
+        let common = self.common;
+        let id = match (common.id, &written.id) {
+            (Some(id), _) => id,
+            (None, Some(WrittenId::Number(number))) => {
+                NodeId::try_from(*number).map_err(|error| in_file("id", error))?
+            }
+            (None, Some(WrittenId::Name(name))) => args::node_id(name).map_err(|error| in_file("id", error))?,
+            (None, None) => return Err("no node number given: use --id, PAXOS_ID, or `id` in the --config file".into()),
+        };
+        let peers = members(common.peers.into_iter().flatten().collect(), &written.peers)?;
+        let beside = self.config.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
+        let default_data = self.config.is_some().then(|| PathBuf::from(id.to_string()));
+        let data = common.data.or_else(|| written.data.clone().or(default_data).map(|data| beside.join(data)));
+        let key = common.key.or_else(|| written.key.as_ref().map(|key| beside.join(key)));
+        let tls = common.tls.read(written.tls.as_ref()).map_err(|error| error.to_string())?;
+        let heartbeat = or_written(self.heartbeat, "heartbeat", written.heartbeat.as_deref(), args::duration)?;
+        let election = or_written(self.election, "election", written.election.as_deref(), args::milliseconds)?;
+        let default = Config::new(id, data.unwrap_or_default(), peers.into_iter().map(|peer| (peer.id, peer.address)));
+        Ok(Config {
+            start: if self.new_cluster {
+                Start::NewCluster
+            } else if self.join {
+                Start::Join
+            } else {
+                Start::Member
+            },
+            key_file: key.clone(),
+            expect_data: common.expect_data || written.expect_data,
+            cluster: common.cluster.or_else(|| written.cluster.clone()).unwrap_or(default.cluster),
+            protocol: self.protocol.or(written.protocol).unwrap_or_default(),
+            quorums: or_written(common.quorums, "quorums", written.quorums.as_deref(), str::parse)?,
+            listen: or_written(common.listen, "listen", written.listen.as_deref(), args::address)?,
+            key: Key::combine(key.map(Key::read).transpose().map_err(|error| error.to_string())?, tls),
+            metrics: or_written(self.metrics, "metrics", written.metrics.as_deref(), args::address)?,
+            heartbeat: heartbeat.unwrap_or(default.heartbeat),
+            election: election.unwrap_or(default.election),
+            leases: self.leases || written.leases,
+            thrifty: self.thrifty || written.thrifty,
+            checkpoint_past: self.checkpoint_past << 20,
+            file: self.config,
+            pipeline: self.pipeline,
+            record: common.record,
+            delay: common.delay,
+            disk_faults: self.disk_faults,
+            ..default
+        })
+    }
+}
+
+impl Common {
+    /// The log format of the command line or the environment.
+    fn log_format(&self) -> Result<Option<LogFormat>, String> {
+        let json = self.json.then_some(LogFormat::Json);
+        json.or(self.log_format).map_or_else(exported_format, |format| Ok(Some(format)))
+    }
+}
+
+/// The log format in `PAXOS_LOG_FORMAT`. It is read here and not by clap. With this variable and `--json`, clap would
+/// report a conflict.
+fn exported_format() -> Result<Option<LogFormat>, String> {
+    let exported = env::var("PAXOS_LOG_FORMAT").ok().filter(|format| !format.is_empty());
+    let read = |format: String| LogFormat::from_str(&format, true);
+    exported.map(read).transpose().map_err(|_| "invalid PAXOS_LOG_FORMAT: expected text or json".into())
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser as _;
+
+    use super::*;
+    use crate::cluster::LocalCluster;
+
+    #[derive(clap::Parser)]
+    struct Program {
+        #[command(flatten)]
+        flags: Flags,
+    }
+
+    #[test]
+    fn a_node_that_is_started_by_hand_uses_the_options_of_its_cluster() {
+        let (place, protocol) = (tempfile::tempdir().unwrap(), Protocol::Multi);
+        let mut cluster = LocalCluster::create(place.path(), protocol, protocol.quorums(), 3, None).unwrap();
+        let used = |cluster: &LocalCluster| {
+            let arguments = ["node", "--id=2", "--config", cluster.description().to_str().unwrap()].map(str::to_owned);
+            let config = Program::parse_from(arguments).flags.complete(None).unwrap().config;
+            (config.leases, config.thrifty, config.metrics)
+        };
+        assert_eq!(used(&cluster), (false, false, None), "a cluster of an earlier version has no such file");
+        cluster.options = ["--leases", "--thrifty", "--metrics=127.0.0.1:0"].map(str::to_owned).into();
+        cluster.store_options().unwrap();
+        assert_eq!(used(&cluster), (true, true, Some(([127, 0, 0, 1], 0).into())));
+        cluster.options.clear();
+        cluster.store_options().unwrap();
+        assert_eq!(used(&cluster), (false, false, None), "only the last `paxos cluster` counts");
+    }
+}

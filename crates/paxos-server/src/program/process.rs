@@ -1,0 +1,122 @@
+//! A node that is a whole program. To the node of `start/life.rs`, this adds flags, a log, signals and exit codes.
+
+use std::{any::Any, io::Write as _, process::ExitCode, sync::Arc};
+
+use paxos_kv::members::Configuration;
+use paxos_process::NodeId;
+use serde_json::json;
+
+use crate::{
+    LogFormat, NodeError,
+    node::{
+        owner::{Access, Owner, Ready},
+        settings::Settings,
+    },
+    options::args,
+    os::{
+        ending::{self, Stopping},
+        lines, logging,
+    },
+    program::{
+        client_port::Serve,
+        flags::{Flags, Given},
+    },
+    start::host::Host,
+};
+
+impl Flags {
+    /// Runs a node until it ends, and returns the exit code. `machine` is the name of the state machine, if it is not the
+    /// key-value store. `prepare` checks the options that only this kind of node has, and returns its server for clients.
+    pub(crate) fn run(
+        self,
+        machine: Option<&str>,
+        prepare: impl FnOnce(&Settings, &Given) -> Result<Option<Serve>, String>,
+        run: impl FnOnce(Host, &Given) -> Result<(), NodeError>,
+    ) -> anyhow::Result<ExitCode> {
+        ending::not_with_the_terminal();
+        let (_flushed, with_stdin) = (Flushed, self.common.stop_with_stdin);
+        let given = match self.complete(machine) {
+            Ok(given) => given,
+            Err(problem) => return Ok(args::usage(problem)),
+        };
+        let (id, format) = (given.config.id, given.log_format);
+        let prepared = Settings::of(given.config.clone(), machine).and_then(|settings| {
+            let serve = logging::start(format).and_then(|()| prepare(&settings, &given));
+            Ok((settings, serve.map_err(NodeError::Config)?))
+        });
+        let ended = match prepared {
+            Ok((settings, serve)) => {
+                let (stopping, owner) = (Stopping::listen(with_stdin)?, Arc::new(Program { id, format, serve }));
+                let evidence = settings.evidence();
+                ending::at_a_panic_with(Box::new(move |message| evidence.secure(message)));
+                run(Host { settings, stopping, owner }, &given)
+            }
+            Err(error @ (NodeError::Removed | NodeError::Panicked(_) | NodeError::Disk(_))) => Err(error),
+            Err(problem) => return Ok(args::usage(problem)),
+        };
+        match ended {
+            Ok(()) | Err(NodeError::Stopped) => {}
+            Err(NodeError::Removed) => logging::say_removed(id, format),
+            Err(error) => return Err(error.into()),
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+/// Reports a node on stdout, for the user or for a supervisor.
+struct Program {
+    id: NodeId,
+    format: LogFormat,
+    serve: Option<Serve>,
+}
+
+impl Owner for Program {
+    fn is_whole_process(&self) -> bool {
+        true
+    }
+
+    fn attach(&self, settings: &Settings, node: Arc<dyn Access>) -> Result<Box<dyn Any>, NodeError> {
+        self.serve.as_ref().map_or(Ok(Box::new(())), |serve| serve.start(settings, node).map_err(NodeError::of_server))
+    }
+
+    fn ready(&self, Ready { address, metrics, log, records }: &Ready<'_>) {
+        let id = self.id.to_string();
+        lines::on_stdout(match self.format {
+            LogFormat::Text => {
+                let clients =
+                    self.serve.as_ref().map(|serve| format!(" for nodes and at {} for clients", serve.listen));
+                let (clients, log) = (clients.unwrap_or_default(), log.display());
+                format!("{id} is ready at {address}{clients}, with its memory in {log}")
+            }
+            LogFormat::Json => {
+                json!({ "ready": id, "address": address, "records": records, "metrics": metrics }).to_string()
+            }
+        });
+    }
+
+    fn before_stop(&self, stop: Box<dyn FnOnce() + Send>) {
+        match &self.serve {
+            Some(serve) => serve.before_stop(stop),
+            None => stop(),
+        }
+    }
+
+    fn metrics(&self) -> Option<String> {
+        self.serve.as_ref()?.metrics.lock().ok()?.as_ref().map(|text| text())
+    }
+
+    fn members(&self, now: &Configuration) {
+        if self.format == LogFormat::Json {
+            lines::on_stdout(json!({ "members": now.to_string() }));
+        }
+    }
+}
+
+/// Writes the last lines of the log when it is dropped.
+struct Flushed;
+
+impl Drop for Flushed {
+    fn drop(&mut self) {
+        let _ = lines::Log.flush(); // this never fails
+    }
+}

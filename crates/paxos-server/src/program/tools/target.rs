@@ -1,0 +1,344 @@
+//! The options of a client that name the cluster and limit the time for an operation.
+
+use std::{
+    collections::BTreeMap,
+    fmt::Display,
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+
+use clap::{ArgMatches, FromArgMatches, error::ErrorKind, parser::ValueSource};
+use paxos_kv::{
+    Ask, Reply,
+    client::{Config, Error},
+};
+use paxos_node::{Address, Belief, ClientError, Key};
+use paxos_process::NodeSet;
+
+use super::{
+    command_line::{ETCD_DIRECTORY, STORE_DIRECTORY, cluster_directory},
+    output::{self, Reported, invalid},
+};
+use crate::{
+    cluster::{LocalCluster, description_at},
+    operator::{
+        inspect::ask,
+        survey::{LATER, Reached, Survey},
+    },
+    options::{
+        args::{self, called, quoted},
+        tls::ClientFlags,
+    },
+    os::lines::on_stderr,
+};
+
+/// The options that name a cluster.
+///
+/// A cluster is given by its directory or by the addresses of its nodes, but not by both. The environment can contain
+/// either of them, and the command line has priority. So the result depends on where each option comes from. The parser
+/// that clap derives does not check this, so this type does.
+#[derive(Clone)]
+pub struct Target(Options);
+
+#[derive(Clone, clap::Args)]
+struct Options {
+    /// Addresses of the nodes: HOST:PORT,HOST:PORT,...
+    #[arg(long, env = "PAXOS_TO", value_name = "ADDR,ADDR", value_delimiter = ',')]
+    #[arg(value_parser = args::listed(str::parse::<Address>))]
+    to: Vec<Option<Address>>,
+    /// Directory of the cluster, or its cluster.toml [default: paxos-cluster or paxos-etcd, if it exists]
+    #[arg(long, env = "PAXOS_DIR", value_name = "DIR", value_parser = cluster_directory())]
+    cluster: Option<PathBuf>,
+    /// With --to: name of the cluster
+    #[arg(long, env = "PAXOS_CLUSTER", default_value = "paxos", value_name = "NAME")]
+    name: String,
+    /// With --to: file with the cluster key, if the cluster has one
+    #[arg(id = "key_file", long = "key", env = "PAXOS_KEY", value_name = "FILE")]
+    key: Option<PathBuf>,
+    /// How long to try, such as 500ms, 5s or 2m. The default grows if the nodes at --to are far
+    #[arg(long, default_value = "10s", value_name = "TIME", value_parser = args::duration)]
+    deadline: Duration,
+    #[arg(skip)]
+    has_default_deadline: bool,
+    #[arg(skip)]
+    has_default_cluster: bool,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    tls: ClientFlags,
+}
+
+impl FromArgMatches for Target {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        Self::from_arg_matches_mut(&mut matches.clone())
+    }
+
+    fn from_arg_matches_mut(matches: &mut ArgMatches) -> Result<Self, clap::Error> {
+        let is_from = |source, option: &str| matches.value_source(option) == Some(source);
+        let typed = |option| is_from(ValueSource::CommandLine, option);
+        let (by_address, by_directory) = (typed("to") || typed("key_file"), typed("cluster"));
+        let by_name = typed("name"); // a name is needed only with addresses
+        let both_exported = ["to", "cluster"].into_iter().all(|option| is_from(ValueSource::EnvVariable, option));
+        // A name or a key in the environment belongs to another cluster than the default one.
+        let is_described = ["name", "key_file"].into_iter().any(|option| is_from(ValueSource::EnvVariable, option));
+        let has_default_deadline = is_from(ValueSource::DefaultValue, "deadline");
+        let mut options = Options { has_default_deadline, ..Options::from_arg_matches_mut(matches)? };
+        match (by_address, by_directory) {
+            (true, true) => {
+                return Err(conflict(
+                    "--cluster cannot be used with --to or --key: it names a directory. For the name of the cluster, use --name",
+                ));
+            }
+            (false, false) if both_exported && by_name => options.cluster = None,
+            (false, false) if both_exported => {
+                return Err(conflict("PAXOS_DIR and PAXOS_TO are both set: choose one with --cluster or --to"));
+            }
+            (true, false) => options.cluster = None,
+            (false, true) => options.to.clear(),
+            (false, false) => {
+                options.has_default_cluster =
+                    !by_name && !is_described && options.cluster.is_none() && options.to.is_empty();
+            }
+        }
+        let mut target = Self(options);
+        target.default_to(&[STORE_DIRECTORY, ETCD_DIRECTORY]);
+        Ok(target)
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+impl clap::Args for Target {
+    fn augment_args(command: clap::Command) -> clap::Command {
+        Options::augment_args(command)
+    }
+
+    fn augment_args_for_update(command: clap::Command) -> clap::Command {
+        Options::augment_args_for_update(command)
+    }
+}
+
+/// A text such as `n1 n2 n3`.
+pub fn names(nodes: NodeSet) -> String {
+    nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>().join(" ")
+}
+
+fn conflict(problem: &str) -> clap::Error {
+    clap::Error::raw(ErrorKind::ArgumentConflict, format!("{problem}\n"))
+}
+
+/// A cluster, as far as it is known.
+pub struct Named {
+    /// The name, the key and the known nodes of the cluster. A node at --to or at a host name is known if it has
+    /// reported its number.
+    pub config: Config,
+    /// The addresses whose nodes have not reported their numbers, each with the reason. They come from --to, or are
+    /// host names in `cluster.toml`.
+    pub silent: BTreeMap<String, String>,
+    /// Whether the cluster is given by --to.
+    pub by_address: bool,
+    /// The directory of the cluster. `None` if the cluster is given by --to, or if `cluster.toml` contains host names.
+    pub local: Option<LocalCluster>,
+}
+
+impl Target {
+    /// If the user has named no cluster, takes the first of these directories that has one.
+    pub fn default_to(&mut self, directories: &[&str]) {
+        if self.0.has_default_cluster {
+            self.0.cluster = directories.iter().map(PathBuf::from).find(|directory| LocalCluster::exists(directory));
+        }
+    }
+
+    pub const fn json(&self) -> bool {
+        self.0.json
+    }
+
+    pub fn deadline(&self) -> Instant {
+        Instant::now() + self.0.deadline
+    }
+
+    /// The value of --cluster.
+    pub fn directory(&self) -> Option<&Path> {
+        self.0.cluster.as_deref()
+    }
+
+    /// The file that describes the cluster, unless the cluster is given by --to.
+    pub fn description(&self) -> Option<PathBuf> {
+        self.directory().map(description_at)
+    }
+
+    /// The value of --key.
+    pub fn key(&self) -> Option<&Path> {
+        self.0.key.as_deref()
+    }
+
+    /// The options that name this cluster in a printed command.
+    pub fn flags(&self) -> String {
+        let path = |path: &Path| quoted(&path.display().to_string());
+        if let Some(directory) = self.directory() {
+            return format!("--cluster {}{}", path(directory), self.tls_flags());
+        }
+        let to = self.0.to.iter().flatten().map(Address::to_string).collect::<Vec<_>>().join(",");
+        let name = if self.0.name == "paxos" { String::new() } else { format!(" --name {}", quoted(&self.0.name)) };
+        let key = self.key().map(|key| format!(" --key {}", path(key))).unwrap_or_default() + &self.tls_flags();
+        format!("--to {}{name}{key}", if to.contains('[') { quoted(&to) } else { to })
+    }
+
+    /// Completes each command in backquotes that begins with `paxos`, so that it works for this cluster as it is printed.
+    pub fn advice(&self, text: impl Display) -> String {
+        let complete = |part: &str| match part.strip_prefix("paxos ") {
+            Some(rest) if ["members", "kv", "backup"].iter().any(|tool| rest.starts_with(tool)) => {
+                format!("{} {rest} {}", called(), self.flags())
+            }
+            Some(rest) => format!("{} {rest}", called()),
+            None => part.to_owned(),
+        };
+        text.to_string().split('`').map(complete).collect::<Vec<_>>().join("`")
+    }
+
+    /// The flags for TLS, each after a space, for a printed command of a client.
+    pub fn tls_flags(&self) -> String {
+        let flag = |(name, file): (_, &Path)| format!(" --{name} {}", quoted(&file.display().to_string()));
+        self.0.tls.options().files().map(flag).collect()
+    }
+
+    /// Finds the cluster. Asks the nodes at --to, and at host names in `cluster.toml`, for their numbers.
+    ///
+    /// # Errors
+    ///
+    /// If no cluster is given, or its description cannot be read.
+    pub fn find(&self) -> Result<Named, Reported> {
+        if self.0.to.iter().flatten().next().is_none() && self.0.cluster.is_none() {
+            let problem = "no cluster given: start one, or use --cluster DIR (or PAXOS_DIR), or \
+                --to ADDR,ADDR,... (or PAXOS_TO). A cluster that \
+                `paxos cluster` or `paxos etcd` runs in its default directory needs no option, unless PAXOS_CLUSTER or \
+                PAXOS_KEY is set";
+            return Err(invalid(self.advice(problem)));
+        }
+        let mut named = self.named().map_err(|error| self.failed(format_args!("{error:#}"), false))?;
+        // A request can need a handshake with each node until it has found the leader.
+        let needed = if self.0.has_default_deadline { 3 * named.config.attempt } else { Duration::ZERO };
+        named.config.deadline = self.0.deadline.max(needed);
+        Ok(named)
+    }
+
+    fn named(&self) -> anyhow::Result<Named> {
+        if let Some(directory) = &self.0.cluster {
+            let (mut config, names) = LocalCluster::contact(directory)?;
+            config.key = self.0.tls.added_to(config.key)?;
+            let silent = self.number(&names, &mut config)?;
+            // `LocalCluster::open` resolves all host names, which can take longer than the client wants to wait. So it
+            // is called only if the cluster has no host names.
+            let local = (names.is_empty() && directory.is_dir()).then(|| LocalCluster::open(directory)).transpose()?;
+            return Ok(Named { config, silent, by_address: false, local });
+        }
+        let key = self.0.tls.added_to(self.0.key.as_ref().map(Key::read).transpose()?)?;
+        let mut config = Config { key, ..Config::new(BTreeMap::new(), self.0.name.clone()) };
+        let to: Vec<_> = self.0.to.iter().flatten().cloned().collect();
+        let silent = self.number(&to, &mut config)?;
+        Ok(Named { config, silent, by_address: true, local: None })
+    }
+
+    /// The configuration for a client, with at least one known node.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`find`](Self::find), and if no node is known.
+    pub fn config(&self) -> Result<Config, Reported> {
+        let Named { config, silent, .. } = self.find()?;
+        if config.nodes.is_empty() {
+            let why: Vec<_> = silent.iter().map(|(address, why)| format!("{address}: {why}")).collect();
+            return Err(self.failed(format_args!("no node at --to accepts requests: {}", why.join("; ")), false));
+        }
+        Ok(config)
+    }
+
+    /// The same for a client that may change to a restored cluster, as a client of the library does.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`config`](Self::config).
+    pub fn unbound_config(&self) -> Result<Config, Reported> {
+        self.config().map(|config| Config { key: config.key.map(Key::unbound), ..config })
+    }
+
+    /// Reports an error in the format that the user wants.
+    pub fn failed(&self, error: impl Display, is_unknown: bool) -> Reported {
+        let advice = match (error.to_string().contains(OTHER_NAME), self.description()) {
+            (false, _) => String::new(),
+            (true, None) => ". If these are the right nodes, give the name of their cluster with --name".into(),
+            (true, Some(file)) => format!(". Check the line `cluster` and the addresses in {}", file.display()),
+        };
+        output::failed(format_args!("{error}{advice}"), is_unknown, self.json())
+    }
+
+    /// Adds the nodes at `names` to `config`, and binds it to their cluster. Returns the reason for each name without such a
+    /// node.
+    fn number(&self, names: &[Address], config: &mut Config) -> anyhow::Result<BTreeMap<String, String>> {
+        if names.is_empty() {
+            return Ok(BTreeMap::new()); // the client or the tool finds its cluster when it connects
+        }
+        // The nodes whose numbers are known have a vote too.
+        let all: Vec<_> = names.iter().cloned().chain(config.nodes.values().copied().map(Address::from)).collect();
+        let (survey, unbound) = (Survey::of(&all, config, self.deadline(), |_| false), config.clone());
+        let belief = survey.bind(config).ok_or_else(|| Belief::tie(&survey.answers()));
+        let (mut runs, mut silent) = (BTreeMap::new(), BTreeMap::new());
+        for (name, result) in names.iter().zip(survey.0) {
+            match result.map_err(|error| unreached(&error)).and_then(|it| believed(it, &belief, &unbound)) {
+                Err(why) => drop(silent.insert(name.to_string(), why)),
+                Ok(Reached { node, address, fingerprint, .. }) => {
+                    if let Some((other, run)) = runs.insert(node, (address, fingerprint.run())) {
+                        let problem = format!("{node} runs at {other}, and a copy at {address}: name only one cluster");
+                        anyhow::ensure!(run == fingerprint.run(), problem);
+                    }
+                    config.nodes.insert(node, address);
+                }
+            }
+        }
+        Ok(silent)
+    }
+
+    /// Reports why a client has no answer.
+    pub fn unanswered(&self, error: &Error) -> Reported {
+        let reported = self.failed(error, matches!(error, Error::Unknown(_)));
+        if matches!(error, Error::NotDone(why) if !why.contains("TLS: ") && !why.contains(OTHER_NAME)) {
+            on_stderr("Check that more than half of the nodes are running, and that you have named all of them.");
+            on_stderr(self.advice(
+                "`paxos members` shows what to do if a store has lost its leader. `kv get --stale` needs no quorum, but its \
+                 value can be old.",
+            ));
+        }
+        reported
+    }
+}
+
+fn unreached(error: &ClientError) -> String {
+    match error {
+        ClientError::Lost(_) | ClientError::Misunderstood(_) => format!("{error}. {OTHER_PORT}"),
+        ClientError::TimedOut => "it does not answer".into(),
+        _ => error.to_string(),
+    }
+}
+
+/// Returns `node` if it belongs to the cluster of `belief`. Otherwise, says which node has answered instead.
+fn believed(reached: Reached, belief: &Result<Belief, String>, config: &Config) -> Result<Reached, String> {
+    let Reached { node, address, ref fingerprint, .. } = reached;
+    let Err(why) = belief.clone().and_then(|belief| belief.check_for_operator(fingerprint)) else {
+        return Ok(reached);
+    };
+    let one = Config { nodes: [(node, address)].into(), ..config.clone() };
+    let members = match ask(&one, node, &Ask::Members, Instant::now() + LATER) {
+        Ok(Reply::Members(report)) => format!(", with the members {}", names(report.configuration.nodes())),
+        _ => String::new(),
+    };
+    Err(format!("{why}. This is {node}{members}"))
+}
+
+/// A node refuses a client of another cluster with these words.
+const OTHER_NAME: &str = "the caller wants cluster";
+/// The advice if a program accepts the connection, but does not complete the handshake.
+const OTHER_PORT: &str = "Is this the port for clients of etcd, or for metrics? Use the address of the node in --peers";
