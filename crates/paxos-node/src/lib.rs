@@ -189,8 +189,6 @@ mod store;
 
 mod seed;
 
-mod hex;
-
 mod stats;
 
 mod metrics;

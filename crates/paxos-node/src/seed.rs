@@ -55,7 +55,7 @@ impl Seed {
             store.checkpoint(records)?;
             // As a new member, the node learns from its peers if it has had other data in this cluster before.
             KnownNodes::open(&unfinished, node, Origin::NewCluster).map_err(failed)?;
-            ClusterId::common(members, self.0).store(&unfinished).map_err(failed)?;
+            crate::store::cluster_file::store(&ClusterId::common(members, self.0), &unfinished).map_err(failed)?;
             Ok(found(&unfinished).map_err(failed)?)
         });
         written.inspect_err(|_| drop(clear(directory)))?; // a full disk gets its space back
@@ -65,7 +65,7 @@ impl Seed {
     /// Whether the data in `directory` certainly belong to a cluster that has not begun with this seed.
     #[must_use]
     pub fn contradicts(self, directory: &Path) -> bool {
-        let stored = ClusterId::read(directory).ok().flatten();
+        let stored = crate::store::cluster_file::read(directory).ok().flatten();
         stored.is_some_and(|id| id.contradicts(&ClusterId::common(id.nodes(), self.0)))
     }
 }

@@ -9,6 +9,8 @@
 #![no_std]
 
 use paxos as _;
+#[cfg(feature = "serde")]
+use paxos_host as _;
 use paxos_kv as _;
 
 #[cfg(feature = "with-std")]

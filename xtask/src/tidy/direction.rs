@@ -44,12 +44,14 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Driver, "paxos-text", ""),
     (Driver, "paxos-codec", ""),
     (Driver, "paxos-wal", ""),
-    (Driver, "paxos-node", "process codec wal text"),
+    // paxos-host is pure too, but it belongs to no protocol. `xtask/no-std` builds it.
+    (Driver, "paxos-host", "process messages quorums members"),
+    (Driver, "paxos-node", "process codec host wal text"),
     // The earlier name of paxos-protocols.
     (Both, "paxos", "protocols"),
     // paxos-kv is pure by default. Its feature `client` connects to nodes, whose addresses it reads from a file, `custom`
     // encodes the state machines of other programs, and `history` translates client histories.
-    (Both, "paxos-kv", "process messages members codec node text judge"),
+    (Both, "paxos-kv", "process messages members codec host node text judge"),
     // paxos-registers keeps the same store in registers. It is pure, and so is the part of paxos-kv that it uses.
     (Both, "paxos-registers", "process messages quorums cas epaxos kv"),
     // paxos-coordination is pure too. Its feature `catalogue` lets a node run it.
@@ -85,7 +87,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // paxos-fuzz sends generated input to code that reads external data.
     (Both, "paxos-fuzz", ANYTHING),
     // A node contains every protocol, the driver, and the code that records a run.
-    (Both, "paxos-server", "process messages quorums multi raft catalogue codec kv node run text workload"),
+    (Both, "paxos-server", "process messages quorums multi raft catalogue codec host kv node run text workload"),
     (Both, "paxos-quick", ANYTHING),
     // paxos-etcd is built at its first use, so it needs few crates besides the gRPC server.
     (Both, "paxos-etcd", "process multi kv node server coordination"),

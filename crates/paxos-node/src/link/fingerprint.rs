@@ -16,7 +16,7 @@ impl Fingerprint {
     /// The fingerprint of the cluster to which a data directory belongs. It says nothing if the directory has no valid ID.
     #[must_use]
     pub fn of_directory(directory: &Path) -> Self {
-        Self { cluster: ClusterId::read(directory).ok().flatten(), run: None }
+        Self { cluster: crate::store::cluster_file::read(directory).ok().flatten(), run: None }
     }
 
     /// Whether the two nodes certainly belong to different clusters. A copy of the files counts as the same cluster.

@@ -14,11 +14,12 @@ use std::{
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
 
+use paxos_host::hex::{from_hex, to_hex};
+
 use super::{
     Belief, ClientError, Fingerprint,
     tls::{Tls, is_about_tls},
 };
-use crate::hex::{from_hex, to_hex};
 
 /// A secret of 32 bytes that all nodes and clients of a cluster share. `Debug` does not show it, and there is no
 /// `Display`, so it cannot be written to a log by accident.

@@ -20,19 +20,20 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
+pub(crate) use paxos_host::cluster_id::ClusterId;
+use paxos_host::cluster_id::DataId;
+pub use paxos_host::origin::Origin;
 use paxos_process::NodeId;
 use paxos_wal::sync_directory;
 use serde::{Deserialize, Serialize};
 use tokio::sync::SetOnce;
 use tracing::{info, warn};
 
-use super::OldCopy;
+use super::{OldCopy, cluster_file};
 
-mod cluster_id;
 mod file;
 mod meeting;
 
-pub(crate) use cluster_id::ClusterId;
 use file::damaged;
 use meeting::Cluster;
 pub(crate) use meeting::{Contact, NewDisks, Unmet};
@@ -51,20 +52,6 @@ struct Shared {
     /// The explanation, if a peer has shown that this node has lost its data.
     lost: SetOnce<String>,
 }
-
-/// The reason why a node has created a data ID. It shows whether peers may have stored an earlier ID of this node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Origin {
-    /// The node is a member of a new cluster, and has never been connected to a peer.
-    NewCluster,
-    /// The node has lost its earlier data. Its peers may still know the earlier data ID.
-    Lost,
-    /// The node has data from an earlier start, and may have been connected to peers that are not in the file.
-    Earlier,
-}
-
-/// The random number of a data directory.
-type DataId = [u8; 16];
 
 /// The content of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -133,7 +120,7 @@ impl KnownNodes {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             before => {
                 if origin != Origin::Earlier {
-                    ClusterId::remove(directory.as_ref())?; // it may contain an earlier data ID of this node
+                    cluster_file::remove(directory.as_ref())?; // it may contain an earlier data ID of this node
                 }
                 let mut own = DataId::default();
                 getrandom::fill(&mut own).map_err(|error| io::Error::other(error.to_string()))?;

@@ -6,6 +6,7 @@
 //! - `known` has the IDs of the data directories of the node and its peers, and the ID of their cluster.
 //! - `old_copy` marks a directory that a peer has shown to be an old copy.
 
+pub(crate) mod cluster_file;
 mod error;
 mod faults;
 mod identity;

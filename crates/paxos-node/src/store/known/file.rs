@@ -10,18 +10,18 @@
 
 use std::{collections::BTreeMap, fmt::Write as _, io, path::Path};
 
+use paxos_host::hex::{from_hex, to_hex};
 use paxos_process::NodeId;
 use paxos_wal::replace_file;
 
 use super::{Known, Origin, Peer};
-use crate::hex::{from_hex, to_hex};
 
 impl Known {
     pub(super) fn read(text: &str) -> Option<Self> {
         let mut lines = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
         let (first, second) = (lines.next()?, lines.next()?);
         let (["paxos-known-nodes/1"], ["own", own, origin]) = (&first[..], &second[..]) else { return None };
-        let origin = [Origin::NewCluster, Origin::Lost, Origin::Earlier].into_iter().find(|o| o.name() == *origin)?;
+        let origin = [Origin::NewCluster, Origin::Lost, Origin::Earlier].into_iter().find(|o| name(*o) == *origin)?;
         let mut peers = BTreeMap::new();
         for line in lines {
             let [id, data, rest @ ..] = &line[..] else { return None };
@@ -34,7 +34,7 @@ impl Known {
     }
 
     pub(super) fn store(&self, file: &Path) -> io::Result<()> {
-        let mut text = format!("paxos-known-nodes/1\nown {} {}\n", to_hex(&self.own), self.origin.name());
+        let mut text = format!("paxos-known-nodes/1\nown {} {}\n", to_hex(&self.own), name(self.origin));
         for (id, peer) in &self.peers {
             let data = peer.data.as_ref().map_or_else(|| "-".into(), |data| to_hex(data));
             let flags = WORDS.into_iter().zip([peer.introduced, peer.knew_no_other, peer.has_lost]);
@@ -45,13 +45,11 @@ impl Known {
     }
 }
 
-impl Origin {
-    const fn name(self) -> &'static str {
-        match self {
-            Self::NewCluster => "new",
-            Self::Lost => "lost",
-            Self::Earlier => "earlier",
-        }
+const fn name(origin: Origin) -> &'static str {
+    match origin {
+        Origin::NewCluster => "new",
+        Origin::Lost => "lost",
+        Origin::Earlier => "earlier",
     }
 }
 

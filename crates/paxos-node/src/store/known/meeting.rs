@@ -15,10 +15,11 @@ use std::{
     time::{Duration, Instant},
 };
 
+use paxos_host::cluster_id::FILE;
 use paxos_process::{NodeId, NodeSet};
 use tracing::{info, warn};
 
-use super::{ClusterId, Introduction, Knowledge, Known, KnownNodes, OTHER_DATA, Origin, Rejection, cluster_id::FILE};
+use super::{ClusterId, Introduction, Knowledge, Known, KnownNodes, OTHER_DATA, Origin, Rejection};
 
 /// What a peer has said about itself in a handshake.
 pub(crate) struct Contact {
@@ -152,7 +153,7 @@ impl Cluster {
     /// Reads the cluster ID. If there is none, creates it from the data IDs. So the nodes of a cluster that has run in an
     /// earlier version have matching IDs at once, even if they are updated at different times.
     pub(super) fn open(directory: &Path, node: NodeId, known: &Known) -> io::Result<Self> {
-        let (stored, nobody) = (ClusterId::read(directory)?, NodeSet::EMPTY);
+        let (stored, nobody) = (crate::store::cluster_file::read(directory)?, NodeSet::EMPTY);
         let (is_stored, id) = (stored.is_some(), stored.unwrap_or_default());
         let (directory, patient_until) = (directory.to_owned(), Instant::now() + PATIENCE);
         let mut cluster =
@@ -211,7 +212,7 @@ impl Cluster {
 
     /// A node with a full disk continues. After a restart, it gets the missing marks from its peers again.
     fn store(&self, node: NodeId) {
-        if let Err(error) = self.id.store(&self.directory) {
+        if let Err(error) = crate::store::cluster_file::store(&self.id, &self.directory) {
             warn!(%node, directory = %self.directory.display(), %error, "the cluster ID cannot be stored");
         }
     }

@@ -28,7 +28,7 @@ impl Node {
     }
 
     fn update(&mut self) {
-        ClusterId::remove(self.directory.path()).unwrap();
+        crate::store::cluster_file::remove(self.directory.path()).unwrap();
         self.is_updated = true;
         self.restart();
     }

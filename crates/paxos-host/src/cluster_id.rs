@@ -23,69 +23,71 @@
 //! n2 0cc175b9c0f1b6a8
 //! ```
 
-use std::{collections::BTreeSet, fs, io, path::Path};
+use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
 
 use paxos_process::{NodeId, NodeSet};
-use paxos_wal::replace_file;
 use serde::{Deserialize, Serialize};
 
-use super::DataId;
 use crate::hex::{from_hex, to_hex};
+
+/// The random number of a data directory.
+pub type DataId = [u8; 16];
 
 /// The marks of a cluster that one node has.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ClusterId(BTreeSet<(NodeId, [u8; 8])>);
+pub struct ClusterId(BTreeSet<(NodeId, [u8; 8])>);
 
 impl ClusterId {
-    /// The ID in which all `members` have the same mark: see `seed.rs`.
-    pub(crate) fn common(members: NodeSet, mark: [u8; 8]) -> Self {
+    /// The ID in which all `members` have the same mark: see `Seed` in `paxos-node`.
+    pub fn common(members: NodeSet, mark: [u8; 8]) -> Self {
         Self(members.iter().take(MARKS).map(|node| (node, mark)).collect())
     }
 
     /// Adds the mark of a node with this data ID, if there is room.
-    pub(super) fn add(&mut self, node: NodeId, data: DataId) {
+    pub fn add(&mut self, node: NodeId, data: DataId) {
         self.inherit(&Self([(node, *data.first_chunk().expect("a data ID is longer than a mark"))].into()));
     }
 
     /// Adds the marks of `other`, as far as there is room.
-    pub(crate) fn inherit(&mut self, other: &Self) {
+    pub fn inherit(&mut self, other: &Self) {
         let new: Vec<_> = other.0.difference(&self.0).take(MARKS.saturating_sub(self.0.len())).copied().collect();
         self.0.extend(new);
     }
 
     /// The nodes that have a mark.
-    pub(crate) fn nodes(&self) -> NodeSet {
+    pub fn nodes(&self) -> NodeSet {
         self.0.iter().map(|(node, _)| *node).collect()
     }
 
     /// Whether both have a common mark.
-    pub(crate) fn matches(&self, other: &Self) -> bool {
+    pub fn matches(&self, other: &Self) -> bool {
         !self.0.is_disjoint(&other.0)
     }
 
     /// Whether both certainly belong to different clusters.
-    pub(crate) fn contradicts(&self, other: &Self) -> bool {
+    pub fn contradicts(&self, other: &Self) -> bool {
         !self.matches(other) && !self.nodes().intersection(other.nodes()).is_empty()
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    /// Whether there is no mark.
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Whether both have only the mark of a backup in common, and different marks of the same node beside it.
-    pub(crate) fn is_twin(&self, other: &Self) -> bool {
+    pub fn is_twin(&self, other: &Self) -> bool {
         let common: BTreeSet<_> = self.0.intersection(&other.0).map(|(_, mark)| mark).collect();
         let [own, its] = [(self, other), (other, self)].map(|(one, other)| Self(&one.0 - &other.0));
         common.len() == 1 && own.contradicts(&its)
     }
 
     /// Whether both certainly belong to the same cluster, and not only to the same backup.
-    pub(crate) fn is_same(&self, other: &Self) -> bool {
+    pub fn is_same(&self, other: &Self) -> bool {
         self.matches(other) && !self.is_twin(other)
     }
 
     /// Whether both can belong to nodes that have met. They then have a common mark, unless one had no room for it.
-    pub(crate) fn may_match(&self, other: &Self) -> bool {
+    pub fn may_match(&self, other: &Self) -> bool {
         if self.matches(other) {
             return self.is_same(other);
         }
@@ -93,12 +95,12 @@ impl ClusterId {
     }
 
     /// Whether both can belong to the same cluster, also because one of the nodes has not met another one yet.
-    pub(crate) fn may_join(&self, other: &Self) -> bool {
+    pub fn may_join(&self, other: &Self) -> bool {
         self.may_match(other) || (self.0.len().min(other.0.len()) < 2 && !self.contradicts(other))
     }
 
     /// Says from which backups two clusters come, if one of them was restored. `name` and `other_name` are the subjects.
-    pub(crate) fn origins(&self, name: &str, other: &Self, other_name: &str) -> Option<String> {
+    pub fn origins(&self, name: &str, other: &Self, other_name: &str) -> Option<String> {
         Some(match (self.seed(), other.seed()) {
             (Some(own), Some(its)) if own == its => format!("both were restored from the backup {own}, but separately"),
             (Some(own), Some(its)) => {
@@ -111,37 +113,19 @@ impl ClusterId {
     }
 
     /// The mark that several nodes share, because they were restored from the same backup.
-    pub(crate) fn seed(&self) -> Option<String> {
+    pub fn seed(&self) -> Option<String> {
         let mut seen = BTreeSet::new();
         self.0.iter().find(|(_, mark)| !seen.insert(mark)).map(|(_, mark)| to_hex(mark))
     }
 
-    /// Reads the file in a data directory. Returns `None` if there is no file.
-    pub(crate) fn read(directory: &Path) -> io::Result<Option<Self>> {
-        let file = directory.join(FILE);
-        let bytes = match fs::read(&file) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            bytes => bytes?,
-        };
-        let damaged = || format!("{} is damaged. Remove it, and start the node again", file.display());
-        let id = str::from_utf8(&bytes).ok().and_then(Self::parse);
-        id.map(Some).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, damaged()))
-    }
-
-    pub(crate) fn store(&self, directory: &Path) -> io::Result<()> {
+    /// The content of the file.
+    pub fn text(&self) -> String {
         let lines: String = self.0.iter().map(|(node, mark)| format!("{node} {}\n", to_hex(mark))).collect();
-        replace_file(&directory.join(FILE), &format!("{HEADING}\n{lines}"))
+        format!("{HEADING}\n{lines}")
     }
 
-    /// Removes the file, if there is one. The next write of a file in the directory makes this stable.
-    pub(super) fn remove(directory: &Path) -> io::Result<()> {
-        match fs::remove_file(directory.join(FILE)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed,
-        }
-    }
-
-    fn parse(text: &str) -> Option<Self> {
+    /// Reads a [`text`](Self::text). `None` if it is damaged.
+    pub fn parse(text: &str) -> Option<Self> {
         let mut lines = text.lines();
         lines.next().filter(|first| *first == HEADING)?;
         let marks = lines.take(MARKS).map(|line| {
@@ -153,7 +137,7 @@ impl ClusterId {
 }
 
 /// The name of the file in the data directory.
-pub(super) const FILE: &str = "cluster-id";
+pub const FILE: &str = "cluster-id";
 /// The first line of the file.
 const HEADING: &str = "paxos-cluster-id/1";
 /// Maximum number of marks, so that they fit into a hello.

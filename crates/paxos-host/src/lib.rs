@@ -1,0 +1,15 @@
+//! The decisions of the *host*: the code that runs a protocol on real machines, with its clients and tools.
+//!
+//! **This crate is internal, and promises importers nothing.** Use `paxos-node`, `paxos-kv` or `paxos-server`.
+//!
+//! A decision is a function, or a small state machine. It gets facts, and returns a value that says what to do. Threads,
+//! sockets and files only collect the facts and carry out the result. So a simulator can run the same decisions as a real
+//! node. The time is an argument: a `Duration` since any fixed moment.
+
+#![no_std]
+
+extern crate alloc;
+
+pub mod cluster_id;
+pub mod hex;
+pub mod origin;
