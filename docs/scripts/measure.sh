@@ -72,6 +72,7 @@ measure-builds() {
     echo '| command | seconds | processor seconds |'
     first cargo paxos demo
     first cargo test
+    first cargo test --workspace
     first cargo paxos bench compare --protocols multi,raft --quick
     first cargo build --release -p paxos-cli
     echo "The program has $(($(wc -c <"$work/target/release/paxos") / 1000000)) MB."

@@ -1,7 +1,8 @@
-//! `cargo xtask systems`: checks that all libraries, programs and examples, and the tests of `cargo test`, compile for Windows
+//! `cargo xtask systems`: checks that all libraries, programs and examples, and most tests, compile for Windows
 //! and macOS without a warning. Nothing is linked or run, so the check needs only the standard libraries of these systems.
 
 use std::{
+    fs,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -12,7 +13,7 @@ use crate::{ci::cargo, execute};
 
 pub(crate) fn run(root: &Path) -> Result<()> {
     let rustc = compiler(root)?;
-    for part in PARTS {
+    for part in parts(root)? {
         let mut check = cargo();
         check.args(["check", "--locked", "--keep-going", "--target-dir", "target/systems"]).args(part.split(' '));
         for target in TARGETS {
@@ -25,6 +26,20 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     }
     println!("The workspace compiles without a warning for {}.", TARGETS.join(" and "));
     Ok(())
+}
+
+/// The options for the libraries in `crates/` with their tests and those of clusters, and for all other crates without tests.
+/// The benchmarks would need a C compiler for the other system, because of criterion.
+fn parts(root: &Path) -> Result<[String; 2]> {
+    let mut tested = String::from("--all-targets --package paxos-cluster-tests");
+    for entry in fs::read_dir(root.join("crates"))? {
+        let entry = entry?;
+        let name = entry.file_name();
+        if entry.path().join("Cargo.toml").exists() && name != "paxos-cli" && name != "paxos-etcd" {
+            tested += &format!(" --package {}", name.display());
+        }
+    }
+    Ok([tested, "--workspace --exclude benches --lib --bins --examples".into()])
 }
 
 /// A compiler with both standard libraries. Installs them if necessary, with rustup or else from conda-forge.
@@ -63,9 +78,6 @@ fn from_conda_forge(folder: &Path) -> Result<()> {
     execute(create.arg("--prefix").arg(folder).arg(format!("rust={CONDA_VERSION}")).args(libraries))
 }
 
-/// What `cargo test` compiles, and the other crates without their tests. The benchmarks would need a C compiler for the other
-/// system, because of criterion.
-const PARTS: [&str; 2] = ["--all-targets", "--workspace --exclude benches --lib --bins --examples"];
 /// The values of `links` in the manifests of mimalloc and ring. The second one changes with the version of ring.
 const C_LIBRARIES: [&str; 2] = ["mimalloc", "ring_core_0_17_14_"];
 const TARGETS: [&str; 2] = ["x86_64-pc-windows-msvc", "aarch64-apple-darwin"];

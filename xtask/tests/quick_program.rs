@@ -90,11 +90,20 @@ fn only_the_whole_program_compares_on_threads() {
     assert_eq!(["paxos-cli", "paxos-compare"].map(has_threads), [true, false]);
 }
 
+/// Build scripts compile C with the crate `cc`.
+#[test]
+fn cargo_test_needs_no_c_compiler() {
+    let compiles_c = |options| tree_with(options, "{p}").iter().any(|line| line.starts_with("cc "));
+    assert!(!compiles_c(&[]), "`cargo tree --invert cc` shows which crate needs it");
+    assert!(compiles_c(&["--package", "paxos-cluster-tests"]), "TLS needs C, so this test must find it there");
+}
+
+/// Only the node, which gets TLS, and the crates above it are built again.
 #[test]
 fn all_tests_reuse_the_build_of_cargo_test() {
     let [first, all] = [&[][..], &["--workspace"]].map(|options| tree_with(options, "{p} {f}"));
     let advice = "half 2.7 adds a feature to zerocopy: for that one, run `cargo update half --precise 2.6.0`";
-    assert_eq!(built_again(&first, &all), ["hdrhistogram", "paxos-coordination"], "{advice}");
+    assert_eq!(built_again(&first, &all), ["hdrhistogram", "paxos-node", "paxos-server"], "{advice}");
 }
 
 /// The packages that have other features in the second build. Cargo builds them again, and then also all packages that use them.

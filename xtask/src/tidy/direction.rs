@@ -60,7 +60,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Both, "paxos-catalogue", "protocols kv registers run"),
     // paxos-judge checks client histories. It does not depend on the stores that produced them.
     (Both, "paxos-judge", "text"),
-    // paxos-workload simulates the state machine of a user, so it is a default member.
+    // paxos-workload simulates the state machine of a user, so it is in `crates/`.
     (Both, "paxos-workload", "process messages quorums members multi kv sim"),
     // paxos-mistakes contains only texts.
     (Both, "paxos-mistakes", ""),
@@ -109,6 +109,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Both, "paxos-course", "process node judge quick server site"),
     (Both, "paxos-lab-node", "process messages node lab-log"),
     (Both, "paxos-cli", "quick course lenses node"),
+    (Both, "paxos-cluster-tests", "quick node"),
     (Both, "examples", ANYTHING),
     // An example of a program outside this project that needs only one role.
     (Both, "import_one_role", "acceptor"),

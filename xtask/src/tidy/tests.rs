@@ -142,16 +142,16 @@ fn a_circle_fails_and_names_its_files() {
 }
 
 #[test]
-fn the_crates_for_users_are_built_by_default_and_without_the_laboratory() {
+fn few_crates_are_built_by_default_and_users_do_not_need_the_laboratory() {
     let mutants = |is_default| Crate { folder: "laboratory/mutants".into(), is_default, ..a_crate("mutants", &[]) };
     for for_tests in [false, true] {
         let mut crates = [a_crate("paxos-kv", &["mutants"]), a_crate("paxos-cli", &["mutants"]), mutants(false)];
         crates[0].dependencies[0].for_tests = for_tests;
-        expect(default_members::arrows(&crates), &["paxos-kv is a default member and may not depend on mutants"]);
+        expect(default_members::arrows(&crates), &["paxos-kv is a crate for users and may not depend on mutants"]);
     }
-    let store = |is_default| Crate { is_default, ..a_crate("paxos-kv", &[]) };
-    expect(default_members::defaults(&[store(true), mutants(false)]), &[]);
-    expect(default_members::defaults(&[store(false), mutants(true)]), &["add it to", "take it out of"]);
+    let log = |is_default| Crate { is_default, ..a_crate("paxos-multi", &[]) };
+    expect(default_members::defaults(&[log(true), mutants(false)]), &[]);
+    expect(default_members::defaults(&[log(false), mutants(true)]), &["add it to", "take it out of"]);
 }
 
 #[test]

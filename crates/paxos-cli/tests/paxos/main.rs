@@ -4,9 +4,9 @@ mod bench;
 mod generated;
 mod lab;
 mod lenses;
-// Only the tests of `paxos-quick` use everything in `local.rs` and `support.rs`.
+// Only `paxos-cluster-tests` uses everything in `local.rs` and `support.rs`.
 #[allow(dead_code)]
-#[path = "../../../paxos-quick/tests/cluster/local.rs"]
+#[path = "../../../../laboratory/paxos-cluster-tests/tests/cluster/local.rs"]
 mod local;
 mod machines;
 mod maelstrom;
@@ -16,7 +16,7 @@ mod recorded;
 mod saved;
 mod stored;
 #[allow(dead_code)]
-#[path = "../../../paxos-quick/tests/cluster/support.rs"]
+#[path = "../../../../laboratory/paxos-cluster-tests/tests/cluster/support.rs"]
 mod support;
 mod torture;
 

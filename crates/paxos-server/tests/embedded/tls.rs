@@ -1,7 +1,7 @@
 //! Embedded nodes and the client library with certificates.
 
 #[expect(dead_code, reason = "the tests of the program use the rest")]
-#[path = "../../../paxos-quick/tests/cluster/tls/authority.rs"]
+#[path = "../../../../laboratory/paxos-cluster-tests/tests/cluster/tls/authority.rs"]
 mod authority;
 
 use paxos_server::{Config, Key, StateMachine, Tls, TlsOptions, client};

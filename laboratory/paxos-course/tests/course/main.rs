@@ -2,12 +2,12 @@
 
 mod cluster;
 mod labs;
-// Only the tests of `paxos-quick` use everything in these two files.
+// Only `paxos-cluster-tests` uses everything in these two files.
 #[allow(dead_code)]
-#[path = "../../../../crates/paxos-quick/tests/cluster/support.rs"]
+#[path = "../../../paxos-cluster-tests/tests/cluster/support.rs"]
 mod support;
 #[allow(dead_code)]
-#[path = "../../../../crates/paxos-quick/tests/cluster/transcript.rs"]
+#[path = "../../../paxos-cluster-tests/tests/cluster/transcript.rs"]
 mod transcript;
 
 /// The program under test.

@@ -42,7 +42,7 @@ fn run_seeds(parity: u64) {
     let end = given.is_none().then(|| Instant::now() + budget);
     let seeds = given.unwrap_or(0..2).filter(|seed| seed % 2 == parity);
     let failed = seeds.filter(|seed| catch_unwind(|| run(*seed, end)).is_err());
-    let repeat = |seed| format!("\n  {SEEDS}={seed} cargo test -p paxos-quick --test cluster generated_sequences");
+    let repeat = |seed| format!("\n  {SEEDS}={seed} cargo test -p paxos-cluster-tests generated_sequences");
     let failed: String = failed.map(repeat).collect();
     assert!(failed.is_empty(), "to repeat the seeds that have failed:{failed}");
 }

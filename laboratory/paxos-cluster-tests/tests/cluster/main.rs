@@ -32,7 +32,7 @@ use serde_json::json;
 use support::{Cluster, ends_with, eventually, executed, paxos, succeeds};
 
 /// The program under test.
-const PROGRAM: &str = env!("CARGO_BIN_EXE_paxos-quick");
+const PROGRAM: &str = env!("CARGO_BIN_EXE_paxos-with-tls");
 
 #[test]
 fn answers_are_sentences_and_the_log_names_the_phases() {
