@@ -10,6 +10,8 @@
 
 extern crate alloc;
 
+pub mod belief;
 pub mod cluster_id;
+pub mod course;
 pub mod hex;
 pub mod origin;
