@@ -15,3 +15,4 @@ pub mod cluster_id;
 pub mod course;
 pub mod hex;
 pub mod origin;
+pub mod start;
