@@ -83,7 +83,7 @@ pub use paxos_process::NodeId;
 use tokio::time::Instant;
 
 use self::{
-    leader::{Answered, Leader},
+    leader::{FinalReply, Leader},
     link::{Link, Own},
     session::Session,
 };
@@ -110,7 +110,8 @@ impl Config {
     /// node.
     #[must_use]
     pub const fn new(nodes: BTreeMap<NodeId, SocketAddr>, cluster: String) -> Self {
-        let (deadline, attempt) = (Duration::from_secs(10), Duration::from_secs(1));
+        let deadline = Duration::from_secs(10);
+        let attempt = Duration::from_secs(1);
         Self { nodes, cluster, key: None, deadline, attempt }
     }
 }
@@ -162,7 +163,8 @@ impl Client {
     }
 
     fn with(nodes: BTreeMap<NodeId, Address>, config: &Config, own: Option<Own>) -> Self {
-        let (deadline, session) = (config.deadline, Session::new());
+        let deadline = config.deadline;
+        let session = Session::new();
         Self(Arc::new(Shared { deadline, leader: Arc::new(Leader::new(config, nodes, own)), session }))
     }
 
@@ -295,7 +297,7 @@ impl Client {
         loop {
             let place = session.place(leader, deadline).await?;
             let ask = Ask::Execute(place.command(operation.clone()));
-            let Some(Answered { reply, may_be_done, node, link }) =
+            let Some(FinalReply { reply, may_be_done, node, link }) =
                 leader.ask_in(Some(place.era()), &ask, deadline).await?
             else {
                 place.has_expired();

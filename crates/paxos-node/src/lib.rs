@@ -207,8 +207,6 @@ pub use environment::{Disk, Observer, Outbox};
 #[doc(hidden)]
 pub use fuzzing::{Heard, heard_by_client, heard_by_node};
 pub use leases::Leases;
-#[doc(hidden)]
-pub use link::Belief;
 pub use link::{Address, ClientError, Key, KeyError, Tls, TlsOptions};
 pub use link::{Fingerprint, HttpTls, Roster};
 pub use local::Local;

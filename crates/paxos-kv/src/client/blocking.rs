@@ -49,7 +49,8 @@ impl Client {
 
     fn of(client: super::Client) -> io::Result<Self> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
-        let (handle, (running, stopped)) = (runtime.handle().clone(), oneshot::channel());
+        let handle = runtime.handle().clone();
+        let (running, stopped) = oneshot::channel();
         // Connections need the runtime also between two requests, so it has a thread of its own.
         thread::Builder::new().name("paxos client".into()).spawn(move || drop(runtime.block_on(stopped)))?;
         Ok(Self { client, runtime: handle, _running: running })

@@ -5,7 +5,7 @@
 //! gets no answer, and no data has arrived on the connection in the meantime, the caller [leaves](Connections::leave)
 //! it. The next request to this node uses a new connection.
 //!
-//! All connections lead to one cluster, which `Belief` in `paxos-node` selects. If another cluster replaces it, a new [`Era`]
+//! All connections lead to one cluster, which [`View`] selects. If another cluster replaces it, a new [`Era`]
 //! begins, and the client forgets all that it knows about the nodes.
 
 use std::{
@@ -13,15 +13,12 @@ use std::{
     collections::BTreeMap,
     mem,
     string::{String, ToString},
-    sync::{
-        Arc, Mutex, MutexGuard,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
-    vec::Vec,
+    sync::{Arc, Mutex, MutexGuard},
 };
 
+use paxos_host::belief::{Era, View};
 use paxos_members::Report;
-use paxos_node::{Address, Belief, ClientError, Fingerprint, Key};
+use paxos_node::{Address, ClientError, Key};
 use paxos_process::{NodeId, NodeSet};
 use tokio::{
     sync::Mutex as AsyncMutex,
@@ -30,42 +27,35 @@ use tokio::{
 
 use super::{
     Config,
-    survey::{Caller, Late, Limits, Shared, Survey},
+    refusals::Cause,
+    survey::{Caller, Handshakes, Late, Limits, Shared},
 };
 use crate::Ask;
 
 /// The connections to the nodes of a cluster.
 pub(super) struct Connections {
     caller: Caller,
-    /// The addresses from the caller.
-    given: BTreeMap<NodeId, Address>,
     cluster: Mutex<Cluster>,
     /// Held by the caller that connects before the client has a cluster, so that only one caller does it.
     choosing: AsyncMutex<()>,
-    /// Whether the client never changes to another cluster.
-    stays: AtomicBool,
 }
 
-/// The number of times that a client has changed to another cluster. Sessions, slots and members have no meaning in another
-/// era.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Era(u64);
+/// Why there is no connection. A caller that has waited for the attempt of another one gets another error, but the same cause.
+pub(super) struct ConnectError {
+    pub(super) error: ClientError,
+    pub(super) cause: Cause,
+}
 
-/// What the client knows about its cluster.
+/// What the client knows about its cluster, and an entry for each member.
 struct Cluster {
-    era: Era,
-    /// `None` until nodes have answered.
-    belief: Option<Belief>,
-    /// A removed node is `None`, so that an old answer does not add it again.
-    nodes: BTreeMap<NodeId, Option<Arc<Node>>>,
+    view: View<Address>,
+    nodes: BTreeMap<NodeId, Arc<Node>>,
 }
 
-/// The address of one node, and the connection to it.
+/// The connection to one node in one era.
 #[derive(Default)]
 struct Node {
     era: Era,
-    /// The address from the caller, who may reach the node in another way than its peers do.
-    given: Option<Address>,
     state: Mutex<State>,
     /// Held by the caller that connects, so that only one caller does it. A node accepts only a few connections whose
     /// handshake is not finished, and a thousand callers of one client would use all of them.
@@ -77,30 +67,27 @@ struct State {
     connection: Option<Shared>,
     /// A handshake at the given address that a survey has begun.
     late: Option<Late>,
-    /// The address that another node has reported last.
-    reported: Option<Address>,
-    /// Whether the reported address is tried before the given one.
-    prefers_reported: bool,
     /// Whether the last attempt to connect has failed, or has taken too long.
     has_missed: bool,
     /// The number of attempts to connect that have failed.
     failures: u64,
     /// The reason for the last failed attempt.
     why: String,
+    cause: Cause,
     /// Whether the node knows requests about members, if this was tested since it was connected.
     knows_members: Option<bool>,
 }
 
 impl Connections {
     pub(super) fn new(config: &Config, given: BTreeMap<NodeId, Address>) -> Self {
-        // A bound key has its own belief, and checks each handshake. So the client needs no survey.
-        let belief = config.key.as_ref().is_some_and(Key::is_bound).then(|| Belief::of(&Fingerprint::default()));
+        let is_bound = config.key.as_ref().is_some_and(Key::is_bound);
+        let view = if is_bound { View::with_bound_key(given) } else { View::new(given) };
+        let mut cluster = Cluster { view, nodes: BTreeMap::new() };
+        cluster.update_entries();
         Self {
             caller: Caller { cluster: config.cluster.clone(), key: config.key.clone() },
-            cluster: Mutex::new(Cluster::new(Era::default(), belief, &given)),
-            given,
+            cluster: Mutex::new(cluster),
             choosing: AsyncMutex::new(()),
-            stays: false.into(),
         }
     }
 
@@ -109,44 +96,28 @@ impl Connections {
     }
 
     pub(super) fn era(&self) -> Era {
-        self.lock().era
+        self.lock().view.era()
     }
 
     /// From now on, the client never changes to another cluster.
     pub(super) fn stay(&self) {
-        self.stays.store(true, Relaxed);
+        self.lock().view.stay();
     }
 
     fn entry(&self, node: NodeId) -> Result<Arc<Node>, ClientError> {
-        let unknown = || ClientError::Unsent("the node is not a member of the cluster".into());
-        self.lock().nodes.get(&node).cloned().flatten().ok_or_else(unknown)
+        self.lock().nodes.get(&node).cloned().ok_or_else(no_member)
     }
 
     /// The members, as far as this client knows them.
     pub(super) fn nodes(&self) -> NodeSet {
-        self.lock().nodes.iter().filter(|(_, entry)| entry.is_some()).map(|(node, _)| *node).collect()
+        self.lock().view.nodes()
     }
 
     /// Adds the new members of a report from this `era`, notes the addresses, and forgets the removed members.
     pub(super) fn follow(&self, report: &Report, era: Era) {
         let mut cluster = self.lock();
-        if cluster.era != era {
-            return;
-        }
-        let (nodes, now) = (&mut cluster.nodes, &report.configuration);
-        let address = |node| now.members.addresses.get(&node)?.parse::<Address>().ok();
-        // In a copy of a cluster, an earlier version reports the addresses of the original, also for itself.
-        let sender = nodes.get(&report.node).cloned().flatten().zip(address(report.node));
-        let knows_itself = sender.is_some_and(|(sender, at)| sender.addresses().contains(&at));
-        for (node, address) in now.nodes().without(report.node).iter().filter_map(|node| Some((node, address(node)?))) {
-            if let Some(entry) = nodes.entry(node).or_insert_with(|| Some(Arc::new(Node { era, ..Node::default() })))
-                && (knows_itself || entry.given.is_none())
-                && entry.lock().reported.as_ref() != Some(&address)
-            {
-                entry.lock().reported = Some(address);
-            }
-        }
-        nodes.extend(now.may_stop().iter().map(|node| (node, None)));
+        cluster.view.follow(report, era);
+        cluster.update_entries();
     }
 
     /// Whether a node knows requests about members. An older version closes the connection at such a request. So the test
@@ -167,7 +138,7 @@ impl Connections {
     }
 
     /// Returns the connection to a node, and its era. Connects if there is none, or if it is closed.
-    pub(super) async fn get(&self, node: NodeId, limits: Limits) -> Result<(Shared, Era), ClientError> {
+    pub(super) async fn get(&self, node: NodeId, limits: Limits) -> Result<(Shared, Era), ConnectError> {
         let entry = self.entry(node)?;
         let failures = match &*entry.lock() {
             State { connection: Some(connection), .. } if !connection.is_over() => {
@@ -184,16 +155,18 @@ impl Connections {
     }
 
     /// Connects to a node that has had this number of `failures`, unless another caller does so first.
-    async fn renew(&self, node: NodeId, entry: &Node, failures: u64, limits: Limits) -> Result<Shared, ClientError> {
-        let turn = if self.lock().belief.is_none() { &self.choosing } else { &entry.connecting };
+    async fn renew(&self, node: NodeId, entry: &Node, failures: u64, limits: Limits) -> Result<Shared, ConnectError> {
+        let turn = if self.lock().view.needs_survey() { &self.choosing } else { &entry.connecting };
         let _turn = timeout_at(limits.deadline(), turn.lock()).await.map_err(|_| ClientError::TimedOut)?;
         // Another caller may have tried to connect in the meantime. Its result is also valid for this caller.
         match &*entry.lock() {
             State { connection: Some(connection), .. } if !connection.is_over() => return Ok(connection.clone()),
-            state if failures < state.failures => return Err(ClientError::Unsent(state.why.clone())),
+            state if failures < state.failures => {
+                return Err(ConnectError { error: ClientError::Unsent(state.why.clone()), cause: state.cause });
+            }
             _ => {}
         }
-        let is_first = self.lock().belief.is_none();
+        let is_first = self.lock().view.needs_survey();
         let connected =
             if is_first { self.choose(node, limits).await } else { self.connect(node, entry, limits).await };
         let mut state = entry.lock();
@@ -204,9 +177,10 @@ impl Connections {
             Err(error) => {
                 state.failures += 1;
                 state.why = error.to_string();
+                state.cause = Cause::of(error);
             }
         }
-        connected
+        Ok(connected?)
     }
 
     /// Whether the client has no address at which it can expect to reach `node`.
@@ -216,30 +190,34 @@ impl Connections {
 
     /// Chooses the first cluster, and returns the connection to `node`.
     async fn choose(&self, node: NodeId, limits: Limits) -> Result<Shared, ClientError> {
-        let mut survey = self.caller.survey(&self.given, node, limits).await;
-        let answers = survey.answers();
-        let (mut cluster, belief) = (self.lock(), Belief::first(&answers));
-        cluster.belief.clone_from(&belief);
-        cluster.keep(&mut survey);
-        let connection = survey.results.remove(&node).unwrap_or(Err(ClientError::TimedOut))?;
-        let belief = belief.ok_or_else(|| ClientError::Refused(Belief::tie(&answers)))?;
-        belief.check(connection.fingerprint()).map(|()| connection).map_err(ClientError::Refused)
+        let mut handshakes = self.survey(node, limits).await;
+        let mut cluster = self.lock();
+        let choice = cluster.view.choose(&handshakes.survey);
+        if choice.is_ok() {
+            cluster.keep(&mut handshakes);
+        }
+        let connection = handshakes.results.remove(&node).unwrap_or(Err(ClientError::TimedOut))?;
+        choice.and_then(|()| cluster.view.check(&connection.fingerprint().claim())).map_err(ClientError::Refused)?;
+        Ok(connection)
+    }
+
+    async fn survey(&self, wanted: NodeId, limits: Limits) -> Handshakes {
+        let given = self.lock().view.given().clone();
+        self.caller.survey(&given, wanted, limits).await
     }
 
     async fn connect(&self, node: NodeId, entry: &Node, limits: Limits) -> Result<Shared, ClientError> {
-        let (mut result, deadline) = (Err(ClientError::TimedOut), limits.deadline());
-        for address in entry.addresses() {
-            let is_given = entry.given.as_ref() == Some(&address);
+        let deadline = limits.deadline();
+        let addresses = self.lock().view.addresses(node);
+        let mut result = Err(no_member());
+        for address in addresses {
+            let is_given = self.lock().view.is_given(node, &address);
             let late = if is_given { entry.late(deadline).await } else { None };
             result = if let Some(late) = late { Ok(late) } else { self.caller.connect(node, &address, deadline).await };
-            if let Some(why) = result.as_ref().ok().and_then(|connection| self.admit(connection, entry.era).err()) {
-                result = Err(ClientError::Refused(why));
-                if is_given && entry.era == self.era() {
-                    self.reconsider(node, limits).await;
-                }
+            match result {
+                Ok(connection) => result = self.admit(connection, &address, entry.era, limits).await,
+                Err(_) => self.lock().view.miss(node, &address, entry.era),
             }
-            // A silent address takes all the time, so the next attempt begins with the other one.
-            entry.lock().prefers_reported = is_given != result.is_ok();
             if matches!(result, Ok(_) | Err(ClientError::TimedOut)) || entry.era != self.era() {
                 break;
             }
@@ -247,34 +225,26 @@ impl Connections {
         result
     }
 
-    /// Checks that a connection, which was made for this `era`, leads to the cluster of the client.
-    fn admit(&self, connection: &Shared, era: Era) -> Result<(), String> {
-        if self.caller.key.as_ref().is_some_and(Key::is_bound) {
-            return Ok(());
+    /// Returns a connection that was made in this `era`, if it leads to the cluster of the client. This can begin a new era.
+    async fn admit(&self, connection: Shared, at: &Address, era: Era, limits: Limits) -> Result<Shared, ClientError> {
+        let node = connection.node();
+        let verdict = {
+            let mut cluster = self.lock();
+            let verdict = cluster.view.admit(node, at, &connection.fingerprint().claim(), era);
+            cluster.update_entries();
+            verdict
+        };
+        let Err(refusal) = verdict else { return Ok(connection) };
+        drop(connection);
+        if refusal.needs_survey {
+            let mut handshakes = self.survey(node, limits).await;
+            let mut cluster = self.lock();
+            if cluster.view.reconsider(&handshakes.survey, era) {
+                cluster.update_entries();
+                cluster.keep(&mut handshakes);
+            }
         }
-        let mut cluster = self.lock();
-        let mut belief = cluster.belief.clone().filter(|_| cluster.era == era).ok_or(REPLACED)?;
-        belief.check(connection.fingerprint())?;
-        if belief.learn(connection.fingerprint()) {
-            cluster.end_connections();
-        }
-        cluster.belief = Some(belief);
-        if cluster.era == era { Ok(()) } else { Err(REPLACED.into()) }
-    }
-
-    /// Another cluster has answered at the address of `node`. Changes to it if it has replaced the cluster of the client.
-    async fn reconsider(&self, node: NodeId, limits: Limits) {
-        if self.stays.load(Relaxed) {
-            return;
-        }
-        let before = self.era();
-        let mut survey = self.caller.survey(&self.given, node, limits).await;
-        let mut cluster = self.lock();
-        let successor = cluster.belief.as_ref().and_then(|own| own.successor(&survey.answers(), self.given.len()));
-        if successor.is_some() && cluster.era == before {
-            *cluster = Cluster::new(Era(before.0 + 1), successor, &self.given);
-            cluster.keep(&mut survey);
-        }
+        Err(ClientError::Refused(refusal.why))
     }
 
     /// Removes this connection, so that the next caller that needs the node makes a new one. Does nothing if another
@@ -290,30 +260,27 @@ impl Connections {
 }
 
 impl Cluster {
-    fn new(era: Era, belief: Option<Belief>, given: &BTreeMap<NodeId, Address>) -> Self {
-        let entry = |address: &Address| Some(Arc::new(Node { era, given: Some(address.clone()), ..Node::default() }));
-        Self { era, belief, nodes: given.iter().map(|(node, address)| (*node, entry(address))).collect() }
-    }
-
-    /// Begins a new era with the same members, because the client may know no other running node.
-    fn end_connections(&mut self) {
-        self.era.0 += 1;
-        for entry in self.nodes.values_mut().flatten() {
-            let state = Mutex::new(State { reported: entry.lock().reported.clone(), ..State::default() });
-            *entry = Arc::new(Node { era: self.era, given: entry.given.clone(), state, ..Node::default() });
+    /// Drops the connections of earlier eras and to removed nodes, and gives each member an entry.
+    fn update_entries(&mut self) {
+        let era = self.view.era();
+        let members = self.view.nodes();
+        self.nodes.retain(|node, entry| entry.era == era && members.contains(*node));
+        for node in members {
+            self.nodes.entry(node).or_insert_with(|| Arc::new(Node { era, ..Node::default() }));
         }
     }
 
     /// Keeps those connections of a survey that lead to this cluster.
-    fn keep(&self, survey: &mut Survey) {
-        let Some(belief) = &self.belief else { return };
-        for connection in survey.results.values().flatten().filter(|it| belief.check(it.fingerprint()).is_ok()) {
-            if let Some(Some(entry)) = self.nodes.get(&connection.node()) {
+    fn keep(&self, handshakes: &mut Handshakes) {
+        for connection in handshakes.results.values().flatten() {
+            if let Some(entry) = self.nodes.get(&connection.node())
+                && self.view.check(&connection.fingerprint().claim()).is_ok()
+            {
                 entry.lock().connection = Some(connection.clone());
             }
         }
-        for (node, late) in mem::take(&mut survey.late) {
-            if let Some(Some(entry)) = self.nodes.get(&node) {
+        for (node, late) in mem::take(&mut handshakes.late) {
+            if let Some(entry) = self.nodes.get(&node) {
                 entry.lock().late = Some(late);
             }
         }
@@ -332,21 +299,17 @@ impl Node {
         self.lock().connection.clone().filter(|connection| !connection.is_over()).map(|it| (it, self.era))
     }
 
-    /// The addresses in the order in which they are tried.
-    fn addresses(&self) -> Vec<Address> {
-        let state = self.lock();
-        let mut all: Vec<_> = self.given.iter().chain(&state.reported).cloned().collect();
-        all.dedup();
-        if state.prefers_reported {
-            all.reverse();
-        }
-        all
-    }
-
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("the lock is never poisoned")
     }
 }
 
-/// Why a connection is given up that was made while the client has changed to another cluster.
-const REPLACED: &str = "the client has just changed to another cluster";
+impl From<ClientError> for ConnectError {
+    fn from(error: ClientError) -> Self {
+        Self { cause: Cause::of(&error), error }
+    }
+}
+
+fn no_member() -> ClientError {
+    ClientError::Unsent("the node is not a member of the cluster".into())
+}

@@ -101,7 +101,8 @@ impl Client {
     /// If there is no answer in time, or if the query or its answer is longer than 256 KiB.
     pub async fn ask<M: StateMachine>(&self, query: &M::Query) -> Result<M::Answer, Error> {
         let query = Custom::<M>::query(query).map_err(Error::Failed)?;
-        let (operation, send) = (Operation::Read(query.clone()), || self.read(Ask::Read(query.clone())));
+        let operation = Operation::Read(query.clone());
+        let send = || self.read(Ask::Read(query.clone()));
         decoded(self.explained::<M, _, _>(&operation, send).await?.map_err(not_done)?)
     }
 

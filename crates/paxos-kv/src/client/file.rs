@@ -45,7 +45,8 @@ pub fn read(file: &Path) -> io::Result<(BTreeMap<NodeId, Address>, Config)> {
     let text = read_file(file, MAX_TEXT)
         .map_err(|error| io::Error::new(error.kind(), format!("cannot read {}: {error}", file.display())))?;
     let Description { cluster, key, peers } = toml::from_str(&text).map_err(|error| wrong(format!("{error}")))?;
-    let (mut nodes, mut resolved) = (BTreeMap::new(), BTreeMap::new());
+    let mut nodes = BTreeMap::new();
+    let mut resolved = BTreeMap::new();
     for (name, address) in &peers {
         let number = name.strip_prefix(['n', 'N']).unwrap_or(name).parse::<u8>().ok();
         let id = number.and_then(|number| NodeId::try_from(number).ok());

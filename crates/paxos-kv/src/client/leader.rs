@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use paxos_host::belief::{Era, Fate, REPLACED};
 use paxos_members::Objection;
 use paxos_node::{Address, ClientError, Connection};
 use paxos_process::{NodeId, NodeSet};
@@ -19,10 +20,10 @@ use tokio::{
 
 use super::{
     Config, Error,
-    connections::{Connections, Era},
+    connections::{ConnectError, Connections},
     link::{Link, Own},
     patience::Patience,
-    refusals::Refusals,
+    refusals::{Cause, Refusals},
     survey::Limits,
 };
 use crate::{Ask, Reply};
@@ -40,7 +41,7 @@ pub(super) struct Leader {
 }
 
 /// A final reply, after which the request is not repeated.
-pub(super) struct Answered {
+pub(super) struct FinalReply {
     pub(super) reply: Reply,
     /// The node that has replied.
     pub(super) node: NodeId,
@@ -52,6 +53,7 @@ pub(super) struct Answered {
 /// An attempt that has not given a final reply.
 struct FailedAttempt {
     why: String,
+    cause: Cause,
     may_be_done: bool,
     /// The leader, if the node has named it.
     leader: Option<NodeId>,
@@ -62,7 +64,8 @@ struct FailedAttempt {
 impl Leader {
     pub(super) fn new(config: &Config, addresses: BTreeMap<NodeId, Address>, own: Option<Own>) -> Self {
         let first = own.as_ref().map(|(node, _)| node).or(addresses.keys().next());
-        let (asked, following) = (Mutex::new(*first.expect("a cluster has a node")), Mutex::default());
+        let asked = Mutex::new(*first.expect("a cluster has a node"));
+        let following = Mutex::default();
         Self {
             connections: Connections::new(config, addresses),
             own,
@@ -101,7 +104,7 @@ impl Leader {
     }
 
     /// Asks one node after the other, until there is a final reply or the deadline is reached.
-    pub(super) async fn ask(self: &Arc<Self>, ask: &Ask, deadline: Instant) -> Result<Answered, Error> {
+    pub(super) async fn ask(self: &Arc<Self>, ask: &Ask, deadline: Instant) -> Result<FinalReply, Error> {
         Ok(self.ask_in(None, ask, deadline).await?.expect("only an era can end"))
     }
 
@@ -112,25 +115,31 @@ impl Leader {
         era: Option<Era>,
         ask: &Ask,
         deadline: Instant,
-    ) -> Result<Option<Answered>, Error> {
+    ) -> Result<Option<FinalReply>, Error> {
         if let Ok(mut task) = self.following.lock()
             && task.as_ref().is_none_or(JoinHandle::is_finished)
         {
             *task = Some(tokio::spawn(Self::follow(Arc::downgrade(self))));
         }
-        let (mut may_be_done, mut pause, mut redirects) = (false, SHORTEST, 0);
+        let mut may_be_done = false;
+        let mut pause = SHORTEST;
+        let mut redirects = 0;
         let mut refusals = Refusals::default();
         loop {
-            let (node, begin) = (*self.asked(), Instant::now());
+            let node = *self.asked();
+            let begin = Instant::now();
             let link = self.link(node, deadline).await;
-            if era.is_some_and(|era| era != link.as_ref().map_or_else(|_| self.era(), Link::era)) {
-                return if may_be_done { Err(Error::Unknown(REPLACED.into())) } else { Ok(None) };
+            let link_era = link.as_ref().map_or_else(|_| self.era(), Link::era);
+            match era.map_or(Fate::Send, |era| Fate::of_write(era, link_era, may_be_done)) {
+                Fate::Send => {}
+                Fate::NewSession => return Ok(None),
+                Fate::Unknown => return Err(Error::Unknown(REPLACED.into())),
             }
             let failed = match link {
                 Ok(link) => match self.attempt_on(node, &link, ask, deadline).await {
                     Ok(reply) => {
                         self.patience().answered(begin.elapsed());
-                        return Ok(Some(Answered { reply, node, link, may_be_done }));
+                        return Ok(Some(FinalReply { reply, node, link, may_be_done }));
                     }
                     Err(failed) => failed,
                 },
@@ -141,7 +150,7 @@ impl Leader {
                 let _ = self.attempt(node, &Ask::Members, deadline).await; // without an answer, the next node is asked
             }
             self.leave(node, &failed);
-            refusals.note(node, &failed.why);
+            refusals.note(node, failed.cause, &failed.why);
             // Ask a named leader without a pause. But two nodes can name each other, so the number of redirects is
             // limited.
             if failed.leader.is_some_and(|leader| leader != node) && redirects < self.connections.nodes().len() {
@@ -190,14 +199,14 @@ impl Leader {
         let link = match &self.own {
             Some((own, find)) if *own == node => {
                 let link = find().map(|send| Link::Own(send, self.era()));
-                link.ok_or_else(|| ClientError::Unsent("the node does not run".into()))
+                link.ok_or_else(|| ClientError::Unsent("the node does not run".into()).into())
             }
             _ => self.connections.get(node, limits).await.map(|(connection, era)| Link::Remote(connection, era)),
         };
         if link.is_err() && deadline <= Instant::now() {
             self.patience().missed_connection(node, limit);
         }
-        link.map_err(|error| FailedAttempt::of(&error, false))
+        link.map_err(|ConnectError { error, cause }| FailedAttempt { cause, ..FailedAttempt::of(&error, false) })
     }
 
     async fn attempt(&self, node: NodeId, ask: &Ask, deadline: Instant) -> Result<Reply, FailedAttempt> {
@@ -223,7 +232,8 @@ impl Leader {
     }
 
     async fn exchange(&self, node: NodeId, link: &Link, ask: &Ask, deadline: Instant) -> Result<Reply, FailedAttempt> {
-        let (failure, connection) = (|error| FailedAttempt::of(&error, false), link.connection());
+        let failure = |error| FailedAttempt::of(&error, false);
+        let connection = link.connection();
         // A node that reports its run knows these requests. The test would cost another handshake.
         if matches!(ask, Ask::Members | Ask::Change(_) | Ask::Founding)
             && connection.is_some_and(|connection| connection.fingerprint().run().is_none())
@@ -244,8 +254,13 @@ impl Leader {
         if let Reply::Members(report) = &answer {
             self.connections.follow(report, link.era());
         }
-        let failed =
-            |why: &str, may_be_done| FailedAttempt { why: why.into(), may_be_done, leader: None, is_busy: false };
+        let failed = |why: &str, may_be_done| FailedAttempt {
+            why: why.into(),
+            cause: Cause::Other,
+            may_be_done,
+            leader: None,
+            is_busy: false,
+        };
         match answer {
             Reply::NotLeader { leader } => Err(FailedAttempt { leader, ..failed("not the leader", false) }),
             Reply::Busy => Err(FailedAttempt { is_busy: true, ..failed("busy", false) }),
@@ -284,6 +299,7 @@ impl FailedAttempt {
     fn of(error: &ClientError, may_be_done: bool) -> Self {
         Self {
             why: error.to_string(),
+            cause: Cause::of(error),
             may_be_done,
             leader: None,
             is_busy: matches!(error, ClientError::Busy | ClientError::Withheld),
@@ -297,8 +313,6 @@ fn jitter(pause: Duration) -> Duration {
     pause / 2 + (pause / 2).mul_f64(f64::from(share) / f64::from(u32::MAX))
 }
 
-/// Why the outcome of a request is unknown after the end of its era.
-pub(super) const REPLACED: &str = "another cluster has replaced the one that got the request";
 /// The pause between two requests for the members.
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 /// The first pause between two attempts. Each further pause is longer.

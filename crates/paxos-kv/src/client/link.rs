@@ -2,11 +2,11 @@
 
 use std::{boxed::Box, string::ToString, sync::Arc};
 
+use paxos_host::belief::Era;
 use paxos_node::{AskError, ClientError, Connection};
 use paxos_process::NodeId;
 use tokio::sync::oneshot;
 
-use super::connections::Era;
 use crate::{Ask, Reply};
 
 /// Sends a request to a node of this process.

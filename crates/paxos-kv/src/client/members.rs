@@ -1,18 +1,25 @@
-//! Adds, replaces and removes nodes. `Goal` of `paxos-members` plans each change, and the leader checks it.
+//! Adds, replaces and removes nodes. `Goal` of `paxos-members` plans each change, and the leader checks it. `Course` of
+//! `paxos-host` says which request comes next.
 
-use std::{boxed::Box, collections::BTreeMap, error, fmt, string::String, time::Duration};
+use std::{
+    boxed::Box,
+    collections::BTreeMap,
+    error, fmt,
+    string::{String, ToString},
+    time::Duration,
+};
 
+use paxos_host::{
+    belief::Era,
+    course::{Answer, Course, Failure, Move, PAUSE, Step, towards},
+};
 use paxos_members::{Configuration, Goal, Members, Objection, Report};
 use paxos_messages::Bytes;
 use paxos_process::NodeId;
 use tokio::time::{Instant, sleep};
 
-use super::{Client, Error, connections::Era, leader::REPLACED};
+use super::{Client, Error};
 use crate::{Ask, Query, Reply};
-
-mod course;
-
-use course::{Course, Round};
 
 /// Why a request about the members has no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,14 +37,12 @@ impl Client {
     ///
     /// If no leader answers in time, or if its members cannot change.
     pub async fn members(&self) -> Result<Report, ChangeError> {
-        self.members_in(&mut None).await
+        Ok(self.members_and_era().await?.0)
     }
 
-    /// The members in this `era`. If there is none, the cluster that answers sets it.
-    async fn members_in(&self, era: &mut Option<Era>) -> Result<Report, ChangeError> {
+    async fn members_and_era(&self) -> Result<(Report, Era), ChangeError> {
         match self.ask_leader(&Ask::Members).await? {
-            (_, its) if *era.get_or_insert(its) != its => Err(Error::NotDone(REPLACED.into()).into()),
-            (Reply::Members(report), _) => Ok(*report),
+            (Reply::Members(report), era) => Ok((*report, era)),
             (other, _) => Err(ChangeError::of(other)),
         }
     }
@@ -70,7 +75,7 @@ impl Client {
         limit: Duration,
         watch: impl FnMut(&Report, Option<&Objection>),
     ) -> Result<Report, ChangeError> {
-        self.change_members_by(|now| goal.check(now).and_then(|()| goal.next(now)), limit, watch).await
+        self.change_members_by(|now| towards(goal, now), limit, watch).await
     }
 
     /// Stores other `addresses` for some members in one change, but does not try for longer than `limit`. Start the nodes at
@@ -84,14 +89,8 @@ impl Client {
         addresses: &BTreeMap<NodeId, String>,
         limit: Duration,
     ) -> Result<Report, ChangeError> {
-        let mut first = None;
-        // A report can have addresses that the log lacks. So there is a change even if the first report has all of them.
-        let plan = |now: &Configuration| {
-            let has_changed = *first.get_or_insert(now.members.number) < now.members.number;
-            let has_all = addresses.iter().all(|(node, at)| now.members.addresses.get(node) == Some(at));
-            now.moved(addresses).map(|next| (!(has_changed && has_all)).then_some(next))
-        };
-        self.change_members_by(plan, limit, |_, _| {}).await
+        let mut change = Move::to(addresses.clone());
+        self.change_members_by(|now| change.plan(now), limit, |_, _| {}).await
     }
 
     /// Like [`change_members`](Self::change_members), with a `plan` of your own. It gets the members, and returns the next
@@ -106,61 +105,54 @@ impl Client {
         limit: Duration,
         mut watch: impl FnMut(&Report, Option<&Objection>),
     ) -> Result<Report, ChangeError> {
-        let (begin, mut course, mut answer) = (Instant::now(), Course::new(limit, self.0.deadline), None);
-        let mut era = None; // the plan is for one cluster
+        let begin = Instant::now();
+        let mut course = Course::new(limit, self.0.deadline);
+        let mut step = Step::Ask;
         loop {
-            let report = match answer.take() {
-                Some(report) => report,
-                None => self.members_in(&mut era).await.map_err(|error| course.truthful(error))?,
-            };
-            course.see(report.configuration.members.number);
-            watch(&report, None);
-            // The leader checks the change too. But only its report includes which of its connections are closed.
-            let check = |next: Option<Members>| {
-                next.iter().try_for_each(|next| report.check_with(next, report.alive)).map(|()| next)
-            };
-            let round = match plan(&report.configuration).and_then(check) {
-                Ok(None) => return Ok(report),
-                Ok(Some(next)) => {
-                    course.may_ask()?;
-                    let number = next.number;
-                    match self.propose(report.node, next, era).await {
-                        Ok(Reply::Objection(objection)) => Round::Objected(objection),
-                        Ok(Reply::Members(after)) => {
-                            answer = Some(*after).filter(|after| number <= after.configuration.members.number);
-                            Round::Chosen
-                        }
-                        Err(Error::NotDone(_)) => Round::Declined,
-                        _ => Round::Unanswered(number),
-                    }
+            step = match step {
+                Step::Ask => match self.members_and_era().await {
+                    Ok((report, era)) => course.on_report(report, era),
+                    Err(error) => course.on_failure(error.into_failure()),
+                },
+                Step::Plan(report) => {
+                    watch(&report, None);
+                    course.on_plan(plan(&report.configuration), begin.elapsed())
                 }
-                Err(objection) => Round::Objected(objection),
+                Step::Propose { leader, next, era } => {
+                    course.on_answer(self.propose(leader, next, era).await, begin.elapsed())
+                }
+                Step::Pause { time, report, obstacle } => {
+                    watch(&report, obstacle.as_ref());
+                    if !time.is_zero() {
+                        sleep(time).await;
+                    }
+                    course.resume()
+                }
+                Step::End(result) => return result.map_err(ChangeError::of_failure),
             };
-            course.after(&round, begin.elapsed())?;
-            watch(
-                &report,
-                if let (Round::Objected(why), false) = (&round, course.is_open()) { Some(why) } else { None },
-            );
-            if answer.is_none() {
-                sleep(PAUSE).await;
-            }
         }
     }
 
     /// Asks the leader `node` of this `era` for a change.
-    async fn propose(&self, node: NodeId, next: Members, era: Option<Era>) -> Result<Reply, Error> {
-        let (leader, deadline) = (&self.0.leader, Instant::now() + self.0.deadline);
-        let link = leader.link_to(node, deadline).await?;
-        if Some(link.era()) != era {
-            return Err(Error::NotDone(REPLACED.into()));
+    async fn propose(&self, node: NodeId, next: Members, era: Era) -> Answer {
+        let deadline = Instant::now() + self.0.deadline;
+        let link = match self.0.leader.link_to(node, deadline).await {
+            Ok(link) if link.era() == era => link,
+            _ => return Answer::NotDone,
+        };
+        match self.0.leader.ask_on(node, &link, &Ask::Change(Box::new(next)), deadline).await {
+            Ok(Reply::Members(after)) => Answer::Members(*after),
+            Ok(Reply::Objection(objection)) => Answer::Objection(objection),
+            Err(Error::NotDone(_)) => Answer::NotDone,
+            _ => Answer::Unknown,
         }
-        leader.ask_on(node, &link, &Ask::Change(Box::new(next)), deadline).await
     }
 
     /// Every node answers requests about the members. So a read finds the leader first. Both use the same connection,
     /// because a leader that restarts between them can forget which changes are chosen.
     async fn ask_leader(&self, ask: &Ask) -> Result<(Reply, Era), Error> {
-        let (leader, deadline) = (&self.0.leader, Instant::now() + self.0.deadline);
+        let leader = &self.0.leader;
+        let deadline = Instant::now() + self.0.deadline;
         loop {
             let read = leader.ask(&Ask::Read(Query::Get { key: Bytes::default() }), deadline).await?;
             match leader.ask_on(read.node, &read.link, ask, deadline).await {
@@ -174,6 +166,23 @@ impl Client {
 impl ChangeError {
     fn of(reply: Reply) -> Self {
         if let Reply::Objection(objection) = reply { Self::Refused(objection) } else { Error::mismatch().into() }
+    }
+
+    fn of_failure(failure: Failure) -> Self {
+        match failure {
+            Failure::Refusal(objection) => Self::Refused(objection),
+            Failure::NotDone(why) => Error::NotDone(why).into(),
+            Failure::Unknown(why) => Error::Unknown(why).into(),
+        }
+    }
+
+    fn into_failure(self) -> Failure {
+        match self {
+            Self::Refused(objection) => Failure::Refusal(objection),
+            Self::Unanswered(Error::NotDone(why)) => Failure::NotDone(why),
+            Self::Unanswered(Error::Failed(failure)) => Failure::NotDone(failure.to_string()),
+            Self::Unanswered(Error::Unknown(why)) => Failure::Unknown(why),
+        }
     }
 }
 
@@ -193,6 +202,3 @@ impl fmt::Display for ChangeError {
 }
 
 impl error::Error for ChangeError {}
-
-/// The pause between two steps of a change.
-const PAUSE: Duration = Duration::from_millis(50);

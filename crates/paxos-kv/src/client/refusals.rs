@@ -3,35 +3,60 @@
 
 use std::{collections::BTreeMap, format, string::String};
 
+use paxos_node::ClientError;
 use paxos_process::{NodeId, NodeSet};
 
+/// The kind of a failed attempt.
+#[derive(Clone, Copy, Default)]
+pub(super) enum Cause {
+    Tls,
+    Unreachable,
+    #[default]
+    Other,
+}
+
+impl Cause {
+    pub(super) fn of(error: &ClientError) -> Self {
+        if error.is_about_tls() {
+            Self::Tls
+        } else if matches!(error, ClientError::Unreachable(_)) {
+            Self::Unreachable
+        } else {
+            Self::Other
+        }
+    }
+}
+
+/// How the last attempt at each node has failed.
 #[derive(Default)]
 pub(super) struct Refusals {
-    causes: BTreeMap<NodeId, String>,
+    tls: BTreeMap<NodeId, String>,
     unreachable: NodeSet,
 }
 
 impl Refusals {
-    /// Notes why the last attempt at `node` has failed. Callers that share a connection only get this text.
-    pub(super) fn note(&mut self, node: NodeId, why: &str) {
-        self.causes.remove(&node);
+    /// Notes why the last attempt at `node` has failed.
+    pub(super) fn note(&mut self, node: NodeId, cause: Cause, why: &str) {
+        self.tls.remove(&node);
         self.unreachable = self.unreachable.without(node);
-        if why.contains("rejected: TLS: ") {
-            self.causes.insert(node, why.into());
-        } else if why.contains("cannot connect: ") {
-            self.unreachable.insert(node);
+        match cause {
+            Cause::Tls => drop(self.tls.insert(node, why.into())),
+            Cause::Unreachable => {
+                self.unreachable.insert(node);
+            }
+            Cause::Other => {}
         }
     }
 
     /// Whether TLS fails with most of the nodes, and the others are down.
     pub(super) fn are_final(&self, nodes: NodeSet) -> bool {
-        nodes.len() < 2 * self.causes.len()
-            && nodes.difference(self.unreachable).iter().all(|node| self.causes.contains_key(&node))
+        nodes.len() < 2 * self.tls.len()
+            && nodes.difference(self.unreachable).iter().all(|node| self.tls.contains_key(&node))
     }
 
     /// The reason for the last attempt, and a cause that it would hide.
     pub(super) fn explain(&self, node: NodeId, why: &str) -> String {
-        match self.causes.first_key_value().filter(|_| !self.causes.contains_key(&node)) {
+        match self.tls.first_key_value().filter(|_| !self.tls.contains_key(&node)) {
             Some((other, cause)) => format!("{node}: {why}; {other}: {cause}"),
             None => format!("{node}: {why}"),
         }

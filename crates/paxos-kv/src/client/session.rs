@@ -6,12 +6,13 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
+use paxos_host::belief::Era;
 use tokio::{
     sync::{Mutex as AsyncMutex, Notify},
     time::{Instant, timeout_at},
 };
 
-use super::{Error, connections::Era, leader::Leader};
+use super::{Error, leader::Leader};
 use crate::{Ask, Command, Operation, Outcome, Reply, SessionId, WINDOW};
 
 /// A session. It is opened for the first operation, and again when it has expired, or its cluster was replaced.
@@ -100,7 +101,8 @@ impl Session {
 impl State {
     fn take<'a>(&mut self, of: &'a Session) -> Option<Place<'a>> {
         let session = self.open?;
-        let (sequence, acknowledged) = (self.next, self.unfinished.first().copied().unwrap_or(self.next));
+        let sequence = self.next;
+        let acknowledged = self.unfinished.first().copied().unwrap_or(self.next);
         if WINDOW <= sequence - acknowledged {
             return None;
         }

@@ -4,15 +4,12 @@
 
 use std::{format, time::Duration};
 
+use paxos_host::belief::REPLACED;
 use paxos_messages::{Bytes, Slot};
 use paxos_process::NodeId;
 use tokio::time::{Instant, sleep};
 
-use super::{
-    Client, Error,
-    leader::{Answered, REPLACED},
-    link::Link,
-};
+use super::{Client, Error, leader::FinalReply, link::Link};
 use crate::{Ask, Query, Reply};
 
 impl Client {
@@ -24,9 +21,10 @@ impl Client {
     /// If no leader answers in time.
     pub async fn current_slot(&self) -> Result<Slot, Error> {
         // Each state machine lets the leader confirm this read. Its result does not matter.
-        let (read, deadline) = (Ask::Read(Query::Get { key: Bytes::default() }), Instant::now() + self.0.deadline);
+        let read = Ask::Read(Query::Get { key: Bytes::default() });
+        let deadline = Instant::now() + self.0.deadline;
         loop {
-            let Answered { node, link, .. } = self.0.leader.ask(&read, deadline).await?;
+            let FinalReply { node, link, .. } = self.0.leader.ask(&read, deadline).await?;
             match self.applied(node, &link, deadline).await {
                 Err(_) if Instant::now() + PAUSE < deadline => sleep(PAUSE).await,
                 applied => return applied,
@@ -46,7 +44,8 @@ impl Client {
 
     /// Asks `node` as soon as it has applied all slots below `slot`.
     pub(super) async fn ask_after(&self, node: NodeId, slot: Slot, ask: &Ask) -> Result<Reply, Error> {
-        let (leader, deadline) = (&self.0.leader, Instant::now() + self.0.deadline);
+        let leader = &self.0.leader;
+        let deadline = Instant::now() + self.0.deadline;
         let link = leader.link_to(node, deadline).await?;
         while Slot(0) < slot && self.applied(node, &link, deadline).await? < slot {
             if deadline <= Instant::now() + PAUSE {

@@ -1,9 +1,10 @@
-//! Connects to all addresses that the caller has given, to find out which cluster answers there. `Belief` in `paxos-node`
-//! draws the conclusions.
+//! Connects to all addresses that the caller has given, to find out which cluster answers there. `Survey` in `paxos-host`
+//! says how long to wait.
 
-use std::{boxed::Box, collections::BTreeMap, format, iter, string::String, time::Duration, vec::Vec};
+use std::{boxed::Box, collections::BTreeMap, format, string::String, time::Duration};
 
-use paxos_node::{Address, Belief, ClientError, Connection, Fingerprint, Key};
+use paxos_host::belief::Survey;
+use paxos_node::{Address, ClientError, Connection, Key};
 use paxos_process::NodeId;
 use tokio::{
     sync::{mpsc, oneshot},
@@ -31,8 +32,8 @@ pub(super) struct Limits {
 }
 
 /// The connections to the given addresses.
-#[derive(Default)]
-pub(super) struct Survey {
+pub(super) struct Handshakes {
+    pub(super) survey: Survey<NodeId>,
     /// The result at each address that has given one in time.
     pub(super) results: BTreeMap<NodeId, Result<Shared, ClientError>>,
     /// The handshakes with the other addresses go on, so that the client need not connect twice.
@@ -47,12 +48,6 @@ impl Limits {
     pub(super) fn deadline(self) -> Instant {
         self.operation.min(Instant::now() + self.node)
     }
-
-    /// The end of a wait for this number of connections. It leaves half of the time to the request.
-    fn after(self, connections: u32) -> Instant {
-        let now = Instant::now();
-        now + self.node.saturating_mul(connections).min(self.operation.saturating_duration_since(now) / 2)
-    }
 }
 
 impl Caller {
@@ -66,14 +61,18 @@ impl Caller {
     }
 
     /// Connects to all nodes at the same time. Waits until their cluster is decided, and the `wanted` node has a result.
-    pub(super) async fn survey(&self, given: &BTreeMap<NodeId, Address>, wanted: NodeId, limits: Limits) -> Survey {
-        let ((results, mut received), mut survey) = (mpsc::unbounded_channel(), Survey::default());
-        let end = Limits { node: limits.node.saturating_mul(LONG + 1), ..limits }.deadline();
-        let (mut until, mut patience) = (limits.deadline(), None);
+    pub(super) async fn survey(&self, given: &BTreeMap<NodeId, Address>, wanted: NodeId, limits: Limits) -> Handshakes {
+        let begin = Instant::now();
+        let time = limits.operation.saturating_duration_since(begin);
+        let survey = Survey::of_client(given.keys().copied(), wanted, limits.node, Duration::ZERO, time);
+        let end = begin + survey.end_of_handshakes();
+        let mut handshakes = Handshakes { survey, results: BTreeMap::new(), late: BTreeMap::new() };
+        let (results, mut received) = mpsc::unbounded_channel();
         for (node, address) in given.clone() {
-            let (caller, results) = (self.clone(), results.clone());
+            let caller = self.clone();
+            let results = results.clone();
             let (late, receiver) = oneshot::channel();
-            survey.late.insert(node, receiver);
+            handshakes.late.insert(node, receiver);
             tokio::spawn(async move {
                 if let Err(unsent) = results.send((node, caller.connect(node, &address, end).await)) {
                     let _ = late.send(unsent.0.1); // the client may not need it
@@ -81,30 +80,23 @@ impl Caller {
             });
         }
         drop(results);
-        while let Ok(Some((node, result))) = timeout_at(until, received.recv()).await {
-            survey.results.insert(node, result);
-            let answers = survey.answers();
-            if !answers.is_empty() {
-                let (short, long) = *patience.get_or_insert_with(|| (limits.after(1), limits.after(LONG)));
-                until = if Belief::is_open(&answers, given.len() - survey.results.len()) { long } else { short };
-            }
-            let is_awaited = given.contains_key(&wanted) && !survey.results.contains_key(&wanted);
-            if !is_awaited && Belief::is_decided(&answers, given.len()) {
-                break;
-            }
+        while let Some(until) = handshakes.survey.wait_until()
+            && let Ok(Some((node, result))) = timeout_at(begin + until, received.recv()).await
+        {
+            handshakes.note(node, result, begin.elapsed());
         }
         received.close();
-        survey.results.extend(iter::from_fn(|| received.try_recv().ok()));
-        survey.late.retain(|node, _| !survey.results.contains_key(node));
-        survey
+        while let Ok((node, result)) = received.try_recv() {
+            handshakes.note(node, result, begin.elapsed());
+        }
+        handshakes
     }
 }
 
-impl Survey {
-    pub(super) fn answers(&self) -> Vec<Fingerprint> {
-        self.results.values().flatten().map(|connection| connection.fingerprint().clone()).collect()
+impl Handshakes {
+    fn note(&mut self, node: NodeId, result: Result<Shared, ClientError>, now: Duration) {
+        self.survey.note(node, result.as_ref().ok().map(|connection| connection.fingerprint().claim()), now);
+        self.results.insert(node, result);
+        self.late.remove(&node);
     }
 }
-
-/// Addresses that can still change the result get the time of this many connections.
-const LONG: u32 = 5;

@@ -109,6 +109,13 @@ impl ClientError {
         }
     }
 
+    /// Whether one side has refused the other because of TLS. A node says this only in the text of its refusal.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_about_tls(&self) -> bool {
+        matches!(self, Self::Refused(reason) if is_about_tls(reason))
+    }
+
     /// Why a client is not connected, if the handshake has failed.
     pub(crate) fn of_handshake(error: ReadError) -> Self {
         match error {

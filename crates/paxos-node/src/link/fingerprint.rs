@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use paxos_host::belief::Claim;
+
 use crate::store::ClusterId;
 
 /// What a node says about itself in the handshake with a client. An earlier version says nothing.
@@ -37,8 +39,15 @@ impl Fingerprint {
         self.run
     }
 
+    /// What the node says about its cluster, for the rules in `paxos-host`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn claim(&self) -> Claim {
+        Claim(self.cluster.clone())
+    }
+
     /// The cluster ID, unless it is empty.
-    pub(super) fn marks(&self) -> Option<&ClusterId> {
+    fn marks(&self) -> Option<&ClusterId> {
         self.cluster.as_ref().filter(|id| !id.is_empty())
     }
 }

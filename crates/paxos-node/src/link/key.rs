@@ -2,7 +2,7 @@
 //!
 //! One shared secret needs no authority, no clock and no renewals. But it does not hide the data, and it does not tell
 //! clients from nodes. Certificates do both: see `tls.rs`. A key can carry them, so that one value has everything that a
-//! program needs to connect. For the same reason, the key of a client or tool can be bound to one cluster: see `belief.rs`.
+//! program needs to connect. For the same reason, the key of a client or tool can be bound to one cluster: see `belief` in `paxos-host`.
 
 use std::{
     error::Error,
@@ -12,12 +12,14 @@ use std::{
 };
 
 use hmac::{Hmac, Mac};
+use paxos_host::{
+    belief::Belief,
+    hex::{from_hex, to_hex},
+};
 use sha2::Sha256;
 
-use paxos_host::hex::{from_hex, to_hex};
-
 use super::{
-    Belief, ClientError, Fingerprint,
+    ClientError, Fingerprint,
     tls::{Tls, is_about_tls},
 };
 
@@ -135,12 +137,13 @@ impl Key {
 
     /// Checks the `node` that a client or operator with this key has reached.
     pub(crate) fn admit(key: Option<&Self>, is_operator: bool, node: &Fingerprint) -> Result<(), ClientError> {
-        match key.and_then(|key| key.binding.as_ref()) {
-            None => Ok(()),
-            Some(Binding::Fixed(belief)) => belief.check_as(is_operator, node),
-            Some(Binding::Directory(path)) => Belief::of(&Fingerprint::of_directory(path)).check_as(is_operator, node),
-        }
-        .map_err(ClientError::Refused)
+        let belief = match key.and_then(|key| key.binding.as_ref()) {
+            None => return Ok(()),
+            Some(Binding::Fixed(belief)) => belief,
+            Some(Binding::Directory(path)) => &Belief::of(&Fingerprint::of_directory(path).claim()),
+        };
+        let check = if is_operator { Belief::check_for_operator } else { Belief::check };
+        check(belief, &node.claim()).map_err(ClientError::Refused)
     }
 
     /// This key, if it has a secret that a handshake must prove.

@@ -10,11 +10,10 @@
 //!    the time between two attempts to connect. `ping` measures the round trip.
 //!
 //! `roster` has the peers of a node whose cluster can change its members, and `routes` has their addresses.
-//! `fingerprint` tells a client what it has reached, and `belief` whether it may stay there. `error` has the errors of all of them.
+//! `fingerprint` tells a client what it has reached. `error` has the errors of all of them.
 
 mod address;
 mod backoff;
-mod belief;
 mod error;
 mod fingerprint;
 mod frames;
@@ -34,7 +33,6 @@ mod tls;
 mod versions;
 
 pub use address::Address;
-pub use belief::Belief;
 pub use error::ClientError;
 pub use fingerprint::Fingerprint;
 pub(crate) use hello::is_older;

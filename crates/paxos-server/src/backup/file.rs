@@ -42,7 +42,8 @@ impl Backup {
     /// If the file cannot be read, is not a backup, or is damaged.
     pub fn read(path: impl AsRef<Path>) -> Result<Self, BackupError> {
         let failed = |error| BackupError::Read(path.as_ref().to_owned(), error);
-        let (mut file, mut bytes) = (File::open(&path).map_err(failed)?, Vec::new());
+        let mut file = File::open(&path).map_err(failed)?;
+        let mut bytes = Vec::new();
         (&file).take(MAGIC.len() as u64).read_to_end(&mut bytes).map_err(failed)?;
         if !MAGIC.starts_with(&bytes) {
             return Err(BackupError::Format);

@@ -39,7 +39,8 @@ impl Backup {
         protocol: Protocol,
         quorums: &Quorums,
     ) -> Result<(), BackupError> {
-        let (summary, members) = (self.summary(), quorums.members());
+        let summary = self.summary();
+        let members = quorums.members();
         self.check_prepared()?;
         if cluster == summary.cluster {
             return Err(BackupError::SameName(cluster.to_owned()));

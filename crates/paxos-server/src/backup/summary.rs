@@ -42,7 +42,8 @@ impl fmt::Display for Summary {
             COORDINATION => "the coordination service".into(),
             _ => format!("the state machine {name:?}"),
         });
-        let (machine, protocol) = (own.as_deref().unwrap_or("the key-value store"), self.protocol.title());
+        let machine = own.as_deref().unwrap_or("the key-value store");
+        let protocol = self.protocol.title();
         writeln!(f, "The backup has {machine} up to slot {slots}, from {node} of cluster {cluster:?} ({protocol}).")?;
         if self.is_complete {
             return f.write_str("It has every write that was acknowledged before it began.");

@@ -37,7 +37,8 @@ impl Backup {
     ///
     /// If the store has no backups, or if no leader sends its data. Without a quorum, use [`of_node`](Self::of_node).
     pub fn of_cluster(config: &Config) -> Result<Self, BackupError> {
-        let (mut config, deadline) = (config.clone(), Instant::now() + config.deadline);
+        let mut config = config.clone();
+        let deadline = Instant::now() + config.deadline;
         let mut last = None;
         loop {
             let (mut inspected, members) = inspect_members(&mut config, deadline);
@@ -75,7 +76,8 @@ impl Backup {
     /// If the store has no backups, or if the node has no data or does not send them.
     pub fn of_node(config: &Config, node: NodeId) -> Result<Self, BackupError> {
         let address = *config.nodes.get(&node).ok_or(BackupError::NoMember(node))?;
-        let (mut config, deadline) = (config.clone(), Instant::now() + config.deadline);
+        let mut config = config.clone();
+        let deadline = Instant::now() + config.deadline;
         let bound = bind(&mut config, deadline).map_err(|mut errors| errors.remove(&node).expect("it has each node"));
         let operator = bound.and_then(|()| Client::operate(address, &config.cluster, config.key.as_ref(), deadline));
         Self::over_network(&config, operator.map_err(|error| BackupError::Unanswered(node, error))?, Claim::Unknown)
@@ -168,7 +170,8 @@ type Asking<'a> = &'a mut dyn FnMut(WireAsk) -> Result<Reply, ClientError>;
 /// restarts after the read can have applied fewer slots.
 fn confirmed(config: &Config, leader: NodeId, deadline: Instant) -> Result<Client<WireAsk, Reply>, BackupError> {
     let failed = |why: &dyn Display| BackupError::NoLeader(format!("{leader} has reported that it leads, but: {why}"));
-    let (address, key) = (config.nodes[&leader], config.key.as_ref());
+    let address = config.nodes[&leader];
+    let key = config.key.as_ref();
     let operator = Client::operate(address, &config.cluster, key, deadline).map_err(|error| failed(&error))?;
     let read = Ask::Read(Query::Get { key: Bytes::default() });
     match Client::connect(address, &config.cluster, key, deadline).and_then(|mut client| client.ask(&read, deadline)) {
@@ -226,7 +229,8 @@ fn receive<R: Record>(id: u64, ask: Asking<'_>) -> Result<Knowledge, ClientError
             Some(page) => bytes.extend_from_slice(page.as_slice()),
         }
     }
-    let (mut unread, mut records) = (&bytes[..], Vec::<R>::new());
+    let mut unread = &bytes[..];
+    let mut records = Vec::<R>::new();
     while !unread.is_empty() {
         records.push(decode_first(&mut unread).map_err(|error| ClientError::Misunderstood(error.to_string()))?);
     }

@@ -8,12 +8,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+pub(crate) use paxos_host::belief::SLOW_NODE;
+use paxos_host::belief::{NEAR_NODE, tool};
 use paxos_kv::{Ask, Reply, client::Config, members::Configuration};
 use paxos_node::{Address, ClientError};
 use paxos_process::{NodeId, NodeSet};
 use serde::de::DeserializeOwned;
 
-pub(crate) use crate::operator::survey::SLOW_NODE;
 pub use crate::operator::transfers::Transfers;
 use crate::{
     Inspection,
@@ -77,9 +78,11 @@ pub(crate) fn measure(
     awaited: impl Fn(NodeId) -> bool,
     deadline: Instant,
 ) -> Result<Readiness, ClientError> {
-    let (mut operator, begin) = (connect(config, node, deadline)?, Instant::now());
+    let mut operator = connect(config, node, deadline)?;
+    let begin = Instant::now();
     let mut ask = || unpack::<Readiness>(&operator.ask(&Question::Readiness.into(), deadline)?);
-    let (mut ago, mut answer) = (Duration::ZERO, ask()?);
+    let mut ago = Duration::ZERO;
+    let mut answer = ask()?;
     loop {
         let open = answer.followers.iter_mut().filter(|(node, verdict)| awaited(**node) && !is_settled(**verdict, ago));
         let open: Vec<_> = open.collect();
@@ -175,8 +178,8 @@ pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Op
     let all = answers
         .into_values()
         .filter_map(|answer| if let Ok(Reply::Members(report)) = answer { Some(report.configuration) } else { None });
-    let newest = all.max_by_key(|now| (now.members.number, now.old.is_none()));
-    if let Some(now) = newest.as_ref().filter(|now| 0 < now.members.number) {
+    let newest = tool::newest(all);
+    if let Some(now) = newest.as_ref().filter(|now| tool::has_changed(now)) {
         inspect_others(config, &mut inspected, now, deadline);
         config.nodes.retain(|node, _| !now.may_stop().contains(*node));
         inspected.retain(|node, _| config.nodes.contains_key(node));
@@ -195,8 +198,7 @@ pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, now: &Conf
     }
     let new = Config { nodes: others, ..config.clone() };
     for (node, found) in inspect(&new, deadline) {
-        if found.is_ok() || !config.nodes.contains_key(&node) {
-            config.nodes.insert(node, new.nodes[&node]);
+        if tool::adopt(&mut config.nodes, node, new.nodes[&node], found.is_ok()) {
             inspected.insert(node, found);
         }
     }
@@ -217,7 +219,7 @@ pub fn strays(config: &Config, inspected: &Inspected, deadline: Instant) -> BTre
 /// The addresses of the nodes of `now`, except those of the `known` ones. A name that cannot be resolved within a second is
 /// left out.
 pub fn resolved(now: &Configuration, known: NodeSet, deadline: Instant) -> BTreeMap<NodeId, SocketAddr> {
-    let until = deadline.min(Instant::now() + PATIENCE);
+    let until = deadline.min(Instant::now() + NEAR_NODE);
     let resolve = |node| {
         let address: Address = now.members.addresses.get(&node)?.parse().ok()?;
         Some((node, *address.resolve(until).ok()?.first()?))
@@ -231,7 +233,7 @@ pub fn leader(inspected: &Inspected) -> Option<NodeId> {
         let status = found.as_ref().ok()?.status;
         status.leads.then_some((status.ballot, *node))
     });
-    leads.max().map(|(_, node)| node)
+    tool::leader(leads)
 }
 
 /// If no node has reported that it leads, but a node follows a leader that has not answered: a sentence about this. A tool
@@ -276,8 +278,12 @@ pub fn same_state(inspected: &Inspected) -> Option<(u64, u64)> {
 ///
 /// If `config` does not contain the node.
 pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Option<NodeId>, TransferError> {
-    let (mut asked, mut inspected, mut unable, mut transfers) = (None, Inspected::new(), None, Transfers::default());
-    let (config, mut is_late) = (&mut config.clone(), deadline <= Instant::now());
+    let mut asked = None;
+    let mut inspected = Inspected::new();
+    let mut unable = None;
+    let mut transfers = Transfers::default();
+    let config = &mut config.clone();
+    let mut is_late = deadline <= Instant::now();
     while !is_late {
         // The last look comes after the last request, and has time of its own. Otherwise, no node would seem to lead.
         is_late = deadline <= Instant::now();
@@ -353,10 +359,8 @@ impl std::error::Error for TransferError {}
 
 /// How long to wait for the answer of one node. The tools raise `attempt` if the nodes are far.
 pub(crate) fn patience(config: &Config) -> Duration {
-    config.attempt.clamp(PATIENCE, SLOW_NODE)
+    config.attempt.clamp(NEAR_NODE, SLOW_NODE)
 }
 
-/// How long to wait for the answer of a near node.
-const PATIENCE: Duration = Duration::from_secs(1);
 /// The pause between a request to change the leader and the next check which node leads.
 const BETWEEN_LOOKS: Duration = Duration::from_millis(200);

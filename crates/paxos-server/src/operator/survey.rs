@@ -1,5 +1,5 @@
-//! Finds out which cluster answers at the addresses that the user of a tool has given, and binds the tool to it. `Belief` in
-//! `paxos-node` draws the conclusions.
+//! Finds out which cluster answers at the addresses that the user of a tool has given, and binds the tool to it. `Survey` in
+//! `paxos-host` says how long to wait, and draws the conclusions.
 
 use std::{
     collections::BTreeMap,
@@ -8,17 +8,23 @@ use std::{
     time::{Duration, Instant},
 };
 
+use paxos_host::belief::Survey;
 use paxos_kv::{Ask, Reply, client::Config};
-use paxos_node::{Address, Belief, Client, ClientError, Fingerprint, Key};
+use paxos_node::{Address, Client, ClientError, Fingerprint, Key};
 use paxos_process::NodeId;
 
 use crate::os::threads::spawn;
 
-/// The result at each address, in the order of the addresses.
-pub(crate) struct Survey(pub(crate) Vec<Result<Reached, ClientError>>);
+/// A survey that has ended.
+pub(crate) struct Handshakes {
+    /// It names each address by its position.
+    pub(crate) survey: Survey<usize>,
+    /// The result at each address, in the order of the addresses.
+    pub(crate) results: Vec<Result<Contact, ClientError>>,
+}
 
 /// A node that has completed a handshake.
-pub(crate) struct Reached {
+pub(crate) struct Contact {
     pub(crate) node: NodeId,
     pub(crate) address: SocketAddr,
     pub(crate) fingerprint: Fingerprint,
@@ -38,76 +44,52 @@ pub fn bind(config: &mut Config, deadline: Instant) -> Result<(), BTreeMap<NodeI
         return Ok(());
     }
     let addresses: Vec<_> = config.nodes.values().copied().map(Address::from).collect();
-    let is_decided = |answers: &[Fingerprint]| Belief::is_decided(answers, addresses.len());
-    let survey = Survey::of(&addresses, config, deadline.min(Instant::now() + 2 * SLOW_NODE), is_decided);
-    if survey.bind(config).is_some() {
-        return Ok(());
-    }
-    let tie = Belief::tie(&survey.answers());
-    let several = || ClientError::Refused(tie.clone());
-    Err(config.nodes.keys().copied().zip(survey.0.into_iter().map(|it| it.err().unwrap_or_else(several))).collect())
+    let time = deadline.saturating_duration_since(Instant::now());
+    let handshakes = Handshakes::run(Survey::of_tool(0..addresses.len(), Duration::ZERO, time), &addresses, config);
+    let Err(tie) = handshakes.bind(config) else { return Ok(()) };
+    let errors = handshakes.results.into_iter().map(|it| it.err().unwrap_or_else(|| ClientError::Refused(tie.clone())));
+    Err(config.nodes.keys().copied().zip(errors).collect())
 }
 
-impl Survey {
-    /// Connects to all `addresses` at the same time, so that a silent node does not delay the others. After the first
-    /// answer, the others have only a short time, unless they can change the result. They have none if the answers are `enough`.
-    pub(crate) fn of(
-        addresses: &[Address],
-        config: &Config,
-        deadline: Instant,
-        enough: impl Fn(&[Fingerprint]) -> bool,
-    ) -> Self {
-        let ((results, received), begin) = (mpsc::channel(), Instant::now());
-        let mut survey = Self(addresses.iter().map(|_| Err(ClientError::TimedOut)).collect());
+impl Handshakes {
+    /// Connects to all `addresses` at the same time. The times of `survey` count from now.
+    pub(crate) fn run(mut survey: Survey<usize>, addresses: &[Address], config: &Config) -> Self {
+        let begin = Instant::now();
+        let deadline = begin + survey.end_of_handshakes();
+        let (sender, receiver) = mpsc::channel();
+        let mut results: Vec<_> = addresses.iter().map(|_| Err(ClientError::TimedOut)).collect();
         for (position, name) in addresses.iter().cloned().enumerate() {
-            let (config, results) = (config.clone(), results.clone());
+            let config = config.clone();
+            let sender = sender.clone();
             let spawned = spawn("survey", move || {
-                let reached = name.reach(deadline, |address, until| {
+                let contact = name.reach(deadline, |address, until| {
                     let operator = Client::<Ask, Reply>::operate(address, &config.cluster, config.key.as_ref(), until)?;
                     let fingerprint = operator.fingerprint().clone();
-                    Ok(Reached { node: operator.node(), address, fingerprint, time: begin.elapsed() })
+                    Ok(Contact { node: operator.node(), address, fingerprint, time: begin.elapsed() })
                 });
-                let _ = results.send((position, reached)); // the survey may be over
+                let _ = sender.send((position, contact)); // the survey may be over
             });
             if let Err(error) = spawned {
-                survey.0[position] = Err(ClientError::Unreachable(error));
+                survey.note(position, None, begin.elapsed());
+                results[position] = Err(ClientError::Unreachable(error));
             }
         }
-        drop(results);
-        let mut until = deadline + LATER; // each thread sends its result at the deadline, or before
-        let (mut silent, mut patience) = (addresses.len(), None);
-        while let Ok((position, result)) = received.recv_timeout(until.saturating_duration_since(Instant::now())) {
-            survey.0[position] = result;
-            silent -= 1;
-            let answers = survey.answers();
-            if enough(&answers) {
-                break;
-            } else if !answers.is_empty() {
-                // The tool needs time for its requests too.
-                let after =
-                    |time: Duration| Instant::now() + time.min(deadline.saturating_duration_since(Instant::now()) / 2);
-                let (short, long) = *patience.get_or_insert_with(|| (after(LATER), after(SLOW_NODE)));
-                until = if Belief::is_open(&answers, silent) { long } else { short };
-            }
+        drop(sender);
+        while let Some(until) = survey.wait_until()
+            && let Ok((position, result)) = receiver.recv_timeout(until.saturating_sub(begin.elapsed()))
+        {
+            survey.note(position, result.as_ref().ok().map(|contact| contact.fingerprint.claim()), begin.elapsed());
+            results[position] = result;
         }
-        survey
+        Self { survey, results }
     }
 
-    /// Binds `config` to the cluster that has answered, if there is one, and returns this belief. If the nodes are far,
-    /// they get more time for each attempt.
-    pub(crate) fn bind(&self, config: &mut Config) -> Option<Belief> {
-        let (belief, quickest) = (Belief::first(&self.answers())?, self.0.iter().flatten().map(|it| it.time).min()?);
+    /// Binds `config` to the cluster that has answered, or says why there is none. Far nodes get more time for each attempt.
+    pub(crate) fn bind(&self, config: &mut Config) -> Result<(), String> {
+        let belief = self.survey.belief()?;
+        let quickest = self.results.iter().flatten().map(|it| it.time).min().expect("a belief needs an answer");
         config.attempt = config.attempt.max(3 * quickest);
-        config.key = Some(Key::bound(config.key.take(), belief.clone()));
-        Some(belief)
-    }
-
-    pub(crate) fn answers(&self) -> Vec<Fingerprint> {
-        self.0.iter().flatten().map(|reached| reached.fingerprint.clone()).collect()
+        config.key = Some(Key::bound(config.key.take(), belief));
+        Ok(())
     }
 }
-
-/// How long to wait for the other nodes after the first one has answered.
-pub(crate) const LATER: Duration = Duration::from_secs(1);
-/// How long a healthy node can need for a connection and an answer, with round trips or syncs of one second.
-pub(crate) const SLOW_NODE: Duration = Duration::from_secs(6);

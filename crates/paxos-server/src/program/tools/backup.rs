@@ -163,7 +163,8 @@ impl Save {
                 text,
             ));
         }
-        let (node, config) = (self.node?, self.target.find().ok()?.config);
+        let node = self.node?;
+        let config = self.target.find().ok()?.config;
         let knows = config.nodes.contains_key(&node).then(|| readiness(&config, node, self.target.deadline()))?.ok()?;
         Some((knowledge::to_json(&knows), knows.to_string()))
     }
@@ -218,7 +219,8 @@ impl Restore {
             }
             error => failed(error, false, self.json),
         };
-        let (rule, peers) = (self.quorums, self.peers.iter().map(|peer| peer.id).collect::<NodeSet>());
+        let rule = self.quorums;
+        let peers = self.peers.iter().map(|peer| peer.id).collect::<NodeSet>();
         if peers.len() < self.peers.len() {
             return Err(invalid("--peers names a node twice").into());
         }
@@ -289,7 +291,9 @@ pub struct Description {
 
 impl Description {
     pub fn of(backup: &Backup) -> Result<Self, BackupError> {
-        let (summary, keys, checksum) = (backup.summary(), backup.keys()?, backup.checksum());
+        let summary = backup.summary();
+        let keys = backup.keys()?;
+        let checksum = backup.checksum();
         let fields = json!({
             "cluster": summary.cluster, "node": summary.node.to_string(), "protocol": summary.protocol.name(),
             "machine": summary.machine, "time": summary.time, "slots": summary.slots, "keys": keys, "checksum": checksum,

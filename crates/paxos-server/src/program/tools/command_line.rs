@@ -49,7 +49,8 @@ fn help_as_called(text: &StyledStr) -> String {
 
 /// Parses the command line of this process with these rules. Ends the process if it is invalid.
 pub fn parse<P: clap::Parser>() -> P {
-    let (command, mut words) = (adapted(P::command()), env::args_os().collect::<Vec<_>>());
+    let command = adapted(P::command());
+    let mut words = env::args_os().collect::<Vec<_>>();
     lower_subcommands(&command, &mut words);
     let parsed = command.try_get_matches_from(words).and_then(|matches| P::from_arg_matches(&matches));
     parsed.unwrap_or_else(|error| crate::os::logging::refuse(&error))

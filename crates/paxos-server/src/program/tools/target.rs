@@ -8,11 +8,15 @@ use std::{
 };
 
 use clap::{ArgMatches, FromArgMatches, error::ErrorKind, parser::ValueSource};
+use paxos_host::belief::{
+    NEAR_NODE, Survey,
+    tool::{Rejection, Roll},
+};
 use paxos_kv::{
     Ask, Reply,
     client::{Config, Error},
 };
-use paxos_node::{Address, Belief, ClientError, Key};
+use paxos_node::{Address, ClientError, Key};
 use paxos_process::NodeSet;
 
 use super::{
@@ -23,7 +27,7 @@ use crate::{
     cluster::{LocalCluster, description_at},
     operator::{
         inspect::ask,
-        survey::{LATER, Reached, Survey},
+        survey::{Contact, Handshakes},
     },
     options::{
         args::{self, called, quoted},
@@ -77,7 +81,8 @@ impl FromArgMatches for Target {
     fn from_arg_matches_mut(matches: &mut ArgMatches) -> Result<Self, clap::Error> {
         let is_from = |source, option: &str| matches.value_source(option) == Some(source);
         let typed = |option| is_from(ValueSource::CommandLine, option);
-        let (by_address, by_directory) = (typed("to") || typed("key_file"), typed("cluster"));
+        let by_address = typed("to") || typed("key_file");
+        let by_directory = typed("cluster");
         let by_name = typed("name"); // a name is needed only with addresses
         let both_exported = ["to", "cluster"].into_iter().all(|option| is_from(ValueSource::EnvVariable, option));
         // A name or a key in the environment belongs to another cluster than the default one.
@@ -190,14 +195,14 @@ impl Target {
 
     /// Completes each command in backquotes that begins with `paxos`, so that it works for this cluster as it is printed.
     pub fn advice(&self, text: impl Display) -> String {
-        let complete = |part: &str| match part.strip_prefix("paxos ") {
+        let with_flags = |part: &str| match part.strip_prefix("paxos ") {
             Some(rest) if ["members", "kv", "backup"].iter().any(|tool| rest.starts_with(tool)) => {
                 format!("{} {rest} {}", called(), self.flags())
             }
             Some(rest) => format!("{} {rest}", called()),
             None => part.to_owned(),
         };
-        text.to_string().split('`').map(complete).collect::<Vec<_>>().join("`")
+        text.to_string().split('`').map(with_flags).collect::<Vec<_>>().join("`")
     }
 
     /// The flags for TLS, each after a space, for a printed command of a client.
@@ -230,7 +235,7 @@ impl Target {
         if let Some(directory) = &self.0.cluster {
             let (mut config, names) = LocalCluster::contact(directory)?;
             config.key = self.0.tls.added_to(config.key)?;
-            let silent = self.number(&names, &mut config)?;
+            let silent = self.identify(&names, &mut config)?;
             // `LocalCluster::open` resolves all host names, which can take longer than the client wants to wait. So it
             // is called only if the cluster has no host names.
             let local = (names.is_empty() && directory.is_dir()).then(|| LocalCluster::open(directory)).transpose()?;
@@ -239,7 +244,7 @@ impl Target {
         let key = self.0.tls.added_to(self.0.key.as_ref().map(Key::read).transpose()?)?;
         let mut config = Config { key, ..Config::new(BTreeMap::new(), self.0.name.clone()) };
         let to: Vec<_> = self.0.to.iter().flatten().cloned().collect();
-        let silent = self.number(&to, &mut config)?;
+        let silent = self.identify(&to, &mut config)?;
         Ok(Named { config, silent, by_address: true, local: None })
     }
 
@@ -278,26 +283,30 @@ impl Target {
 
     /// Adds the nodes at `names` to `config`, and binds it to their cluster. Returns the reason for each name without such a
     /// node.
-    fn number(&self, names: &[Address], config: &mut Config) -> anyhow::Result<BTreeMap<String, String>> {
+    fn identify(&self, names: &[Address], config: &mut Config) -> anyhow::Result<BTreeMap<String, String>> {
         if names.is_empty() {
             return Ok(BTreeMap::new()); // the client or the tool finds its cluster when it connects
         }
         // The nodes whose numbers are known have a vote too.
         let all: Vec<_> = names.iter().cloned().chain(config.nodes.values().copied().map(Address::from)).collect();
-        let (survey, unbound) = (Survey::of(&all, config, self.deadline(), |_| false), config.clone());
-        let belief = survey.bind(config).ok_or_else(|| Belief::tie(&survey.answers()));
-        let (mut runs, mut silent) = (BTreeMap::new(), BTreeMap::new());
-        for (name, result) in names.iter().zip(survey.0) {
-            match result.map_err(|error| unreached(&error)).and_then(|it| believed(it, &belief, &unbound)) {
-                Err(why) => drop(silent.insert(name.to_string(), why)),
-                Ok(Reached { node, address, fingerprint, .. }) => {
-                    if let Some((other, run)) = runs.insert(node, (address, fingerprint.run())) {
-                        let problem = format!("{node} runs at {other}, and a copy at {address}: name only one cluster");
-                        anyhow::ensure!(run == fingerprint.run(), problem);
+        let handshakes = Handshakes::run(Survey::roll_call(0..all.len(), self.0.deadline), &all, config);
+        let unbound = config.clone();
+        let _ = handshakes.bind(config); // without a cluster, the roll rejects each node with the same reason
+        let mut roll = Roll::new(&handshakes.survey);
+        let mut silent = BTreeMap::new();
+        for (name, result) in names.iter().zip(handshakes.results) {
+            let why = match result {
+                Err(error) => unreached(&error),
+                Ok(it) => match roll.admit(it.node, &it.address, &it.fingerprint.claim(), it.fingerprint.run()) {
+                    Ok(()) => {
+                        config.nodes.insert(it.node, it.address);
+                        continue;
                     }
-                    config.nodes.insert(node, address);
-                }
-            }
+                    Err(Rejection::Stranger(why)) => format!("{why}. {}", introduction(&it, &unbound)),
+                    Err(Rejection::Copy(problem)) => anyhow::bail!(problem),
+                },
+            };
+            silent.insert(name.to_string(), why);
         }
         Ok(silent)
     }
@@ -324,18 +333,14 @@ fn unreached(error: &ClientError) -> String {
     }
 }
 
-/// Returns `node` if it belongs to the cluster of `belief`. Otherwise, says which node has answered instead.
-fn believed(reached: Reached, belief: &Result<Belief, String>, config: &Config) -> Result<Reached, String> {
-    let Reached { node, address, ref fingerprint, .. } = reached;
-    let Err(why) = belief.clone().and_then(|belief| belief.check_for_operator(fingerprint)) else {
-        return Ok(reached);
-    };
+/// A sentence that helps the user to recognise a node of another cluster.
+fn introduction(&Contact { node, address, .. }: &Contact, config: &Config) -> String {
     let one = Config { nodes: [(node, address)].into(), ..config.clone() };
-    let members = match ask(&one, node, &Ask::Members, Instant::now() + LATER) {
+    let members = match ask(&one, node, &Ask::Members, Instant::now() + NEAR_NODE) {
         Ok(Reply::Members(report)) => format!(", with the members {}", names(report.configuration.nodes())),
         _ => String::new(),
     };
-    Err(format!("{why}. This is {node}{members}"))
+    format!("This is {node}{members}")
 }
 
 /// A node refuses a client of another cluster with these words.
