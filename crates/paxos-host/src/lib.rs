@@ -11,6 +11,7 @@
 extern crate alloc;
 
 pub mod belief;
+pub mod changes;
 pub mod cluster_id;
 pub mod course;
 pub mod hex;
@@ -20,3 +21,4 @@ pub mod peers;
 pub mod reachability;
 pub mod routes;
 pub mod start;
+pub mod readiness;

@@ -28,7 +28,7 @@ use crate::{
 #[derive(Clone, Default)]
 pub(crate) struct Answering {
     counts: Arc<OnceLock<Stats>>,
-    /// Whether the protocol has no leader. Each node then reports itself as the leader, and `corrected` removes this
+    /// Whether the protocol has no leader. Each node then reports itself as the leader, and `for_clients` removes this
     /// from the status.
     leaderless: bool,
     recovery: Recovery,
@@ -66,10 +66,12 @@ impl Answering {
             // A restarted node can have forgotten that the last change is settled, but its file of members shows it.
             now.old.take_if(|old| !old.members().intersection(self.removed).is_empty());
         }
-        Readiness { applied: status.map_or(own.applied, |status| status.applied), unconfirmed, ..own }
+        own.applied = status.map_or(own.applied, |status| status.applied);
+        own.unconfirmed = unconfirmed;
+        own
     }
 
-    const fn corrected(&self, status: Status) -> Status {
+    const fn for_clients(&self, status: Status) -> Status {
         if self.leaderless {
             Status { leaderless: true, leader: None, leads: false, ballot: None, ..status }
         } else {
@@ -117,7 +119,7 @@ impl<P: StoreNode> Answers<P> for Answering {
         };
         Some(match question {
             Question::Readiness => pack(&self.readiness(process.counters(), process.unconfirmed())),
-            Question::Counters => pack(&process.counters().map(|status| self.corrected(status))),
+            Question::Counters => pack(&process.counters().map(|status| self.for_clients(status))),
             Question::Backup => pack(&self.downloads.begin(process)),
             Question::BackupPage(id) => pack(&self.downloads.page(*id)),
             Question::Reach(calls) => pack(&self.members.as_ref().and_then(|members| members.reaching.answer(calls))),
@@ -166,13 +168,13 @@ impl<P: StoreNode> Answers<P> for Answering {
         let Output::Answer { token, mut reply } = output else { return };
         if let (Reply::Members(report), Some(members)) = (&mut reply, &self.members) {
             members.complete(report, &self.counts());
-            self.monitor.correct(report);
+            self.monitor.readiness().set_alive(report);
         }
         if let (Reply::Status(status), Some(objection)) = (&reply, self.refused.remove(&token)) {
             reply = if status.leads { Reply::Objection(objection) } else { Reply::NotLeader { leader: status.leader } };
         }
         if let Reply::Status(status) = &mut reply {
-            *status = self.corrected(*status);
+            *status = self.for_clients(*status);
             match self.about_node.remove(&token) {
                 Some(Ask::Recovery) => reply = Reply::Recovery { goes_on: self.recovery.goes_on() },
                 Some(Ask::Progress) => {

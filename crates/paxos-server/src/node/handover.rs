@@ -101,7 +101,7 @@ mod tests {
             let start = |id: NodeId| {
                 let identity = crate::identity(self.0.words(), id, "three", &quorums);
                 let (store, _) = Store::open(data.path().join(id.to_string()), identity.clone()).unwrap();
-                let election = if id == NodeId(1) { Duration::from_millis(100) } else { PATIENCE };
+                let election = if id == NodeId(1) { Duration::from_millis(100) } else { LONG_ELECTION };
                 let config = config(identity, &addresses, election);
                 let monitor = config.answers.monitor.clone();
                 let node = Node::start(config, make(id, quorums), vec![], store, monitor.clone()).unwrap();
@@ -117,15 +117,17 @@ mod tests {
             let until_one_leads = |handles: &[Handle<R, Answering>]| {
                 let begin = Instant::now();
                 while !handles.iter().any(&has_led) {
-                    assert!(begin.elapsed() < PATIENCE / 2, "no node leads");
+                    assert!(begin.elapsed() < LONG_ELECTION / 2, "no node leads");
                 }
             };
             until_one_leads(&[first.handle()]);
-            stop(&monitors[&NodeId(1)], Arc::new(first.handle()), PATIENCE, Haste::HandOver);
+            stop(&monitors[&NodeId(1)], Arc::new(first.handle()), LONG_ELECTION, Haste::HandOver);
             first.join().unwrap();
             until_one_leads(&nodes.values().map(Node::handle).collect::<Vec<_>>());
             // The other leader stops at once if the user does not want to wait.
-            nodes.iter().for_each(|(id, node)| stop(&monitors[id], Arc::new(node.handle()), PATIENCE, Haste::AtOnce));
+            nodes
+                .iter()
+                .for_each(|(id, node)| stop(&monitors[id], Arc::new(node.handle()), LONG_ELECTION, Haste::AtOnce));
             nodes.into_values().for_each(|node| node.join().unwrap());
         }
     }
@@ -138,5 +140,5 @@ mod tests {
     }
 
     /// The election timeout of all nodes except n1: far longer than the test needs.
-    const PATIENCE: Duration = Duration::from_secs(60);
+    const LONG_ELECTION: Duration = Duration::from_secs(60);
 }

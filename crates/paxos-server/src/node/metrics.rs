@@ -95,8 +95,11 @@ fn serve(
 
 /// The readiness of a node that was just asked for its `status`. One slow sync delays the answer, but is no obstacle.
 fn readiness(monitor: &Monitor, status: Option<Status>) -> Readiness {
-    let own = monitor.readiness();
-    if status.is_none() && monitor.is_stuck() { Readiness { obstacle: Some(Obstacle::Stuck), ..own } } else { own }
+    let mut own = monitor.readiness();
+    if status.is_none() && monitor.is_stuck() {
+        own.obstacle = Some(Obstacle::Stuck);
+    }
+    own
 }
 
 /// Opens the port of the metrics server. With port 0, the system chooses a free port. The data directory `data` stores
@@ -200,7 +203,7 @@ mod tests {
     use crate::{Protocol, node::answers::tests::config};
 
     /// Far longer than any test here needs.
-    const PATIENCE: Duration = Duration::from_secs(20);
+    const HANG_LIMIT: Duration = Duration::from_secs(20);
 
     /// A disk on which a sync lasts until the sender is dropped.
     struct Hung(Receiver<()>);
@@ -260,10 +263,10 @@ mod tests {
         let server = serve(listener, Arc::new(node.handle()), monitor, Arc::default(), None, || None).unwrap();
         let heals = heals; // so that a failed assertion ends the sync before it drops the server
         let says = |words: &str| {
-            let deadline = Instant::now() + PATIENCE;
+            let deadline = Instant::now() + HANG_LIMIT;
             loop {
                 let mut stream = TcpStream::connect(server.address()).unwrap();
-                stream.set_read_timeout(Some(PATIENCE)).unwrap();
+                stream.set_read_timeout(Some(HANG_LIMIT)).unwrap();
                 stream.write_all(b"GET /metrics HTTP/1.1\r\n\r\n").unwrap();
                 let mut answer = String::new();
                 stream.read_to_string(&mut answer).expect("an answer, whatever the process does");

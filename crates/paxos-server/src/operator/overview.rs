@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use paxos_host::readiness::overview;
 use paxos_kv::{Ask, Inspection, Reply, client::Config};
 use paxos_node::ClientError;
 use paxos_process::{NodeId, NodeSet};
@@ -51,39 +52,22 @@ impl Overview {
             let view = |it: &Readiness| (it.obstacle, it.applied, it.connected.with(it.node));
             let late = nodes.values().filter(|it| view(it) != view(&leader)).map(|it| it.node).collect();
             nodes.extend(each(late, ask).into_values().flatten());
-            nodes.values_mut().for_each(|node| node.correct(&leader));
+            nodes.values_mut().for_each(|node| node.add_verdict_of(&leader));
         }
-        let serves = |node: &NodeId| nodes.get(node).is_some_and(|it| it.leads() && it.obstacle.is_none());
-        Self { leader: first.into_iter().chain(nodes.keys().copied()).find(serves), nodes }
+        Self { leader: overview::leader(&nodes, first), nodes }
     }
 
     /// Why `node` cannot vote now. Of two followers without a connection, only one counts, because they are no help to each
     /// other when the leader fails.
     #[must_use]
     pub fn obstacle(&self, node: NodeId) -> Option<Obstacle> {
-        self.measured(node).or_else(|| {
-            let leader = self.nodes.get(&self.leader?)?;
-            let followers = leader.members.as_ref()?.all_voters().without(leader.node);
-            let lacks = |from, to| self.nodes.get(&from).is_some_and(|it| !it.connected.contains(to));
-            let is_cut = |other: &NodeId| lacks(node, *other) && (*other < node || !lacks(*other, node));
-            let mut others = followers.without(node).iter().filter(|other| self.measured(*other).is_none());
-            others.find(is_cut).filter(|_| followers.contains(node)).map(Obstacle::Unconnected)
-        })
+        overview::obstacle(&self.nodes, self.leader, node)
     }
 
     /// Those of `nodes` that can vote now.
     #[must_use]
     pub fn can_vote(&self, nodes: NodeSet) -> NodeSet {
         nodes.iter().filter(|node| self.obstacle(*node).is_none()).collect()
-    }
-
-    /// The leader decides, because the operator may not reach every node. But a node knows the better reason.
-    fn measured(&self, node: NodeId) -> Option<Obstacle> {
-        let own = self.nodes.get(&node).map(|it| it.obstacle);
-        match self.leader.and_then(|leader| self.nodes.get(&leader)?.followers.get(&node)) {
-            Some(verdict) => verdict.err().map(|obstacle| own.flatten().unwrap_or(obstacle)),
-            None => own.unwrap_or(Some(Obstacle::Silent)),
-        }
     }
 }
 
@@ -105,7 +89,7 @@ pub fn readiness(config: &Config, node: NodeId, deadline: Instant) -> Result<Rea
         Ok(mut own) => {
             of_leader(config, &own, deadline.min(Instant::now() + MOMENT))
                 .iter()
-                .for_each(|leader| own.correct(leader));
+                .for_each(|leader| own.add_verdict_of(leader));
             Ok(own)
         }
         Err(error) => Err(error),
@@ -114,7 +98,8 @@ pub fn readiness(config: &Config, node: NodeId, deadline: Instant) -> Result<Rea
 
 /// The readiness of the leader that `own` follows.
 fn of_leader(config: &Config, own: &Readiness, deadline: Instant) -> Option<Readiness> {
-    let (leader, mut config) = (own.leader.filter(|_| !own.leads() && own.obstacle.is_none())?, config.clone());
+    let leader = own.leader.filter(|_| !own.leads() && own.obstacle.is_none())?;
+    let mut config = config.clone();
     if !config.nodes.contains_key(&leader) {
         let now = own.members.as_ref()?;
         config.nodes = Some(resolved(now, now.nodes().without(leader), deadline)).filter(|nodes| !nodes.is_empty())?;
@@ -133,19 +118,12 @@ fn guess(config: &Config, node: NodeId, Inspection { status, peers, .. }: &Inspe
         matches!(ask(Ask::Status), Ok(Reply::Status(later)) if later.applied < status.chosen)
             .then_some(Obstacle::Behind)
     };
-    Readiness {
-        node,
-        leader: status.leader,
-        obstacle,
-        applied: status.applied,
-        unconfirmed: 0,
-        age: None,
-        running: None,
-        last_write: None,
-        members: None,
-        connected: peers.iter().filter(|peer| peer.connected).map(|peer| peer.node).collect(),
-        followers: BTreeMap::new(),
-    }
+    let mut guess = Readiness::unmeasured(node);
+    guess.leader = status.leader;
+    guess.obstacle = obstacle;
+    guess.applied = status.applied;
+    guess.connected = peers.iter().filter(|peer| peer.connected).map(|peer| peer.node).collect();
+    guess
 }
 
 /// How long a request about one node waits for the opinion of its leader.

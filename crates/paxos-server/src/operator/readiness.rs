@@ -1,16 +1,12 @@
-//! Which nodes can vote now, and how old the state of a node may be.
-//!
-//! | file | content |
-//! |---|---|
-//! | `rule.rs` | the definition |
-//! | `report.rs` | [`Readiness`]: what one node says |
-//! | `monitor.rs` | how a running node measures this, and what its leader refuses |
-//! | `tolerance.rs` | [`tolerated`]: how many more voters may fail |
+//! Which nodes can vote now, and how old the state of a node may be. `paxos-host` has the rules.
 
-pub(crate) mod report;
-pub(crate) mod rule;
-mod tolerance;
+use std::{path::Path, time::SystemTime};
 
-pub use report::{Obstacle, Readiness, last_write, roughly};
-pub(crate) use rule::is_settled;
-pub use tolerance::tolerated;
+pub(crate) use paxos_host::readiness::is_settled;
+pub use paxos_host::readiness::{Obstacle, Readiness, roughly, tolerated};
+
+/// When the log in this data directory was last written, as the file system reports it.
+#[must_use]
+pub fn last_write(data: &Path) -> Option<SystemTime> {
+    data.join("wal").metadata().and_then(|log| log.modified()).ok()
+}

@@ -1,13 +1,9 @@
 //! What a node says about its vote and about the age of its state.
 
-use std::{
-    collections::BTreeMap,
-    fmt,
-    path::Path,
-    time::{Duration, SystemTime},
-};
+use alloc::{collections::BTreeMap, format, string::String};
+use core::{fmt, time::Duration};
 
-use paxos_kv::members::Configuration;
+use paxos_members::{Configuration, Report};
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 use serde::{Deserialize, Serialize};
@@ -37,13 +33,15 @@ pub struct Readiness {
     /// The newest members in its log. With Raft, their change may not be chosen.
     pub members: Option<Configuration>,
     /// The peers to which it has a connection.
-    pub(crate) connected: NodeSet,
+    #[doc(hidden)]
+    pub connected: NodeSet,
     /// What a leader, or a node of a protocol without one, has measured about each other member.
-    pub(crate) followers: BTreeMap<NodeId, Verdict>,
+    #[doc(hidden)]
+    pub followers: BTreeMap<NodeId, Verdict>,
 }
 
 /// The lag of a node that can vote, or the reason why it cannot.
-pub(crate) type Verdict = Result<Duration, Obstacle>;
+pub type Verdict = Result<Duration, Obstacle>;
 
 /// Why a node cannot vote now. `Display` continues a sentence that begins with the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,6 +66,32 @@ pub enum Obstacle {
 }
 
 impl Readiness {
+    /// The report of a node that has measured nothing.
+    #[doc(hidden)]
+    pub const fn unmeasured(node: NodeId) -> Self {
+        Self {
+            node,
+            leader: None,
+            obstacle: Some(Obstacle::Unmeasured),
+            applied: Slot(0),
+            unconfirmed: 0,
+            age: None,
+            running: None,
+            last_write: None,
+            members: None,
+            connected: NodeSet::EMPTY,
+            followers: BTreeMap::new(),
+        }
+    }
+
+    /// If this node leads, only the nodes that can vote count as alive in its `report`.
+    #[doc(hidden)]
+    pub fn set_alive(&self, report: &mut Report) {
+        if self.leads() {
+            report.alive = self.can_vote().with(report.node);
+        }
+    }
+
     /// The nodes that can vote now. A follower knows this only about itself.
     #[must_use]
     pub fn can_vote(&self) -> NodeSet {
@@ -76,7 +100,8 @@ impl Readiness {
     }
 
     /// Adds what the `leader` has measured. If the news of this node have waited in a queue, its own age is too low.
-    pub(crate) fn correct(&mut self, leader: &Self) {
+    #[doc(hidden)]
+    pub fn add_verdict_of(&mut self, leader: &Self) {
         if let (None, Some(Err(Obstacle::Behind | Obstacle::Silent))) =
             (self.obstacle, leader.followers.get(&self.node))
         {
@@ -84,7 +109,8 @@ impl Readiness {
         }
     }
 
-    pub(crate) fn leads(&self) -> bool {
+    #[doc(hidden)]
+    pub fn leads(&self) -> bool {
         self.leader == Some(self.node)
     }
 }
@@ -128,12 +154,6 @@ impl fmt::Display for Obstacle {
             Self::Behind => f.write_str("is catching up"),
         }
     }
-}
-
-/// When the log in this data directory was last written, as the file system reports it.
-#[must_use]
-pub fn last_write(data: &Path) -> Option<SystemTime> {
-    data.join("wal").metadata().and_then(|log| log.modified()).ok()
 }
 
 /// An age as a text such as `5 min`, rounded up.

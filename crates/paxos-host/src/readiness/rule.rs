@@ -16,10 +16,8 @@
 //! - A node can have fallen behind a moment ago. So a decision waits until the node has all slots that were chosen when the
 //!   operator asked, or until its lag is over the limit: see [`is_settled`].
 
-use std::{
-    collections::VecDeque,
-    time::{Duration, Instant},
-};
+use alloc::collections::VecDeque;
+use core::time::Duration;
 
 use paxos_messages::Slot;
 
@@ -27,31 +25,31 @@ use super::report::{Obstacle, Verdict};
 
 /// The longest lag of a node that can vote. A healthy node reports a slot after a few heartbeats, round trips and syncs. A full
 /// link or a stuck disk makes these times longer too, so they count only up to a second.
-pub(crate) fn limit(heartbeat: Duration, round_trip: Duration, sync: Duration) -> Duration {
+pub(super) fn limit(heartbeat: Duration, round_trip: Duration, sync: Duration) -> Duration {
     let second = Duration::from_secs(1);
     3 * second + 4 * heartbeat + round_trip.min(second) + 2 * sync.min(second)
 }
 
 /// Whether `verdict` is final for a question that was asked this long `ago`.
-pub(crate) fn is_settled(verdict: Verdict, ago: Duration) -> bool {
+pub fn is_settled(verdict: Verdict, ago: Duration) -> bool {
     verdict.map_or_else(|obstacle| obstacle != Obstacle::Unmeasured, |lag| lag <= ago)
 }
 
 /// When the slots were chosen, as far as this node knows.
-pub(crate) struct Timeline {
+pub(super) struct Timeline {
     /// Each moment after which more slots were chosen, and the slot after them.
-    steps: VecDeque<(Instant, Slot)>,
+    steps: VecDeque<(Duration, Slot)>,
     /// The time of the last news.
-    pub(crate) known: Instant,
+    pub(super) known: Duration,
 }
 
 impl Timeline {
-    pub(crate) const fn new(now: Instant) -> Self {
+    pub(super) const fn new(now: Duration) -> Self {
         Self { steps: VecDeque::new(), known: now }
     }
 
     /// The slots below `chosen` are chosen now. Joined steps keep the earlier time, so that no lag seems shorter.
-    pub(crate) fn note(&mut self, now: Instant, chosen: Slot) {
+    pub(super) fn note(&mut self, now: Duration, chosen: Slot) {
         match self.steps.back_mut() {
             Some((_, end)) if chosen <= *end => {}
             Some((time, end)) if self.known - *time < STEP => *end = chosen,
@@ -65,39 +63,39 @@ impl Timeline {
     }
 
     /// The last moment at which only slots below `has` were chosen.
-    pub(crate) fn moment_of(&self, has: Slot) -> Instant {
+    pub(super) fn moment_of(&self, has: Slot) -> Duration {
         self.steps.get(self.steps.partition_point(|(_, end)| *end <= has)).map_or(self.known, |(time, _)| *time)
     }
 }
 
 /// The measurement of one node.
 #[derive(Clone, Copy)]
-pub(crate) struct Lag {
+pub(super) struct Lag {
     /// The beginning of the measurement.
-    since: Instant,
+    since: Duration,
     /// The time of the last report.
-    heard: Instant,
+    heard: Duration,
     /// The last moment for which the node has all chosen slots.
-    current: Option<Instant>,
+    current: Option<Duration>,
 }
 
 impl Lag {
-    pub(crate) const fn new(now: Instant) -> Self {
+    pub(super) const fn new(now: Duration) -> Self {
         Self { since: now, heard: now, current: None }
     }
 
     /// The node has all slots below `has`.
-    pub(crate) fn note(&mut self, timeline: &Timeline, has: Slot) {
+    pub(super) fn note(&mut self, timeline: &Timeline, has: Slot) {
         self.heard = timeline.known;
         self.current = self.current.max(Some(timeline.moment_of(has)).filter(|moment| self.since < *moment));
     }
 
     /// `None` if the node has not caught up since the measurement began.
-    pub(crate) fn at(&self, now: Instant) -> Option<Duration> {
+    pub(super) fn at(&self, now: Duration) -> Option<Duration> {
         self.current.map(|current| now - current)
     }
 
-    pub(crate) fn verdict(&self, now: Instant, limit: Duration) -> Verdict {
+    pub(super) fn verdict(&self, now: Duration, limit: Duration) -> Verdict {
         match self.at(now) {
             Some(lag) if lag <= limit => Ok(lag),
             None if now - self.since <= limit => Err(Obstacle::Unmeasured),
@@ -113,13 +111,14 @@ const STEPS: usize = 4_096;
 
 #[cfg(test)]
 mod tests {
+    use alloc::vec::Vec;
+
     use super::*;
 
     /// The verdicts of a minute, without repetitions, each with its first tick. A tick has 10 ms. The node connects at tick 100.
     fn verdicts(chosen: fn(u64) -> u64, has: fn(u64) -> Option<u64>) -> Vec<(u64, Option<Obstacle>)> {
-        let start = Instant::now();
-        let at = |tick| start + Duration::from_millis(10 * tick);
-        let (mut timeline, mut lag, mut all) = (Timeline::new(start), Lag::new(at(100)), Vec::new());
+        let at = |tick| Duration::from_millis(10 * tick);
+        let (mut timeline, mut lag, mut all) = (Timeline::new(at(0)), Lag::new(at(100)), Vec::new());
         for tick in 1..6_000 {
             timeline.note(at(tick), Slot(chosen(tick)));
             if 100 < tick {

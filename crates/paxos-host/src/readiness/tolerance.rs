@@ -1,6 +1,8 @@
 //! How many more voters may fail.
 
-use paxos_kv::members::Configuration;
+use alloc::vec::Vec;
+
+use paxos_members::Configuration;
 use paxos_process::NodeSet;
 use paxos_quorums::{Quorums, Rule};
 
