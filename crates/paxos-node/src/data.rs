@@ -1,14 +1,15 @@
-//! The data of a node at its start: is the node new, does it have its data, or has it lost them?
+//! Opens the data of a node at its start. [`paxos_host::start::data`] decides whether they are new, complete or lost.
 //!
 //! A node that has lost its data must not start like a new member: it could vote twice in the same ballot, and an
-//! acknowledged write could be lost. A new member may have no records yet. So its first start creates a file that marks
-//! it as a founding member. This file is lost together with the data.
+//! acknowledged write could be lost.
 
 use std::{
     fs, io,
     path::{Path, PathBuf},
 };
 
+pub use paxos_host::start::data::Beginning;
+use paxos_host::start::data::{Change, Files, KnownFile, Records, before_log, open};
 use paxos_process::{NodeId, Process};
 use paxos_wal::{WalError, create_directory, dangling_link, private_file, sync_directory};
 use serde::{Serialize, de::DeserializeOwned};
@@ -18,18 +19,6 @@ use crate::{
     Answers, Config, Disk as _, Node, Observer, Peers,
     store::{Identity, KnownNodes, Origin, Store, StoreError},
 };
-
-/// What the operator knows about a node that finds no data.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Beginning {
-    /// The cluster is new, so the node may be new too. This can stay on the command line after the first start.
-    NewCluster,
-    /// The cluster has run before, so a node without data has lost them.
-    Member,
-    /// A peer has shown that the node has lost its data: see [`KnownNodes::lost`]. What the node has stored since then is
-    /// removed.
-    Lost,
-}
 
 /// The data of a node, as it was found at its start.
 ///
@@ -98,38 +87,28 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
         beginning: Beginning,
         recovers: impl Fn(&R) -> bool,
     ) -> Result<Self, StoreError> {
-        let (directory, node) = (directory.as_ref().to_owned(), identity.node);
+        let directory = directory.as_ref().to_owned();
+        let node = identity.node;
         let mark = directory.join(FOUNDING);
         let failed = |error| WalError::Io { action: "write", path: mark.clone(), error };
-        // A node with the mark, but without a log, has lost its data. The mark goes before a new log is created. Otherwise,
-        // a crash could leave it beside the new log, and the node would seem to be complete.
-        if mark.exists() && !directory.join("wal").exists() {
+        if before_log(mark.exists(), directory.join("wal").exists()) == Some(Change::RemoveMark) {
             remove(&directory, FOUNDING).map_err(failed)?;
         }
         let (mut store, mut records) = Store::open(&directory, identity)?;
-        let is_lost = beginning == Beginning::Lost;
-        let starts_again = beginning == Beginning::NewCluster
-            && !records.is_empty()
-            && records.iter().all(recovers)
-            && KnownNodes::remove_without_proof(&directory).map_err(failed)?;
-        if is_lost || starts_again {
-            store.checkpoint(Vec::new())?;
-            records.clear();
+        let files =
+            Files { records: Records::of(&records, recovers), has_mark: mark.exists(), known: known_file(&directory) };
+        let (changes, origin) = open(beginning, files);
+        for change in changes {
+            match change {
+                Change::RemoveKnownFile => remove(&directory, KNOWN_NODES).map_err(failed)?,
+                Change::ClearLog => {
+                    store.checkpoint(Vec::new())?;
+                    records.clear();
+                }
+                Change::RemoveMark => remove(&directory, FOUNDING).map_err(failed)?,
+                Change::WriteMark => found(&directory).map_err(failed)?,
+            }
         }
-        if is_lost {
-            // The log is already empty. Otherwise, after a crash, the remaining records would seem to be complete data. The
-            // file of known nodes stays until it is replaced, because it shows that this node is not new.
-            remove(&directory, FOUNDING).map_err(failed)?;
-        }
-        let origin = if !records.is_empty() || mark.exists() {
-            Origin::Earlier
-        } else if beginning != Beginning::NewCluster || KnownNodes::exist_in(&directory) {
-            // If there is a file of known nodes, this node was connected to other nodes before. So it is not new.
-            Origin::Lost
-        } else {
-            found(&directory).map_err(failed)?;
-            Origin::NewCluster
-        };
         Ok(Self { store, records, origin, directory, node })
     }
 
@@ -140,11 +119,11 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
     ///
     /// If a file cannot be removed.
     pub fn remove_if_unused(self, recovers: impl Fn(&R) -> bool) -> io::Result<bool> {
-        if !self.records.iter().all(recovers) {
+        if !Records::of(&self.records, recovers).are_unused() {
             return Ok(false);
         }
         // The log is the last one, so that the next start repeats this after a crash.
-        for file in [FOUNDING, "known-nodes", "cluster-id", "lock", "wal"] {
+        for file in [FOUNDING, KNOWN_NODES, "cluster-id", "lock", "wal"] {
             remove(&self.directory, file)?;
         }
         Ok(true)
@@ -233,6 +212,14 @@ pub fn known_nodes(directory: impl AsRef<Path>, node: NodeId, origin: Origin) ->
     }
 }
 
+fn known_file(directory: &Path) -> KnownFile {
+    match KnownNodes::exist_in(directory) {
+        false => KnownFile::Absent,
+        true if KnownNodes::lack_proof_in(directory) => KnownFile::WithoutProof,
+        true => KnownFile::Present,
+    }
+}
+
 fn remove(directory: &Path, file: &str) -> io::Result<()> {
     match fs::remove_file(directory.join(file)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -242,3 +229,5 @@ fn remove(directory: &Path, file: &str) -> io::Result<()> {
 
 /// The file that marks the data of a founding member.
 const FOUNDING: &str = "founding-member";
+/// The file of [`KnownNodes`].
+const KNOWN_NODES: &str = "known-nodes";

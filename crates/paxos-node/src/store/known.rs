@@ -148,15 +148,17 @@ impl KnownNodes {
     ///
     /// If the file cannot be removed.
     pub fn remove_without_proof(directory: impl AsRef<Path>) -> io::Result<bool> {
-        let file = directory.as_ref().join(FILE);
-        let known = fs::read_to_string(&file).ok().and_then(|text| Known::read(&text));
-        if known
-            .is_none_or(|known| known.origin != Origin::Lost || !known.peers.values().all(|peer| peer.knew_no_other))
-        {
+        if !Self::lack_proof_in(directory.as_ref()) {
             return Ok(false);
         }
-        fs::remove_file(&file)?;
+        fs::remove_file(directory.as_ref().join(FILE))?;
         sync_directory(directory.as_ref()).map(|()| true)
+    }
+
+    /// Whether [`remove_without_proof`](Self::remove_without_proof) would remove the file.
+    pub(crate) fn lack_proof_in(directory: &Path) -> bool {
+        let known = fs::read_to_string(directory.join(FILE)).ok().and_then(|text| Known::read(&text));
+        known.is_some_and(|known| known.origin == Origin::Lost && known.peers.values().all(|peer| peer.knew_no_other))
     }
 
     /// Returns an explanation if a peer has shown that this node had data before, although it was started as a member

@@ -11,7 +11,7 @@ use paxos_process::NodeId;
 
 use crate::{
     NodeError, Protocol,
-    data::marks,
+    data::marks::{self, DISAGREEMENT},
     options::{args::quoted, identity::COORDINATION},
 };
 
@@ -31,7 +31,7 @@ impl Evidence {
         if !is_disagreement(message) {
             return message.to_owned();
         }
-        match marks::write(&self.data, MARK, message) {
+        match marks::write(&self.data, DISAGREEMENT, message) {
             Ok(()) => self.explained(message),
             Err(error) => {
                 format!("{message}. {}. Do not start this node: its directory cannot be marked ({error})", self.advice)
@@ -41,11 +41,14 @@ impl Evidence {
 
     /// Fails if an earlier run has marked the directory. Call this before anything is written there.
     pub(crate) fn refuse_start(&self) -> Result<(), NodeError> {
-        marks::read(&self.data, MARK)?.map_or(Ok(()), |message| Err(NodeError::Panicked(self.explained(&message))))
+        marks::read(&self.data, DISAGREEMENT)?
+            .map_or(Ok(()), |message| Err(NodeError::Panicked(self.explained(&message))))
     }
 
-    fn explained(&self, message: &str) -> String {
-        let (message, mark) = (message.trim_end(), self.data.join(MARK));
+    /// The message in the mark, with the advice.
+    pub(crate) fn explained(&self, message: &str) -> String {
+        let message = message.trim_end();
+        let mark = self.data.join(DISAGREEMENT);
         format!("{message}. {}. This node does not start while {} exists", self.advice, mark.display())
     }
 }
@@ -74,7 +77,7 @@ fn advice(node: NodeId, data: &Path, protocol: Protocol, machine: Option<&str>) 
     } else {
         format!(
             "To save them, stop the clients and all nodes, and copy each directory. To read what {node} knows, remove the file \
-             `{MARK}` from its copy, and start only {node} with this copy. A store then answers stale reads, such as \
+             `{DISAGREEMENT}` from its copy, and start only {node} with this copy. A store then answers stale reads, such as \
              `paxos kv range --stale`"
         )
     };
@@ -87,8 +90,6 @@ fn advice(node: NodeId, data: &Path, protocol: Protocol, machine: Option<&str>) 
 /// The names with which the protocols begin the message of such a panic.
 const INVARIANTS: [&str; 2] = ["Agreement", "Election Safety"];
 const ONLY_COPY: &str = "may have the only copy of acknowledged writes";
-/// The name of the file in the data directory.
-const MARK: &str = "disagreement";
 
 #[cfg(test)]
 mod tests {

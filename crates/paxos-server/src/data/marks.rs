@@ -32,3 +32,8 @@ pub(crate) fn read(data: &Path, name: &str) -> Result<Option<String>, NodeError>
 const fn is_absent(kind: io::ErrorKind) -> bool {
     matches!(kind, io::ErrorKind::NotFound | io::ErrorKind::NotADirectory | io::ErrorKind::PermissionDenied)
 }
+
+/// The mark of a node that has found that the nodes disagree about what is chosen.
+pub(crate) const DISAGREEMENT: &str = "disagreement";
+/// The mark of a node that has created a cluster alone, although a caller knows earlier data of it.
+pub(crate) const SECOND_CLUSTER: &str = "second-cluster";

@@ -16,8 +16,9 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
+use paxos_host::start::StoredMembers;
 use paxos_kv::members::Configuration;
-use paxos_node::{Address, sync_directory};
+use paxos_node::{Address, create_directory, sync_directory};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
 use paxos_text::{MAX_TEXT, read_file};
@@ -49,6 +50,18 @@ struct Written {
 }
 
 impl MembersFile {
+    /// Stores the members for a node that has no log yet in its directory `data`, and reads the result.
+    pub(crate) fn create(data: &Path, first: &Quorums, now: &Configuration) -> anyhow::Result<Option<Self>> {
+        create_directory(data).with_context(|| format!("cannot create {}", data.display()))?;
+        update_members(&data.join(MEMBERS), first, now)?;
+        Self::read(&data.join(MEMBERS))
+    }
+
+    /// The part that decides about a start.
+    pub(crate) const fn members(&self) -> StoredMembers {
+        StoredMembers { first: self.first, removed: self.removed }
+    }
+
     /// Returns `None` if there is no such file, or if it does not say that the members have changed.
     pub(crate) fn read(file: &Path) -> anyhow::Result<Option<Self>> {
         let read = || {
@@ -135,7 +148,8 @@ fn updated(text: &str, first: &Quorums, now: &Configuration) -> anyhow::Result<O
     let old: Written = toml::from_str(text)?;
     let removed = now.may_stop().union(old.removed.iter().copied().collect());
     let is_removed = |key: &str| node_id(key.trim().trim_matches('"')).is_ok_and(|node| removed.contains(node));
-    let (mut lines, mut has_table) = (String::new(), false);
+    let mut lines = String::new();
+    let mut has_table = false;
     for line in text.lines().chain(old.peers.is_empty().then_some("[peers]")) {
         let key = line.split('=').next().unwrap_or_default();
         if line.trim_start().starts_with('[') {
@@ -185,7 +199,8 @@ mod tests {
 
     #[test]
     fn a_node_stores_the_newest_addresses_and_a_move_edits_only_its_line() {
-        let (directory, first) = (tempfile::tempdir().unwrap(), Quorums::majority(NodeSet::first(2)).unwrap());
+        let directory = tempfile::tempdir().unwrap();
+        let first = Quorums::majority(NodeSet::first(2)).unwrap();
         let file = directory.path().join(MEMBERS);
         let (old, new) = ("members 1: n1 n2, n1 at a:1, n2 at b:1; since s1", "members 2: n1 n2, n1 at c:1; since s2");
         for now in [old, new, old] {

@@ -16,7 +16,7 @@ use paxos_process::NodeSet;
 use crate::{
     Protocol,
     backup::downloads::Downloads,
-    node::{event_log::Recovery, membership::Following, monitor::Monitor},
+    node::{membership::Following, monitor::Monitor, recovery::Recovery},
     operator::{
         readiness::Readiness,
         samples::Sampler,

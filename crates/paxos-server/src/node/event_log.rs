@@ -13,11 +13,6 @@
 //! | `paxos::output` | trace | a client gets an answer, a slot is applied |
 //! | `paxos::record` | trace | a record is appended, or all records are on disk |
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
-};
-
 use paxos_catalogue::StoreNode;
 use paxos_kv::{Output, Request};
 use paxos_messages::{Ballot, Slot};
@@ -25,69 +20,14 @@ use paxos_node::Observer;
 use paxos_process::{Event, NodeId, NodeSet};
 use tracing::{Level, Span, debug, debug_span, enabled, field::display, info, info_span, trace};
 
-use crate::{
-    data::bookmark::BookmarkFile,
-    node::{membership::Following, monitor::Monitor, owner::Owner},
-};
-
-/// What a node still needs: its votes, if it has lost its data, and the rest of a snapshot. All clones of this value
-/// share one state.
-#[derive(Clone, Default)]
-pub(crate) struct Recovery(Arc<Needs>);
-
-#[derive(Default)]
-struct Needs {
-    votes: AtomicBool,
-    received: AtomicU64,
-    total: AtomicU64,
-}
-
-impl Recovery {
-    /// Updates this state from a record of the node.
-    pub(crate) fn see<R: StoreNode>(&self, record: &R::Record) {
-        if let Some(recovers) = R::recovers(record) {
-            self.0.votes.store(recovers, Relaxed);
-        }
-        if let Some(part) = R::part(record) {
-            let received = part.offset + part.part.len() as u64;
-            let (received, total) = if received < part.total { (received, part.total) } else { (0, 0) };
-            self.0.received.store(received, Relaxed);
-            self.0.total.store(total, Relaxed);
-        }
-    }
-
-    /// Whether the node has lost its data and does not vote yet.
-    pub(crate) fn goes_on(&self) -> bool {
-        self.0.votes.load(Relaxed)
-    }
-
-    /// How many bytes of a snapshot the node has received, and the size of the snapshot. Both are 0 if it receives none.
-    pub(crate) fn progress(&self) -> (u64, u64) {
-        (self.0.received.load(Relaxed), self.0.total.load(Relaxed))
-    }
-}
-
 /// Logs the events of one node.
 pub(crate) struct EventLog {
     node: NodeId,
-    recovery: Recovery,
-    /// `None` if the members cannot change.
-    members: Option<Following>,
-    owner: Arc<dyn Owner>,
-    monitor: Monitor,
-    bookmark: BookmarkFile,
 }
 
 impl EventLog {
-    pub(crate) const fn new(
-        node: NodeId,
-        recovery: Recovery,
-        members: Option<Following>,
-        owner: Arc<dyn Owner>,
-        monitor: Monitor,
-        bookmark: BookmarkFile,
-    ) -> Self {
-        Self { node, recovery, members, owner, monitor, bookmark }
+    pub(crate) const fn new(node: NodeId) -> Self {
+        Self { node }
     }
 
     fn log_output(&self, output: &Output) {
@@ -120,7 +60,6 @@ impl EventLog {
 
 impl<R: StoreNode> Observer<R> for EventLog {
     fn stepping(&mut self, event: &Event<R::Message, R::Timer, Request>) {
-        Observer::<R>::stepping(&mut self.monitor, event);
         match event {
             Event::Receive { from, message } if enabled!(target: "paxos::received", Level::DEBUG) => {
                 self.span::<R>(message).in_scope(|| debug!(target: "paxos::received", %from, "{message}"));
@@ -136,22 +75,13 @@ impl<R: StoreNode> Observer<R> for EventLog {
         }
     }
 
-    fn stepped(&mut self, process: &R) -> bool {
-        self.monitor.stepped(process);
-        process.bookmark().into_iter().for_each(|bookmark| self.bookmark.note(bookmark));
-        self.members.as_mut().is_some_and(|members| members.follow(process))
-    }
-
     fn sending(&mut self, to: NodeSet, message: &R::Message) {
-        Observer::<R>::sending(&mut self.monitor, to, message);
         if enabled!(target: "paxos::message", Level::DEBUG) {
             self.span::<R>(message).in_scope(|| debug!(target: "paxos::message", %to, "{message}"));
         }
     }
 
     fn appended(&mut self, record: &R::Record) {
-        self.recovery.see::<R>(record);
-        Observer::<R>::appended(&mut self.monitor, record);
         if R::recovers(record) == Some(false) {
             info!(
                 target: "paxos::output",
@@ -167,8 +97,6 @@ impl<R: StoreNode> Observer<R> for EventLog {
     }
 
     fn telling(&mut self, output: &Output) {
-        Observer::<R>::telling(&mut self.monitor, output);
-        self.owner.told(output);
         self.log_output(output);
     }
 }

@@ -11,5 +11,8 @@ pub(crate) mod owner;
 pub(crate) mod probe;
 pub(crate) mod programs;
 pub(crate) mod reachability;
+pub(crate) mod reactions;
 pub(crate) mod record;
+pub(crate) mod recovery;
 pub(crate) mod settings;
+pub(crate) mod target;

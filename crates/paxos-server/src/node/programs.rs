@@ -29,14 +29,13 @@ use crate::{
 };
 
 /// What one node knows about the programs.
-pub(crate) struct Surveying {
+pub(crate) struct ProgramSurvey {
     node: NodeId,
     cluster: String,
     key: Option<Key>,
     peers: BTreeMap<NodeId, Address>,
     /// The members in the data directory. After a restart, the log can need a moment to know them again.
     stored_members: NodeSet,
-    roster: Option<Roster>,
     file: PathBuf,
     /// The last known program of each node.
     programs: Programs,
@@ -45,31 +44,29 @@ pub(crate) struct Surveying {
 }
 
 /// Ends the survey when it is dropped. Its thread writes no file after that.
-pub(crate) struct Surveyor {
+pub(crate) struct SurveyThread {
     _stop: Sender<()>,
     file: SharedFile,
 }
 
 type SharedFile = Arc<Mutex<Option<PathBuf>>>;
 
-impl Drop for Surveyor {
+impl Drop for SurveyThread {
     fn drop(&mut self) {
         *self.file.lock().expect("the lock is never poisoned") = None;
     }
 }
 
-impl Surveying {
+impl ProgramSurvey {
     /// An unknown peer of a new node probably has the same program. If the node `has_records`, but has not stored its peers,
     /// a library without versions has written the data.
     ///
     /// The error says that the program would misread the data.
-    pub(crate) fn new(
-        settings: &Settings,
-        roster: Option<Roster>,
-        has_records: bool,
-    ) -> Result<Option<Self>, NodeError> {
+    pub(crate) fn new(settings: &Settings, has_records: bool) -> Result<Option<Self>, NodeError> {
         let Some(program) = &settings.program else { return Ok(None) };
-        let (node, file, peers) = (settings.id, settings.data.join(PROGRAMS), settings.peers.clone());
+        let node = settings.id;
+        let file = settings.data.join(PROGRAMS);
+        let peers = settings.peers.clone();
         let mut programs = stored(&file);
         if let Some(conflict) = programs.get(&node).and_then(|last| program.conflict(last)) {
             return Err(NodeError::ForeignData(format!(
@@ -83,27 +80,33 @@ impl Surveying {
         }
         programs.insert(node, program.clone());
         let stored_members = settings.members_file.iter().flat_map(|file| file.peers.keys().copied()).collect();
-        let (cluster, key) = (settings.cluster.clone(), settings.for_own_cluster().1.key);
-        Ok(Some(Self { node, cluster, key, peers, stored_members, roster, file, programs, asked: BTreeMap::new() }))
+        let cluster = settings.cluster.clone();
+        let key = settings.for_own_cluster().1.key;
+        Ok(Some(Self { node, cluster, key, peers, stored_members, file, programs, asked: BTreeMap::new() }))
     }
 
-    /// Starts a thread for the survey.
-    pub(crate) fn start(mut self, stats: Stats, node: Arc<dyn Access>) -> io::Result<Surveyor> {
+    /// Starts a thread for the survey. Without a roster, the members cannot change.
+    pub(crate) fn start(mut self, roster: Option<Roster>, node: Arc<dyn Access>) -> io::Result<SurveyThread> {
+        let stats = node.stats().clone();
         let ask = move |request| node.ask(request).ok();
         let first: NodeSet = self.peers.keys().copied().chain([self.node]).collect();
         // Until its first survey, the service assumes that all members have its own program. These may not be
         // all members, so this survey has no answers, and allows no switch.
         ask(WireAsk::Survey(Box::new(self.survey(first.union(self.stored_members), NodeSet::EMPTY))));
-        let ((stop, stopped), file) = (mpsc::channel(), SharedFile::new(Some(self.file.clone()).into()));
-        let surveyor = Surveyor { _stop: stop, file: file.clone() };
+        let (stop, stopped) = mpsc::channel();
+        let file = SharedFile::new(Some(self.file.clone()).into());
+        let thread = SurveyThread { _stop: stop, file: file.clone() };
         let own = |answer: Option<oneshot::Receiver<Reply>>| {
             unpack::<Option<Versions>>(&answer?.blocking_recv().ok()?).ok()?
         };
-        let (mut sent, mut saved, mut logged, mut pause) = (None, stored(&self.file), 1, Duration::ZERO);
+        let mut sent = None;
+        let mut saved = stored(&self.file);
+        let mut logged = 1;
+        let mut pause = Duration::ZERO;
         spawn("survey", move || {
             while stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
                 pause = BETWEEN_LOOKS;
-                self.ask_peers(&stats);
+                self.ask_peers(roster.as_ref(), &stats);
                 // The node answers only after it has read its data, so a program that cannot do so is not stored.
                 let Some(Versions { in_effect, members, .. }) = own(ask(Question::Versions.into())) else { continue };
                 if logged < in_effect {
@@ -122,7 +125,7 @@ impl Surveying {
                 }
             }
         })?;
-        Ok(surveyor)
+        Ok(thread)
     }
 
     fn survey(&mut self, members: NodeSet, answered: NodeSet) -> Survey {
@@ -138,10 +141,10 @@ impl Surveying {
         answered.map(|(peer, _)| peer).chain([self.node]).collect()
     }
 
-    fn ask_peers(&mut self, stats: &Stats) {
+    fn ask_peers(&mut self, roster: Option<&Roster>, stats: &Stats) {
         for (peer, number) in connections(stats) {
             if self.asked.get(&peer) != Some(&number)
-                && let Some(program) = self.program_of(peer)
+                && let Some(program) = self.program_of(peer, roster)
             {
                 if let Some(conflict) = program.conflict(&self.programs[&self.node]) {
                     warn!(target: "paxos::node", node = %self.node, "in the program of {peer}, {conflict}");
@@ -152,9 +155,9 @@ impl Surveying {
         }
     }
 
-    fn program_of(&self, peer: NodeId) -> Option<Program> {
-        let address = self.roster.as_ref().map_or_else(|| self.peers.get(&peer).cloned(), |it| it.address(peer))?;
-        let deadline = Instant::now() + PATIENCE;
+    fn program_of(&self, peer: NodeId, roster: Option<&Roster>) -> Option<Program> {
+        let address = roster.map_or_else(|| self.peers.get(&peer).cloned(), |it| it.address(peer))?;
+        let deadline = Instant::now() + ANSWER_TIMEOUT;
         let connect = |at, until| Client::operate(at, &self.cluster, self.key.as_ref(), until);
         let mut operator = address.reach(deadline, connect).ok().filter(|operator| operator.node() == peer)?;
         match operator.ask(&WireAsk::from(Question::Program), deadline) {
@@ -177,4 +180,4 @@ fn connections(stats: &Stats) -> impl Iterator<Item = (NodeId, u64)> {
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(100);
 /// The time limit for the answer of a peer. It includes the handshake, on a slow network.
-const PATIENCE: Duration = Duration::from_secs(6);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(6);

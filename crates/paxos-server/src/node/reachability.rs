@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use crate::{
-    node::settings::Settings,
+    node::{settings::Settings, target::target_at},
     operator::wire::{Calls, Question, Strays, WireAsk, unpack},
     os::threads::{each, spawn},
 };
@@ -68,7 +68,7 @@ struct Failure {
 impl Reaching {
     pub(crate) fn new(settings: &Settings, roster: Roster) -> Arc<Self> {
         let (node, cluster, key) = (settings.id, settings.cluster.clone(), settings.for_client().1.key);
-        let target = settings.target_at(&roster.claimed(node).unwrap_or_else(|| settings.own.clone()).to_string());
+        let target = target_at(settings, &roster.claimed(node).unwrap_or_else(|| settings.own.clone()).to_string());
         let (stats, strays, logged) = Default::default();
         Arc::new(Self {
             node,

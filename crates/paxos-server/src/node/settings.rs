@@ -1,31 +1,29 @@
 //! The options of a node after they were checked, with what its files say about the members.
 
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use paxos_catalogue::Options;
-use paxos_kv::{client, members::Configuration};
-use paxos_node::{Address, Key, KnownNodes, Leases, Roster, Tls};
+use paxos_host::start::{Guide, first_members};
+use paxos_kv::client;
+use paxos_node::{Address, Identity, Key, Roster};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 
 use crate::{
     Config, NodeError, Protocol, Start,
-    cluster::DESCRIPTION,
     data::{
         disagreement::Evidence,
         members_file::{MEMBERS, MembersFile},
     },
     options::{
         advice::unexpected,
-        args::{self, quoted},
+        args,
+        identity::{identity, words_with},
     },
 };
 
-/// The complete settings of a node.
+/// The settings of a node. They never change: what a start learns from other nodes goes into a new value for its run.
+#[derive(Clone)]
 pub(crate) struct Settings {
     pub(crate) config: Config,
     pub(crate) protocol: Protocol,
@@ -40,12 +38,10 @@ pub(crate) struct Settings {
     pub(crate) own: Address,
     /// The other nodes.
     pub(crate) peers: BTreeMap<NodeId, Address>,
-    /// The first members. A node that joins gets them from the leader, in `start/join.rs`.
+    /// The first members. A node that joins gets them from the leader.
     pub(crate) quorums: Quorums,
     /// The later members, if they have changed.
     pub(crate) members_file: Option<MembersFile>,
-    /// Whether the node has no data, and the leader has confirmed that it is a learner.
-    pub(crate) is_new_learner: bool,
     /// If the node has no data: the members that answer the leader.
     pub(crate) alive: NodeSet,
 }
@@ -53,41 +49,53 @@ pub(crate) struct Settings {
 impl Settings {
     /// Checks all options, and writes nothing. `machine` is the name of the state machine, if it is not the key-value store.
     pub(crate) fn of(config: Config, machine: Option<&str>) -> Result<Self, NodeError> {
-        let (invalid, protocol) = (NodeError::Config, config.protocol);
+        let invalid = NodeError::Config;
+        let protocol = config.protocol;
         let id = valid(config.id).map_err(invalid)?;
         let mut peers = config.members().map_err(invalid)?;
         let members_file = config.members_file().map_err(NodeError::DamagedData)?;
-        if members_file.as_ref().is_some_and(|file| file.removed.contains(id)) {
+        let stored = members_file.as_ref().map(MembersFile::members);
+        // A removed node can have no settings, because the files no longer have its address.
+        if stored.is_some_and(|stored| stored.excludes(id)) {
             // The message about a removal says that the data is no longer needed.
             Evidence::new(id, &config.data, protocol, machine).refuse_start()?;
             return Err(NodeError::Removed);
         }
         let rule = config.quorums.filter(|_| config.start != Start::Join).unwrap_or(protocol.quorums());
         protocol.entry().allows(rule).map_err(|why| invalid(why.into()))?;
-        let quorums =
-            members_file.as_ref().map_or_else(|| rule.of(peers.keys().copied().collect()), |file| Ok(file.first));
+        let quorums = first_members(rule, peers.keys().copied().collect(), stored);
         let quorums = quorums.map_err(|error| invalid(error.to_string()))?;
         // The options can be older than this node.
         let own = peers.remove(&id).or_else(|| members_file.as_ref()?.peers.get(&id).cloned());
         let own = own.ok_or_else(|| invalid(format!("--peers must name this node too: {}=HOST:PORT", id.0)))?;
         config.check(machine.is_some()).map_err(invalid)?;
-        let (machine, data, cluster) = (machine.map(str::to_owned), config.data.clone(), config.cluster.clone());
-        let (is_new_learner, alive) = (false, NodeSet::EMPTY);
         Ok(Self {
-            config,
             protocol,
-            machine,
+            machine: machine.map(str::to_owned),
             program: None,
             id,
-            data,
-            cluster,
+            data: config.data.clone(),
+            cluster: config.cluster.clone(),
             own,
             peers,
             quorums,
             members_file,
-            is_new_learner,
-            alive,
+            alive: NodeSet::EMPTY,
+            config,
         })
+    }
+
+    /// These settings, as if `--peers` also named the guide.
+    pub(crate) fn with_guide(&self, guide: Option<&Guide>) -> Result<Self, NodeError> {
+        let mut peers = self.peers.clone();
+        if let Some((node, address)) = guide {
+            peers.insert(*node, address_of(*node, address).map_err(NodeError::Config)?);
+        }
+        Ok(Self { peers, ..self.clone() })
+    }
+
+    pub(crate) fn identity(&self) -> Identity {
+        identity(&words_with(self.protocol, self.machine.as_deref()), self.id, &self.cluster, &self.quorums)
     }
 
     pub(crate) fn evidence(&self) -> Evidence {
@@ -110,10 +118,12 @@ impl Settings {
 
     /// What a client of this cluster needs: all known nodes, this one too, and its options.
     pub(crate) fn for_client(&self) -> (BTreeMap<NodeId, Address>, client::Config) {
-        let (roster, stored) = (self.roster(), self.members_file.iter().flat_map(|file| file.peers.keys()));
+        let roster = self.roster();
+        let stored = self.members_file.iter().flat_map(|file| file.peers.keys());
         let mut nodes: BTreeMap<_, _> = stored.filter_map(|node| Some((*node, roster.address(*node)?))).collect();
         nodes.extend(self.peers.clone().into_iter().chain([(self.id, self.own.clone())]));
-        let (key, deadline) = (self.config.key.clone(), self.config.deadline);
+        let key = self.config.key.clone();
+        let deadline = self.config.deadline;
         (nodes, client::Config { key, deadline, ..client::Config::new([].into(), self.cluster.clone()) })
     }
 
@@ -121,40 +131,6 @@ impl Settings {
     pub(crate) fn for_own_cluster(&self) -> (BTreeMap<NodeId, Address>, client::Config) {
         let (nodes, config) = self.for_client();
         (nodes, client::Config { key: Some(Key::bound_to_node(config.key, self.data.clone())), ..config })
-    }
-
-    /// The options with which a command such as `paxos members` reaches the other nodes, or those of `now`.
-    pub(crate) fn target(&self, now: Option<&Configuration>) -> String {
-        let given = || self.for_client().0.into_iter().map(|(node, at)| (node, at.to_string())).collect();
-        let mut nodes = now.map_or_else(given, |now| now.members.addresses.clone());
-        nodes.retain(|node, _| *node != self.id && now.is_none_or(|now| now.nodes().contains(*node)));
-        let to =
-            if nodes.is_empty() { "ADDRESS-OF-A-MEMBER".into() } else { Vec::from_iter(nodes.into_values()).join(",") };
-        self.target_at(&to)
-    }
-
-    /// The same for the nodes at the addresses `to`.
-    pub(crate) fn target_at(&self, to: &str) -> String {
-        let flag = |name: &str, file: Option<&PathBuf>| {
-            file.map(|file| format!(" --{name} {}", quoted(&file.display().to_string()))).unwrap_or_default()
-        };
-        let tls = self.config.key.as_ref().and_then(Key::tls).map(Tls::options).map_or_else(String::new, |tls| {
-            flag("cert-file", tls.cert_file.as_ref().or(tls.peer_cert_file.as_ref()))
-                + &flag("key-file", tls.key_file.as_ref().or(tls.peer_key_file.as_ref()))
-                + &flag("trusted-ca-file", tls.trusted_ca_file.as_ref().or(tls.peer_trusted_ca_file.as_ref()))
-        });
-        // The name and the key of this node can also come from its flags.
-        let is_complete = |file: &Path| {
-            client::file::read(file).is_ok_and(|(_, written)| {
-                written.cluster == self.cluster && (written.key.is_some() || self.config.key_file.is_none())
-            })
-        };
-        if let Some(file) = self.config.file.as_ref().filter(|file| file.ends_with(DESCRIPTION) && is_complete(file)) {
-            let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-            return format!("--cluster {}{tls}", quoted(&directory.display().to_string()));
-        }
-        let key = flag("key", self.config.key_file.as_ref());
-        format!("--to {} --name {}{key}{tls}", quoted(to), quoted(&self.cluster))
     }
 
     /// Fails if the node must have data, and has none.
@@ -166,28 +142,13 @@ impl Settings {
             Ok(())
         }
     }
-
-    /// How long this node waits with its votes for other leaders, and how long the other nodes do. Call this before the
-    /// file of known nodes is created: a node without this file has never been connected to a leader with a lease.
-    pub(crate) fn leases(&self) -> Result<Leases, NodeError> {
-        if !self.protocol.has_leader() {
-            return Ok(Leases::default());
-        }
-        let shortest = *self.config.election.start();
-        let wait = if self.config.leases { shortest } else { Duration::ZERO };
-        let unknown = if KnownNodes::exist_in(&self.data) { shortest } else { Duration::ZERO };
-        Leases::open(&self.data, wait, unknown).map_err(|error| match error.kind() {
-            std::io::ErrorKind::InvalidData => NodeError::DamagedData(error.to_string()),
-            _ => NodeError::Disk(format!("cannot write to {}: {error}", self.data.display())),
-        })
-    }
 }
 
 impl Config {
     fn members(&self) -> Result<BTreeMap<NodeId, Address>, String> {
         let mut members = BTreeMap::new();
         for (id, address) in self.peers() {
-            let address = address.parse::<Address>().map_err(|why| format!("invalid address of {id}: {why}"))?;
+            let address = address_of(id, address)?;
             if members.insert(valid(id)?, address).is_some() {
                 return Err(format!("--peers names {id} twice"));
             }
@@ -197,7 +158,8 @@ impl Config {
     }
 
     fn check(&self, is_custom: bool) -> Result<(), String> {
-        let (heartbeat, (shortest, longest)) = (self.heartbeat, self.election.clone().into_inner());
+        let heartbeat = self.heartbeat;
+        let (shortest, longest) = self.election.clone().into_inner();
         if self.data.as_os_str().is_empty() {
             Err("no data directory given: use --data, PAXOS_DATA, or `data` in the --config file".into())
         } else if self.expect_data && self.start == Start::NewCluster {
@@ -244,6 +206,10 @@ impl Config {
             (stored, given) => stored.or(given),
         })
     }
+}
+
+fn address_of(id: NodeId, text: &str) -> Result<Address, String> {
+    text.parse().map_err(|why| format!("invalid address of {id}: {why}"))
 }
 
 fn valid(id: NodeId) -> Result<NodeId, String> {

@@ -36,7 +36,8 @@ pub(crate) fn advised(
         StoreError::Foreign { found, expected, .. } if is_coordination(found) != is_coordination(expected) => {
             let machine = found.protocol.split_once(' ').map(|(_, machine)| machine);
             let owner = if is_coordination(found) { "the coordination service" } else { "another state machine" };
-            let (directory, program) = (directory.display(), program_of(machine));
+            let directory = directory.display();
+            let program = program_of(machine);
             NodeError::ForeignData(format!(
                 "{directory} has data of {owner}: use `{program} node`, or another directory"
             ))
@@ -165,7 +166,8 @@ mod tests {
 
     #[test]
     fn a_node_does_not_change_the_data_of_another_protocol() {
-        let (directory, id) = (tempfile::tempdir().unwrap(), NodeId(1));
+        let directory = tempfile::tempdir().unwrap();
+        let id = NodeId(1);
         let quorums = Quorums::majority(paxos_process::NodeSet::first(3)).unwrap();
         let of = |words| identity(words, id, "paxos", &quorums);
         drop(Store::<multi::Record<Batch>>::open(&directory, of(Protocol::Multi.words())).unwrap());

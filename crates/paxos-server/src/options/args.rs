@@ -125,7 +125,8 @@ pub fn seconds(range: RangeInclusive<u64>) -> impl Fn(&str) -> Result<u64, Strin
 
 /// Parses a time as etcd does: `0`, `5s`, `1h30m`.
 pub(crate) fn interval(text: &str) -> Result<Duration, String> {
-    let (mut rest, mut sum) = (if text == "0" { "" } else { text }, Duration::ZERO);
+    let mut rest = if text == "0" { "" } else { text };
+    let mut sum = Duration::ZERO;
     while !rest.is_empty() {
         let next = rest.trim_start_matches(|c: char| !c.is_alphabetic()).trim_start_matches(char::is_alphabetic);
         let part = &rest[..rest.len() - next.len()];

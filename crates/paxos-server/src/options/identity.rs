@@ -1,5 +1,6 @@
 //! The identity of a node, on its disk and for the other nodes.
 
+use paxos_host::start::membership;
 use paxos_node::Identity;
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
@@ -14,8 +15,7 @@ pub(crate) fn words_with(protocol: Protocol, machine: Option<&str>) -> String {
 /// The identity of a node, on its disk and for the other nodes. `words` names the version of its records and messages,
 /// such as `paxos-log/1`.
 pub fn identity(words: &str, node: NodeId, cluster: &str, quorums: &Quorums) -> Identity {
-    let membership = format!("{} {quorums}", quorums.members());
-    Identity { node, cluster: cluster.to_owned(), membership, protocol: words.to_owned() }
+    Identity { node, cluster: cluster.to_owned(), membership: membership(quorums), protocol: words.to_owned() }
 }
 
 /// What the user types before `node` for this state machine. `None` is the key-value store.

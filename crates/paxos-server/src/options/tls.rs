@@ -58,7 +58,8 @@ impl ClientFlags {
     /// The values of the flags.
     #[must_use]
     pub fn options(&self) -> TlsOptions {
-        let (mut options, Self { cert_file, key_file, trusted_ca_file }) = (TlsOptions::default(), self.clone());
+        let mut options = TlsOptions::default();
+        let Self { cert_file, key_file, trusted_ca_file } = self.clone();
         (options.cert_file, options.key_file, options.trusted_ca_file) = (cert_file, key_file, trusted_ca_file);
         options
     }
@@ -69,7 +70,8 @@ impl ClientFlags {
     ///
     /// The same as for [`Tls::check`].
     pub fn added_to(&self, key: Option<Key>) -> io::Result<Option<Key>> {
-        let (mut options, written) = (self.options(), key.as_ref().and_then(Key::tls));
+        let mut options = self.options();
+        let written = key.as_ref().and_then(Key::tls);
         if options.is_empty() {
             return written.map_or(Ok(()), Tls::check).map(|()| key);
         }
@@ -88,7 +90,8 @@ impl NodeFlags {
     ///
     /// The same as for [`Tls::check`].
     pub fn read(&self, written: Option<&TlsOptions>) -> io::Result<Option<Tls>> {
-        let (mut options, flags) = (self.clients.options(), self.clone());
+        let mut options = self.clients.options();
+        let flags = self.clone();
         (options.peer_cert_file, options.peer_key_file) = (flags.peer_cert_file, flags.peer_key_file);
         options.peer_trusted_ca_file = flags.peer_trusted_ca_file;
         (options.peer_cert_allowed_cn, options.allow_plaintext) = (flags.peer_cert_allowed_cn, flags.allow_plaintext);

@@ -128,11 +128,11 @@ impl Visitor<Decree> for OneDecision {
             answers: Matching::new(answers),
             observer: log::Log::new(id, log_format),
         };
-        let lost = host.drive(listen, hosted, |handle| {
+        let end = host.drive(listen, hosted, |handle| {
             host.stopping.stops(move |_| handle.stop());
             Ok(None)
         })?;
-        match lost {
+        match end.lost {
             Some(why) => Err(NodeError::LostData(format!("{why}. {MUST_STAY_DOWN}"))),
             None => Ok(()),
         }

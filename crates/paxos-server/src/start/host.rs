@@ -8,6 +8,7 @@ use std::{
 };
 
 use paxos_catalogue::Subject;
+use paxos_host::start::End;
 use paxos_node::{
     Answers, Config, Durations, Faulty, Handle, Identity, KnownNodes, Leases, MetricsServer, Node, Observer, Peers,
     Roster, Store,
@@ -21,10 +22,7 @@ use crate::{
         settings::Settings,
     },
     os::ending::Stopping,
-    start::{
-        listen_address,
-        scout::{GLANCE, Scout, Sighting},
-    },
+    start::listen_address,
 };
 
 /// Everything that a node needs to run. It changes nothing that belongs to the whole process.
@@ -64,29 +62,23 @@ impl Host {
         Ok(listen)
     }
 
-    /// A removed node cannot listen if a later member has its address. It then ends like any other removed node.
-    pub(crate) fn if_replaced(&self, error: NodeError) -> NodeError {
-        let may_be_removed = matches!(error, NodeError::Listen(..)) && self.settings.protocol.has_leader();
-        let confirms = |other: Sighting| other.certainly_removed.contains(self.settings.id);
-        if may_be_removed && Scout::new(&self.settings).look(2 * GLANCE).any(confirms) {
-            NodeError::Removed
-        } else {
-            error
-        }
-    }
-
-    /// Runs the process until it is stopped, or until a peer shows that the node has lost its data. In the second case,
-    /// returns the explanation. `begun` gets the handle of the running node. It returns the server of the counters, whose
-    /// port is closed when the node reports that it has stopped.
+    /// Runs the process until it is stopped or removed, or until a peer shows that the node has lost its data. `begun` gets
+    /// the handle of the running node. It returns the server of the counters, whose port is closed when the node reports that
+    /// it has stopped.
     pub(crate) fn drive<P: Subject, A: Answers<P> + Send + 'static>(
         &self,
         listen: SocketAddr,
         hosted: Hosted<P, A, impl Observer<P> + Send + 'static>,
         begun: impl FnOnce(Handle<P, A>) -> Result<Option<MetricsServer>, NodeError>,
-    ) -> Result<Option<String>, NodeError> {
+    ) -> Result<End, NodeError> {
         let Hosted { identity, process, records, store, known, leases, roster, durations, answers, observer } = hosted;
-        let (settings, id, log, count) = (&self.settings, self.settings.id, store.path().to_owned(), records.len());
-        let (seed, delay, key) = (RandomState::new().hash_one(id), settings.config.delay, settings.config.key.clone());
+        let settings = &self.settings;
+        let id = self.settings.id;
+        let log = store.path().to_owned();
+        let count = records.len();
+        let seed = RandomState::new().hash_one(id);
+        let delay = settings.config.delay;
+        let key = settings.config.key.clone();
         let config = Config { identity, listen, peers: BTreeMap::new(), durations, answers, key, seed, delay };
         let peers = roster.clone().map_or_else(|| Peers::at(settings.peers.clone()), Peers::changing);
         let peers = peers.known(known.clone()).leases(leases).keep_file_limit(!self.owner.is_whole_process());
@@ -96,7 +88,8 @@ impl Host {
         }
         let node = Node::start_among(peers, config, process, records, Faulty::new(store, faults), observer)
             .map_err(|error| NodeError::listen(listen, &error))?;
-        let (address, handle) = (node.address(), node.handle());
+        let address = node.address();
+        let handle = node.handle();
         let server = begun(handle.clone());
         match &server {
             Ok(server) => {
@@ -112,9 +105,7 @@ impl Host {
         })?;
         drop(server?);
         info!(target: "paxos::node", node = %id, dropped = handle.dropped(), "stopped");
-        if roster.is_some_and(|roster| roster.is_removed()) {
-            return Err(NodeError::Removed);
-        }
-        Ok(known.and_then(|known| known.lost()))
+        let is_removed = roster.is_some_and(|roster| roster.is_removed());
+        Ok(End { is_removed, lost: known.and_then(|known| known.lost()), contradiction: None })
     }
 }

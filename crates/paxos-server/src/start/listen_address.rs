@@ -25,7 +25,8 @@ pub(crate) fn at(
     stopping: &Stopping,
     waits: impl Fn(),
 ) -> Option<SocketAddr> {
-    let (since, mut is_reported) = (Instant::now(), false);
+    let since = Instant::now();
+    let mut is_reported = false;
     loop {
         match own.resolve(Instant::now() + PAUSE) {
             Ok(addresses) => {
@@ -45,7 +46,7 @@ pub(crate) fn at(
             }
             // The lookup takes longer than `PAUSE`, but not long enough for a warning. It still runs, and the next call
             // waits for its result.
-            Err(error) if error.kind() == ErrorKind::TimedOut && since.elapsed() < PATIENCE => {}
+            Err(error) if error.kind() == ErrorKind::TimedOut && since.elapsed() < SLOW_LOOKUP => {}
             Err(error) if !is_reported => {
                 warn!(
                     target: "paxos::node",
@@ -94,7 +95,7 @@ fn is_loopback(address: &SocketAddr) -> bool {
 }
 
 /// How long a lookup may take before there is a warning.
-const PATIENCE: Duration = Duration::from_secs(5);
+const SLOW_LOOKUP: Duration = Duration::from_secs(5);
 /// How long to wait for the result of a lookup, and then how long to pause. After each pause, the node checks whether
 /// the user has stopped it.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -139,7 +140,8 @@ mod tests {
 
     #[test]
     fn a_node_that_waits_for_its_name_can_be_stopped() {
-        let (own, stopping) = ("no..such..host:7001".parse().unwrap(), Stopping::default());
+        let own = "no..such..host:7001".parse().unwrap();
+        let stopping = Stopping::default();
         thread::scope(|threads| {
             let waiting = threads.spawn(|| at(NodeId(1), &own, &BTreeMap::new(), &stopping, || {}));
             stopping.request(Haste::HandOver);

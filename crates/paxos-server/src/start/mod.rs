@@ -1,9 +1,15 @@
-//! The start of a node, from its options to a running process.
+//! The start of a node, from its options to a running process. [`paxos_host::start`] decides, and these files act.
 
+mod life;
+
+mod facts;
+mod leader;
+mod listen_address;
+mod log;
+mod refusal;
+mod restore;
+mod scout;
+
+mod companions;
 pub(crate) mod host;
-pub(crate) mod join;
-pub(crate) mod life;
-pub(crate) mod listen_address;
-pub(crate) mod restore;
-pub(crate) mod scout;
-pub(crate) mod second_cluster;
+mod run;

@@ -8,41 +8,39 @@ use crate::{
     node::settings::Settings,
 };
 
-impl Settings {
-    /// Creates the data of this node from its backup, unless an earlier start has done so.
-    pub(crate) fn restore(&self) -> Result<(), NodeError> {
-        let Start::FromBackup(file) = &self.config.start else { return Ok(()) };
-        self.expect_data()?;
-        let (backup, name) = (Backup::read(file), file.display());
-        if self.data.join("wal").exists() {
-            let data = self.data.display();
-            let problem = match backup {
-                Ok(backup) if backup.seed().contradicts(&self.data) => {
-                    format!("the data in {data} do not come from {name}")
-                }
-                Ok(_) => return Ok(()),
-                // The operator may have removed the file since the first start.
-                Err(BackupError::Read(_, error)) if error.kind() == ErrorKind::NotFound => return Ok(()),
-                Err(error) => format!("cannot check whether the data in {data} come from {name}: {error}"),
-            };
-            return Err(NodeError::ForeignData(format!(
-                "{problem}. To restore this backup, use an empty directory. To continue with the data, start the node as a \
+/// Creates the data of this node from its backup, unless an earlier start has done so.
+pub(super) fn restore(settings: &Settings) -> Result<(), NodeError> {
+    let Start::FromBackup(file) = &settings.config.start else { return Ok(()) };
+    let backup = Backup::read(file);
+    let name = file.display();
+    if settings.data.join("wal").exists() {
+        let data = settings.data.display();
+        let problem = match backup {
+            Ok(backup) if backup.seed().contradicts(&settings.data) => {
+                format!("the data in {data} do not come from {name}")
+            }
+            Ok(_) => return Ok(()),
+            // The operator may have removed the file since the first start.
+            Err(BackupError::Read(_, error)) if error.kind() == ErrorKind::NotFound => return Ok(()),
+            Err(error) => format!("cannot check whether the data in {data} come from {name}: {error}"),
+        };
+        return Err(NodeError::ForeignData(format!(
+            "{problem}. To restore this backup, use an empty directory. To continue with the data, start the node as a \
                  member"
-            )));
-        }
-        let restored = backup.and_then(|backup| match &backup.summary().machine {
-            other if *other != self.machine => Err(BackupError::Machine(other.clone())),
-            _ => backup.restore(&self.data, self.id, &self.cluster, self.protocol, &self.quorums),
-        });
-        restored.map_err(|error| {
-            let variant = match error {
-                BackupError::Damaged => NodeError::DamagedData,
-                BackupError::Format | BackupError::Machine(_) | BackupError::Exists(_) => NodeError::ForeignData,
-                BackupError::InUse(_) => NodeError::Locked,
-                BackupError::Write(..) | BackupError::Log(_) => NodeError::Disk,
-                _ => NodeError::Config,
-            };
-            variant(format!("cannot restore {name}: {error}"))
-        })
+        )));
     }
+    let restored = backup.and_then(|backup| match &backup.summary().machine {
+        other if *other != settings.machine => Err(BackupError::Machine(other.clone())),
+        _ => backup.restore(&settings.data, settings.id, &settings.cluster, settings.protocol, &settings.quorums),
+    });
+    restored.map_err(|error| {
+        let variant = match error {
+            BackupError::Damaged => NodeError::DamagedData,
+            BackupError::Format | BackupError::Machine(_) | BackupError::Exists(_) => NodeError::ForeignData,
+            BackupError::InUse(_) => NodeError::Locked,
+            BackupError::Write(..) | BackupError::Log(_) => NodeError::Disk,
+            _ => NodeError::Config,
+        };
+        variant(format!("cannot restore {name}: {error}"))
+    })
 }
