@@ -19,6 +19,6 @@ pub mod membership;
 pub mod origin;
 pub mod peers;
 pub mod reachability;
+pub mod readiness;
 pub mod routes;
 pub mod start;
-pub mod readiness;

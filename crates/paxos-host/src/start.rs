@@ -14,6 +14,9 @@ mod join;
 mod end;
 mod watch;
 
+#[cfg(test)]
+mod tests;
+
 use core::time::Duration;
 
 pub use end::{End, Next, REPLACEMENT_TIMEOUT, after_run, is_replaced};
