@@ -92,9 +92,9 @@ pub fn before_log(has_mark: bool, has_log: bool) -> Option<Change> {
 /// The changes that the directory needs, and the origin of its data after them.
 pub fn open(beginning: Beginning, mut files: Files) -> (Vec<Change>, Origin) {
     if beginning == Beginning::Lost {
-        // The log comes first. Otherwise, after a crash, its records would seem to be complete data. The file of known nodes
-        // stays until it is replaced, because it shows that this node is not new.
-        return ([Change::ClearLog, Change::RemoveMark].into(), Origin::Lost);
+        // The mark goes first. Otherwise, a crash could leave it beside the empty log, and the node would seem never to have
+        // voted. The file of known nodes stays until it is replaced, because it shows that this node is not new.
+        return ([Change::RemoveMark, Change::ClearLog].into(), Origin::Lost);
     }
     let may_be_new = beginning == Beginning::NewCluster;
     let mut changes = Vec::new();

@@ -23,6 +23,17 @@ fn a_mark_does_not_outlive_its_log() {
     assert_eq!(before_log(true, true), None);
 }
 
+#[test]
+fn no_crash_lets_a_node_resume_without_its_votes() {
+    for (beginning, files) in all().filter(|(_, files)| files.records == Records::Used) {
+        let (changes, _) = open(beginning, files);
+        for done in 0..=changes.len() {
+            let Opened { origin, records } = opened(Beginning::Member, after(files, &changes[..done]));
+            assert!(records == Records::Used || origin == Origin::Lost, "{files:?} after {:?}", &changes[..done]);
+        }
+    }
+}
+
 fn all() -> impl Iterator<Item = (Beginning, Files)> {
     all_files()
         .into_iter()
