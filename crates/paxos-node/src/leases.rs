@@ -23,6 +23,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use paxos_host::peers::WITH_LEASES;
 use paxos_process::{NodeId, Process};
 use paxos_text::duration;
 use paxos_wal::replace_file;
@@ -138,11 +139,6 @@ impl Drop for Follower {
     }
 }
 
-/// The description of the members and quorums, without the waiting time.
-pub(crate) fn without_leases(membership: &str) -> &str {
-    membership.split_once(WITH_LEASES).map_or(membership, |(membership, _)| membership)
-}
-
 /// The length of the seclusion of a node that has promised to wait for the `earlier` time. `None` if its protocol keeps
 /// this promise, because it waits for `wait` after each start.
 fn seclusion_after(earlier: Duration, wait: Duration) -> Option<Duration> {
@@ -169,13 +165,13 @@ fn store(file: &Path, wait: Duration) -> io::Result<()> {
     replace_file(file, &format!("{wait:?}\n"))
 }
 
-/// The words before the waiting time of a node with leases. Released versions compare them, so they cannot change.
-const WITH_LEASES: &str = ", with leases and --election from ";
 /// The name of the file in the data directory.
 const FILE: &str = "leases";
 
 #[cfg(test)]
 mod tests {
+    use paxos_host::peers::without_leases;
+
     use super::*;
 
     const MS: Duration = Duration::from_millis(1);

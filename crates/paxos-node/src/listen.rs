@@ -32,10 +32,7 @@ use tracing::{debug, info, warn};
 use crate::{
     Key,
     clients::TimeLimits,
-    link::{
-        Channel, Fields, HEARTBEAT, Hello, Outbound, Own, PAST_HEARTBEAT, Pong, ReadError, Role, Side, Stream,
-        is_about_tls,
-    },
+    link::{Channel, HEARTBEAT, Hello, Outbound, Own, PAST_HEARTBEAT, Pong, ReadError, Role, Stream, is_about_tls},
 };
 
 mod log_limit;
@@ -123,7 +120,8 @@ impl Listener {
     }
 
     async fn receive(self: Arc<Self>, stream: TcpStream, from: SocketAddr) {
-        let (node, stats) = (self.own.identity.node, &self.own.stats);
+        let node = self.own.identity.node;
+        let stats = &self.own.stats;
         let connection = self.connections.fetch_add(1, Ordering::Relaxed);
         let evicted = self.enter(connection);
         let crowded = "closed to make room for newer connections: the handshake was not finished";
@@ -153,7 +151,8 @@ impl Listener {
             Err(error @ ReadError::Io(_)) => debug!(%node, %from, %error, "a connection has ended"),
             Err(error @ (ReadError::Wrong(_) | ReadError::RefusedByPeer(_))) => {
                 stats.lock().strangers_refused += u64::from(!is_admitted);
-                let (reason, now) = (error.to_string(), Instant::now());
+                let reason = error.to_string();
+                let now = Instant::now();
                 let untold = if is_about_tls(&reason) {
                     self.log_limit.once(from.ip(), reason, now)
                 } else {
@@ -216,23 +215,13 @@ impl Listener {
     /// Checks that the caller belongs to this cluster, and that a peer has the same data as before. Takes a permit for
     /// a client or an operator.
     fn admit(&self, hello: &Hello) -> Result<Admitted, ReadError> {
-        let role = hello.check(&self.own.identity)?;
-        // A node that has joined the cluster says where this node can answer it.
-        let may_have_joined = self.own.roster.is_some() && hello.fields.as_ref().and_then(Fields::address).is_some();
-        let place = match role {
-            Role::Peer { id, .. }
-                if *id == self.own.identity.node || !(self.peers.contains(*id) || may_have_joined) =>
-            {
-                return Err(ReadError::Wrong(format!("{id} is not a peer of {}", self.own.identity.node)));
-            }
-            Role::Peer { id, .. } => {
-                self.own.recognize(*id, hello.fields.as_ref(), Side::Node)?;
-                None
-            }
+        self.own.admit(hello, self.peers)?;
+        let place = match hello.role {
+            Role::Peer { .. } => None,
             Role::Client => Some(self.place(&self.clients, self.places.clients, "clients")?),
             Role::Operator => Some(self.place(&self.operators, self.places.operators, "operators")?),
         };
-        Ok((role.clone(), place))
+        Ok((hello.role.clone(), place))
     }
 
     fn place(&self, of: &Arc<Semaphore>, most: usize, roles: &str) -> Result<OwnedSemaphorePermit, ReadError> {
@@ -251,7 +240,8 @@ impl Listener {
     ) -> Result<(), ReadError> {
         let (current, replaced) = oneshot::channel();
         self.from_peers.lock().expect("the lock is never poisoned").insert(peer, current);
-        let (node, stats) = (self.own.identity.node, &self.own.stats);
+        let node = self.own.identity.node;
+        let stats = &self.own.stats;
         info!(target: "paxos::link", %node, from = %peer, "a peer has connected");
         let Channel { mut stream, mut inbound, seal, .. } = channel;
         let (mut reader, mut writer) = stream.split();
@@ -298,7 +288,9 @@ impl Listener {
         writer: &mut &Stream,
         mut out: Outbound,
     ) -> Result<(), ReadError> {
-        let (mut next, mut reported, is_read) = (interval(self.heartbeat), Past::NONE, self.own.pasts.is_read_by(peer));
+        let is_read = self.own.pasts.lock().is_read_by(peer);
+        let mut reported = Past::NONE;
+        let mut next = interval(self.heartbeat);
         next.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             select! {
@@ -310,7 +302,7 @@ impl Listener {
                     out.write_to(writer).await?; // a past must not share its frame
                 }
             }
-            let proved = self.own.pasts.proved();
+            let proved = self.own.pasts.lock().proved();
             if is_read && std::mem::replace(&mut reported, proved) != proved {
                 out.push(&proved).expect("a past is short");
             }

@@ -9,11 +9,12 @@ use std::{
     path::Path,
 };
 
+use paxos_host::cluster_id::ClusterId;
 use paxos_process::NodeSet;
 use paxos_wal::{WalError, create_directory, private_file, sync_directory};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{Disk as _, Identity, KnownNodes, Origin, Store, StoreError, found, store::ClusterId};
+use crate::{Disk as _, Identity, KnownNodes, Origin, Store, StoreError, found};
 
 /// A hash of the records with which all first members of a cluster begin. It becomes their cluster ID. So nodes with
 /// another seed, or with none, are refused, although the nodes have never met.

@@ -185,3 +185,6 @@ fn never_again(node: NodeId) -> String {
 /// The words after the name of a node that is refused because of its data ID. This node compares them, so they cannot
 /// change.
 pub(super) const OTHER_DATA: &str = "has other data than before";
+
+#[cfg(test)]
+mod tests;

@@ -310,3 +310,6 @@ fn other_cluster((node, own): (NodeId, &ClusterId), (peer, its): (NodeId, &Clust
 
 /// How long a node that has lost its data tries only its own peers. This is enough for several calls of each.
 pub const OWN_PEERS_ONLY: Duration = Duration::from_secs(5);
+
+#[cfg(test)]
+mod tests;

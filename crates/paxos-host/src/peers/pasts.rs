@@ -222,3 +222,6 @@ impl Peer {
 fn with_entry(past: Past, entry: Option<(u64, u64)>) -> Past {
     entry.map_or(past, |(term, slot)| past.merge(Past::entry(term, slot)))
 }
+
+#[cfg(test)]
+mod tests;

@@ -13,6 +13,7 @@ use std::{
     time::Instant,
 };
 
+use paxos_host::routes;
 use tokio::{sync::oneshot, time::timeout_at};
 
 use super::{error::ClientError, hosts};
@@ -37,7 +38,7 @@ impl Address {
     /// Whether the host is `0.0.0.0` or `[::]`. A node can listen at such an address, but other machines cannot use it.
     #[must_use]
     pub fn is_unspecified(&self) -> bool {
-        self.text.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_unspecified())
+        routes::Address::is_unspecified(self)
     }
 
     /// The port of the node.
@@ -165,6 +166,12 @@ pub(crate) fn more_telling(before: Option<ClientError>, now: ClientError) -> Cli
 fn port(text: &str) -> Option<u16> {
     let (host, port) = text.rsplit_once(':')?;
     if host.is_empty() { None } else { port.parse().ok() }
+}
+
+impl routes::Address for Address {
+    fn text(&self) -> &str {
+        &self.text
+    }
 }
 
 impl From<SocketAddr> for Address {

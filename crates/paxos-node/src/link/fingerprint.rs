@@ -4,7 +4,7 @@ use std::path::Path;
 
 use paxos_host::belief::Claim;
 
-use crate::store::ClusterId;
+use paxos_host::cluster_id::ClusterId;
 
 /// What a node says about itself in the handshake with a client. An earlier version says nothing.
 #[derive(Clone, Debug, Default)]

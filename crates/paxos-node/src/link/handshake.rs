@@ -1,6 +1,6 @@
 //! Both sides of the handshake in `hello.rs`, over any stream of bytes.
 
-use std::{future::pending, io, time::Duration};
+use std::{io, time::Duration};
 
 use paxos_codec::{EncodeError, FRAME_HEADER, MAX_PAYLOAD, decode, encode};
 use paxos_process::NodeId;
@@ -14,89 +14,9 @@ use super::{
     frames::{Inbound, framed},
     hello::{Admission, Challenge, Fields, Greeting, Hello, Role},
     key::{Key, random},
-    pasts::Pasts,
-    roster::Roster,
+    own::Own,
     seal::{Nonce, Proof, Seal, Secret, Side},
-    versions::Versions,
 };
-use crate::{
-    Leases, Stats,
-    store::{Contact, Identity, KnownNodes, NewDisks, Unmet},
-};
-
-/// What a node needs for all its connections.
-#[derive(Clone)]
-pub(crate) struct Own {
-    pub(crate) identity: Identity,
-    /// The key of the cluster, if it has one.
-    pub(crate) key: Option<Key>,
-    /// The data IDs of the peers. `None` if they are not checked.
-    pub(crate) known: Option<KnownNodes>,
-    pub(crate) leases: Leases,
-    /// `None` if the members cannot change.
-    pub(crate) roster: Option<Roster>,
-    pub(crate) versions: Versions,
-    pub(crate) pasts: Pasts,
-    pub(crate) stats: Stats,
-}
-
-impl Own {
-    /// Checks that a peer belongs to this cluster, has the same data as before, and was not removed, and that it does not
-    /// know more about this node than its data show. Call this only after the proof of the key. `side` is the side of this node.
-    pub(crate) fn recognize(&self, peer: NodeId, fields: Option<&Fields>, side: Side) -> Result<(), ReadError> {
-        let (understands, mut has_id) = (fields.is_some_and(Fields::knows_changes), false);
-        let mut new_disks = NewDisks::default();
-        if let Some(known) = &self.known {
-            let introduction = fields.map_or(Ok(None), Fields::introduction).map_err(ReadError::Wrong)?;
-            let cluster = fields.map_or(Ok(None), Fields::cluster_id).map_err(ReadError::Wrong)?;
-            let can_be_called = self.roster.as_ref().is_none_or(|roster| roster.address(peer).is_some());
-            (has_id, new_disks) = (introduction.is_some(), known.new_disks(peer, introduction.as_ref()));
-            known.meet(&Contact { peer, introduction, cluster, is_own_call: side == Side::Caller, can_be_called })?;
-        }
-        // This comes second, because a removed node stops. A node of another cluster with the same name must not.
-        self.roster.iter().try_for_each(|roster| roster.check(peer, understands)).map_err(ReadError::Wrong)?;
-        let testimony = fields.map_or(Ok(None), Fields::testimony).map_err(ReadError::Wrong)?;
-        self.pasts.meet(peer, testimony, new_disks).map_err(ReadError::Wrong)?;
-        let (address, presence) = (fields.and_then(Fields::address), fields.and_then(Fields::presence));
-        self.roster.iter().for_each(|roster| roster.met(peer, understands, address.clone(), presence));
-        self.roster.iter().filter(|_| side == Side::Node).for_each(|roster| roster.called_by(peer));
-        self.versions.met(peer, fields.is_some());
-        if let Some(known) = self.known.as_ref().filter(|_| has_id && side == Side::Caller) {
-            known.introduced(peer);
-        }
-        Ok(())
-    }
-
-    /// Whether this node may call `peer` now: see [`Roster::call_first`].
-    pub(crate) fn may_call(&self, peer: NodeId) -> bool {
-        self.roster.as_ref().is_none_or(|roster| roster.is_called_first(peer))
-            || !self.known.as_ref().is_some_and(KnownNodes::seeks_cluster)
-    }
-
-    /// Acts on the reason of a [`ReadError::RefusedByPeer`].
-    pub(crate) fn refused(&self, peer: NodeId, reason: &str) {
-        self.roster.iter().for_each(|roster| roster.refused(reason));
-        self.known.iter().for_each(|known| known.refused(peer, reason));
-    }
-
-    /// Waits until the connections with `peer` must be closed, because the members have changed.
-    pub(crate) async fn parted(&self, peer: NodeId) {
-        match &self.roster {
-            Some(roster) => roster.parted(peer).await,
-            None => pending().await,
-        }
-    }
-}
-
-impl From<Unmet> for ReadError {
-    fn from(unmet: Unmet) -> Self {
-        match unmet {
-            Unmet::Refused(reason) => Self::Wrong(reason),
-            // This also happens while a cluster starts, so the caller gets no refusal that it would log as a warning.
-            Unmet::TooEarly => Self::Io(io::Error::other("this node has not reached its own peers yet")),
-        }
-    }
-}
 
 /// One end of a connection.
 pub(crate) struct Channel<S> {
@@ -164,12 +84,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
         let key = own.key.as_ref().and_then(Key::if_secret);
         hello.check_key(key.is_some())?;
         // For a peer, the fields contain the data ID of this node, and the one that this node has stored for the peer.
-        let fields = hello.fields.as_ref().map(|_| {
-            Fields::new(own.known.as_ref(), hello.peer())
-                .testifying(hello.peer().map(|peer| own.pasts.testimony(peer)))
-                .changing(own.roster.as_ref().map(|_| String::new()))
-                .present(own.roster.as_ref().map(Roster::presence))
-        });
+        let fields = hello.fields.as_ref().map(|_| Fields::new(&own.step(|handshake| handshake.answer(hello.peer()))));
         let node = own.identity.node;
         let Some(key) = key else {
             let admitted = admit(&hello)?;
@@ -337,6 +252,12 @@ const LAST_MESSAGE: Duration = Duration::from_secs(1);
 mod tests {
     use std::collections::BTreeMap;
 
+    use paxos_host::{
+        cluster_id::ClusterId,
+        origin::Origin,
+        peers::{Files, Handshake, Identity, Known, Pasts, Statement},
+    };
+
     use super::*;
     use crate::link::frames::HANDSHAKE;
 
@@ -362,10 +283,18 @@ mod tests {
     fn a_hello_with_many_members_fits_into_the_first_frame() {
         let membership = format!("{} 32 of 63", paxos_process::NodeSet::first(63));
         let role = Role::Peer { id: NodeId(3), to: NodeId(1), membership, protocol: "x".repeat(100) };
-        let directory = tempfile::tempdir().unwrap();
-        let known = KnownNodes::with_longest_cluster_id(directory.path());
-        let fields = Fields::new(Some(&known), Some(NodeId(1))).changing(Some("x".repeat(64)));
-        let fields = fields.testifying(Some(Pasts::new(NodeId(3), None).testimony(NodeId(1))));
+        let cluster_id = Some(ClusterId::common(paxos_process::NodeSet::first(63), [1; 8]));
+        let files = Files { cluster_id, ..Files::default() };
+        let handshake = Handshake {
+            identity: Identity { node: NodeId(3), cluster: "", membership: "", protocol: "" },
+            known: Some(&mut Known::open(files, NodeId(3), Origin::Earlier, [3; 16]).unwrap()),
+            roster: None,
+            pasts: &mut Pasts::new(NodeId(3), 0),
+            uptime: Duration::ZERO,
+            notices: Vec::new(),
+        };
+        let address = Some(format!("{}:1", "x".repeat(62)).parse().unwrap());
+        let fields = Fields::new(&Statement { knows_changes: true, address, ..handshake.hello(NodeId(1)) });
         let caller = Caller::new(&"x".repeat(255), Some(&key()), role, Some(fields)).unwrap();
         assert!(caller.hello().len() - FRAME_HEADER + 64 <= HANDSHAKE, "{}", caller.hello().len());
     }

@@ -30,13 +30,13 @@
 //! The table shows version 7. Nodes and clients use version 8. In version 8, a hello and a challenge end with a
 //! list of *fields*, and the proofs cover them. The list begins with its length (u64). Each field has a number (u8), a
 //! length (u64) and its bytes. A node ignores fields that it does not know, so fields can be added without a new
-//! version. Field 1 has the data IDs of `known.rs`. Field 2 is empty, and means that the node knows messages that join
+//! version. Field 1 has the [`Introduction`]. Field 2 is empty, and means that the node knows messages that join
 //! several others. Field 3 means that the node understands changes of members. In a hello, it has the address of the
-//! caller as text: see `roster.rs`. Field 4 has the cluster ID of `cluster_id.rs`, which can be empty. If both ends send
+//! caller as text: see `paxos_host::routes`. Field 4 has the [`ClusterId`], which can be empty. If both ends send
 //! field 4, the answer to a proof ends with a proof of its own (32 bytes). If a node of version 7 refuses version 8, the
 //! caller tries again with version 7: see `versions.rs`.
 //!
-//! Field 5 has the testimony of `pasts.rs`. If the caller sends it, the heartbeats of the node can contain its past.
+//! Field 5 has the [`Testimony`]. If the caller sends it, the heartbeats of the node can contain its past.
 //! Field 12 has the entries of this testimony, if its protocol has any.
 //!
 //! Field 9 has the [`Presence`] of a node whose members can change. A client sends no fields.
@@ -50,6 +50,11 @@
 use std::collections::BTreeMap;
 
 use paxos_codec::{EncodeError, FRAME_HEADER, decode, decode_first, encode};
+use paxos_host::{
+    cluster_id::ClusterId,
+    peers::{self, Introduction, Statement, Testimony},
+    routes::Presence,
+};
 use paxos_process::NodeId;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -57,15 +62,9 @@ use super::{
     error::ReadError,
     fingerprint::Fingerprint,
     frames::{HANDSHAKE, framed},
-    pasts::Testimony,
-    roster::Presence,
     seal::{Nonce, Proof},
 };
-use crate::{
-    Address,
-    leases::without_leases,
-    store::{ClusterId, Identity, Introduction, KnownNodes},
-};
+use crate::{Address, Identity};
 
 /// The first frame of a connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,7 +74,7 @@ pub(crate) struct Hello {
     /// Whether the caller has a key. If only one end has a key, the node refuses the caller: see `check_key`.
     keyed: bool,
     nonce: Nonce,
-    role: Role,
+    pub(crate) role: Role,
     /// `None` in version 7.
     #[serde(skip)]
     pub(crate) fields: Option<Fields>,
@@ -86,30 +85,39 @@ pub(crate) struct Hello {
 pub(crate) struct Fields(BTreeMap<u8, Vec<u8>>);
 
 impl Fields {
-    /// The fields for `peer`. They have no data IDs if the other end is not a node, or if this node stores none.
-    pub(crate) fn new(known: Option<&KnownNodes>, peer: Option<NodeId>) -> Self {
-        let ids = known.zip(peer);
-        let introduction = ids.map(|(known, peer)| (INTRODUCTION, encoded(&known.introduction(peer))));
-        let cluster = known.map(KnownNodes::cluster_id).unwrap_or_default();
-        Self(introduction.into_iter().chain([(JOINED, Vec::new()), (CLUSTER, encoded(&cluster))]).collect())
-    }
-
-    /// Adds that this node understands changes of members, if there is an `address`. It can be empty.
-    pub(crate) fn changing(mut self, address: Option<String>) -> Self {
-        self.0.extend(address.map(|address| (CHANGES, address.into_bytes())));
-        self
-    }
-
-    /// Adds what this node says about its own past, and about that of the other node.
-    pub(crate) fn testifying(mut self, testimony: Option<Testimony>) -> Self {
-        self.0.extend(testimony.map(|testimony| (TESTIMONY, encoded(&testimony))));
+    /// The fields in which a node says this.
+    pub(crate) fn new(statement: &Statement<Address>) -> Self {
+        let Statement { introduction, cluster, testimony, knows_changes, address, presence } = statement;
         let entries = testimony.map(|testimony| testimony.entries()).filter(|entries| *entries != [None; 2]);
-        self.0.extend(entries.map(|entries| (ENTRIES, encoded(&entries))));
-        self
+        let address = address.as_ref().map(Address::to_string).unwrap_or_default();
+        let fields = [
+            (INTRODUCTION, introduction.as_ref().map(encoded)),
+            (JOINED, Some(Vec::new())),
+            (CHANGES, knows_changes.then(|| address.into_bytes())),
+            (CLUSTER, cluster.as_ref().map(encoded)),
+            (TESTIMONY, testimony.as_ref().map(encoded)),
+            (PRESENCE, presence.as_ref().map(encoded)),
+            (ENTRIES, entries.as_ref().map(encoded)),
+        ];
+        Self(fields.into_iter().filter_map(|(number, bytes)| Some((number, bytes?))).collect())
+    }
+
+    /// What a peer says in these fields. An earlier version sends none.
+    pub(super) fn statement(fields: Option<&Self>) -> Result<Statement<Address>, ReadError> {
+        let none = Self::default();
+        let fields = fields.unwrap_or(&none);
+        Ok(Statement {
+            introduction: fields.introduction().map_err(ReadError::Wrong)?,
+            cluster: fields.cluster_id().map_err(ReadError::Wrong)?,
+            testimony: fields.testimony().map_err(ReadError::Wrong)?,
+            knows_changes: fields.0.contains_key(&CHANGES),
+            address: fields.address(),
+            presence: fields.presence(),
+        })
     }
 
     /// Returns the testimony of the other node, unless its version has none.
-    pub(crate) fn testimony(&self) -> Result<Option<Testimony>, String> {
+    fn testimony(&self) -> Result<Option<Testimony>, String> {
         let entries = self.0.get(&ENTRIES).map_or(Ok([None; 2]), |bytes| decode(bytes));
         let whole = |bytes| Ok(decode::<Testimony>(bytes)?.with_entries(entries?));
         let field: Result<_, paxos_codec::DecodeError> =
@@ -117,24 +125,14 @@ impl Fields {
         field.map_err(|error| format!("invalid past: {error}"))
     }
 
-    pub(crate) fn present(mut self, presence: Option<Presence>) -> Self {
-        self.0.extend(presence.map(|presence| (PRESENCE, encoded(&presence))));
-        self
-    }
-
-    pub(crate) fn presence(&self) -> Option<Presence> {
+    fn presence(&self) -> Option<Presence> {
         decode(self.0.get(&PRESENCE)?).ok()
     }
 
-    /// Whether the other node understands changes of members.
-    pub(crate) fn knows_changes(&self) -> bool {
-        self.0.contains_key(&CHANGES)
-    }
-
     /// The address of the other node, if it has sent a valid one. Addresses are logged, so only visible text is valid.
-    pub(crate) fn address(&self) -> Option<Address> {
+    fn address(&self) -> Option<Address> {
         let bytes = self.0.get(&CHANGES).filter(|bytes| bytes.iter().all(u8::is_ascii_graphic))?;
-        str::from_utf8(bytes).ok()?.parse().ok().filter(|address: &Address| !address.is_unspecified())
+        str::from_utf8(bytes).ok()?.parse().ok()
     }
 
     /// Whether the other node knows messages that join several others.
@@ -143,13 +141,13 @@ impl Fields {
     }
 
     /// Returns the data IDs that the other node has sent, if there are any.
-    pub(crate) fn introduction(&self) -> Result<Option<Introduction>, String> {
+    fn introduction(&self) -> Result<Option<Introduction>, String> {
         let field = self.0.get(&INTRODUCTION).map(|bytes| decode(bytes)).transpose();
         field.map_err(|error| format!("invalid data ID: {error}"))
     }
 
     /// Returns the cluster ID that the other node has sent, unless its version has none.
-    pub(crate) fn cluster_id(&self) -> Result<Option<ClusterId>, String> {
+    fn cluster_id(&self) -> Result<Option<ClusterId>, String> {
         let field = self.0.get(&CLUSTER).map(|bytes| decode(bytes)).transpose();
         field.map_err(|error| format!("invalid cluster ID: {error}"))
     }
@@ -256,27 +254,17 @@ impl Hello {
     /// Checks that the caller belongs to the same cluster as the node `own`. An error reveals details of the cluster,
     /// so if there is a key, check the proof first. Text from the caller is escaped, because errors are logged.
     pub(crate) fn check(&self, own: &Identity) -> Result<&Role, ReadError> {
-        let cluster = &own.cluster;
-        let problem = match &self.role {
-            _ if self.cluster != *cluster => {
-                format!("the caller wants cluster {:?}, but this node belongs to cluster {cluster:?}", self.cluster)
-            }
-            Role::Peer { id, to, .. } if *to != own.node => format!("{id} expects {to}, but this is {}", own.node),
-            Role::Peer { id, protocol, .. } if *protocol != own.protocol => format!(
-                "{id} uses the protocol {protocol:?}, but this node uses {:?}: all nodes of a cluster must run the \
-                 same protocol in the same version",
-                own.protocol
-            ),
-            Role::Peer { id, membership, .. } if without_leases(membership) != without_leases(&own.membership) => {
-                format!(
-                    "{id} has the members and quorums {membership:?}, but this node has {:?}: they must be the same on \
-                 every node",
-                    own.membership
-                )
-            }
-            role => return Ok(role),
+        let checked = match self.caller() {
+            Some((caller, to)) => own.borrowed().check_peer(caller, to),
+            None => own.borrowed().check_cluster(&self.cluster),
         };
-        Err(ReadError::Wrong(problem))
+        checked.map(|()| &self.role).map_err(ReadError::Wrong)
+    }
+
+    /// If the caller is a node: who it is, and whom it expects.
+    pub(super) fn caller(&self) -> Option<(peers::Identity<'_>, NodeId)> {
+        let Role::Peer { id, to, membership, protocol } = &self.role else { return None };
+        Some((peers::Identity { node: *id, cluster: &self.cluster, membership, protocol }, *to))
     }
 }
 

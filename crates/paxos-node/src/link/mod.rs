@@ -4,12 +4,12 @@
 //!    encrypt them.
 //! 2. `handshake` begins a connection, on both sides. `hello` has its messages. With `key` and `seal`, both sides prove
 //!    that they have the cluster key. `versions` decides whether a caller may use an earlier version.
-//!    `pasts` stops a node whose peer knows that it has an old copy of its data.
+//!    `own` lets `paxos-host` check the peer. `pasts` stops a node that has an old copy of its data.
 //! 3. `frames` reads and writes the values that follow.
 //! 4. `outbox` has a queue of messages for each peer, and `outgoing` the connection that sends them. `backoff` has
 //!    the time between two attempts to connect. `ping` measures the round trip.
 //!
-//! `roster` has the peers of a node whose cluster can change its members, and `routes` has their addresses.
+//! `roster` has the peers of a node whose cluster can change its members, and their addresses.
 //! `fingerprint` tells a client what it has reached. `error` has the errors of all of them.
 
 mod address;
@@ -23,10 +23,10 @@ mod hosts;
 mod key;
 mod outbox;
 mod outgoing;
+mod own;
 mod pasts;
 mod ping;
 mod roster;
-mod routes;
 mod seal;
 mod stream;
 mod tls;
@@ -45,14 +45,15 @@ pub(crate) use error::ReadError;
 #[cfg(test)]
 pub(crate) use frames::framed;
 pub(crate) use frames::{Inbound, MAX_VALUES, Outbound};
-pub(crate) use handshake::{Caller, Channel, Own};
+pub(crate) use handshake::{Caller, Channel};
 pub(crate) use hello::{Admission, Fields, Hello, Role};
 pub(crate) use hosts::{host, host_at};
 pub(crate) use outbox::Queues;
 pub(crate) use outgoing::{HEARTBEAT, Link, SILENCE};
+pub(crate) use own::Own;
 pub(crate) use pasts::{PAST_HEARTBEAT, Pasts};
 pub(crate) use ping::Pong;
-pub(crate) use seal::{Seal, Side};
+pub(crate) use seal::Seal;
 pub(crate) use stream::{Blocking, Stream};
 pub(crate) use tls::is_about_tls;
 pub(crate) use versions::Versions;

@@ -38,14 +38,14 @@ use super::{
     backoff::Backoff,
     error::ReadError,
     frames::{Inbound, Outbound},
-    handshake::{Caller, Channel, Own},
+    handshake::{Caller, Channel},
     hello::{Fields, Role, is_older},
     hosts::host,
     key::Key,
     outbox::Queue,
+    own::Own,
     ping::Pings,
     roster::Roster,
-    seal::Side,
     stream::Stream,
     tls::is_about_tls,
 };
@@ -97,9 +97,9 @@ impl Link {
         loop {
             let roster = self.own.roster.as_ref();
             self.address = roster.and_then(|roster| roster.address(peer)).unwrap_or(self.address);
-            let unconfirmed = roster.filter(|roster| !roster.presence().is_confirmed);
-            let (address, connected) = (&self.address, self.connect().await);
-            match connected {
+            let unconfirmed = roster.filter(|roster| !roster.snapshot().presence().is_confirmed);
+            let address = &self.address;
+            match self.connect().await {
                 Ok((channel, knows_joined)) => {
                     let since = Instant::now();
                     logged = Logged::default();
@@ -170,17 +170,17 @@ impl Link {
     }
 
     async fn connect_with(&self, key: Option<&Key>) -> Result<(Channel<Stream>, bool), ReadError> {
-        if !self.own.may_call(self.peer) {
+        if !self.own.step(|handshake| handshake.may_call(self.peer)) {
             return Err(io::Error::other("this new node first calls the peers that answer the leader").into());
         }
-        let Some(roster) = self.own.roster.as_ref().filter(|roster| roster.knows(self.peer)) else {
+        let Some(roster) = self.own.roster.as_ref().filter(|roster| roster.snapshot().knows(self.peer)) else {
             return self.connect_at(&self.address, key).await;
         };
         let mut failed = None;
-        for address in roster.routes(self.peer) {
+        for address in roster.snapshot().routes(self.peer) {
             match self.connect_at(&address, key).await {
                 Ok(connected) => {
-                    roster.reached(self.peer, address);
+                    roster.modify(|roster| roster.reached(self.peer, address));
                     return Ok(connected);
                 }
                 Err(ReadError::Io(_)) if failed.is_some() => {}
@@ -212,18 +212,14 @@ impl Link {
         key: Option<&Key>,
     ) -> Result<(Channel<Stream>, bool), ReadError> {
         let known = self.own.known.as_ref();
-        let own = self.own.roster.as_ref().and_then(|roster| roster.claimed(self.own.identity.node));
-        let fields = Fields::new(known, Some(self.peer))
-            .testifying(Some(self.own.pasts.testimony(self.peer)))
-            .changing(own.map(|own| own.to_string()))
-            .present(self.own.roster.as_ref().map(Roster::presence));
+        let fields = Fields::new(&self.own.step(|handshake| handshake.hello(self.peer)));
         let (channel, fields) = match self.greet(address, host, key, Some(fields)).await {
             Err(ReadError::Wrong(reason)) if is_older(&reason) && self.own.versions.may_be_older(self.peer, known) => {
                 self.greet(address, host, key, None).await?
             }
             other => other?,
         };
-        self.own.recognize(self.peer, fields.as_ref(), Side::Caller)?;
+        self.own.admitted(self.peer, fields.as_ref())?;
         Ok((channel, fields.is_some_and(|fields| fields.knows_joined())))
     }
 
@@ -251,7 +247,7 @@ impl Link {
         let mut channel = Channel::new(stream);
         let (node, fields) = match timeout(HANDSHAKE, channel.call(&caller)).await.map_err(io::Error::from)? {
             Err(ReadError::RefusedByPeer(reason)) => {
-                self.own.refused(self.peer, &reason);
+                self.own.step(|handshake| handshake.refused(self.peer, &reason));
                 return Err(ReadError::Wrong(reason));
             }
             other => other?,

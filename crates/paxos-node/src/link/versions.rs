@@ -27,6 +27,6 @@ impl Versions {
     /// Whether `peer` may have version 7.
     pub(super) fn may_be_older(&self, peer: NodeId, known: Option<&KnownNodes>) -> bool {
         let had_fields = self.0.lock().expect("the lock is never poisoned").get(&peer).copied();
-        !had_fields.unwrap_or_else(|| known.is_some_and(|known| known.has_id_of(peer)))
+        !had_fields.unwrap_or_else(|| known.is_some_and(|known| known.lock().data_ids().of(peer).is_some()))
     }
 }

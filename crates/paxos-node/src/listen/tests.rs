@@ -48,7 +48,7 @@ type IdleInbox = Inbox<Idle, Matching<Idle>>;
 type IdleInput = Input<Idle, Matching<Idle>>;
 
 /// Far longer than any test here needs.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TEST_LIMIT: Duration = Duration::from_secs(20);
 
 /// The settings of n1 or n2, the two members of a cluster.
 fn own(node: u8, key: Option<&Key>) -> Own {
@@ -90,12 +90,12 @@ async fn listen(listener: &Arc<Listener>) -> SocketAddr {
 }
 
 async fn connect(address: SocketAddr, key: Option<&Key>) -> Result<Connection<u8, u8>, ClientError> {
-    Connection::connect(address, "test", key, Instant::now() + PATIENCE).await
+    Connection::connect(address, "test", key, Instant::now() + TEST_LIMIT).await
 }
 
 /// Waits until `done` returns true.
 async fn until(what: &str, mut done: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TEST_LIMIT;
     while !done() {
         assert!(Instant::now() < deadline, "{what}");
         yield_now().await;
@@ -177,7 +177,7 @@ async fn a_connection_is_closed_with_its_last_handle() {
 
 #[tokio::test]
 async fn a_client_that_does_not_read_is_disconnected() {
-    let limits = TimeLimits { idle: 10 * PATIENCE, stalled: Duration::from_millis(20) };
+    let limits = TimeLimits { idle: 10 * TEST_LIMIT, stalled: Duration::from_millis(20) };
     let (listener, inbox) = listener_with(own(1, None), 1000, |listener| listener.limits = limits);
     let mut client = TcpStream::connect(listen(&listener).await).await.unwrap();
     client.write_all(&hello_of_client()).await.unwrap();
@@ -230,7 +230,7 @@ async fn a_peer_receives_heartbeats() {
             heartbeats += 1;
         }
         let read = channel.inbound.read_from(&mut channel.stream);
-        tokio::time::timeout(PATIENCE, read).await.expect("a heartbeat arrives").unwrap();
+        tokio::time::timeout(TEST_LIMIT, read).await.expect("a heartbeat arrives").unwrap();
     }
 }
 
@@ -315,7 +315,7 @@ async fn a_link_tries_each_address_of_a_name_and_finds_a_peer_that_has_moved() {
     let sockets = [TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap()];
     let addresses = sockets.each_ref().map(|socket| socket.local_addr().unwrap());
     let name = Address::of_name(&[nowhere, addresses[0]]);
-    let mut arrives = run(link(own(2, Some(&key)), name.clone(), PATIENCE), &inbox);
+    let mut arrives = run(link(own(2, Some(&key)), name.clone(), TEST_LIMIT), &inbox);
     for (message, socket) in (1_u8..).zip(sockets) {
         let (stream, from) = socket.accept().await.unwrap();
         let receiving = tokio::spawn(Arc::clone(&listener).receive(stream, from));
@@ -338,7 +338,7 @@ async fn a_peer_with_other_data_is_refused_with_and_without_a_key() {
         let address: Address = listen(&listener).await.into();
         let connect = async |known: Option<&KnownNodes>| {
             let own = Own { known: known.cloned(), ..own(2, key.as_ref()) };
-            match link(own, address.clone(), PATIENCE).connect().await {
+            match link(own, address.clone(), TEST_LIMIT).connect().await {
                 Ok(_) => String::new(),
                 Err(ReadError::Wrong(reason)) => reason,
                 Err(error) => panic!("{error}"),

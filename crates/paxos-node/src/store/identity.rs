@@ -3,6 +3,7 @@
 use std::{fmt, fs::File, io::Read as _, path::Path};
 
 use paxos_codec::decode;
+use paxos_host::peers;
 use paxos_process::NodeId;
 use paxos_wal::Image;
 use serde::{Deserialize, Serialize};
@@ -45,6 +46,11 @@ impl Identity {
             Ok(Entry::<Self, ()>::Identity(owner)) => Some(owner),
             _ => None,
         }
+    }
+
+    pub(crate) fn borrowed(&self) -> peers::Identity<'_> {
+        let Self { node, cluster, membership, protocol } = self;
+        peers::Identity { node: *node, cluster, membership, protocol }
     }
 }
 

@@ -5,7 +5,6 @@
 
 use std::{error::Error, fmt, fs, io, path::Path};
 
-use paxos_process::{MissingPast, NodeId};
 use paxos_wal::{replace_file, sync_directory};
 
 /// The error of a node whose peers know that it has stored more than its data contain.
@@ -18,18 +17,8 @@ use paxos_wal::{replace_file, sync_directory};
 pub struct OldCopy(String);
 
 impl OldCopy {
-    /// `has_met` is true if the node has been connected to a peer since its start.
-    pub(crate) fn new(node: NodeId, witness: Option<NodeId>, missing: MissingPast, has_met: bool) -> Self {
-        let witness = witness.map_or_else(|| "a peer".to_owned(), |witness| witness.to_string());
-        let other = if has_met {
-            format!("{node} may have voted with this copy, so no other directory is complete either")
-        } else {
-            format!("If {node} has never voted with this copy, start it with the whole directory that it used last")
-        };
-        Self(format!(
-            "{node} has an old copy of its data: {witness} knows that {node} has stored {missing}, but this is missing. \
-             With this copy, an acknowledged write could be lost. {other}"
-        ))
+    pub(crate) fn new(why: &str) -> Self {
+        Self(why.into())
     }
 
     /// Checks that `directory` is not marked as an old copy.

@@ -1,7 +1,10 @@
 //! Tests of what the two ends of a connection tell each other about their pasts.
 
 use super::*;
-use crate::{KnownNodes, Origin, link::SILENCE, store::NewDisks};
+use crate::{
+    KnownNodes, Origin,
+    link::{Fields, SILENCE},
+};
 
 /// n1 sends no message here, like a leader whose votes go only to itself.
 #[tokio::test]
@@ -12,7 +15,8 @@ async fn a_peer_learns_the_past_of_a_node_from_its_heartbeats_and_stops_an_old_c
     let _send = run(link(witness.clone(), listen(&listener_of_first).await.into(), SILENCE), &inbox);
     first.pasts.proves(Past::proposed(5));
     let is_known = || {
-        replayed(1, &key).pasts.meet(NodeId(2), Some(witness.pasts.testimony(NodeId(1))), NewDisks::default()).is_err()
+        let answer = witness.step(|handshake| handshake.answer(Some(NodeId(1))));
+        replayed(1, &key).step(|handshake| handshake.admitted(NodeId(2), &answer)).is_err()
     };
     until("n2 knows the past of n1", is_known).await;
 
@@ -56,7 +60,8 @@ async fn a_peer_without_a_testimony_gets_empty_heartbeats() {
     let (listener, _inbox) = listener(node, 1000);
     let role = Role::Peer { id: NodeId(2), to: NodeId(1), membership, protocol };
     let mut channel = Channel::new(TcpStream::connect(listen(&listener).await).await.unwrap());
-    channel.call(&Caller::new("test", None, role, Some(Fields::new(None, None))).unwrap()).await.unwrap();
+    let fields = Fields::new(&own(2, None).step(|handshake| handshake.answer(None)));
+    channel.call(&Caller::new("test", None, role, Some(fields)).unwrap()).await.unwrap();
     for _ in 0..3 {
         assert_eq!(channel.payload().await.unwrap(), []);
     }

@@ -1,6 +1,7 @@
 //! Tests of what a node believes when its call is refused, by a peer or by a program without the key.
 
 use paxos_codec::decode;
+use paxos_host::peers::OWN_PEERS_ONLY;
 
 use super::*;
 use crate::{KnownNodes, Origin, Roster, link::Admission};
@@ -15,7 +16,7 @@ fn changing(node: u8, key: Option<&Key>) -> Own {
 
 /// Lets n2 call n1 at `address`, which must fail. Returns whether n2 believes that it was removed.
 async fn believes(key: Option<&Key>, address: SocketAddr) -> bool {
-    let link = link(changing(2, key), address.into(), PATIENCE);
+    let link = link(changing(2, key), address.into(), TEST_LIMIT);
     assert!(link.connect().await.is_err());
     link.own.roster.unwrap().is_removed()
 }
@@ -72,11 +73,13 @@ async fn a_node_that_joins_first_calls_the_members_that_are_alive() {
     let (data, (address, hellos)) = (tempfile::tempdir().unwrap(), refusing(REMOVED).await);
     let (known, own) = (KnownNodes::open(&data, NodeId(2), Origin::Lost).unwrap(), changing(2, None));
     own.roster.as_ref().unwrap().call_first(NodeSet::only(NodeId(3)));
-    let link = link(Own { known: Some(known.clone()), ..own }, address.into(), PATIENCE);
-    for is_patient in [true, false] {
-        known.set_patient(is_patient);
+    let mut link = link(Own { known: Some(known), ..own }, address.into(), TEST_LIMIT);
+    for (opened, has_just_started) in
+        [(Instant::now() + 1_000 * OWN_PEERS_ONLY, true), (Instant::now() - OWN_PEERS_ONLY, false)]
+    {
+        link.own.known.as_mut().unwrap().opened = opened;
         assert!(link.connect().await.is_err());
-        assert_eq!(hellos.lock().unwrap().is_empty(), is_patient);
+        assert_eq!(hellos.lock().unwrap().is_empty(), has_just_started);
     }
 }
 
@@ -118,13 +121,13 @@ async fn version_7_is_tried_only_for_a_peer_that_may_have_it() {
     };
     let tried = async |own: &Own| {
         let (address, versions) = refusing(OLDER).await;
-        assert!(link(own.clone(), address.into(), PATIENCE).connect().await.is_err());
+        assert!(link(own.clone(), address.into(), TEST_LIMIT).connect().await.is_err());
         versions.lock().unwrap().clone()
     };
     let first = listen(&listener(start(1), 1000).0).await;
     for second in [start(2), own(2, Some(&key))] {
         assert_eq!(tried(&second).await, [8, 7]);
-        assert!(link(second.clone(), first.into(), PATIENCE).connect().await.is_ok());
+        assert!(link(second.clone(), first.into(), TEST_LIMIT).connect().await.is_ok());
         assert_eq!(tried(&second).await, [8]);
     }
     let second = start(2);

@@ -1,158 +1,96 @@
+//! Tests with real files. The rules have their own tests in `paxos-host`.
+
+use std::time::Duration;
+
+use paxos_host::peers::{Handshake, Identity, Pasts, Unmet};
+use paxos_process::NodeSet;
+use tempfile::{TempDir, tempdir};
+
 use super::*;
-
-const ME: NodeId = NodeId(1);
-const PEER: NodeId = NodeId(2);
-
-fn known(own: u8, origin: Origin) -> Known {
-    Known { own: [own; 16], origin, peers: BTreeMap::new() }
-}
-
-/// Connects n1 to n2, so that they exchange their data IDs. Returns whether both accept the connection.
-fn meet(first: &mut Known, second: &mut Known) -> bool {
-    let (introduction, answers) = (first.introduction(PEER), second.introduction(ME));
-    let accepted =
-        second.recognize(PEER, ME, Some(&introduction)).is_ok() & first.recognize(ME, PEER, Some(&answers)).is_ok();
-    if accepted {
-        for (node, peer) in [(first, PEER), (second, ME)] {
-            if node.origin == Origin::Lost {
-                node.peers.entry(peer).or_default().introduced = true;
-            }
-        }
-    }
-    accepted
-}
-
-#[test]
-fn nodes_that_have_met_refuse_other_data() {
-    for origin in [Origin::NewCluster, Origin::Earlier] {
-        let (mut first, mut second) = (known(1, origin), known(2, origin));
-        assert!(meet(&mut first, &mut second) && meet(&mut first, &mut second), "{origin:?}");
-        let (mut other_first, mut other_second) = (known(3, origin), known(4, origin));
-        assert!(meet(&mut other_first, &mut other_second));
-        let introduction = other_second.introduction(ME);
-        let Err(Rejection::Wrong(why)) = first.recognize(ME, PEER, Some(&introduction)) else {
-            panic!("it is accepted")
-        };
-        assert!(why.contains("n2 knows other data of n1") && !why.contains("remove"), "{why}");
-        assert!(!meet(&mut first, &mut other_second) && !meet(&mut other_first, &mut second));
-        assert!(meet(&mut first, &mut second), "a refused node changes nothing");
-    }
-}
-
-#[test]
-fn a_node_that_has_lost_its_data_is_recognized_by_its_new_id() {
-    let (mut first, mut second) = (known(1, Origin::NewCluster), known(2, Origin::NewCluster));
-    assert!(meet(&mut first, &mut second));
-    let mut before = second.clone();
-    let mut second = known(3, Origin::Lost);
-    assert!(meet(&mut first, &mut second) && meet(&mut first, &mut second));
-    assert!(!second.introduction(ME).lost, "the loss is reported only until the peer has stored the new ID");
-    assert!(!meet(&mut first, &mut before), "the lost data must not come back");
-    let Err(Rejection::Wrong(why)) = first.recognize(ME, PEER, Some(&before.introduction(ME))) else { panic!() };
-    assert!(why.contains("must never be used again") && !why.contains("remove the line"), "{why}");
-}
-
-#[test]
-fn a_new_member_learns_that_it_had_data_before() {
-    let is_lost = |member: &mut Known, introduction: &Introduction| match member.recognize(PEER, ME, Some(introduction))
-    {
-        Err(Rejection::Lost(why)) => why.contains("n2 has lost its data"),
-        _ => false,
-    };
-    let (mut first, mut second) = (known(1, Origin::NewCluster), known(2, Origin::NewCluster));
-    assert!(meet(&mut first, &mut second));
-    let mut again = known(3, Origin::NewCluster);
-    assert!(first.recognize(ME, PEER, Some(&again.introduction(ME))).is_err());
-    assert!(is_lost(&mut again, &first.introduction(PEER)));
-    assert!(!is_lost(&mut again, &known(1, Origin::NewCluster).introduction(PEER)), "they have never met");
-}
-
-#[test]
-fn a_new_member_waits_for_a_node_that_knows_whether_it_is_new() {
-    for origin in [Origin::Earlier, Origin::Lost] {
-        let (mut unsure, mut new) = (known(1, origin), known(2, Origin::NewCluster));
-        for _ in 0..3 {
-            let Err(Rejection::Wrong(why)) = new.recognize(PEER, ME, Some(&unsure.introduction(PEER))) else {
-                panic!("{origin:?}: n2 believes n1")
-            };
-            assert!(why.contains("n2 waits for a node that knows") && why.len() < 400, "{why}");
-            assert!(!meet(&mut unsure, &mut new), "the first contact proves nothing at the next one");
-        }
-        let third = known(3, Origin::NewCluster).introduction(PEER);
-        assert_eq!(new.recognize(PEER, NodeId(3), Some(&third)), Ok(()));
-        assert!(meet(&mut unsure, &mut new) && meet(&mut unsure, &mut new));
-        assert_eq!(unsure.introduction(PEER).receiver, Knowledge::Known(new.own));
-    }
-}
 
 /// A node without data may be new, until a peer shows that it had data before.
 #[test]
 fn the_proof_of_a_loss_stays_after_a_restart() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir().unwrap();
     let is_removed = || KnownNodes::remove_without_proof(&directory).unwrap();
-    let open = |origin| KnownNodes::open(&directory, PEER, origin).unwrap();
+    let open = |origin| KnownNodes::open(&directory, NodeId(2), origin).unwrap();
     assert!(!is_removed(), "there is no file");
-    let other = known(1, Origin::Lost).introduction(PEER);
-    assert_eq!(open(Origin::Lost).recognize(ME, Some(&other)), Ok(()));
+    call(&open(Origin::Lost), &node(1, Origin::Lost).0).unwrap();
     assert!(is_removed());
-    let (mut first, mut before) = (known(1, Origin::NewCluster), known(2, Origin::NewCluster));
-    assert!(meet(&mut first, &mut before));
-    assert_eq!(open(Origin::Lost).recognize(ME, Some(&first.introduction(PEER))), Ok(()));
+    let (first, _directory) = node(1, Origin::NewCluster);
+    call(&first, &node(2, Origin::NewCluster).0).unwrap();
+    call(&open(Origin::Lost), &first).unwrap();
     assert!(!is_removed(), "n1 knew earlier data");
     open(Origin::Lost);
     assert!(!is_removed(), "also if the log is lost again");
-    fs::remove_file(directory.path().join(FILE)).unwrap();
-    assert!(open(Origin::NewCluster).recognize(ME, Some(&first.introduction(PEER))).is_err());
+    fs::remove_file(directory.path().join("known-nodes")).unwrap();
+    assert!(call(&open(Origin::NewCluster), &first).is_err());
     open(Origin::Lost);
     assert!(!is_removed(), "n1 has shown this to the new member");
 }
 
 #[test]
 fn a_new_id_that_cannot_be_stored_is_refused_until_it_can() {
-    let directory = tempfile::tempdir().unwrap();
-    let first = KnownNodes::open(&directory, ME, Origin::NewCluster).unwrap();
-    first.recognize(PEER, Some(&known(2, Origin::NewCluster).introduction(ME))).unwrap();
-    let lost = known(3, Origin::Lost).introduction(ME);
+    let (first, directory) = node(1, Origin::NewCluster);
+    call(&first, &node(2, Origin::NewCluster).0).unwrap();
+    let before = first.lock().data_ids().of(NodeId(2));
+    let (lost, _directory) = node(2, Origin::Lost);
     let in_the_way = directory.path().join("known-nodes.new");
     fs::create_dir(&in_the_way).unwrap();
     for _ in 0..2 {
-        assert!(first.recognize(PEER, Some(&lost)).unwrap_err().contains("n1 cannot store the new data ID of n2"));
+        let why = "n1 cannot store the new data ID of n2. Check the disk of n1";
+        assert_eq!(call(&lost, &first), Err(Unmet::Refused(why.into())));
     }
-    assert_eq!(first.recognize(NodeId(3), Some(&known(4, Origin::NewCluster).introduction(ME))), Ok(()));
+    assert_eq!(call(&node(3, Origin::NewCluster).0, &first), Ok(()));
     fs::remove_dir(in_the_way).unwrap();
-    assert_eq!(first.recognize(PEER, Some(&lost)), Ok(()));
-    let again = KnownNodes::open(&directory, ME, Origin::Earlier).unwrap();
-    assert_eq!(again.introduction(PEER).receiver, Knowledge::Known([3; 16]));
-}
-
-#[test]
-fn a_peer_without_an_id_can_get_one() {
-    let (mut first, mut second) = (known(1, Origin::NewCluster), known(2, Origin::Earlier));
-    assert_eq!(first.recognize(ME, PEER, None), Ok(()));
-    assert_eq!(first.introduction(PEER).receiver, Knowledge::Unknown);
-    assert!(meet(&mut first, &mut second));
-    assert_eq!(first.recognize(ME, PEER, None), Ok(()), "the program was replaced by an old version");
-    let other = known(3, Origin::Earlier).introduction(ME);
-    let Err(Rejection::Wrong(why)) = first.recognize(ME, PEER, Some(&other)) else { panic!("the old ID is forgotten") };
-    assert!(why.contains("remove the line of n2 from `known-nodes` on each other node") && why.len() < 400, "{why}");
-    assert!(meet(&mut first, &mut second));
+    assert_eq!(call(&lost, &first), Ok(()));
+    let again = KnownNodes::open(&directory, NodeId(1), Origin::Earlier).unwrap();
+    assert_eq!(again.lock().data_ids(), first.lock().data_ids());
+    assert_ne!(again.lock().data_ids().of(NodeId(2)), before);
 }
 
 #[test]
 fn the_data_ids_are_read_again_after_a_restart() {
-    let directory = tempfile::tempdir().unwrap();
-    let open = |origin| KnownNodes::open(&directory, ME, origin);
-    let first = open(Origin::Lost).unwrap();
-    let other = known(2, Origin::Earlier);
-    first.recognize(PEER, Some(&other.introduction(ME))).unwrap();
-    first.recognize(NodeId(3), None).unwrap();
-    first.introduced(PEER);
-    let known = first.known().clone();
-    assert_eq!(*open(Origin::Earlier).unwrap().known(), known);
-    assert!(known.peers[&PEER].introduced && known.peers.len() == 2);
+    let (first, directory) = node(1, Origin::Lost);
+    let open = |origin| KnownNodes::open(&directory, NodeId(1), origin).map(|known| known.lock().data_ids().text());
+    call(&first, &node(2, Origin::Earlier).0).unwrap();
+    let text = first.lock().data_ids().text();
+    assert!(text.contains("introduced"), "{text}");
+    assert_eq!(open(Origin::Earlier).unwrap(), text);
     for damaged in [&b"paxos-known-nodes/1\nown 12 new\n"[..], b"\xff\xfe"] {
-        fs::write(directory.path().join(FILE), damaged).unwrap();
-        assert!(open(Origin::Earlier).err().unwrap().to_string().contains("known-nodes is damaged"));
+        fs::write(directory.path().join("known-nodes"), damaged).unwrap();
+        assert!(open(Origin::Earlier).unwrap_err().to_string().contains("known-nodes is damaged"));
     }
-    assert_ne!(open(Origin::Lost).unwrap().known().own, known.own, "a node that has lost its log gets a new ID");
+    assert_ne!(open(Origin::Lost).unwrap().lines().nth(1), text.lines().nth(1), "after a loss, the own ID is new");
+}
+
+#[test]
+fn a_damaged_cluster_id_is_reported_and_can_be_removed() {
+    let (first, directory) = node(1, Origin::NewCluster);
+    let open = || KnownNodes::open(&directory, NodeId(1), Origin::Earlier);
+    call(&first, &node(2, Origin::NewCluster).0).unwrap();
+    let file = directory.path().join("cluster-id");
+    fs::write(&file, "paxos-cluster-id/1\nn1 12\n").unwrap();
+    let error = open().err().unwrap();
+    assert!(error.to_string().contains("cluster-id is damaged. Remove it"), "{error}");
+    fs::remove_file(file).unwrap();
+    assert_eq!(open().unwrap().lock().cluster_id(), first.lock().cluster_id());
+}
+
+fn node(id: u8, origin: Origin) -> (KnownNodes, TempDir) {
+    let directory = tempdir().unwrap();
+    (KnownNodes::open(&directory, NodeId(id), origin).unwrap(), directory)
+}
+
+fn call(from: &KnownNodes, to: &KnownNodes) -> Result<(), Unmet> {
+    let mut nodes = [from, to].map(KnownNodes::lock).map(|known| (Pasts::new(known.directory().node, 0), known));
+    let [mut from, mut to] = nodes.each_mut().map(|(pasts, known)| Handshake::<String, _> {
+        identity: Identity { node: known.directory().node, cluster: "", membership: "", protocol: "" },
+        known: Some(known),
+        roster: None,
+        pasts,
+        uptime: Duration::ZERO,
+        notices: Vec::new(),
+    });
+    from.call(to.identity.node, &mut to, NodeSet::first(3))
 }

@@ -1,49 +1,55 @@
-//! Nodes that meet in many orders, with real files but without connections.
+//! Tests of nodes that meet in many orders.
 
-use std::fs;
-
-use tempfile::TempDir;
+use core::{
+    array,
+    cell::RefCell,
+    sync::atomic::{AtomicU32, Ordering},
+};
 
 use super::*;
+use crate::peers::Files;
 
 struct Node {
-    directory: TempDir,
-    known: KnownNodes,
+    known: RefCell<Known<Files>>,
     /// Whether its version has cluster IDs.
     is_updated: bool,
 }
 
 impl Node {
     fn new(id: u8, origin: Origin) -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        Self { known: KnownNodes::open(&directory, NodeId(id), origin).unwrap(), directory, is_updated: true }
+        Self { known: Known::open(Files::default(), NodeId(id), origin, unique()).unwrap().into(), is_updated: true }
     }
 
     fn id(&self) -> NodeId {
-        self.known.0.node
+        self.known.borrow().node
     }
 
-    fn restart(&mut self) {
-        self.known = KnownNodes::open(&self.directory, self.id(), Origin::Earlier).unwrap();
+    fn is_lost(&self) -> bool {
+        self.known.borrow().lost().is_some()
+    }
+
+    fn restart(&self, origin: Origin) {
+        self.known.replace_with(|known| Known::open(known.directory.clone(), known.node, origin, unique()).unwrap());
     }
 
     fn update(&mut self) {
-        crate::store::cluster_file::remove(self.directory.path()).unwrap();
+        self.known.get_mut().directory.cluster_id = None;
         self.is_updated = true;
-        self.restart();
+        self.restart(Origin::Earlier);
     }
 
     fn contact(&self, to: &Self, is_own_call: bool) -> Contact {
-        let (introduction, cluster) = (self.known.introduction(to.id()), self.known.cluster_id());
-        let cluster = self.is_updated.then_some(cluster);
-        Contact { peer: self.id(), introduction: Some(introduction), cluster, is_own_call, can_be_called: true }
+        let known = self.known.borrow();
+        let introduction = Some(known.ids.introduction(to.id()));
+        let cluster = self.is_updated.then(|| known.cluster.clone());
+        Contact { peer: self.id(), introduction, cluster, is_own_call, can_be_called: true, uptime: Duration::ZERO }
     }
 
     fn meet(&self, contact: &Contact) -> Result<(), Unmet> {
         if self.is_updated {
-            return self.known.meet(contact);
+            return self.known.borrow_mut().meet(contact, &mut Vec::new());
         }
-        self.known.recognize(contact.peer, contact.introduction.as_ref()).map_err(Unmet::Refused)
+        self.known.borrow_mut().recognize(contact.peer, contact.introduction.as_ref()).map(drop).map_err(Unmet::Refused)
     }
 
     /// One handshake.
@@ -51,29 +57,21 @@ impl Node {
         let (hello, challenge) = (self.contact(other, false), other.contact(self, true));
         let admission = other.meet(&hello);
         if let Err(Unmet::Refused(reason)) = &admission {
-            self.known.refused(other.id(), reason);
+            self.known.borrow_mut().refused(other.id(), reason);
         }
         admission.and_then(|()| self.meet(&challenge))?;
-        self.known.introduced(other.id());
+        self.known.borrow_mut().introduced(other.id());
         Ok(())
     }
 }
 
-impl KnownNodes {
-    /// Lets the patience of a new node last for the whole test, or ends it.
-    pub(crate) fn set_patient(&self, is_patient: bool) {
-        self.cluster().patient_until = Instant::now() + u32::from(is_patient) * 1_000 * PATIENCE;
-    }
-
-    pub(crate) fn with_longest_cluster_id(directory: &Path) -> Self {
-        let known = Self::open(directory, NodeId(1), Origin::NewCluster).unwrap();
-        (0..NodeId::LIMIT).for_each(|node| known.cluster().id.add(NodeId(node), [node; 16]));
-        known
-    }
+fn unique() -> DataId {
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    u128::from(NEXT.fetch_add(1, Ordering::Relaxed)).to_le_bytes()
 }
 
 fn founders<const N: usize>() -> [Node; N] {
-    std::array::from_fn(|index| Node::new(index as u8 + 1, Origin::NewCluster))
+    array::from_fn(|index| Node::new(index as u8 + 1, Origin::NewCluster))
 }
 
 /// Each node calls each other one. Like a link, a caller that fails tries again, and one that succeeds does not.
@@ -88,7 +86,7 @@ fn connect(nodes: &[&Node]) {
 
 #[track_caller]
 fn assert_apart(first: &Node, second: &Node) {
-    let state = || [first, second].map(|node| (node.known.cluster_id(), node.known.known().clone(), node.known.lost()));
+    let state = || [first, second].map(|node| node.known.borrow().clone()).map(|it| (it.cluster, it.ids, it.lost));
     let before = state();
     for result in [first.call(second), second.call(first)] {
         assert!(matches!(&result, Err(Unmet::Refused(why)) if why.len() < 400), "{result:?}");
@@ -101,9 +99,9 @@ fn a_member_that_has_joined_refuses_another_cluster() {
     let ([a1, a2, a3], [b1, b2, b3]) = (founders(), founders());
     connect(&[&a1, &a2, &a3]);
     connect(&[&b1, &b2, &b3]);
-    let mut a4 = Node::new(4, Origin::Lost);
+    let a4 = Node::new(4, Origin::Lost);
     connect(&[&a1, &a2, &a4]);
-    a4.restart();
+    a4.restart(Origin::Earlier);
     assert_apart(&a4, &b3);
     let none = &ClusterId::default();
     assert_eq!(a4.call(&b3), Err(Unmet::Refused(other_cluster((NodeId(3), none), (NodeId(4), none)))));
@@ -129,7 +127,7 @@ fn a_node_without_data_is_not_taken_by_a_cluster_that_only_calls_it() {
             caller.is_updated = is_updated;
             assert_eq!(caller.call(&b3), Err(Unmet::TooEarly));
         }
-        assert_eq!(b3.known.lost(), None);
+        assert!(!b3.is_lost());
         connect(&[&b1, &b2]);
         connect(&[&b1, &b2, &b3]);
         if is_updated {
@@ -145,10 +143,10 @@ fn a_node_learns_of_its_lost_data_from_a_peer_that_it_calls_too() {
     connect(&[&n1, &n2]);
     let again = Node::new(3, Origin::NewCluster);
     assert!(again.call(&n2).is_err() && n2.call(&again).is_err(), "n2 has never met n3, but has its mark");
-    assert!(n1.call(&again).is_err() && again.call(&n1).is_err() && again.known.lost().is_none());
-    assert!(n1.call(&again).is_err() && again.known.lost().is_some());
-    let known = KnownNodes::open(&again.directory, NodeId(3), Origin::Lost).unwrap();
-    connect(&[&n1, &n2, &Node { known, ..again }]);
+    assert!(n1.call(&again).is_err() && again.call(&n1).is_err() && !again.is_lost());
+    assert!(n1.call(&again).is_err() && again.is_lost());
+    again.restart(Origin::Lost);
+    connect(&[&n1, &n2, &again]);
 }
 
 #[test]
@@ -157,12 +155,10 @@ fn a_node_that_has_lost_its_disk_and_reaches_no_peer_accepts_a_later_member() {
     connect(&[&n1, &n2, &n4]);
     for origin in [Origin::NewCluster, Origin::Lost] {
         let again = Node::new(1, origin);
-        let hello = |can_be_called| Contact { can_be_called, ..n4.contact(&again, false) };
-        again.known.set_patient(true);
-        assert_eq!(again.meet(&hello(false)), Err(Unmet::TooEarly));
-        again.known.set_patient(false);
-        assert_eq!(again.meet(&hello(true)), Err(Unmet::TooEarly));
-        assert_eq!(again.meet(&hello(false)).is_ok(), origin == Origin::Lost);
+        let hello = |can_be_called, uptime| Contact { can_be_called, uptime, ..n4.contact(&again, false) };
+        assert_eq!(again.meet(&hello(false, Duration::ZERO)), Err(Unmet::TooEarly));
+        assert_eq!(again.meet(&hello(true, OWN_PEERS_ONLY)), Err(Unmet::TooEarly));
+        assert_eq!(again.meet(&hello(false, OWN_PEERS_ONLY)).is_ok(), origin == Origin::Lost);
     }
 }
 
@@ -188,7 +184,7 @@ fn two_nodes_that_have_lost_their_disks_begin_no_cluster_of_their_own() {
     let [n2, n3] = [2, 3].map(|id| Node::new(id, Origin::Lost));
     (0..2).for_each(|_| connect(&[&n2, &n3]));
     connect(&[&n1, &n2, &n3]);
-    assert_eq!(n3.known.cluster_id(), n1.known.cluster_id());
+    assert_eq!(n3.known.borrow().cluster, n1.known.borrow().cluster);
 }
 
 #[test]
@@ -208,15 +204,4 @@ fn an_existing_cluster_gets_its_id_node_by_node() {
     }
     old[2].update();
     connect(&[&old[2], &n4, &n5]);
-}
-
-#[test]
-fn a_damaged_file_is_reported_and_can_be_removed() {
-    let [mut n1, n2] = founders();
-    connect(&[&n1, &n2]);
-    fs::write(n1.directory.path().join(FILE), "paxos-cluster-id/1\nn1 12\n").unwrap();
-    let error = KnownNodes::open(&n1.directory, n1.id(), Origin::Earlier).err().unwrap();
-    assert!(error.to_string().contains("cluster-id is damaged. Remove it"), "{error}");
-    n1.update();
-    assert_eq!(n1.known.cluster_id(), n2.known.cluster_id());
 }

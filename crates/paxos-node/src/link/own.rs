@@ -1,0 +1,123 @@
+//! What all connections of a node share. It lends this to the steps of a [`Handshake`], and logs what they find.
+
+use std::{future::pending, io};
+
+use paxos_host::peers::{self, Notice, Unmet};
+use paxos_process::{NodeId, NodeSet};
+use tracing::{info, warn};
+
+use super::{
+    address::Address,
+    error::ReadError,
+    hello::{Fields, Hello},
+    key::Key,
+    pasts::Pasts,
+    roster::Roster,
+    versions::Versions,
+};
+use crate::{
+    Leases, Stats,
+    store::{IdFiles, Identity, KnownNodes},
+};
+
+/// What a node needs for all its connections.
+#[derive(Clone)]
+pub(crate) struct Own {
+    pub(crate) identity: Identity,
+    /// The key of the cluster, if it has one.
+    pub(crate) key: Option<Key>,
+    /// The data IDs of the peers. `None` if they are not checked.
+    pub(crate) known: Option<KnownNodes>,
+    pub(crate) leases: Leases,
+    /// `None` if the members cannot change.
+    pub(crate) roster: Option<Roster>,
+    pub(crate) versions: Versions,
+    pub(crate) pasts: Pasts,
+    pub(crate) stats: Stats,
+}
+
+type Handshake<'a> = peers::Handshake<'a, Address, IdFiles>;
+
+impl Own {
+    /// Checks a caller that has proved the key. `peers` are those of this node at its start.
+    pub(crate) fn admit(&self, hello: &Hello, peers: NodeSet) -> Result<(), ReadError> {
+        let Some((caller, to)) = hello.caller() else { return hello.check(&self.identity).map(drop) };
+        let statement = Fields::statement(hello.fields.as_ref())?;
+        self.step(|handshake| handshake.admit(caller, to, &statement, peers))?;
+        self.versions.met(caller.node, hello.fields.is_some());
+        Ok(())
+    }
+
+    /// Checks the answer of a peer that has proved the key, and has admitted this node.
+    pub(crate) fn admitted(&self, peer: NodeId, fields: Option<&Fields>) -> Result<(), ReadError> {
+        let statement = Fields::statement(fields)?;
+        self.step(|handshake| handshake.admitted(peer, &statement))?;
+        self.versions.met(peer, fields.is_some());
+        Ok(())
+    }
+
+    /// Runs one step. Only here does a thread hold more than one of the three locks.
+    pub(crate) fn step<T>(&self, step: impl FnOnce(&mut Handshake<'_>) -> T) -> T {
+        let (result, notices) = {
+            let mut known = self.known.as_ref().map(KnownNodes::lock);
+            let mut pasts = self.pasts.lock();
+            let run = |roster: Option<&mut _>| {
+                let mut handshake = Handshake {
+                    identity: self.identity.borrowed(),
+                    known: known.as_deref_mut(),
+                    roster,
+                    pasts: &mut pasts,
+                    uptime: self.known.as_ref().map(|known| known.opened.elapsed()).unwrap_or_default(),
+                    notices: Vec::new(),
+                };
+                (step(&mut handshake), handshake.notices)
+            };
+            match &self.roster {
+                Some(roster) => roster.modify(|roster| run(Some(roster))),
+                None => run(None),
+            }
+        };
+        notices.into_iter().for_each(|notice| log(self.identity.node, notice));
+        self.known.iter().for_each(KnownNodes::wake_if_lost);
+        self.pasts.wake_if_old_copy();
+        result
+    }
+
+    /// Waits until the connections with `peer` must be closed, because the members have changed.
+    pub(crate) async fn parted(&self, peer: NodeId) {
+        match &self.roster {
+            Some(roster) => roster.parted(peer).await,
+            None => pending().await,
+        }
+    }
+}
+
+impl From<Unmet> for ReadError {
+    fn from(unmet: Unmet) -> Self {
+        match unmet {
+            Unmet::Refused(reason) => Self::Wrong(reason),
+            // This also happens while a cluster starts, so the caller gets no refusal that it would log as a warning.
+            Unmet::TooEarly => Self::Io(io::Error::other("this node has not reached its own peers yet")),
+        }
+    }
+}
+
+fn log(node: NodeId, notice: Notice) {
+    match notice {
+        Notice::CallerWaits(peer) => info!(
+            target: "paxos::link", %node, from = %peer,
+            "a caller waits until this new node has reached a peer. If all its peers were replaced, name a current \
+             member in --peers, and start it with an empty directory and --join"
+        ),
+        Notice::MayBeSecondCluster(peer) => warn!(
+            target: "paxos::link", %node, from = %peer,
+            "this node was started with --new-cluster, but a caller knows earlier data of it. If it has lost its disk, \
+             it may now run a second cluster: stop it, move the whole directory away, add a current member to --peers, \
+             and start it with --join, and without --new-cluster"
+        ),
+        Notice::PeerHasLostData(peer) => info!(%node, %peer, "the peer has lost its data, and has a new data ID"),
+        Notice::PeerHasOldCopy(peer, missing) => {
+            warn!(target: "paxos::link", %node, %peer, %missing, "the peer has an old copy of its data, and must stop");
+        }
+    }
+}
