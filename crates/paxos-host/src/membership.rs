@@ -160,3 +160,6 @@ impl Membership {
 const fn version(configuration: &Configuration) -> Version {
     (configuration.members.number, configuration.since, configuration.old.is_none())
 }
+
+#[cfg(test)]
+mod tests;

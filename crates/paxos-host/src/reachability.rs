@@ -227,3 +227,6 @@ pub fn uncorrected<A: Address>(strays: &Strays, roster: &Roster<A>) -> Strays {
     strays.retain(|node, at| roster.published(*node).is_some_and(|published| published.text() != at));
     strays
 }
+
+#[cfg(test)]
+mod tests;

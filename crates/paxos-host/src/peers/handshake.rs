@@ -178,3 +178,6 @@ impl<A: Address> Statement<A> {
         self.address.as_ref().filter(|address| !address.is_unspecified())
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -3,12 +3,14 @@
 //! `Ask` and `Reply` are released, so they get no more variants. A question is encoded like one more variant of `Ask`.
 //! Each question has its own type of answer, which travels as the bytes of a found value.
 
-use std::{collections::BTreeMap, fmt};
+use std::fmt;
 
 use paxos_codec::{decode, encode};
+use paxos_host::reachability::Calls;
+pub(crate) use paxos_host::reachability::Strays;
 use paxos_kv::{Ask, Found, Reply, Survey};
 use paxos_node::ClientError;
-use paxos_process::{NodeId, NodeSet};
+use paxos_process::NodeSet;
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
     de::{
@@ -31,7 +33,7 @@ pub(crate) enum Question {
     Versions,
     /// Return an `Option<Program>`.
     Program,
-    /// Call these members, and return an `Option<Called>`: see `node/reachability.rs`.
+    /// Call these members, and return an `Option<CallResults>`: see `node/reachability.rs`.
     Reach(Calls),
     /// Return the members that answer at another address than their own.
     Strays,
@@ -40,21 +42,6 @@ pub(crate) enum Question {
     /// Return an `Option<Status>` without the digest.
     Counters,
 }
-
-/// The members that a node should call.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Calls {
-    /// A random number, so that the results of earlier calls do not count.
-    pub(crate) id: u64,
-    /// The address of each member, and the run that the leader knows.
-    pub(crate) targets: BTreeMap<NodeId, (String, Option<u64>)>,
-    pub(crate) called: NodeSet,
-    /// The members whose addresses are new.
-    pub(crate) moved: NodeSet,
-}
-
-/// The members that do not answer at their address, each with the one at which it answers.
-pub(crate) type Strays = BTreeMap<NodeId, String>;
 
 /// The versions of the state machine on one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
