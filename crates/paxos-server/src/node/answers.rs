@@ -16,7 +16,7 @@ use paxos_process::NodeSet;
 use crate::{
     Protocol,
     backup::downloads::Downloads,
-    node::{membership::Following, monitor::Monitor, recovery::Recovery},
+    node::{membership::Membership, monitor::Monitor, recovery::Recovery},
     operator::{
         readiness::Readiness,
         samples::Sampler,
@@ -39,7 +39,7 @@ pub(crate) struct Answering {
     /// `None` without a state machine of your own.
     pub(crate) program: Option<Program>,
     /// `None` if the members cannot change.
-    pub(crate) members: Option<Following>,
+    pub(crate) members: Option<Membership>,
     /// The open requests that only this node can answer, by their tokens. The store answers them with its status.
     /// Then `answered` replaces the status with the answer that the client expects.
     about_node: BTreeMap<u64, Ask>,
@@ -122,9 +122,11 @@ impl<P: StoreNode> Answers<P> for Answering {
             Question::Counters => pack(&process.counters().map(|status| self.for_clients(status))),
             Question::Backup => pack(&self.downloads.begin(process)),
             Question::BackupPage(id) => pack(&self.downloads.page(*id)),
-            Question::Reach(calls) => pack(&self.members.as_ref().and_then(|members| members.reaching.answer(calls))),
+            Question::Reach(calls) => {
+                pack(&self.members.as_ref().and_then(|members| members.reachability.answer(calls)))
+            }
             Question::Strays => {
-                pack(&self.members.as_ref().map(|members| members.reaching.strays()).unwrap_or_default())
+                pack(&self.members.as_ref().map(|members| members.reachability.strays()).unwrap_or_default())
             }
             Question::Program => pack(&self.program),
             Question::Versions => pack(&self.program.as_ref().zip(process.comparable()).map(|(program, state)| {
@@ -167,7 +169,7 @@ impl<P: StoreNode> Answers<P> for Answering {
         self.downloads.expire();
         let Output::Answer { token, mut reply } = output else { return };
         if let (Reply::Members(report), Some(members)) = (&mut reply, &self.members) {
-            members.complete(report, &self.counts());
+            members.adjust_report(report, &self.counts());
             self.monitor.readiness().set_alive(report);
         }
         if let (Reply::Status(status), Some(objection)) = (&reply, self.refused.remove(&token)) {
@@ -182,7 +184,7 @@ impl<P: StoreNode> Answers<P> for Answering {
                     reply = Reply::Progress { received, total };
                 }
                 Some(Ask::Founding) => {
-                    reply = self.members.as_ref().map_or(Reply::Objection(Objection::Fixed), Following::founding);
+                    reply = self.members.as_ref().map_or(Reply::Objection(Objection::Fixed), Membership::founding);
                 }
                 Some(_) => reply = Reply::Inspected(Box::new(inspection(*status, &self.counts()))),
                 None => {}

@@ -18,16 +18,16 @@ use tracing::{info, warn};
 
 use crate::{
     data::members_file::{MEMBERS, update_members},
-    node::{owner::Owner, reachability::Reaching, settings::Settings},
+    node::{owner::Owner, reachability::Reachability, settings::Settings},
     options::identity::words_with,
 };
 
 /// The members of a running node. Clones share them.
 #[derive(Clone)]
-pub(crate) struct Following {
+pub(crate) struct Membership {
     pub(crate) roster: Roster,
     pub(crate) known: Option<KnownNodes>,
-    pub(crate) reaching: Arc<Reaching>,
+    pub(crate) reachability: Arc<Reachability>,
     state: Arc<Mutex<membership::Membership>>,
     node: NodeId,
     protocol: String,
@@ -35,7 +35,7 @@ pub(crate) struct Following {
     owner: Arc<dyn Owner>,
 }
 
-impl Following {
+impl Membership {
     /// `first` is the configuration of a node without records.
     pub(crate) fn new(settings: &Settings, first: &Configuration, owner: Arc<dyn Owner>) -> Self {
         let node = settings.id;
@@ -50,7 +50,7 @@ impl Following {
         roster.call_first(settings.alive);
         let stored = settings.members_file.as_ref().map_or(0, |file| file.changes);
         Self {
-            reaching: Reaching::new(settings, roster.clone()),
+            reachability: Reachability::new(settings, roster.clone()),
             roster,
             known: None,
             state: Arc::new(Mutex::new(membership::Membership::new(first, stored))),
@@ -62,7 +62,7 @@ impl Following {
     }
 
     /// Call this after each batch of the process. Returns whether the members have ever changed.
-    pub(crate) fn follow(&self, process: &impl StoreNode) -> bool {
+    pub(crate) fn update(&self, process: &impl StoreNode) -> bool {
         let Some(used) = process.configuration() else { return false };
         if !self.state().is_current(used) {
             self.apply(used, process.report().map(|report| report.configuration));
@@ -89,13 +89,13 @@ impl Following {
     }
 
     /// Adds what the connections show: the addresses of the members, and which of them run.
-    pub(crate) fn complete(&self, report: &mut Report, counts: &Counts) {
-        self.state().adjust_report(report, connected(counts), &self.roster.snapshot(), &self.reaching.strays());
+    pub(crate) fn adjust_report(&self, report: &mut Report, counts: &Counts) {
+        self.state().adjust_report(report, connected(counts), &self.roster.snapshot(), &self.reachability.strays());
     }
 
     /// Gives the members the addresses that a client may follow.
     pub(crate) fn locate(&self, now: &mut Configuration) {
-        self.state().locate(now, &self.roster.snapshot(), &self.reaching.strays());
+        self.state().locate(now, &self.roster.snapshot(), &self.reachability.strays());
     }
 
     /// The answer to `Ask::Founding`.
@@ -107,7 +107,7 @@ impl Following {
     pub(crate) fn objection(&self, next: &Members, counts: &Counts) -> Option<Objection> {
         let checked = self.state().check(next, connected(counts), &self.roster.snapshot());
         match checked {
-            Ok(check) => self.reaching.objection(check?),
+            Ok(check) => self.reachability.objection(check?),
             Err(objection) => Some(objection),
         }
     }

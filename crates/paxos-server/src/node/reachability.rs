@@ -25,7 +25,7 @@ mod jobs;
 use jobs::Jobs;
 
 /// The calls of one node.
-pub(crate) struct Reaching {
+pub(crate) struct Reachability {
     node: NodeId,
     cluster: String,
     /// The options that name the cluster in a printed command.
@@ -41,7 +41,7 @@ pub(crate) struct Reaching {
     logged: Mutex<Option<Objection>>,
 }
 
-impl Reaching {
+impl Reachability {
     pub(crate) fn new(settings: &Settings, roster: Roster) -> Arc<Self> {
         let node = settings.id;
         let target = target_at(settings, &roster.claimed(node).unwrap_or_else(|| settings.own.clone()).to_string());

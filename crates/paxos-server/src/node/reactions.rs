@@ -11,7 +11,7 @@ use paxos_process::{Event, NodeSet};
 
 use crate::{
     data::bookmark::BookmarkFile,
-    node::{event_log::EventLog, membership::Following, monitor::Monitor, owner::Owner, recovery::Recovery},
+    node::{event_log::EventLog, membership::Membership, monitor::Monitor, owner::Owner, recovery::Recovery},
 };
 
 /// The parts of a node that react to its process.
@@ -19,7 +19,7 @@ pub(crate) struct Reactions {
     pub(crate) log: EventLog,
     pub(crate) recovery: Recovery,
     /// `None` if the members cannot change.
-    pub(crate) members: Option<Following>,
+    pub(crate) members: Option<Membership>,
     pub(crate) owner: Arc<dyn Owner>,
     pub(crate) monitor: Monitor,
     pub(crate) bookmark: BookmarkFile,
@@ -36,7 +36,7 @@ impl<R: StoreNode> Observer<R> for Reactions {
     fn stepped(&mut self, process: &R) -> bool {
         self.monitor.stepped(process);
         process.bookmark().into_iter().for_each(|bookmark| self.bookmark.note(bookmark));
-        self.members.as_mut().is_some_and(|members| members.follow(process))
+        self.members.as_ref().is_some_and(|members| members.update(process))
     }
 
     fn sending(&mut self, to: NodeSet, message: &R::Message) {

@@ -45,7 +45,7 @@ impl Companions {
         let Host { settings, owner, .. } = host;
         let roster = answers.members.as_ref().map(|members| members.roster.clone());
         answers.counts_of(node.stats());
-        answers.members.iter().try_for_each(|it| it.reaching.start(node.stats())).map_err(NodeError::system)?;
+        answers.members.iter().try_for_each(|it| it.reachability.start(node.stats())).map_err(NodeError::system)?;
         if let Some(survey) = survey {
             self.others.push(Box::new(survey.start(roster.clone(), Arc::clone(&node)).map_err(NodeError::system)?));
         }

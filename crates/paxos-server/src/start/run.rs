@@ -21,7 +21,7 @@ use crate::{
     NodeError, Protocol,
     data::bookmark::BookmarkFile,
     node::{
-        answers::Answering, event_log::EventLog, membership::Following, monitor::Monitor, programs::ProgramSurvey,
+        answers::Answering, event_log::EventLog, membership::Membership, monitor::Monitor, programs::ProgramSurvey,
         reactions::Reactions, record::Recording, recovery::Recovery, settings::Settings,
     },
     start::{
@@ -83,8 +83,8 @@ impl Host {
         Ok(End { contradiction: companions.end(), ..end })
     }
 
-    fn members(&self, first: &Configuration, known: Option<KnownNodes>) -> Following {
-        let mut members = Following::new(&self.settings, first, Arc::clone(&self.owner));
+    fn members(&self, first: &Configuration, known: Option<KnownNodes>) -> Membership {
+        let mut members = Membership::new(&self.settings, first, Arc::clone(&self.owner));
         members.known = known;
         members
     }
