@@ -15,6 +15,8 @@
 
 mod handshake;
 
+mod outcome;
+
 mod identity;
 
 mod data_ids;
@@ -27,7 +29,8 @@ mod pasts;
 
 pub use data_ids::{DataIds, Introduction};
 pub use directory::{Directory, Files};
-pub use handshake::{Handshake, Notice, Statement, Unmet};
+pub use handshake::{Handshake, Statement};
 pub use identity::{Identity, WITH_LEASES, without_leases};
 pub use known::{Known, OWN_PEERS_ONLY};
+pub use outcome::{Notice, Unmet};
 pub use pasts::{Entries, Pasts, Testimony};

@@ -1,11 +1,13 @@
 //! The checks of a handshake between two nodes, in their order. The bytes and the proof of the key are in `paxos-node`.
 
-use alloc::{format, string::String, vec::Vec};
+use alloc::{format, vec::Vec};
 use core::time::Duration;
 
-use paxos_process::{MissingPast, NodeId, NodeSet};
+use paxos_process::{NodeId, NodeSet};
 
-use super::{Directory, Identity, Introduction, Known, Pasts, Testimony, known::Contact, pasts::NewDisks};
+use super::{
+    Directory, Identity, Introduction, Known, Notice, Pasts, Testimony, Unmet, known::Contact, pasts::NewDisks,
+};
 use crate::{
     cluster_id::ClusterId,
     routes::{Address, Presence, Roster},
@@ -43,28 +45,6 @@ pub struct Statement<A> {
     pub address: Option<A>,
     /// The run of the sender, if its members can change.
     pub presence: Option<Presence>,
-}
-
-/// Why a handshake fails.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Unmet {
-    /// The peer is refused for this reason.
-    Refused(String),
-    /// This node does not know its cluster yet. The caller must try again.
-    TooEarly,
-}
-
-/// What the operator should learn from a handshake with this peer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Notice {
-    /// The caller waits until this new node has reached a peer.
-    CallerWaits(NodeId),
-    /// The caller knows earlier data of this new node. The new cluster may be in use, so only its operator can decide.
-    MayBeSecondCluster(NodeId),
-    /// The peer has a new data ID.
-    PeerHasLostData(NodeId),
-    /// The peer lacks this. It is not refused: it needs the rest of the handshake to find out the same, and then stops.
-    PeerHasOldCopy(NodeId, MissingPast),
 }
 
 impl<A: Address, D: Directory> Handshake<'_, A, D> {

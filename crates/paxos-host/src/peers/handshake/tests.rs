@@ -1,5 +1,7 @@
 //! Tests of whole handshakes, and so of the order of their checks.
 
+use alloc::string::String;
+
 use paxos_process::Past;
 
 use super::*;
