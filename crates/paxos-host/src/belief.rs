@@ -14,7 +14,7 @@
 mod era;
 mod survey;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 pub mod tool;
 mod view;
 

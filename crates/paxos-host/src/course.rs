@@ -2,6 +2,9 @@
 //!
 //! Create a [`Course`], and begin with [`Step::Ask`]. Each [`Step`] names the method that gets its result and returns the next step.
 
+#[cfg(test)]
+mod tests;
+
 use alloc::{collections::BTreeMap, format, string::String};
 use core::time::Duration;
 

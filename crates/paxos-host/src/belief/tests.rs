@@ -1,6 +1,11 @@
 //! Tests of whom clients and tools believe.
 
+use core::time::Duration;
+
+use paxos_members::{Configuration, Report};
+use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Quorums;
 
 use super::*;
 
@@ -112,4 +117,118 @@ fn sessions_end_when_a_belief_gets_its_first_marks_except_in_an_update() {
         let mut own = belief(own);
         assert_eq!((own.learn(&node(its)), own), (ends, belief(then)), "{its}");
     }
+}
+
+pub(crate) const NEXT_ERA: Era = Era(1);
+
+/// A report of n1 about members with these addresses.
+pub(crate) fn report(addresses: &str) -> Report {
+    let addresses = (1..).map(NodeId).zip(addresses.split(' ').map(String::from));
+    let alive: NodeSet = addresses.clone().map(|(node, _)| node).collect();
+    let mut configuration = Configuration::first(Quorums::majority(alive).unwrap(), 1);
+    configuration.members.addresses = addresses.collect();
+    Report { node: NodeId(1), configuration, learned: Slot(0), progress: [].into(), alive }
+}
+
+/// Notes results of n1, n2 and so on, at the seconds 1, 2 and so on. `-` is a failure.
+fn after(results: &str, mut survey: Survey<NodeId>) -> Survey<NodeId> {
+    for (number, text) in (1..).zip(results.split_whitespace()) {
+        survey.note(NodeId(number), (text != "-").then(|| node(text)), Duration::from_secs(number.into()));
+    }
+    survey
+}
+
+fn survey(results: &str) -> Survey<NodeId> {
+    after(results, Survey::roll_call(NodeSet::first(3), Duration::from_secs(60)))
+}
+
+/// A client that has found `results` at the addresses `a`, `b` and `c`.
+fn client(results: &str) -> View<String> {
+    let mut view = View::new(report("a b c").configuration.members.addresses);
+    view.choose(&survey(results)).unwrap();
+    view
+}
+
+/// Admits n2 in the first era. The error says whether a survey must follow.
+fn admit(view: &mut View<String>, address: &str, claim: &str) -> Result<(), bool> {
+    view.admit(NodeId(2), &address.into(), &node(claim), Era(0)).map_err(|refusal| refusal.needs_survey)
+}
+
+#[test]
+fn a_survey_waits_longer_while_silent_addresses_can_change_its_result() {
+    let all = NodeSet::first(3);
+    for (results, deadline, expected) in [
+        ("", 60, [Some(2), Some(13), Some(61)]),
+        ("a123", 60, [Some(11), Some(6), Some(7)]),
+        ("a123", 5, [Some(3); 3]),
+        ("a123 b123", 60, [Some(11), Some(6), Some(7)]),
+        ("a123 -", 60, [Some(3), Some(2), Some(2)]),
+        ("a123 a123", 60, [Some(3), None, Some(2)]),
+        ("a123 - -", 60, [None; 3]),
+    ] {
+        let deadline = Duration::from_secs(deadline);
+        let surveys = [
+            Survey::of_client(all, NodeId(3), Duration::from_secs(2), Duration::ZERO, deadline),
+            Survey::of_tool(all, Duration::ZERO, deadline),
+            Survey::roll_call(all, deadline),
+        ];
+        assert_eq!(surveys.map(|it| after(results, it).wait_until().map(|end| end.as_secs())), expected, "{results}");
+    }
+}
+
+#[test]
+fn a_successor_ends_the_sessions_connections_and_members_of_a_client() {
+    let mut view = client("a123");
+    view.follow(&report("a b c d"), Era(0));
+    assert_eq!(admit(&mut view, "x", "b123"), Err(false));
+    assert_eq!(admit(&mut view, "b", "b123"), Err(true));
+    assert!(!view.reconsider(&survey("- b123 -"), Era(0)));
+    assert_eq!(Fate::of_write(Era(0), view.era(), true), Fate::Send);
+
+    assert!(view.reconsider(&survey("b123 b123"), Era(0)));
+    assert_eq!([false, true].map(|it| Fate::of_write(Era(0), view.era(), it)), [Fate::NewSession, Fate::Unknown]);
+    assert_eq!(admit(&mut view, "b", "b123"), Err(false));
+    assert!(!view.reconsider(&survey("a123 a123"), Era(0)));
+    view.follow(&report("a b c d"), Era(0));
+    assert_eq!(view.nodes(), NodeSet::first(3));
+}
+
+#[test]
+fn the_first_marks_begin_an_era_with_the_same_members() {
+    let mut view = client("a");
+    view.follow(&report("a b c d"), Era(0));
+    assert_eq!(admit(&mut view, "b", "a123"), Err(false));
+    assert_eq!((view.era(), view.nodes()), (NEXT_ERA, NodeSet::first(4)));
+}
+
+#[test]
+fn a_given_address_gets_a_rival_only_from_a_node_that_knows_its_own() {
+    let mut view = client("a123");
+    view.follow(&report("x y z d"), Era(0));
+    assert_eq!([2, 4].map(|node| view.addresses(NodeId(node))), [["b"], ["d"]]);
+    view.follow(&report("a y z d"), Era(0));
+    assert_eq!(view.addresses(NodeId(2)), ["b", "y"]);
+    view.miss(NodeId(2), &"b".into(), Era(0));
+    assert_eq!(admit(&mut view, "y", "a123"), Ok(()));
+    assert_eq!(view.addresses(NodeId(2)), ["y", "b"]);
+}
+
+#[test]
+fn an_old_report_does_not_bring_back_a_removed_node() {
+    let mut view = client("a123");
+    let mut newer = report("a b");
+    newer.configuration.removed = NodeSet::only(NodeId(3));
+    view.follow(&newer, Era(0));
+    view.follow(&report("a b c"), Era(0));
+    assert_eq!(view.nodes(), NodeSet::first(2));
+}
+
+#[test]
+fn a_tool_tells_a_second_name_from_a_stranger_and_a_copy() {
+    let mut roll = tool::Roll::new(&survey("a123 a123 b123"));
+    let mut admit = |address, claim, run| roll.admit(NodeId(1), &address, &node(claim), Some(run));
+    assert_eq!(admit("a", "a123", 1), Ok(()));
+    assert!(matches!(admit("b", "b123", 2), Err(tool::Rejection::Stranger(_))));
+    assert_eq!(admit("c", "a123", 1), Ok(()));
+    assert!(matches!(admit("d", "a123", 3), Err(tool::Rejection::Copy(_))));
 }
