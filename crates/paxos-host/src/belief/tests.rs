@@ -232,3 +232,12 @@ fn a_tool_tells_a_second_name_from_a_stranger_and_a_copy() {
     assert_eq!(admit("c", "a123", 1), Ok(()));
     assert!(matches!(admit("d", "a123", 3), Err(tool::Rejection::Copy(_))));
 }
+
+#[test]
+fn a_client_also_stays_if_a_survey_is_already_running() {
+    let mut view = client("a123");
+    assert_eq!(admit(&mut view, "b", "b123"), Err(true));
+    view.stay();
+    assert!(!view.reconsider(&survey("b123 b123"), Era(0)));
+    assert_eq!(admit(&mut view, "b", "b123"), Err(false));
+}

@@ -162,9 +162,9 @@ impl<A: Clone + PartialEq + FromStr> View<A> {
     /// Changes to the cluster that has replaced that of the client, if there is one. Returns whether this has begun a new era.
     pub fn reconsider(&mut self, survey: &Survey<NodeId>, era: Era) -> bool {
         let Choice::Cluster(belief) = &self.choice else { return false };
-        let Some(successor) = survey.successor(belief).filter(|_| era == self.era) else { return false };
+        let Some(successor) = survey.successor(belief).filter(|_| era == self.era && !self.stays) else { return false };
         let choice = Choice::Cluster(successor);
-        *self = Self { era: Era(era.0 + 1), choice, stays: self.stays, ..Self::new(self.given.clone()) };
+        *self = Self { era: Era(era.0 + 1), choice, ..Self::new(self.given.clone()) };
         true
     }
 
