@@ -15,7 +15,7 @@ fn crates_of(program: &str) -> String {
 
 /// A line in this format of `cargo tree` for each package in the build of a program.
 fn tree(program: &str, line: &str) -> BTreeSet<String> {
-    // `cargo paxos etcd` builds its nodes without default features, and the other programs have none.
+    // `cargo paxos` builds all programs without default features.
     tree_with(&["--package", program, "--edges", "normal,build", "--no-default-features"], line)
 }
 

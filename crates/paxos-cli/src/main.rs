@@ -1,8 +1,12 @@
-//! The complete program `paxos`, as `cargo install` installs it. It has the commands of `paxos-quick`, the labs, and
-//! the commands of the laboratory.
+//! The whole program `paxos`, as `cargo install` installs it. It contains all commands. Only the labs need cargo,
+//! because they compile the student's code.
 
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    paxos_quick::run_with_labs(&paxos_lenses::LABORATORY, paxos_course::run)
+    #[cfg(feature = "etcd")]
+    let etcd = paxos_quick::EtcdCode::Linked(paxos_etcd::run);
+    #[cfg(not(feature = "etcd"))]
+    let etcd = paxos_quick::EtcdCode::OtherProgram;
+    paxos_quick::run_whole(&paxos_lenses::LABORATORY, paxos_course::run, etcd)
 }

@@ -108,7 +108,7 @@ impl Cluster {
             self.port.map_or(Ok(()), |port| LocalCluster::check_ports(nodes, port))?;
         }
         let tls = self.certificates(existing.as_ref()).map_err(invalid)?;
-        let program = self.etcd.as_ref().map(|etcd| etcd.prepare(existing.as_ref(), nodes)).transpose()?;
+        let program = self.etcd.as_ref().map_or(Ok(None), |etcd| etcd.prepare(existing.as_ref(), nodes))?;
         let events = Events::with_signals(self.stop_with_stdin)?;
         let _lock = LocalCluster::lock(&self.data)?;
         let mut cluster = match existing {
@@ -128,6 +128,7 @@ impl Cluster {
         self.introduce(&cluster, is_new);
         let mut supervisor = Supervisor::new(cluster, events)?;
         supervisor.program = program.unwrap_or(supervisor.program);
+        supervisor.subcommand = self.etcd.as_ref().and_then(|etcd| etcd.code.is_linked().then_some("etcd"));
         let mut nodes = Restarter::start(supervisor)?;
         loop {
             match nodes.next_event()? {
@@ -151,7 +152,7 @@ impl Cluster {
         Ok(ExitCode::SUCCESS)
     }
 
-    /// The certificates of the flags and of `cluster.toml`. The nodes of `etcd` are another program, and check their own.
+    /// The certificates of the flags and of `cluster.toml`. The nodes of `etcd` can be another program, and check their own.
     fn certificates(&self, existing: Option<&LocalCluster>) -> std::io::Result<Option<Tls>> {
         let key = existing.filter(|_| self.etcd.is_none()).and_then(|cluster| cluster.config().key);
         let written = key.as_ref().and_then(Key::tls).map(Tls::options);

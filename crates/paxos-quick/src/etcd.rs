@@ -1,6 +1,6 @@
-//! `paxos etcd`: a cluster like that of `paxos cluster`, whose nodes are the program `paxos-etcd`.
+//! `paxos etcd`: a cluster like that of `paxos cluster`, whose nodes are those of the crate `paxos-etcd`.
 
-use std::{env, net::Ipv4Addr, path::PathBuf, process::ExitCode};
+use std::{net::Ipv4Addr, path::PathBuf, process::ExitCode};
 
 use paxos_server::{
     IS_OPTIMISED,
@@ -12,10 +12,9 @@ use paxos_server::{
 use crate::{
     cluster::{
         Cluster,
-        etcd::{Nodes, program},
+        etcd::{EtcdCode, Nodes},
     },
     output::invalid,
-    whole,
 };
 
 /// Run a coordination service on Multi-Paxos, for etcdctl and the clients of etcd
@@ -37,7 +36,8 @@ pub(crate) struct Etcd {
     /// 2379, 22379, 32379, …]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65_000))]
     port: Option<u16>,
-    /// Build the nodes with optimisation. They are then many times as fast, but the first build takes a few minutes
+    /// Build the nodes with optimisation. They are then many times as fast, but the first build takes a few minutes. An
+    /// installed `paxos` contains optimised nodes, and ignores this option
     #[arg(long)]
     release: bool,
     /// Never compact the history without a request of a client. The store can then become full. Later starts keep this
@@ -69,24 +69,20 @@ const EXAMPLES: &str = "Examples:
 Exit code: 0 stopped on request; 2 invalid arguments; 4 the command failed.";
 
 impl Etcd {
-    pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
+    pub(crate) fn run(self, code: EtcdCode) -> anyhow::Result<ExitCode> {
         let Self { command, data, nodes, port, release, keep_history, progress, metrics, json, stop_with_stdin } = self;
-        if command.is_some() {
-            return pass_on(2);
+        if let Some(command) = command {
+            return code.run(command, 2);
         }
         let (clients, has_kept) = stored_options(&data).map_err(invalid)?;
         let keep_history = keep_history || has_kept;
         let progress = progress.for_nodes(&data).map_err(invalid)?;
         let clients = port.map_or(clients, |port| Clients::From((Ipv4Addr::LOCALHOST, port).into()));
+        let is_optimised = IS_OPTIMISED || (release && !code.is_linked());
         let mut cluster = Cluster::default();
-        cluster.etcd = Some(Nodes { clients, keep_history, progress, is_optimised: release || IS_OPTIMISED });
+        cluster.etcd = Some(Nodes { clients, keep_history, progress, code, is_optimised });
         (cluster.data, cluster.nodes, cluster.metrics) = (data, nodes, metrics);
         (cluster.json, cluster.stop_with_stdin) = (json, stop_with_stdin);
         cluster.run()
     }
-}
-
-/// Runs `paxos-etcd` with the command line of this program, without its first `words`.
-pub(crate) fn pass_on(words: usize) -> anyhow::Result<ExitCode> {
-    whole::replace_with(&program(IS_OPTIMISED)?, env::args_os().skip(words))
 }

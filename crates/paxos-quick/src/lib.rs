@@ -5,8 +5,8 @@
 //!
 //! - `paxos-quick`, the *quick program*, contains only this crate, so that its first build is short. `cargo paxos` runs
 //!   it.
-//! - `paxos`, the *whole program*, is in the crate `paxos-cli`. It also contains the labs, and the commands of the
-//!   [`Laboratory`].
+//! - `paxos`, the *whole program*, is in the crate `paxos-cli`. It also contains the labs, the commands of the
+//!   [`Laboratory`], and the nodes of the command `etcd`. So it needs no sources.
 //! - `paxos-course`, `paxos-play` and `paxos-compare` contain a few of these commands. The quick program builds and starts them with
 //!   `whole.rs`, and also `paxos-etcd`, the nodes of the command `etcd`.
 //!
@@ -28,7 +28,9 @@ use std::{env, ffi::OsString, process::ExitCode};
 use clap::{FromArgMatches as _, Subcommand};
 use output::invalid;
 use paxos_server::{
-    ending, logging,
+    ending,
+    etcd::Commands,
+    logging,
     tools::{backup, command_line::lower_subcommands, knowledge, output::exit_code},
 };
 
@@ -53,6 +55,7 @@ mod voters;
 pub mod whole;
 pub mod worlds;
 
+pub use cluster::etcd::EtcdCode;
 pub use flags::Lens;
 pub use help::command;
 
@@ -122,11 +125,17 @@ pub fn run(laboratory: &Laboratory) -> ExitCode {
 /// The same as [`run`], for a program that contains the labs. The function `lab` runs the command `lab`.
 #[must_use]
 pub fn run_with_labs(laboratory: &Laboratory, lab: RunLab) -> ExitCode {
+    run_whole(laboratory, lab, EtcdCode::OtherProgram)
+}
+
+/// The same as [`run_with_labs`], for a program that can also contain the nodes of the command `etcd`.
+#[must_use]
+pub fn run_whole(laboratory: &Laboratory, lab: RunLab, etcd: EtcdCode) -> ExitCode {
     ending::not_with_the_terminal();
     let matches =
         parse(&mut command(laboratory), env::args_os().collect()).unwrap_or_else(|error| logging::refuse(&error));
     let command = Command::from_arg_matches(&matches).unwrap_or_else(|error| logging::refuse(&error));
-    exit_code(execute(command, laboratory, lab))
+    exit_code(execute(command, laboratory, lab, etcd))
 }
 
 /// Reads a command line with the definitions of [`command`]. Its first word is the name of the program.
@@ -145,7 +154,7 @@ pub fn parse(program: &mut clap::Command, mut words: Vec<OsString>) -> Result<cl
 /// Runs the command `lab` with these flags.
 pub type RunLab = fn(&flags::lab::Lab) -> anyhow::Result<ExitCode>;
 
-fn execute(command: Command, laboratory: &Laboratory, lab: RunLab) -> anyhow::Result<ExitCode> {
+fn execute(command: Command, laboratory: &Laboratory, lab: RunLab, etcd: EtcdCode) -> anyhow::Result<ExitCode> {
     match command {
         Command::First(First::Demo(command)) => command.run(),
         Command::First(First::Play(flags)) => {
@@ -161,11 +170,13 @@ fn execute(command: Command, laboratory: &Laboratory, lab: RunLab) -> anyhow::Re
         }
         Command::Store(Store::Kv(command)) => command.run(),
         Command::Store(Store::Members(command)) => command.run(),
-        Command::Store(Store::Backup(command)) if command.needs_etcd() => etcd::pass_on(1),
+        Command::Store(Store::Backup(command)) if command.needs_etcd() => etcd.run(Commands::Backup(command.into()), 1),
         Command::Store(Store::Backup(command)) => command.run(backup::open),
-        Command::Store(Store::Restore(command)) if command.needs_etcd() => etcd::pass_on(1),
+        Command::Store(Store::Restore(command)) if command.needs_etcd() => {
+            etcd.run(Commands::Restore(command.into()), 1)
+        }
         Command::Store(Store::Restore(command)) => command.run(backup::open),
-        Command::Store(Store::Etcd(command)) => command.run(),
+        Command::Store(Store::Etcd(command)) => command.run(etcd),
         Command::Store(Store::Propose(command)) => command.run(),
         Command::Store(Store::Learn(command)) => command.run(),
         Command::Store(Store::Judge(command)) => command.run(),

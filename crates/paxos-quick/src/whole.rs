@@ -102,11 +102,11 @@ pub struct Program {
     first_use: &'static str,
 }
 
-/// The whole program, with all commands.
+/// The whole program, for the commands of the laboratory. They do not need the nodes of `etcd`.
 pub const WHOLE: Program = Program {
     package: "paxos-cli",
     profile: "laboratory",
-    options: &[],
+    options: &["--no-default-features"],
     path: "laboratory/paxos",
     first_use: FIRST_USE,
 };

@@ -108,7 +108,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // paxos-course is built before the first lab, so it needs hardly more crates than paxos-quick.
     (Both, "paxos-course", "process node judge quick server site"),
     (Both, "paxos-lab-node", "process messages node lab-log"),
-    (Both, "paxos-cli", "quick course lenses node"),
+    (Both, "paxos-cli", "quick course etcd lenses node"),
     (Both, "paxos-cluster-tests", "quick node"),
     (Both, "examples", ANYTHING),
     // An example of a program outside this project that needs only one role.

@@ -2,6 +2,8 @@
 
 mod bench;
 mod generated;
+#[cfg(feature = "etcd")]
+mod installed;
 mod lab;
 mod lenses;
 // Only `paxos-cluster-tests` uses everything in `local.rs` and `support.rs`.

@@ -88,7 +88,7 @@ fn the_examples_are_valid_and_use_only_advertised_options() {
     for path in all.keys() {
         let help = succeeds(paxos(&format!("{path} --help")).env_remove("CARGO_PKG_NAME"));
         assert!(!help.split_whitespace().collect::<String>().contains("cargopaxos"), "{help}");
-        let text = all[path].get_after_help().unwrap().to_string().replace("  paxos-etcd ", "  paxos etcd ");
+        let text = all[path].get_after_help().unwrap().to_string();
         let text = text.replace("$PEERS", "1=127.0.0.1:1").replace("`cargo paxos", "");
         for example in text.lines().filter(|line| line.starts_with("  ")).flat_map(|it| it.split(" paxos ").skip(1)) {
             let example = example.split("  ").next().unwrap().split(['|', '>', '<', '&', ';']).next().unwrap();

@@ -4,11 +4,16 @@ use std::{
     env,
     net::{SocketAddr, TcpListener},
     path::PathBuf,
+    process::ExitCode,
 };
 
 use anyhow::Context as _;
 use paxos_process::{NodeId, NodeSet};
-use paxos_server::{IS_OPTIMISED, cluster::LocalCluster, etcd::Clients};
+use paxos_server::{
+    IS_OPTIMISED,
+    cluster::LocalCluster,
+    etcd::{Clients, Commands},
+};
 
 use crate::{output::called, whole};
 
@@ -18,12 +23,14 @@ pub(crate) struct Nodes {
     pub(crate) keep_history: bool,
     /// The option for the reports of progress, with its name.
     pub(crate) progress: Option<String>,
+    pub(crate) code: EtcdCode,
     pub(crate) is_optimised: bool,
 }
 
 impl Nodes {
-    /// Checks that the ports for clients are free, and returns the program of the nodes. A new cluster has `count` nodes.
-    pub(crate) fn prepare(&self, existing: Option<&LocalCluster>, count: u8) -> anyhow::Result<PathBuf> {
+    /// Checks that the ports for clients are free, and returns the program of the nodes, unless it is this one.
+    /// A new cluster has `count` nodes.
+    pub(crate) fn prepare(&self, existing: Option<&LocalCluster>, count: u8) -> anyhow::Result<Option<PathBuf>> {
         let nodes = existing.map_or(NodeSet::first(count), |cluster| cluster.members.keys().copied().collect());
         // If the cluster runs, its lock gives the better message.
         for address in
@@ -32,7 +39,7 @@ impl Nodes {
             let advice = "if an etcd runs there, stop it. Or choose other ports with --port";
             TcpListener::bind(address).with_context(|| format!("cannot serve clients at {address}: {advice}"))?;
         }
-        program(self.is_optimised)
+        if self.code.is_linked() { Ok(None) } else { program(self.is_optimised).map(Some) }
     }
 
     /// The options of each node. Their names are also the keys in `options.toml`.
@@ -49,14 +56,40 @@ impl Nodes {
     /// A command for the user to try.
     pub(crate) fn first_command(&self, cluster: &LocalCluster) -> String {
         let first = self.address(cluster.members.keys().next().copied().unwrap_or(NodeId(1)));
-        let note =
-            if self.is_optimised { "" } else { "\nThese nodes are not optimised. For measurements, add --release." };
+        let note = match self.code {
+            _ if self.is_optimised => "",
+            EtcdCode::Linked(_) => "\nThese nodes are not optimised. For measurements, use a release build.",
+            EtcdCode::OtherProgram => "\nThese nodes are not optimised. For measurements, add --release.",
+        };
         format!("etcdctl --endpoints {first} put colour blue{note}")
     }
 }
 
-/// The program `paxos-etcd`. An installed `paxos` uses the one beside it. Otherwise, cargo builds it.
-pub(crate) fn program(is_optimised: bool) -> anyhow::Result<PathBuf> {
+/// Where a program finds the code of the crate `paxos-etcd`.
+#[derive(Clone, Copy)]
+pub enum EtcdCode {
+    /// In this program. The function runs a subcommand of `etcd`.
+    Linked(fn(Commands) -> anyhow::Result<ExitCode>),
+    /// In the program `paxos-etcd`, which cargo builds at its first use.
+    OtherProgram,
+}
+
+impl EtcdCode {
+    /// Runs `command`. Another program reads it again from the command line, in which its name follows `words_before` words.
+    pub(crate) fn run(self, command: Commands, words_before: usize) -> anyhow::Result<ExitCode> {
+        match self {
+            Self::Linked(run) => run(command),
+            Self::OtherProgram => whole::replace_with(&program(IS_OPTIMISED)?, env::args_os().skip(words_before)),
+        }
+    }
+
+    pub(crate) const fn is_linked(self) -> bool {
+        matches!(self, Self::Linked(_))
+    }
+}
+
+/// The program `paxos-etcd`. A program that was started without cargo uses the one beside it. Otherwise, cargo builds it.
+fn program(is_optimised: bool) -> anyhow::Result<PathBuf> {
     let beside = env::current_exe().map(|this| this.with_file_name(format!("paxos-etcd{}", env::consts::EXE_SUFFIX)));
     if let Some(beside) =
         beside.ok().filter(|beside| called() == "paxos" && is_optimised == IS_OPTIMISED && beside.exists())

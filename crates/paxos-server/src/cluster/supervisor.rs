@@ -131,6 +131,8 @@ pub struct Supervisor<N = LocalCluster> {
     pub cluster: N,
     /// The program that each node runs. [`new`](Self::new) sets the path of this program.
     pub program: PathBuf,
+    /// A word before the arguments of each node, such as `etcd` in `paxos etcd node`.
+    pub subcommand: Option<&'static str>,
     running: BTreeMap<NodeId, (u32, ChildProcess)>,
     started: u32,
     events: Events,
@@ -144,7 +146,7 @@ impl<N: Nodes> Supervisor<N> {
     /// If the path of this program is unknown.
     pub fn new(cluster: N, events: Events) -> anyhow::Result<Self> {
         let program = env::current_exe().context("cannot find the path of this program")?;
-        Ok(Self { cluster, program, running: BTreeMap::new(), started: 0, events })
+        Ok(Self { cluster, program, subcommand: None, running: BTreeMap::new(), started: 0, events })
     }
 
     /// The process ID of a running node.
@@ -169,6 +171,7 @@ impl<N: Nodes> Supervisor<N> {
     /// If the process cannot be started.
     pub fn start_with(&mut self, node: NodeId, options: &[String]) -> anyhow::Result<u32> {
         let mut command = Command::new(&self.program);
+        command.args(self.subcommand);
         // The environment variables of this program must not change the options of its nodes.
         for (name, _) in env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("PAXOS_")) {
             command.env_remove(name);

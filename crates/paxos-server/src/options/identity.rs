@@ -20,10 +20,13 @@ pub fn identity(words: &str, node: NodeId, cluster: &str, quorums: &Quorums) -> 
 
 /// What the user types before `node` for this state machine. `None` is the key-value store.
 pub fn program_of(machine: Option<&str>) -> &'static str {
+    // The user may have installed only one of `paxos` and `paxos-etcd`.
+    let is_etcd_alone = || std::env::current_exe().is_ok_and(|this| this.file_stem() == Some("paxos-etcd".as_ref()));
     match machine {
         None => called(),
-        Some(COORDINATION) if called() == "paxos" => "paxos-etcd",
-        Some(COORDINATION) => "cargo paxos etcd",
+        Some(COORDINATION) if called() != "paxos" => "cargo paxos etcd",
+        Some(COORDINATION) if is_etcd_alone() => "paxos-etcd",
+        Some(COORDINATION) => "paxos etcd",
         Some(_) => "YOUR-PROGRAM", // the data name the state machine, but not the file of its program
     }
 }

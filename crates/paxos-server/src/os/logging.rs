@@ -53,7 +53,8 @@ pub fn refuse(error: &clap::Error) -> ! {
     let exported = env::var_os("PAXOS_LOG_FORMAT").is_some_and(|format| format.eq_ignore_ascii_case("json"));
     let is_given = arguments.iter().any(|argument| argument == "--json" || argument == "--log-format=json")
         || arguments.windows(2).any(|pair| pair[0] == "--log-format" && pair[1] == "json");
-    if error.use_stderr() && arguments.first().is_some_and(|command| command == "node") && (exported || is_given) {
+    let is_node = arguments.iter().find(|word| *word != "etcd").is_some_and(|command| command == "node");
+    if error.use_stderr() && is_node && (exported || is_given) {
         set_json(true);
         on_stderr(error);
         process::exit(error.exit_code());

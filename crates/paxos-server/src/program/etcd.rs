@@ -32,7 +32,7 @@ use crate::{
 
 mod progress;
 
-/// The commands of the program `paxos-etcd`.
+/// The subcommands of `paxos etcd`, and the commands of the program `paxos-etcd`.
 #[derive(clap::Subcommand)]
 #[non_exhaustive]
 pub enum Commands {
@@ -93,10 +93,10 @@ const RESTORE: &str = "Examples:
   cargo paxos etcd restore backup --cluster new --new-cluster
   cargo paxos etcd --cluster new                   start these three nodes on this machine
   cargo paxos etcd restore backup --cluster empty  into a new cluster that already runs
-  On the first of three machines:
+  On the first of three machines (the program paxos-etcd has the same two commands):
     PEERS=1=10.0.0.1:2380,2=10.0.0.2:2380,3=10.0.0.3:2380
-    paxos-etcd restore backup --data n1 --id 1 --peers $PEERS --name shop-2
-    paxos-etcd node --data n1 --id 1 --peers $PEERS --name shop-2 --key key
+    cargo paxos etcd restore backup --data n1 --id 1 --peers $PEERS --name shop-2
+    cargo paxos etcd node --data n1 --id 1 --peers $PEERS --name shop-2 --key key
 
 Exit code: 0 restored; 2 invalid arguments, or a damaged file for a running cluster; 4 the command failed.";
 

@@ -27,7 +27,7 @@ fn no_value_makes_the_program_panic() {
         assert!(parse(&mut program, &format!("{path} {usual}")).is_ok(), "add `{path}` to USUAL");
         for option in command.get_arguments().filter(|option| option.get_action().takes_values()) {
             let values = extremes(option);
-            // Many commands share a definition. `etcd` starts another program, at fixed ports.
+            // Many commands share a definition. `etcd` starts nodes at fixed ports.
             if !path.starts_with("etcd") && seen.insert(format!("{option} {:?}", option.get_help())) {
                 panics.extend(values.iter().filter_map(|it| panic_of(place.path(), path, &with(&usual, option, it))));
             }

@@ -13,8 +13,8 @@ pub(crate) enum Session {}
 impl Sessions {
     pub(crate) fn read(_: &TlsOptions) -> Result<Self, String> {
         Err("this program was built without TLS, which would make the first build of `cargo paxos` longer. Use the \
-             program `paxos` of `cargo install --locked --path crates/paxos-cli`, and install crates/paxos-etcd for the \
-             command `etcd`. In a program of your own, turn on the feature `tls` of paxos-server or paxos-kv"
+             program `paxos` of `cargo install --locked --path crates/paxos-cli`. In a program of your own, turn on the \
+             feature `tls` of paxos-server or paxos-kv"
             .into())
     }
 
