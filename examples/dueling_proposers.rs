@@ -33,15 +33,15 @@ use rand_chacha::ChaCha8Rng;
 /// decision are slow.
 const ACCEPT_TAKES: u32 = 4;
 /// How many ticks a proposer waits for a decision. This is long enough for a whole ballot with two round trips.
-const PATIENCE: u32 = 7;
+const RETRY_TICKS: u32 = 7;
 /// How many ticks later the second proposer begins: just after the first one has been elected.
 const HEAD_START: u32 = 3;
-/// How many ticks longer than `PATIENCE` a proposer waits at most, if it waits for a random time.
+/// How many ticks longer than `RETRY_TICKS` a proposer waits at most, if it waits for a random time.
 const SPREAD: u32 = 12;
 const SEEDS: u64 = 12;
 
 fn main() {
-    println!("Both proposers wait {PATIENCE} ticks before they try again:\n");
+    println!("Both proposers wait {RETRY_TICKS} ticks before they try again:\n");
     let duel = run(0, 0, 40, true);
     assert!(duel.world.history().votes().is_empty(), "no Accept arrives in time, so no node has voted");
     assert!(!duel.is_decided());
@@ -63,7 +63,7 @@ fn main() {
 }
 
 // ANCHOR: waits
-/// The time that a proposer waits before it opens another ballot: `PATIENCE` ticks, and a random time of up to `spread`
+/// The time that a proposer waits before it opens another ballot: `RETRY_TICKS` ticks, and a random time of up to `spread`
 /// ticks.
 struct Waits {
     rng: ChaCha8Rng,
@@ -72,7 +72,7 @@ struct Waits {
 
 impl Waits {
     fn draw(&mut self) -> u32 {
-        PATIENCE + self.rng.random_range(0..=self.spread)
+        RETRY_TICKS + self.rng.random_range(0..=self.spread)
     }
 }
 // ANCHOR_END: waits

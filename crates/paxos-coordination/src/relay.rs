@@ -204,7 +204,7 @@ impl Relay {
             (waiting.age, waiting.silence) = (waiting.age + 1, waiting.silence.map(|ticks| ticks + 1));
             let is_refused = !has_leader && waiting.needs_leader && !waiting.may_be_chosen();
             let is_given_up = matches!(waiting.work, Work::Write(number) if number < first_wanted);
-            if is_refused || is_given_up || PATIENCE <= waiting.age {
+            if is_refused || is_given_up || REQUEST_TICKS <= waiting.age {
                 late.push((*id, if is_refused { Error::NoLeader } else { Error::TimedOut }));
             } else if waiting.silence.is_some_and(is_due) {
                 silent.push(*id);
@@ -244,7 +244,7 @@ impl Relay {
 }
 
 /// The ticks after which a request has timed out: five seconds.
-pub(crate) const PATIENCE: u8 = 50;
+pub(crate) const REQUEST_TICKS: u8 = 50;
 /// The maximum number of waiting requests, and their bytes.
 const MAX_WAITING: usize = 1 << 14;
 const MAX_BYTES: usize = 128 << 20;

@@ -20,7 +20,7 @@ messages! {
 
 pub(crate) async fn can_read(node: &Node) -> Result<(), Status> {
     let node = Node::new(Arc::clone(&node.shared), true);
-    timeout(PATIENCE, node.catch_up()).await.map_err(|_| status(Error::TimedOut))?
+    timeout(CHECK_TIMEOUT, node.catch_up()).await.map_err(|_| status(Error::TimedOut))?
 }
 
 pub(crate) async fn check(node: &Node, request: &HealthRequest) -> Result<HealthResponse, Status> {
@@ -47,4 +47,4 @@ const SERVING: i32 = 1;
 const NOT_SERVING: i32 = 2;
 const SERVICE_UNKNOWN: i32 = 3;
 /// Longer than an election, so that a change of the leader fails no check.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
+pub(crate) const CHECK_TIMEOUT: Duration = Duration::from_secs(2);

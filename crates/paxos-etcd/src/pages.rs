@@ -106,7 +106,7 @@ async fn obstacle(monitor: &Monitor, needs_quorum: bool, counts_alarm: bool) -> 
         let has_no_leader = status.is(Error::NoLeader);
         return Some(if has_no_leader { "RAFT NO LEADER".into() } else { format!("RANGE ERROR:{}", status.message()) });
     }
-    match timeout(health::PATIENCE, monitor.port.look(|member: &Member| member.store().has_alarm())).await {
+    match timeout(health::CHECK_TIMEOUT, monitor.port.look(|member: &Member| member.store().has_alarm())).await {
         Ok(Some(has_alarm)) => (has_alarm && counts_alarm).then(|| "ALARM NOSPACE".into()),
         _ => Some(format!("RANGE ERROR:{}", Error::TimedOut)),
     }

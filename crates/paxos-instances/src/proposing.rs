@@ -83,7 +83,7 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         let (learned, progress) = (self.learned(), self.learner.progress());
         let is_silent = core::mem::replace(&mut self.progress, progress) == progress;
         self.silent = if is_silent && learned < self.known { self.silent.saturating_add(1) } else { 0 };
-        if self.silent < PATIENCE { learned.max(self.known) } else { learned }
+        if self.silent < MAX_SILENT_TIMEOUTS { learned.max(self.known) } else { learned }
     }
 
     /// Each decision from slot `undecided` on that has waited for a whole timeout is tried again.
@@ -111,4 +111,4 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
 }
 
 /// After this many timeouts without progress, the nodes that have learned more have probably stopped.
-const PATIENCE: u8 = 4;
+const MAX_SILENT_TIMEOUTS: u8 = 4;

@@ -274,7 +274,7 @@ impl<R: Log, S: State> Service<R, S> {
     /// commands may still be chosen.
     fn stop_leading(&mut self, out: &mut EffectsOf<Self>) {
         let reply = Reply::NotLeader { leader: self.leader };
-        answer_all(self.queue.stop_leading(PATIENCE), &reply, out);
+        answer_all(self.queue.stop_leading(OLD_BATCH_TICKS), &reply, out);
         answer_all(self.reads.take_all().into_iter().map(|(token, _)| token), &reply, out);
     }
 
@@ -393,4 +393,4 @@ fn answer_all<M, R, T>(tokens: impl IntoIterator<Item = u64>, reply: &Reply, out
 const PIECE: usize = 256 << 10;
 /// The number of heartbeats and timeouts after which a former leader no longer waits for its batches. A new leader
 /// first gets those values chosen that have votes in earlier ballots. So a batch is probably chosen soon or never.
-const PATIENCE: u8 = 4;
+const OLD_BATCH_TICKS: u8 = 4;

@@ -137,7 +137,7 @@ impl Drop for Server {
     fn drop(&mut self) {
         self.ending.store(true, Relaxed);
         // The thread waits for a connection, so open one. If that fails, the thread stays until the process ends.
-        let woken = TcpStream::connect_timeout(&self.address, PATIENCE).is_ok();
+        let woken = TcpStream::connect_timeout(&self.address, CLIENT_TIMEOUT).is_ok();
         if let (true, Some(accepting)) = (woken, self.accepting.take()) {
             let _ = accepting.join();
         }
@@ -161,7 +161,7 @@ fn serve(mut connection: &TcpStream, longest: usize, answer: &impl Fn(&Request<'
     let head = format!(
         "HTTP/1.1 {status}\r\nContent-Type: {kind}\r\nContent-Length: {length}\r\nConnection: close\r\n{headers}\r\n"
     );
-    connection.set_write_timeout(Some(PATIENCE))?;
+    connection.set_write_timeout(Some(CLIENT_TIMEOUT))?;
     connection.write_all((head + if has_content { &body } else { "" }).as_bytes())?;
     connection.shutdown(Shutdown::Write)?;
     // If there were unread bytes when the connection is closed, the system would send a reset, and the client could lose
@@ -198,7 +198,7 @@ impl<'a> Input<'a> {
             let was_silent = self.bytes.is_empty();
             self.read_more()?;
             if was_silent {
-                self.deadline = Instant::now() + PATIENCE;
+                self.deadline = Instant::now() + CLIENT_TIMEOUT;
             }
         };
         if longest == 0 {
@@ -248,7 +248,7 @@ const LONGEST: usize = 64 << 10;
 /// of others.
 const SILENCE: Duration = Duration::from_secs(2);
 /// Time limit for the rest of a request, and for a client that does not read its answer.
-const PATIENCE: Duration = Duration::from_secs(10);
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for a place or a file descriptor, and for the client to close an answered connection.
 const PAUSE: Duration = Duration::from_millis(100);
 

@@ -229,7 +229,7 @@ impl Live<'_> {
     fn ask_all(&mut self, count: impl Fn(&BTreeMap<NodeId, Option<Status>>) -> usize) {
         self.statuses.clear();
         self.nodes.iter().for_each(|node| self.lines.ask(node, OURS, Ask::Status));
-        let end = self.now() + PATIENCE;
+        let end = self.now() + STATUS_TIMEOUT;
         while count(&self.statuses) < self.nodes.len() && self.now() < end {
             self.turn(end);
         }
@@ -359,6 +359,6 @@ const LONGEST: Time = 600 * SECOND;
 /// The longest wait for an answer between two checks of the clock.
 const TURN: Time = 100 * MILLISECOND;
 /// The longest time that a run waits for the status of all nodes, before it asks them again.
-const PATIENCE: Time = 5 * SECOND;
+const STATUS_TIMEOUT: Time = 5 * SECOND;
 /// The longest time in which two nodes must have applied the same slots.
 const CATCHING_UP: Time = 60 * SECOND;

@@ -94,7 +94,7 @@ impl Player {
         let started = || Running::start(self).map_err(|error| format!("cannot start your program: {error}"));
         let mut running = place.take().map_or_else(started, Ok)?;
         _ = writeln!(running.input, "{}", question.replace('\n', " ")); // without an input, there is no answer
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + ANSWER_TIMEOUT;
         let what = loop {
             match running.answers.recv_timeout(Duration::from_millis(100)) {
                 Ok(answer) => {
@@ -145,4 +145,4 @@ impl Drop for Running {
 }
 
 /// The time for an answer.
-const PATIENCE: Duration = Duration::from_secs(5);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);

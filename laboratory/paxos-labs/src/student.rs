@@ -80,7 +80,7 @@ fn print_verdict(judge: impl FnOnce() -> Verdict + Send + 'static) -> ExitCode {
 fn wait(verdict: &mpsc::Receiver<Verdict>, case: &Case) -> Verdict {
     let start = Instant::now();
     loop {
-        match verdict.recv_timeout(PATIENCE) {
+        match verdict.recv_timeout(CALL_TIMEOUT) {
             Ok(verdict) => return verdict,
             Err(mpsc::RecvTimeoutError::Disconnected) => return panicked(case),
             Err(mpsc::RecvTimeoutError::Timeout) => {}
@@ -142,7 +142,7 @@ const SEARCH: usize = if cfg!(feature = "suite") { 0 } else { crate::Lab::STATES
 /// The time for the whole judge, which needs a few seconds on a usual machine.
 const LIMIT: Duration = Duration::from_secs(100);
 /// The time after which one call counts as endless. A call takes much less than a second, also on a slow machine.
-const PATIENCE: Duration = Duration::from_secs(4);
+const CALL_TIMEOUT: Duration = Duration::from_secs(4);
 
 #[cfg(test)]
 mod tests {

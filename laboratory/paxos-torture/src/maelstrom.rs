@@ -199,7 +199,7 @@ where
     /// Executes the request of a client, and returns the answer. The answer reports that the operation was not executed
     /// only if this is certain.
     async fn perform(&self, line: &Line, asked: Asked) -> Value {
-        let deadline = &mut (Instant::now() + PATIENCE);
+        let deadline = &mut (Instant::now() + REQUEST_TIMEOUT);
         let operation = match asked {
             Asked::Read { key } => return found(self.ask(&Ask::Read(Query::Get { key: bytes(&key) }), deadline).await),
             Asked::Write { key, value } => Operation::Put { key: bytes(&key), value: bytes(&value) },
@@ -310,7 +310,7 @@ const ATTEMPT: Duration = Duration::from_millis(500);
 /// The pause before the next attempt.
 const PAUSE: Duration = Duration::from_millis(30);
 /// How long a node tries to execute the request of a client.
-const PATIENCE: Duration = Duration::from_secs(4);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 /// The maximum size of all inputs that wait for the replica, in bytes.
 const INBOX: usize = 64 << 20;
 /// A request counts as this many bytes in the inbox.

@@ -172,7 +172,7 @@ impl Run {
         faults: std::ops::Range<u64>,
         available: Option<Duration>,
     ) -> anyhow::Result<Facts> {
-        let reading = self.load(clients, Work::given(reads(&seen.history)), PATIENCE / 2)?;
+        let reading = self.load(clients, Work::given(reads(&seen.history)), STEP_TIMEOUT / 2)?;
         if self.wait("the last reads", |_| reading.is_over())?.is_none() {
             reading.cancel();
         }
@@ -217,7 +217,7 @@ impl Run {
 
     /// Waits until `enough` returns true. Returns `None` after a timeout.
     fn wait(&mut self, what: &str, enough: impl FnMut(&Self) -> bool) -> anyhow::Result<Option<()>> {
-        self.wait_for(PATIENCE, what, enough)
+        self.wait_for(STEP_TIMEOUT, what, enough)
     }
 
     fn wait_for(
@@ -301,7 +301,7 @@ impl Watcher {
 /// The pause between two checks of the processes.
 const TICK: Duration = Duration::from_millis(10);
 /// How long to wait for each expected result, before and after the faults.
-const PATIENCE: Duration = Duration::from_secs(60);
+const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a client tries. After that, the outcome of its operation is unknown.
 const DEADLINE: Duration = Duration::from_secs(4);
 /// The number of operations before the faults begin.

@@ -89,7 +89,7 @@ async fn write_and_read(config: watch::Receiver<Config>, reads: Arc<Mutex<Direct
             };
             let reads = Arc::clone(&reads);
             tokio::spawn(async move {
-                if let Ok(Ok(Reply::Found(Found::Value(value)))) = timeout(PATIENCE, answer).await {
+                if let Ok(Ok(Reply::Found(Found::Value(value)))) = timeout(READ_TIMEOUT, answer).await {
                     lock(&reads).note(node, length, value.map_or(0, |value| value.len() as u64));
                 }
             });
@@ -103,7 +103,7 @@ fn keep_connected(config: Config, node: NodeId) -> watch::Receiver<Option<Link>>
     tokio::spawn(async move {
         while !link.is_closed() {
             if link.borrow().as_ref().is_none_or(Link::is_over) {
-                let (address, deadline) = (config.nodes[&node], Instant::now() + PATIENCE);
+                let (address, deadline) = (config.nodes[&node], Instant::now() + READ_TIMEOUT);
                 link.send_replace(Link::connect(address, &config.cluster, config.key.as_ref(), deadline).await.ok());
             }
             sleep(BETWEEN_ATTEMPTS).await;
@@ -139,7 +139,7 @@ const BETWEEN_WRITES: Duration = Duration::from_millis(20);
 /// The pause between two attempts to connect.
 const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(100);
 /// How long a read waits. It is longer than every pause of a node.
-const PATIENCE: Duration = Duration::from_secs(5);
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// After this many writes, the witness uses a new key, so that its values stay short.
 const WRITES_PER_KEY: u64 = 1_000;
 /// The size of a large value, in bytes. A node makes a snapshot after 8 MiB, which then take a few seconds.

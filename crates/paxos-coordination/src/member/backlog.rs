@@ -16,7 +16,7 @@ use crate::{
     Answer, Call, Error, Request,
     cost::{Cost, ROUND},
     range::PAGE,
-    relay::PATIENCE,
+    relay::REQUEST_TICKS,
 };
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -119,7 +119,7 @@ impl<S: Hosted> Member<S> {
             write.age += 1;
             let error = match write.age {
                 _ if write.request.needs_leader && !has_leader => Error::NoLeader,
-                PATIENCE => Error::TimedOut,
+                REQUEST_TICKS => Error::TimedOut,
                 _ => return true,
             };
             self.backlog.bytes -= write.bytes.len();

@@ -29,7 +29,7 @@ use crate::output::invalid;
 mod cluster;
 mod tally;
 
-use cluster::{Answer, Cluster, PATIENCE, asked_by, deadline};
+use cluster::{Answer, Cluster, STEP_TIMEOUT, asked_by, deadline};
 use tally::{Progress, Tally, Verdict};
 
 /// Show how three nodes choose one value, while one of them is killed
@@ -253,7 +253,7 @@ impl Run {
         let deadline = deadline();
         while !enough(&self.tally.progress) {
             if deadline <= Instant::now() {
-                bail!("while waiting for {what}: timeout after {PATIENCE:?}");
+                bail!("while waiting for {what}: timeout after {STEP_TIMEOUT:?}");
             }
             self.next_event().with_context(|| format!("while waiting for {what}"))?;
         }

@@ -219,7 +219,7 @@ impl<N: Nodes> Supervisor<N> {
     /// Stops all nodes like [`stop`](Self::stop). Returns the exit status of each, or `None` if it was killed.
     pub fn stop_each(&mut self) -> BTreeMap<NodeId, Option<ExitStatus>> {
         self.running.values_mut().for_each(|(_, process)| process.close_stdin());
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + STOP_TIMEOUT;
         let stopping = std::mem::take(&mut self.running).into_iter();
         stopping.map(|(node, (_, mut process))| (node, process.ends_by(deadline))).collect()
     }
@@ -282,4 +282,4 @@ pub fn has_old_copy(last_words: &str) -> bool {
 }
 
 /// How long nodes may take to stop.
-const PATIENCE: Duration = Duration::from_secs(20);
+const STOP_TIMEOUT: Duration = Duration::from_secs(20);

@@ -82,7 +82,7 @@ fn collect(config: &Config, applied: &BTreeMap<NodeId, Slot>, deadline: Instant)
         let is_shared = |(slot, _)| all.values().all(|samples| samples.digests.contains_key(slot));
         let is_done = all.values().any(|own| own.status_suffices || own.digests.range(newest..).any(is_shared));
         let is_hashing = all.values().any(|own| own.applied == newest && !own.pending.is_empty());
-        let is_late = deadline <= Instant::now() + BETWEEN_LOOKS || (PATIENCE <= begin.elapsed() && !is_hashing);
+        let is_late = deadline <= Instant::now() + BETWEEN_LOOKS || (DIGEST_TIMEOUT <= begin.elapsed() && !is_hashing);
         if is_done || is_late || wanted.len() < 2 {
             return all;
         }
@@ -107,5 +107,5 @@ pub const ADVICE: &str = "This must never happen, and clients can read wrong val
     directories before you do anything else. They show which node is wrong. With a state machine of your own, first check \
     that its `apply` depends only on the state and the command";
 /// How long to wait for new digests.
-const PATIENCE: Duration = Duration::from_secs(1);
+const DIGEST_TIMEOUT: Duration = Duration::from_secs(1);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(50);

@@ -58,7 +58,7 @@ pub fn on_stdout(line: impl Display) {
     STDOUT.print(format_args!("{line}\n"));
 }
 
-/// The log on stderr. Writing never fails. If the reader is slow, a write waits at most [`PATIENCE`]. The program
+/// The log on stderr. Writing never fails. If the reader is slow, a write waits at most [`READER_TIMEOUT`]. The program
 /// flushes the log when it ends, and then waits up to 5 seconds.
 pub(crate) struct Log;
 
@@ -101,12 +101,12 @@ impl Lines {
         Self { waiting, is_stuck: AtomicBool::new(false) }
     }
 
-    /// Adds a line of the log to the queue. If the queue is full, waits up to [`PATIENCE`], because the reader may only
+    /// Adds a line of the log to the queue. If the queue is full, waits up to [`READER_TIMEOUT`], because the reader may only
     /// be slow. If there is still no room, the line is lost. Later lines then do not wait, until the queue has room
     /// again.
     fn log(&self, bytes: Vec<u8>) {
         let since = Instant::now();
-        self.queue((bytes, None), || self.is_stuck.load(Relaxed) || PATIENCE < since.elapsed());
+        self.queue((bytes, None), || self.is_stuck.load(Relaxed) || READER_TIMEOUT < since.elapsed());
     }
 
     /// Adds a text to the queue, and waits until this text and all earlier lines are written, but at most for
@@ -136,7 +136,7 @@ impl Lines {
 /// The number of lines that can wait for a slow reader.
 const LINES: usize = 1000;
 /// How long to wait for a slow reader: shorter than the time after which other nodes start an election.
-const PATIENCE: Duration = Duration::from_millis(100);
+const READER_TIMEOUT: Duration = Duration::from_millis(100);
 /// How many pauses to wait until a printed text is written: together, they take 5 seconds. If the machine stalls, the
 /// thread that writes the text also stalls. So the pauses are counted, and a stall uses up only one of them.
 const LONGEST: u32 = 500;

@@ -46,7 +46,7 @@ pub(super) struct Lines {
 }
 
 async fn connect(config: &Config, node: NodeId) -> Result<Wire, ClientError> {
-    Wire::connect(config.nodes[&node], &config.cluster, config.key.as_ref(), Instant::now() + PATIENCE).await
+    Wire::connect(config.nodes[&node], &config.cluster, config.key.as_ref(), Instant::now() + CONNECT_TIMEOUT).await
 }
 
 impl Lines {
@@ -138,6 +138,6 @@ async fn again(line: Arc<Mutex<Option<Wire>>>, cluster: Arc<Config>, node: NodeI
 }
 
 /// The longest time to connect to a running node.
-const PATIENCE: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The pause before the next attempt to connect to a node that is down.
 const PAUSE: Duration = Duration::from_millis(10);

@@ -131,7 +131,7 @@ impl Running {
                 return Ok(Some(node));
             }
             Some(Event::Printed { .. } | Event::Interrupted) => {}
-            None => return Err(format!("the nodes were not ready after {PATIENCE:?}")),
+            None => return Err(format!("the nodes were not ready after {STEP_TIMEOUT:?}")),
         }
         Ok(None)
     }
@@ -149,7 +149,7 @@ impl Cluster for Running {
     }
 
     fn ready(&mut self) -> Result<(), String> {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + STEP_TIMEOUT;
         while self.ready.len() < self.config.nodes.len() {
             let Some(node) = self.next_event(end)? else { continue };
             let why = self.supervisor.cluster.last_words(node);
@@ -166,7 +166,7 @@ impl Cluster for Running {
         if !self.leads {
             return Ok(());
         }
-        transfer(&self.config, node, Instant::now() + PATIENCE).map(drop).map_err(|error| error.to_string())
+        transfer(&self.config, node, Instant::now() + STEP_TIMEOUT).map(drop).map_err(|error| error.to_string())
     }
 
     /// Kills the nodes, and waits until they have ended.
@@ -174,7 +174,7 @@ impl Cluster for Running {
         let mut nodes: NodeSet = nodes.iter().filter(|node| self.supervisor.pid(*node).is_some()).collect();
         nodes.iter().for_each(|node| self.remote.kill(node));
         while !nodes.is_empty() {
-            let Ok(ended) = self.next_event(Instant::now() + PATIENCE) else { return };
+            let Ok(ended) = self.next_event(Instant::now() + STEP_TIMEOUT) else { return };
             nodes = ended.map_or(nodes, |node| nodes.without(node));
         }
     }
@@ -197,7 +197,7 @@ impl Cluster for Running {
 /// The work of a node since its last start.
 fn work(config: &Config, node: NodeId, pid: u32) -> Result<Traffic, String> {
     // If the machine stalls during the handshake, the node closes the connection. So there is a second attempt.
-    let asked = || ask(config, node, &Ask::Inspect, Instant::now() + PATIENCE);
+    let asked = || ask(config, node, &Ask::Inspect, Instant::now() + STEP_TIMEOUT);
     let counters = match asked().or_else(|_| asked()) {
         Ok(Reply::Inspected(counters)) => counters,
         Ok(_) => return Err(format!("{node} has sent an unexpected answer")),
@@ -235,4 +235,4 @@ impl Storage {
 /// The pause before a node is started again, if another program uses its port for a moment.
 const AGAIN: Duration = Duration::from_millis(100);
 /// The longest time until all nodes are ready, one of them leads, or a node reports its counters, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(120);
+const STEP_TIMEOUT: Duration = Duration::from_secs(120);

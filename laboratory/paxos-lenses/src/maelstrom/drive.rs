@@ -152,7 +152,8 @@ impl Run {
         let Client { id, .. } = self.clients[client];
         let line = Line { src: format!("c{id}"), dest: self.rig.any(), body };
         let call = Call { client: id, key, action, invoke: self.now(), end: End::Unknown };
-        self.clients[client].asked = Some(Asked { line: line.clone(), call, deadline: Instant::now() + PATIENCE });
+        self.clients[client].asked =
+            Some(Asked { line: line.clone(), call, deadline: Instant::now() + ANSWER_TIMEOUT });
         self.rig.send(line);
     }
 
@@ -237,6 +238,6 @@ const KEYS: u64 = 3;
 /// A key gets a new name after this many operations.
 const RENAMED_AT: u64 = 130;
 /// How long a client waits for an answer, as in Maelstrom. This is long enough for an election.
-const PATIENCE: Duration = Duration::from_millis(1_000);
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(1_000);
 /// How long the nodes may take to start, and to answer again after all faults have ended.
 const RECOVERY: Duration = Duration::from_secs(30);

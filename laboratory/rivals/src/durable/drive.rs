@@ -83,7 +83,7 @@ impl<N: Node<Message: Encoded>> Driver<N> {
     /// Becomes the leader, and lets the clients begin.
     fn elect(&mut self) {
         while !self.node.leads() {
-            assert!(self.last.elapsed() < PATIENCE, "the library has not elected a leader");
+            assert!(self.last.elapsed() < LONGEST_STALL, "the library has not elected a leader");
             self.node.campaign();
             self.carry_out();
             while !self.node.leads() && (self.node.has_more() || self.take(ANSWER) == Taken::Something) {
@@ -97,7 +97,7 @@ impl<N: Node<Message: Encoded>> Driver<N> {
     /// all nodes have applied all commands, or until there is no progress.
     fn is_going_on(&self, total: u64) -> bool {
         let Some(clients) = &self.clients else { return true };
-        !(clients.is_done() && total <= self.everywhere()) && self.last.elapsed() < PATIENCE
+        !(clients.is_done() && total <= self.everywhere()) && self.last.elapsed() < LONGEST_STALL
     }
 
     /// The number of commands that every node has applied.
@@ -166,6 +166,6 @@ const SOON: Duration = Duration::from_millis(5);
 /// The longest time that a candidate waits for the next vote. A follower syncs before it votes.
 const ANSWER: Duration = Duration::from_secs(1);
 /// The longest time without progress. After that, the run ends and is void.
-const PATIENCE: Duration = Duration::from_secs(20);
+const LONGEST_STALL: Duration = Duration::from_secs(20);
 /// The maximum number of mailbox items in a batch.
 const BATCH: usize = 1024;

@@ -83,7 +83,7 @@ impl Cluster for Nodes {
             }
             assert!(link.peers.nodes.set(nodes.clone()).is_ok(), "connected once");
             nodes[0].initialize(BTreeSet::from_iter(0..count as u64)).await.expect("new nodes");
-            nodes[0].wait(PATIENCE).current_leader(0, "the first election").await.expect("a leader");
+            nodes[0].wait(STEP_TIMEOUT).current_leader(0, "the first election").await.expect("a leader");
             nodes
         });
         Self { runtime, nodes, stores, link, last: None }
@@ -107,7 +107,10 @@ impl Cluster for Nodes {
     fn close(&mut self) {
         self.runtime.block_on(async {
             for node in &self.nodes {
-                node.wait(PATIENCE).applied_index_at_least(self.last, "the last command").await.expect("it is applied");
+                node.wait(STEP_TIMEOUT)
+                    .applied_index_at_least(self.last, "the last command")
+                    .await
+                    .expect("it is applied");
             }
         });
     }
@@ -122,7 +125,7 @@ impl Cluster for Nodes {
 }
 
 /// The longest time to wait for steps that usually take microseconds.
-const PATIENCE: Option<Duration> = Some(Duration::from_secs(60));
+const STEP_TIMEOUT: Option<Duration> = Some(Duration::from_secs(60));
 
 /// The state that a node stores. The library gets copies of this handle as its log and as its state machine.
 #[derive(Clone)]

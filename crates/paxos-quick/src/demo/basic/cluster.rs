@@ -85,8 +85,8 @@ pub(super) const fn asked_by(client: usize) -> NodeId {
 
 /// The deadline for the next step of the demonstration.
 pub(super) fn deadline() -> Instant {
-    Instant::now() + PATIENCE
+    Instant::now() + STEP_TIMEOUT
 }
 
 /// Much longer than any step takes, also on a busy machine.
-pub(super) const PATIENCE: Duration = Duration::from_secs(20);
+pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(20);

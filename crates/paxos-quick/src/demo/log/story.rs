@@ -99,7 +99,7 @@ impl Story {
             Some((digest, slot)) => {
                 format!("  {count} keys read; all nodes have the same state, {digest:016x} at slot {slot}")
             }
-            None => format!("  {count} keys read; the nodes do not have the same state after {PATIENCE:?}"),
+            None => format!("  {count} keys read; the nodes do not have the same state after {LONGEST_STALL:?}"),
         })?;
         self.supervisor.stop();
         let mut history = seen.history.clone();
@@ -163,7 +163,7 @@ impl Story {
     /// Starts a node again at its old address, because the other nodes expect it there. If another program uses the
     /// port, tries again until a timeout.
     fn bring_back(&mut self, node: NodeId) -> anyhow::Result<()> {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + LONGEST_STALL;
         loop {
             self.supervisor.start(node)?;
             let ready =
@@ -265,7 +265,7 @@ impl Story {
 }
 
 fn no_progress(what: &str) -> String {
-    format!("no progress in {PATIENCE:?} while waiting for {what}")
+    format!("no progress in {LONGEST_STALL:?} while waiting for {what}")
 }
 
 /// A timeout that starts again whenever there is progress.
@@ -276,7 +276,7 @@ struct Patience {
 
 impl Patience {
     fn new(progress: u64, now: Instant) -> Self {
-        Self { progress, until: now + PATIENCE }
+        Self { progress, until: now + LONGEST_STALL }
     }
 
     fn is_over(&mut self, progress: u64, now: Instant) -> bool {
@@ -302,7 +302,7 @@ const CALM: Duration = Duration::from_millis(800);
 /// The number of keys for generated commands. It is small, so that different clients use the same keys.
 const KEYS: u64 = 24;
 /// Much longer than any step takes, also on a busy machine. Without progress for this time, a step has failed.
-const PATIENCE: Duration = Duration::from_secs(30);
+const LONGEST_STALL: Duration = Duration::from_secs(30);
 /// The longest time between two checks whether a step is complete.
 const BETWEEN_LOOKS: Duration = Duration::from_millis(20);
 /// The pause before another attempt to start a node whose port is taken.
@@ -318,10 +318,10 @@ mod tests {
     fn a_timeout_ends_only_without_progress() {
         let begin = Instant::now();
         let mut patience = Patience::new(0, begin);
-        assert!(!patience.is_over(1, begin + PATIENCE), "there is progress");
-        assert!(!patience.is_over(1, begin + 2 * PATIENCE - BETWEEN_LOOKS));
-        assert!(!patience.is_over(2, begin + 2 * PATIENCE));
-        assert!(patience.is_over(2, begin + 3 * PATIENCE));
+        assert!(!patience.is_over(1, begin + LONGEST_STALL), "there is progress");
+        assert!(!patience.is_over(1, begin + 2 * LONGEST_STALL - BETWEEN_LOOKS));
+        assert!(!patience.is_over(2, begin + 2 * LONGEST_STALL));
+        assert!(patience.is_over(2, begin + 3 * LONGEST_STALL));
     }
 
     #[test]

@@ -203,7 +203,7 @@ impl Drop for Embedded {
         if !IS_NODE.get()
             && let Ok(running) = self.running.get_mut()
         {
-            let _ = running.recv_timeout(PATIENCE); // the node never sends, it only closes the channel
+            let _ = running.recv_timeout(STOP_TIMEOUT); // the node never sends, it only closes the channel
         }
     }
 }
@@ -220,4 +220,4 @@ thread_local! {
 /// The pause before a starting node is visited again.
 const PAUSE: Duration = Duration::from_millis(5);
 /// How long `drop` waits for a node whose disk or state machine hangs.
-const PATIENCE: Duration = Duration::from_secs(30);
+const STOP_TIMEOUT: Duration = Duration::from_secs(30);
