@@ -105,8 +105,19 @@ impl LocalCluster {
         let key = Key::combine(key, (!tls.is_empty()).then(|| Tls::unread(tls)));
         let rule = quorums.map(|rule| rule.parse()).transpose();
         let rule = rule.with_context(|| format!("{}: invalid quorums", file.display()))?.unwrap_or(protocol.quorums());
-        let (directory, options, record) = (directory.to_owned(), Vec::new(), None);
-        Ok(Self { directory, name, protocol, machine, rule, key, members, members_file, options, record })
+        let directory = directory.to_owned();
+        Ok(Self {
+            directory,
+            name,
+            protocol,
+            machine,
+            rule,
+            key,
+            members,
+            members_file,
+            options: Vec::new(),
+            record: None,
+        })
     }
 
     /// A node has reported these members. Writes them to `cluster.toml`, and returns the new nodes on this machine.
@@ -166,7 +177,8 @@ impl LocalCluster {
         let mut text = String::from(
             "# Written by `paxos cluster`. Also read by `paxos node --config` and `paxos kv --cluster`.\n",
         );
-        let (name, protocol) = (&self.name, self.protocol.name());
+        let name = &self.name;
+        let protocol = self.protocol.name();
         _ = writeln!(text, "cluster = \"{name}\"\nprotocol = \"{protocol}\"");
         self.machine.iter().for_each(|machine| _ = writeln!(text, "machine = {machine:?}"));
         self.key.iter().for_each(|_| _ = writeln!(text, "key = \"{KEY}\""));
@@ -184,14 +196,16 @@ impl LocalCluster {
     ///
     /// If the file cannot be written, or a path is not UTF-8.
     pub fn store_tls(&mut self, tls: Tls) -> anyhow::Result<()> {
-        let (options, mut values) = (tls.options(), BTreeMap::new());
+        let options = tls.options();
+        let mut values = BTreeMap::new();
         let stored: Vec<_> = self.key.iter().filter_map(Key::tls).flat_map(|tls| tls.options().files()).collect();
         for (name, file) in options.files().filter(|file| !stored.contains(file)) {
             values.insert(name, serde_json::to_value(path::absolute(file)?)?); // a string of JSON is also one of TOML
         }
         values.extend(options.peer_cert_allowed_cn.as_deref().map(|names| ("peer-cert-allowed-cn", names.into())));
         values.extend(options.allow_plaintext.then_some(("allow-plaintext", true.into())));
-        let (old, mut text) = (read_file(self.description(), MAX_TEXT)?, String::new());
+        let old = read_file(self.description(), MAX_TEXT)?;
+        let mut text = String::new();
         values.iter().for_each(|(name, value)| _ = writeln!(text, "{name} = {value}"));
         let stays = |line: &&str| !line.split_once('=').is_some_and(|(name, _)| values.contains_key(name.trim()));
         text.extend(old.split_inclusive('\n').filter(stays));
@@ -200,7 +214,8 @@ impl LocalCluster {
     }
 
     fn replace_description(&self, text: &str) -> anyhow::Result<()> {
-        let (whole, written) = (self.description(), self.directory.join(NEW_DESCRIPTION));
+        let whole = self.description();
+        let written = self.directory.join(NEW_DESCRIPTION);
         let mut file = File::create(&written).with_context(|| format!("cannot write {}", written.display()))?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
@@ -234,7 +249,8 @@ impl LocalCluster {
     ///
     /// If one of these is different in `cluster.toml`.
     pub fn check_data(&self) -> anyhow::Result<()> {
-        let (quorums, file) = (self.quorums()?, self.description());
+        let quorums = self.quorums()?;
+        let file = self.description();
         for &id in self.members.keys() {
             let expected = self.identity(id, &quorums);
             let Some(found) = Identity::of_log(self.data(id)).filter(|found| *found != expected) else { continue };

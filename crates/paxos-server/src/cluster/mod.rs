@@ -11,7 +11,8 @@
 //! };
 //!
 //! fn main() -> anyhow::Result<()> {
-//!     let (directory, protocol) = ("here".as_ref(), Protocol::Multi);
+//!     let directory = "here".as_ref();
+//!     let protocol = Protocol::Multi;
 //!     let events = Events::with_signals(false)?;
 //!     let cluster = LocalCluster::create(directory, protocol, protocol.quorums(), 3, None)?;
 //!     let mut nodes = Restarter::start(Supervisor::new(cluster, events)?)?;
@@ -23,12 +24,12 @@
 //!
 //! To read the source, take the files in this order:
 //!
-//! 1. `description.rs` has the directory of a cluster with its file `cluster.toml`, and `create.rs` creates it.
+//! 1. `description.rs` has the directory of a cluster with its file `cluster.toml`, and `creation.rs` creates it.
 //! 2. `process.rs` starts and ends one process.
 //! 3. `supervisor.rs` starts and ends the processes of a cluster.
 //! 4. `restarter.rs` decides which nodes are started again, and when.
 
-mod create;
+mod creation;
 mod description;
 mod process;
 mod restarter;
@@ -39,7 +40,7 @@ use std::path::Path;
 use crate::{Protocol, StateMachine, os::lines::on_stderr};
 
 pub use crate::data::disagreement::has_disagreed;
-pub use create::{MAX_NODES, is_empty};
+pub use creation::{MAX_NODES, is_empty};
 pub use description::LocalCluster;
 pub(crate) use description::{DESCRIPTION, OPTIONS, description_at};
 pub use process::{ChildProcess, Nodes};
@@ -54,7 +55,8 @@ pub use supervisor::{Event, Events, Interrupted, Remote, Supervisor, has_old_cop
 ///
 /// If the cluster cannot be created, if another program runs it, or if a node cannot be started.
 pub fn run<M: StateMachine>(directory: &Path) -> anyhow::Result<()> {
-    let (events, protocol) = (Events::with_signals(false)?, Protocol::Multi);
+    let events = Events::with_signals(false)?;
+    let protocol = Protocol::Multi;
     let _lock = LocalCluster::lock(directory)?;
     let cluster = match LocalCluster::exists(directory) {
         true => LocalCluster::open(directory)?,

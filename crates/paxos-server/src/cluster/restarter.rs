@@ -160,7 +160,8 @@ impl Restarter {
         let before = self.down.remove(&node);
         let pause = before.as_ref().map_or(FIRST_PAUSE, |down| down.pause);
         let times = 1 + before.filter(|down| down.why == why).map_or(0, |down| down.times);
-        let (again, next_pause) = (Some(Instant::now() + pause), (2 * pause).min(LONGEST_PAUSE));
+        let again = Some(Instant::now() + pause);
+        let next_pause = (2 * pause).min(LONGEST_PAUSE);
         self.down.insert(node, Down { again, pause: next_pause, why: why.clone(), times });
         Ok(NodeEvent::Failed { node, status, why, times })
     }

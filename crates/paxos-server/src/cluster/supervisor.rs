@@ -180,7 +180,8 @@ impl<N: Nodes> Supervisor<N> {
         let mut process = ChildProcess::spawn(command.args(options).stdin(Stdio::piped()))?;
         let output = process.take_output();
         self.started += 1;
-        let (number, sender) = (self.started, self.events.sender.clone());
+        let number = self.started;
+        let sender = self.events.sender.clone();
         thread::spawn(move || {
             // A line that is not UTF-8 must not look like the end of the process.
             let text = |line: Vec<u8>| String::from_utf8_lossy(&line).trim_end_matches('\r').to_owned();
@@ -270,8 +271,8 @@ pub fn is_port_taken(last_words: &str) -> bool {
 }
 
 /// Whether the last log line of a node reports that the node has lost its data, and that its protocol has no recovery
-/// rule for this. The text comes from `advice.rs`, and from `MUST_STAY_DOWN` in
-/// `basic.rs`.
+/// rule for this. The text comes from `options/advice.rs`, and from `MUST_STAY_DOWN` in
+/// `program/basic.rs`.
 pub fn must_stay_down(last_words: &str) -> bool {
     last_words.contains("must stay down permanently")
 }

@@ -1,9 +1,9 @@
-//! A node as a value inside your own program.
+//! [`Replicated`], the handle with which your own program starts and uses a node.
 
-mod embedded;
+mod backup;
 mod error;
+mod node;
 mod reports;
-mod saving;
 
 use std::{any::Any, borrow::Cow, fmt, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
@@ -17,7 +17,7 @@ use paxos_process::NodeId;
 use tokio::sync::watch;
 
 pub use self::error::Error;
-use self::{embedded::Embedded, reports::Phase};
+use self::{node::EmbeddedNode, reports::Phase};
 use crate::{
     Config, NodeError,
     backup::{BackupError, Summary},
@@ -68,7 +68,7 @@ use crate::{
 #[derive(Clone)]
 #[must_use = "the node stops when its last handle is dropped"]
 pub struct Replicated<M: StateMachine> {
-    node: Arc<Embedded>,
+    node: Arc<EmbeddedNode>,
     /// Finds the state machine in the state of the store, whose type also depends on the [`NodePart`].
     machine: fn(&dyn Any) -> Option<Cow<'_, M>>,
 }
@@ -90,7 +90,7 @@ impl<M: StateMachine> Replicated<M> {
     /// The same as [`start`](Self::start), with a part that is not replicated: see [`NodePart`]. Send its queries with the
     /// [`client`](Self::client).
     pub async fn start_with_part<P: NodePart<M>>(config: Config) -> Result<Self, NodeError> {
-        let node = Embedded::start(Settings::of(config, Some(M::NAME))?, Host::run_custom::<M, P>).await?;
+        let node = EmbeddedNode::start(Settings::of(config, Some(M::NAME))?, Host::run_custom::<M, P>).await?;
         Ok(Self { node: Arc::new(node), machine: |state| Some(state.downcast_ref::<Custom<M, P>>()?.view()) })
     }
 

@@ -1,6 +1,6 @@
-//! A node compares its state with those of its peers, without being asked.
+//! Compares the state of a node with those of its peers, in the background.
 //!
-//! It asks them for their samples as an operator does, so the protocols need no message for it. A difference is reported,
+//! The node asks them for their samples as an operator does, so the protocols need no message for it. A difference is reported,
 //! but the node continues: it cannot know which state is the right one.
 
 use std::{
@@ -46,7 +46,8 @@ pub(crate) fn start(
     answering: &Answering,
     handle: Arc<dyn Access>,
 ) -> io::Result<(Arc<Findings>, mpsc::Sender<()>)> {
-    let ((running, ended), findings) = (mpsc::channel(), Arc::default());
+    let (running, ended) = mpsc::channel();
+    let findings = Arc::default();
     let roster = answering.members.as_ref().map(|members| members.roster.clone());
     let comparing = Comparing {
         node: settings.id,
@@ -83,7 +84,8 @@ struct Peer {
 
 impl Comparing {
     fn run(&self, handle: &dyn Access, ended: &mpsc::Receiver<()>) {
-        let (mut peers, mut applied) = (BTreeMap::new(), None);
+        let mut peers = BTreeMap::new();
+        let mut applied = None;
         while ended.recv_timeout(ROUND) == Err(RecvTimeoutError::Timeout) {
             let wanted = applied.filter(|_| self.sampler.has_rested());
             let Ok(answer) = handle.ask(Question::Samples { wanted }.into()) else { continue };
@@ -112,7 +114,8 @@ impl Comparing {
             if is_equal && peer.compared.is_some_and(|(before, _)| slot < before) {
                 continue;
             }
-            let (id, was_equal) = (self.node, !peer.differs());
+            let id = self.node;
+            let was_equal = !peer.differs();
             peer.compared = Some((slot, is_equal));
             if was_equal && !is_equal {
                 error!(target: "paxos::node", node = %id, "ALARM: {id} and {node} have different states at {slot}. {ADVICE}");

@@ -1,5 +1,5 @@
-//! What a node reports to the code that has started it. This is the only difference between a node that is a program
-//! (`program/process.rs`) and a node inside a program (`replicated.rs`).
+//! The trait through which a node reports to the code that has started it. This is the only difference between a node
+//! that is a program (`program/process.rs`) and a node inside a program (`embedded/replicated/reports.rs`).
 
 use std::{any::Any, net::SocketAddr, path::Path, sync::Arc};
 

@@ -67,7 +67,8 @@ impl<O> Recording<O> {
 ///
 /// If the members are not numbered from 1, or if the directory of the file does not exist.
 pub(crate) fn check(file: &Path, data: &Path, quorums: &Quorums) -> anyhow::Result<()> {
-    let (count, members) = (count(quorums), quorums.members());
+    let count = count(quorums);
+    let members = quorums.members();
     ensure!(
         members == NodeSet::first(count),
         "cannot record this node: the members must be n1 to n{count}, but they are {members}"

@@ -92,7 +92,8 @@ impl Sampler {
     }
 
     fn take(&self, state: &dyn Comparable) {
-        let (slot, begin) = (state.applied(), Instant::now());
+        let slot = state.applied();
+        let begin = Instant::now();
         {
             let Samples { digests, pending, .. } = &mut self.lock().samples;
             if digests.contains_key(&slot) || MOST_PENDING <= pending.len() {
@@ -100,7 +101,8 @@ impl Sampler {
             }
             pending.push(slot);
         }
-        let (digest, content) = (state.digest(), state.content());
+        let digest = state.digest();
+        let content = state.content();
         let cost = begin.elapsed() * PAUSE_AFTER_BLOCKING;
         let Some(content) = content else {
             self.lock().samples.status_suffices = true;

@@ -66,8 +66,10 @@ pub fn compare(config: &Config, inspected: &Inspected, deadline: Instant) -> Com
 
 /// Asks the nodes for samples until all have one of the same slot, which is not older than what they had `applied`.
 fn collect(config: &Config, applied: &BTreeMap<NodeId, Slot>, deadline: Instant) -> BTreeMap<NodeId, Samples> {
-    let (begin, newest) = (Instant::now(), applied.values().max().copied().unwrap_or(Slot(0)));
-    let (mut wanted, mut all) = (applied.clone(), BTreeMap::new());
+    let begin = Instant::now();
+    let newest = applied.values().max().copied().unwrap_or(Slot(0));
+    let mut wanted = applied.clone();
+    let mut all = BTreeMap::new();
     loop {
         let mut answers = each(wanted.keys().copied().collect(), |node| {
             let asked = Question::Samples { wanted: Some(wanted[&node]) };

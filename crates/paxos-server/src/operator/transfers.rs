@@ -1,4 +1,4 @@
-//! How often a caller may ask for another leader.
+//! Limits how often a tool repeats its request to transfer the leadership.
 //!
 //! A request to hand over has no answer, so the caller repeats it until its node leads. But if another node is elected, the
 //! caller cannot tell a failed election from the work of another caller. Two callers could then undo each other's work until

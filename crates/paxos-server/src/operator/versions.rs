@@ -1,4 +1,4 @@
-//! The versions of a state machine of your own on the nodes of a cluster: see `StateMachine::VERSION`.
+//! Asks nodes which version of your state machine they run: see `StateMachine::VERSION`.
 
 use std::{collections::BTreeMap, time::Instant};
 

@@ -23,7 +23,7 @@ use serde::{
 /// question closes the connection. Add new variants at the end, because their position is their number on the wire.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Question {
-    /// Begin a download of the records of this node. The answer is its ID: see `downloads.rs`.
+    /// Begin a download of the records of this node. The answer is its ID: see `backup/downloads.rs`.
     Backup,
     /// Send the next page of this download.
     BackupPage(u64),
@@ -148,7 +148,8 @@ mod tests {
     #[test]
     fn released_requests_keep_their_bytes_and_older_nodes_cannot_mistake_a_question() {
         for ask in [Ask::Execute(Command::Open { nonce: 7 }), Ask::Status, Ask::Founding] {
-            let (bytes, ask) = (encode_long(&ask).unwrap(), WireAsk::from(ask));
+            let bytes = encode_long(&ask).unwrap();
+            let ask = WireAsk::from(ask);
             assert_eq!((decode::<WireAsk>(&bytes).unwrap(), encode_long(&ask).unwrap()), (ask, bytes));
         }
         let bytes = encode_long(&WireAsk::from(Question::Backup)).unwrap();

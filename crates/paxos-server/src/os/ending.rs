@@ -1,4 +1,4 @@
-//! How a node ends: on request, or because one of its threads panics.
+//! Ends a node at a signal, at the end of stdin, or when one of its threads panics.
 
 use std::{
     backtrace::{Backtrace, BacktraceStatus},
@@ -104,12 +104,14 @@ pub(crate) fn at_a_panic_with(explain: Box<dyn Fn(&str) -> String + Send + Sync>
             on_stderr(&trace);
         }
         let said = panic.payload_as_str().unwrap_or("a panic without a message");
-        let (thread, place) = (thread::current(), panic.location().map(ToString::to_string).unwrap_or_default());
+        let thread = thread::current();
+        let place = panic.location().map(ToString::to_string).unwrap_or_default();
         if paxos_kv::is_panic_caught() {
             tracing::error!(target: "paxos::node", "a request has panicked at {place}, and the node continues: {said}");
             return;
         }
-        let (thread, explained) = (thread.name().unwrap_or("without a name"), explain(said));
+        let thread = thread.name().unwrap_or("without a name");
+        let explained = explain(said);
         on_stderr(format_args!("thread {thread:?} panicked at {place}"));
         on_stderr(format_args!("error: {}", paxos_node::NodeError::Panicked(explained)));
         process::exit(FAILED);
@@ -221,7 +223,8 @@ mod tests {
 
     #[test]
     fn a_second_request_stops_a_node_at_once() {
-        let (stopping, (sender, requests)) = (Stopping::default(), std::sync::mpsc::channel());
+        let stopping = Stopping::default();
+        let (sender, requests) = std::sync::mpsc::channel();
         let stop = sender.clone();
         stopping.stops(move |haste| stop.send(haste).unwrap());
         stopping.request(Haste::HandOver);

@@ -1,4 +1,4 @@
-//! Lines on stderr and stdout that may be lost.
+//! Writes lines to stderr and stdout, and drops those that cannot be written.
 //!
 //! The program that reads the log of a node can end or stop reading, and the disk of the log can be full. A node must
 //! not fail or wait because of its log. So a line that cannot be written is lost.

@@ -1,4 +1,4 @@
-//! `paxos node basic`: a node that decides a single value. It runs like a node of the store: see `host.rs`.
+//! `paxos node basic`: a node that decides a single value. It runs like a node of the store: see `start/host.rs`.
 
 use std::{ops::RangeInclusive, process::ExitCode, time::Duration};
 
@@ -97,8 +97,10 @@ impl Visitor<Decree> for OneDecision {
     fn decision<P: Decision<Decree>>(self, make: impl Make<P>) -> Self::Output {
         let Self { host, log_format, words, retry } = self;
         host.settings.evidence().refuse_start()?;
-        let (settings, listen) = (&host.settings, host.address()?);
-        let (id, data) = (settings.id, &settings.data);
+        let settings = &host.settings;
+        let listen = host.address()?;
+        let id = settings.id;
+        let data = &settings.data;
         settings.expect_data()?;
         // A directory without a log belongs to a new node, unless it contains the file of the known nodes.
         let is_new = !data.join("wal").exists();

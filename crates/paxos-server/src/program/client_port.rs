@@ -1,4 +1,4 @@
-//! What a server for clients gets from its node: see `etcd.rs`.
+//! The interface between a node and the gRPC server at its client port: see `etcd.rs`.
 
 use std::{
     any::Any,
@@ -95,7 +95,8 @@ pub(crate) struct Serve {
 impl Serve {
     /// Calls `stop` when the server allows it, or at once if the server does not wait for it.
     pub(crate) fn before_stop(&self, stop: Box<dyn FnOnce() + Send>) {
-        let (stop, server) = (Stop(Some(stop)), self.warning.lock().expect("a panic ends the node").take());
+        let stop = Stop(Some(stop));
+        let server = self.warning.lock().expect("a panic ends the node").take();
         if let Some(server) = server {
             let _ = server.send(stop); // the server may have ended
         }
@@ -104,7 +105,8 @@ impl Serve {
     /// Starts the server of this node.
     pub(crate) fn start(&self, settings: &Settings, node: Arc<dyn Access>) -> anyhow::Result<Box<dyn Any>> {
         let (nodes, config) = settings.for_own_cluster();
-        let (metrics, warning) = (Arc::clone(&self.metrics), Arc::clone(&self.warning));
+        let metrics = Arc::clone(&self.metrics);
+        let warning = Arc::clone(&self.warning);
         let port = Port { tls: self.tls.clone(), node: Arc::clone(&node), metrics, warning };
         let running = Running {
             id: settings.id,

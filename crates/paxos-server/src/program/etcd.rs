@@ -1,5 +1,5 @@
-//! A node that serves the API of etcd. `paxos-etcd` has its process and its gRPC server. Its options are here, so that
-//! `paxos etcd` can check and explain them before that program is built.
+//! The options and the start of a node that serves the API of etcd. `paxos-etcd` has its process and its gRPC server.
+//! The options are here, so that `cargo paxos etcd` can check and explain them before it builds that crate.
 
 use std::{
     any::Any,
@@ -8,6 +8,7 @@ use std::{
     path::{Path, PathBuf},
     process::ExitCode,
     str::FromStr,
+    sync::Arc,
     time::Duration,
 };
 
@@ -174,11 +175,18 @@ impl Node {
             let tls = given.client_tls.clone();
             let scheme = if tls.is_some() { "https" } else { "http" };
             let advertised = settings.client_url(advertise.or_else(|| given.advertise.clone()), scheme, listen)?;
-            let (metrics, warning) = Default::default();
-            Ok(Some(Serve { start: Box::new(start), tls, metrics, warning, listen, advertised }))
+            Ok(Some(Serve {
+                start: Box::new(start),
+                tls,
+                metrics: Arc::default(),
+                warning: Arc::default(),
+                listen,
+                advertised,
+            }))
         };
         flags.run(Some(MACHINE), prepare, |host, given| {
-            let (options, keep_history) = (host.settings.options(), keep_history || given.keep_history);
+            let options = host.settings.options();
+            let keep_history = keep_history || given.keep_history;
             let progress = progress.watch_progress_notify_interval.or(given.progress).unwrap_or_default();
             host.run(move |id, quorums| make(id, quorums, &options, keep_history, progress))
         })

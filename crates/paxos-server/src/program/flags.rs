@@ -173,7 +173,8 @@ impl Flags {
         let written = self.config.as_deref().map(read).transpose()?.unwrap_or_default();
         if self.config.is_some() && written.machine.as_deref() != machine {
             let name = |machine: Option<&str>| machine.unwrap_or("the key-value store").to_owned();
-            let (written, own) = (name(written.machine.as_deref()), name(machine));
+            let written = name(written.machine.as_deref());
+            let own = name(machine);
             let add = machine.map(|machine| format!(". Is it a new file? Then add the line `machine = {machine:?}`"));
             let add = add.or((written == "etcd/1").then(|| format!(": use `{} etcd node`", args::called())));
             return Err(format!(
@@ -188,7 +189,8 @@ impl Flags {
             let files = written.tls_for_clients(self.config.as_deref().and_then(Path::parent).unwrap_or(Path::new("")));
             client_tls = self.common.tls.take_for_etcd(files, written.client_cert_auth)?;
         }
-        let (config, progress) = (self.with_file(&written)?, written.progress()?);
+        let config = self.with_file(&written)?;
+        let progress = written.progress()?;
         let Written { clients, advertise, keep_history, .. } = written;
         Ok(Given { config, log_format, client_tls, clients, advertise, keep_history, progress })
     }
@@ -274,7 +276,8 @@ mod tests {
 
     #[test]
     fn a_node_that_is_started_by_hand_uses_the_options_of_its_cluster() {
-        let (place, protocol) = (tempfile::tempdir().unwrap(), Protocol::Multi);
+        let place = tempfile::tempdir().unwrap();
+        let protocol = Protocol::Multi;
         let mut cluster = LocalCluster::create(place.path(), protocol, protocol.quorums(), 3, None).unwrap();
         let used = |cluster: &LocalCluster| {
             let arguments = ["node", "--id=2", "--config", cluster.description().to_str().unwrap()].map(str::to_owned);

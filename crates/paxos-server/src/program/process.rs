@@ -1,4 +1,4 @@
-//! A node that is a whole program. To the node of `start/life.rs`, this adds flags, a log, signals and exit codes.
+//! Runs a node as a whole program, with flags, a log, signals and exit codes. `start/` has the node itself.
 
 use std::{any::Any, io::Write as _, process::ExitCode, sync::Arc};
 
@@ -34,19 +34,22 @@ impl Flags {
         run: impl FnOnce(Host, &Given) -> Result<(), NodeError>,
     ) -> anyhow::Result<ExitCode> {
         ending::not_with_the_terminal();
-        let (_flushed, with_stdin) = (Flushed, self.common.stop_with_stdin);
+        let _flushed = Flushed;
+        let with_stdin = self.common.stop_with_stdin;
         let given = match self.complete(machine) {
             Ok(given) => given,
             Err(problem) => return Ok(args::usage(problem)),
         };
-        let (id, format) = (given.config.id, given.log_format);
+        let id = given.config.id;
+        let format = given.log_format;
         let prepared = Settings::of(given.config.clone(), machine).and_then(|settings| {
             let serve = logging::start(format).and_then(|()| prepare(&settings, &given));
             Ok((settings, serve.map_err(NodeError::Config)?))
         });
         let ended = match prepared {
             Ok((settings, serve)) => {
-                let (stopping, owner) = (Stopping::listen(with_stdin)?, Arc::new(Program { id, format, serve }));
+                let stopping = Stopping::listen(with_stdin)?;
+                let owner = Arc::new(Program { id, format, serve });
                 let evidence = settings.evidence();
                 ending::at_a_panic_with(Box::new(move |message| evidence.secure(message)));
                 run(Host { settings, stopping, owner }, &given)
@@ -85,7 +88,8 @@ impl Owner for Program {
             LogFormat::Text => {
                 let clients =
                     self.serve.as_ref().map(|serve| format!(" for nodes and at {} for clients", serve.listen));
-                let (clients, log) = (clients.unwrap_or_default(), log.display());
+                let clients = clients.unwrap_or_default();
+                let log = log.display();
                 format!("{id} is ready at {address}{clients}, with its memory in {log}")
             }
             LogFormat::Json => {

@@ -1,4 +1,4 @@
-//! Why a call of the handle has no result.
+//! The errors that the methods of an embedded node return.
 
 use std::{error, fmt};
 

@@ -1,4 +1,4 @@
-//! Publishes what a node reports, in channels that its handles can wait for.
+//! The channels through which an embedded node tells its handles its phase, its store and the leader.
 
 use std::{any::Any, net::SocketAddr, sync::Arc};
 

@@ -1,4 +1,4 @@
-//! Logs what a node does. Each kind of event has its own target, so that `RUST_LOG` can select it.
+//! The log of `paxos node basic`. Each kind of event has its own target, so that `RUST_LOG` can select it.
 //!
 //! | target | level | what |
 //! |---|---|---|
@@ -56,11 +56,14 @@ impl<P: Decision<Decree>> Observer<P> for Log {
     }
 
     fn sending(&mut self, to: NodeSet, message: &Message<Decree>) {
-        let (node, phase, text) = (self.node, message.phase(), message.to_string());
+        let node = self.node;
+        let phase = message.phase();
+        let text = message.to_string();
         let kind = text.split(' ').next();
         let (ballot, value) = content(message);
         let value = value.map(|value| self.shown(value));
-        let (ballot, value) = (ballot.map(tracing::field::display), value.as_ref().map(tracing::field::display));
+        let ballot = ballot.map(tracing::field::display);
+        let value = value.as_ref().map(tracing::field::display);
         for to in to {
             info!(target: "paxos::message", %node, %to, %phase, kind, ballot, value, "{text}");
         }

@@ -50,7 +50,7 @@ pub(crate) struct Written {
     pub(crate) keep_history: bool,
     #[serde(alias = "experimental-watch-progress-notify-interval")]
     watch_progress_notify_interval: Option<String>,
-    /// `members_file.rs` reads this option and the next one.
+    /// `data/members_file.rs` reads this option and the next one.
     #[serde(rename = "first-members")]
     _first_members: Option<IgnoredAny>,
     #[serde(rename = "removed")]

@@ -1,4 +1,4 @@
-//! The part of a handle that does not depend on the state machine: the thread of the node, and the ways to wait for it.
+//! Runs an embedded node on a thread, and waits for it. This part of `Replicated` does not depend on the state machine.
 
 use std::{
     any::Any,
@@ -38,7 +38,7 @@ use crate::{
 };
 
 /// A node on threads of its own. It stops when this value is dropped.
-pub(super) struct Embedded {
+pub(super) struct EmbeddedNode {
     pub(super) id: NodeId,
     pub(super) cluster: String,
     pub(super) client: Client,
@@ -56,7 +56,7 @@ pub(super) struct Embedded {
     running: Mutex<mpsc::Receiver<()>>,
 }
 
-impl Embedded {
+impl EmbeddedNode {
     /// Calls `run` on a new thread, and waits until the node has read its log, or must wait for another machine.
     pub(super) async fn start(settings: Settings, run: fn(Host) -> Result<(), NodeError>) -> Result<Self, NodeError> {
         let node = Self::spawn(settings, run)?;
@@ -75,8 +75,12 @@ impl Embedded {
     }
 
     fn spawn(settings: Settings, run: fn(Host) -> Result<(), NodeError>) -> Result<Self, NodeError> {
-        let (id, (nodes, config), stopping) = (settings.id, settings.for_own_cluster(), Stopping::default());
-        let (phase, store, leader) = (watch::channel(Phase::Starts), watch::channel(Store::NONE), watch::channel(None));
+        let id = settings.id;
+        let (nodes, config) = settings.for_own_cluster();
+        let stopping = Stopping::default();
+        let phase = watch::channel(Phase::Starts);
+        let store = watch::channel(Store::NONE);
+        let leader = watch::channel(None);
         let reports = Reports {
             phase: phase.0.clone(),
             store: store.0,
@@ -197,7 +201,7 @@ impl Embedded {
     }
 }
 
-impl Drop for Embedded {
+impl Drop for EmbeddedNode {
     fn drop(&mut self) {
         self.stopping.request(Haste::AtOnce);
         if !IS_NODE.get()

@@ -10,13 +10,14 @@ use tokio::{
     task::spawn_blocking,
 };
 
-use super::embedded::Embedded;
+use super::node::EmbeddedNode;
 use crate::backup::{Backup, BackupError, Claim, Summary};
 
-impl Embedded {
+impl EmbeddedNode {
     pub(super) async fn backup(&self, path: PathBuf) -> Result<Summary, BackupError> {
         // The summary says that writes may be missing, so the reason for a failure is not needed.
-        let (mut claim, mut confirmed) = (Claim::Unknown, Slot(0));
+        let mut claim = Claim::Unknown;
+        let mut confirmed = Slot(0);
         let caught_up = self.reading(async {
             let slot = self.current_slot().await?;
             claim = Claim::Behind;
@@ -26,7 +27,8 @@ impl Embedded {
         if let Ok(slot) = caught_up.await {
             (claim, confirmed) = (Claim::Complete, slot);
         }
-        let (cluster, id) = (self.cluster.clone(), self.id);
+        let cluster = self.cluster.clone();
+        let id = self.id;
         // Another thread does the long work. Its requests pass through this future, so they end when it is dropped.
         let (requests, mut requested) = mpsc::channel(1);
         let mut ask = move |ask| {

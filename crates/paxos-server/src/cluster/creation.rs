@@ -107,10 +107,18 @@ impl LocalCluster {
         let key = Key::generate().context("cannot get random numbers for the key")?;
         write_private(&directory.join(KEY), &(key.to_hex() + "\n")).context("cannot write the key")?;
         let name = format!("local-{}", &Key::generate()?.to_hex()[..8]);
-        let (directory, options, record) = (directory.to_owned(), Vec::new(), None);
-        let (machine, key) = (machine.map(str::to_owned), Some(key));
-        let cluster =
-            Self { directory, name, protocol, machine, rule, key, members, members_file: None, options, record };
+        let cluster = Self {
+            directory: directory.to_owned(),
+            name,
+            protocol,
+            machine: machine.map(str::to_owned),
+            rule,
+            key: Some(key),
+            members,
+            members_file: None,
+            options: Vec::new(),
+            record: None,
+        };
         for &id in cluster.members.keys() {
             restore.unwrap_or(&Self::create_node)(&cluster, id)?;
         }
