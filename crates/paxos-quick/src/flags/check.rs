@@ -59,7 +59,7 @@ Examples:
                                                     one crash of any node, at any moment
   cargo paxos check basic --nodes 4 --quorums flexible:3,2 --own at-once
                                                     8,024,840 states: half a minute, or more
-  cargo paxos check basic --mutant M10 --save m10.script && cargo paxos run m10.script
+  cargo paxos check basic --mutant M10 --save m10.script; cargo paxos run m10.script
   cargo paxos check basic --crashes 1 --state-file crash.states
                                                     16,498,949 states. You can stop the search:
                                                     the same command continues it";
