@@ -39,8 +39,9 @@ fn main() -> ExitCode {
         ["page"] => page::run(root()),
         ["systems"] => systems::run(root()),
         ["ci"] => ci::run(root()),
-        ["released"] => released::run(root(), released::RELEASE),
-        ["released", "--against", revision] => released::run(root(), revision),
+        ["released"] => released::run(root(), released::RELEASE, None),
+        ["released", "--only", library] => released::run(root(), released::RELEASE, Some(library)),
+        ["released", "--against", revision] => released::run(root(), revision, None),
         ["help" | "--help" | "-h"] | [_, "--help" | "-h"] => {
             print!("{USAGE}");
             Ok(())

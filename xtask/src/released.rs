@@ -1,20 +1,27 @@
 //! `cargo xtask released`: checks that programs which use the last release of the libraries still compile.
 //!
-//! cargo-semver-checks compares the public items of each library with those of the release.
+//! cargo-semver-checks compares the public items of each library with those of the release. `version.rs` describes both
+//! versions for it, and `moved.rs` adds the items that have moved to the internal crate.
+
+mod moved;
+mod version;
 
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 
+use self::version::Version;
 use crate::ci::cargo;
 
 /// The commit of the last release.
-pub(crate) const RELEASE: &str = "c3a0b3ed";
+pub(crate) const RELEASE: &str = "90241f6b";
 
-/// Compares the libraries in `root` with those of `revision`.
-pub(crate) fn run(root: &Path, revision: &str) -> Result<()> {
-    let libraries = libraries(root, revision)?;
+/// Compares the libraries in `root` with those of `revision`: all of them, or `only` one.
+pub(crate) fn run(root: &Path, revision: &str, only: Option<&str>) -> Result<()> {
+    let mut libraries = libraries(root, revision)?;
+    libraries.retain(|library| only.is_none_or(|only| only == library));
+    ensure!(!libraries.is_empty(), "{revision} has no such library");
     for library in &libraries {
         ensure!(
             root.join("crates").join(library).is_dir(),
@@ -27,19 +34,29 @@ pub(crate) fn run(root: &Path, revision: &str) -> Result<()> {
         "cargo-semver-checks is missing. Install it with `{INSTALL}`"
     );
 
-    let mut check = cargo();
-    // Without a release type, the tool would allow every break as soon as the version is 0.2.
-    check.args(["semver-checks", "--release-type", "minor", "--all-features", "--baseline-rev", revision]);
-    check.args(libraries.iter().flat_map(|library| ["--package", library]));
-    // All libraries share their compiled dependencies. They must not share a target directory, because the descriptions of
-    // both versions of a library have the same file name.
-    check.env("CARGO_BUILD_BUILD_DIR", root.join("target/released"));
-    check.env_remove("CARGO_TARGET_DIR").env_remove("CARGO_BUILD_TARGET_DIR");
-    let status = check.current_dir(root).status().context("cargo did not start")?;
+    let released = Version::of_commit(root, revision)?;
+    let current = Version::current(root);
+    released.describe(&libraries)?;
+    current.describe(&libraries)?;
+    // The descriptions have no features, so the tool cannot compare them.
+    let lost = &released.features(&libraries)? - &current.features(&libraries)?;
+    let mut breaks: Vec<_> = lost.iter().map(|sentence| format!("no longer true: {sentence}")).collect();
+    for library in &libraries {
+        println!("{library}");
+        let mut check = cargo();
+        // Without a release type, the tool would allow every break as soon as the version is 0.2.
+        check.args(["semver-checks", "--release-type", "minor"]);
+        check.arg("--baseline-rustdoc").arg(released.description(library));
+        check.arg("--current-rustdoc").arg(current.description(library));
+        if !check.status().context("cargo did not start")?.success() {
+            breaks.push(format!("{library}: see the messages above"));
+        }
+    }
     ensure!(
-        status.success(),
-        "the libraries have not passed the comparison with {revision}: see the messages above. \"Released libraries\" in \
-         CONTRIBUTING.md explains how to extend a type without a break"
+        breaks.is_empty(),
+        "the libraries have not passed the comparison with {revision}:\n  {}\n\"Released libraries\" in CONTRIBUTING.md \
+         explains how to extend a type without a break",
+        breaks.join("\n  ")
     );
     println!("cargo-semver-checks has found no break in the {} libraries of {revision}.", libraries.len());
     Ok(())
@@ -55,11 +72,14 @@ fn libraries(root: &Path, revision: &str) -> Result<Vec<String>> {
         "this repository has no commit {revision} with a folder `crates`. In a shallow clone, run `git fetch --unshallow`"
     );
     let folders = String::from_utf8_lossy(&folders.stdout);
-    Ok(folders.lines().filter(|name| !PROGRAMS.contains(name)).map(str::to_owned).collect())
+    Ok(folders.lines().filter(|name| !PROGRAMS.contains(name) && *name != INTERNAL).map(str::to_owned).collect())
 }
 
 /// These crates in `crates/` are programs. No user imports their items.
 const PROGRAMS: [&str; 3] = ["paxos-cli", "paxos-etcd", "paxos-quick"];
+
+/// This library promises importers nothing. Its items count only where another library exports them.
+const INTERNAL: &str = "paxos-host";
 
 /// This version of the tool can read the descriptions that rustdoc 1.95 writes.
 const INSTALL: &str = "cargo install cargo-semver-checks --version 0.51.0 --locked";
@@ -70,7 +90,7 @@ mod tests {
 
     #[test]
     fn an_unknown_commit_is_an_error() {
-        let error = run(crate::root(), "no-such-commit").unwrap_err();
+        let error = run(crate::root(), "no-such-commit", None).unwrap_err();
         assert!(error.to_string().contains("has no commit no-such-commit"), "{error}");
     }
 }
