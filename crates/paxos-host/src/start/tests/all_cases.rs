@@ -89,14 +89,14 @@ impl Case {
         let mut all = vec![LeaderAnswer::Fixed, LeaderAnswer::Failed("silence".into())];
         match question {
             Question::Members if self.answers.leader.is_empty() => {
-                all.extend([Unknown, Learner].map(|role| report(members(role), Some(0))))
+                all.extend([Unknown, Learner].map(|role| report(members(role), Some(0))));
             }
             Question::Members => all.extend(
                 ROLES.iter().flat_map(|role| [None, Some(0), Some(1)].map(|slots| report(members(*role), slots))),
             ),
             Question::Command => all.push(LeaderAnswer::Chosen),
             Question::Founding => {
-                all.extend(["ours", "other"].map(|name| LeaderAnswer::Founding(nodes(2), name.into())))
+                all.extend(["ours", "other"].map(|name| LeaderAnswer::Founding(nodes(2), name.into())));
             }
         }
         all
@@ -112,7 +112,7 @@ impl Case {
         }
         match step {
             Step::Restore | Step::Open(_) => {
-                rule(!options.expects_data || disk.log != Log::Absent, "expected data are never created")
+                rule(!options.expects_data || disk.log != Log::Absent, "expected data are never created");
             }
             Step::AskLeader(..) => rule(disk.log == Log::Absent, "a node with data needs no leader"),
             Step::Refuse(Refusal::Removed) => {
@@ -120,7 +120,7 @@ impl Case {
                 rule(disk.disagreement.is_none(), "the evidence of a disagreement stays");
             }
             Step::Refuse(Refusal::NoData) => {
-                rule(!disk.is_empty || *files != Some(NO_FILES), "a refusal leaves nothing behind")
+                rule(!disk.is_empty || *files != Some(NO_FILES), "a refusal leaves nothing behind");
             }
             Step::Found(run) => {
                 rule(options.intent == NewCluster && disk.members.is_none(), "only a new cluster has founders");
@@ -129,7 +129,7 @@ impl Case {
                 rule(disk.log != Log::Absent || !answers.peers.iter().any(is_other), "no cluster begins among another");
             }
             Step::Join(run) => {
-                rule(self.is_new_learner() && run.origin == Origin::Lost, "only a confirmed learner is new")
+                rule(self.is_new_learner() && run.origin == Origin::Lost, "only a confirmed learner is new");
             }
             Step::Recover(_) => rule(options.recovers, "a recovery needs a rule"),
             _ => {}
