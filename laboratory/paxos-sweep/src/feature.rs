@@ -21,11 +21,15 @@ pub enum Feature {
     Uneven,
     /// The nodes get a new version of their state machine, one by one.
     Updates,
+    /// The operator starts nodes with wrong options, and with old files of members.
+    Slips,
+    /// The operator creates the cluster again, and other clusters at its former addresses.
+    Clusters,
 }
 
 impl Feature {
     /// All features.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 10] = [
         Self::Leases,
         Self::Members,
         Self::Quorums,
@@ -34,6 +38,8 @@ impl Feature {
         Self::Snapshots,
         Self::Uneven,
         Self::Updates,
+        Self::Slips,
+        Self::Clusters,
     ];
 
     /// The name on the command line.
@@ -58,15 +64,19 @@ impl Feature {
             Self::Snapshots => ["snapshots", "runs with snapshots"],
             Self::Uneven => ["uneven", "runs with uneven timeouts"],
             Self::Updates => ["updates", "runs with updates"],
+            Self::Slips => ["slips", "runs with slips"],
+            Self::Clusters => ["clusters", "runs with other clusters"],
         }
     }
 
     /// The features of a service.
     #[must_use]
     pub fn of(protocol: &str) -> &'static [Self] {
-        use Feature::{Joined, Leases, Members, Quorums, Snapshots, Thrifty, Uneven};
+        use Feature::{Clusters, Joined, Leases, Members, Quorums, Slips, Snapshots, Thrifty, Uneven, Updates};
         match protocol {
-            "own" | "etcd" => &Self::ALL,
+            "own" | "etcd" => &[Leases, Members, Quorums, Thrifty, Joined, Snapshots, Uneven, Updates],
+            "host" => &[Leases, Members, Quorums, Thrifty, Snapshots, Slips, Clusters],
+            "host-raft" => &[Leases, Members, Quorums, Snapshots, Slips, Clusters],
             "multi" | "kv" => &[Leases, Members, Quorums, Thrifty, Joined, Snapshots, Uneven],
             "raft" | "kv-raft" => &[Leases, Members, Quorums, Joined, Snapshots, Uneven],
             "kv-basic" => &[Quorums, Joined, Snapshots, Uneven],
@@ -94,7 +104,7 @@ impl FromStr for Feature {
 }
 
 /// The protocols and services, each with its share of the seeds. Those with more features need more seeds.
-pub const SERVICES: [(&str, u32); 14] = [
+pub const SERVICES: [(&str, u32); 16] = [
     ("multi", 5),
     ("raft", 3),
     ("kv", 4),
@@ -109,4 +119,6 @@ pub const SERVICES: [(&str, u32); 14] = [
     ("basic", 1),
     ("fast", 1),
     ("small", 1),
+    ("host", 2),
+    ("host-raft", 2),
 ];

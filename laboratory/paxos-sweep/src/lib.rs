@@ -15,12 +15,13 @@
 //!
 //! - `feature.rs` lists the features, and which services have them.
 //! - `combination.rs` defines one run, `plan.rs` draws it, and `run.rs` runs it.
-//! - `systems.rs` creates its simulated cluster, and `simulated.rs` hides the type of this cluster.
+//! - `systems.rs` creates its simulated cluster, and `simulated.rs` hides the type of this cluster. `host.rs` is one too.
 //! - `smaller.rs` makes a run that fails smaller.
-//! - `undone.rs` has three mutants, with which the tests show that a sweep finds such mistakes.
+//! - `undone.rs` has six mutants, with which the tests show that a sweep finds such mistakes.
 
 mod combination;
 mod feature;
+mod host;
 mod own;
 mod plan;
 mod run;
@@ -31,6 +32,7 @@ mod undone;
 
 pub use combination::{Combination, Faults};
 pub use feature::{Feature, SERVICES};
+pub use paxos_host_sim::BEYOND_A_LIMIT;
 pub use plan::Plan;
 pub use simulated::{OPERATIONS, Outcome, UNDECIDED, Wanted};
 pub use undone::Undone;

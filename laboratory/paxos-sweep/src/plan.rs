@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use paxos_host_sim::FAULTS;
 use paxos_sim::timed::{Aim, Kind};
 use rand::{RngExt, seq::IndexedRandom};
 
@@ -45,6 +46,16 @@ impl Plan {
         if self.protocol.as_deref() == Some("small") && self.faults.iter().any(|it| it.aims.contains(&Aim::OldCopy)) {
             return Err("cannot use --faults old-copy: the small log has no rule that detects an old copy".to_owned());
         }
+        if let Some(Faults { kinds, aims }) =
+            self.faults.as_ref().filter(|_| self.protocol.as_deref().is_some_and(is_host))
+            && (kinds.iter().any(|kind| !FAULTS.contains(kind)) || aims.iter().any(|aim| *aim != Aim::OldCopy))
+        {
+            let possible = Faults { kinds: FAULTS.into(), aims: vec![Aim::OldCopy] };
+            return Err(format!("cannot use these --faults: the host has only {possible}"));
+        }
+        if self.protocol.is_none() && !SERVICES.iter().any(|(name, _)| self.may_draw(name)) {
+            return Err("no service has all features in --with: name a --protocol to see which one it lacks".to_owned());
+        }
         for feature in self.features.iter().flatten() {
             let problem = match (feature, self.protocol.as_deref(), self.nodes) {
                 (Feature::Members, ..) if self.spare.is_some_and(|spare| 0 < spare) => continue,
@@ -76,15 +87,18 @@ impl Plan {
             let possible = SERVICES.iter().filter(|(name, _)| self.may_draw(name)).collect::<Vec<_>>();
             possible
                 .choose_weighted(&mut stream(seed, 0), |(_, share)| *share)
-                .expect("own has all features")
+                .expect("`check` has found a service")
                 .0
                 .to_owned()
         });
         let mut rng = stream(seed, 1);
-        let focus = FOCUS.choose(&mut rng).copied().flatten().filter(|_| !self.is_plain());
-        // Only two services have updates. With random numbers of their own, they do not affect the runs of the others.
+        let focus = FOCUS.choose(&mut rng).copied().flatten().filter(|_| !self.is_plain() && !is_host(&protocol));
+        // Only a few services have these. With random numbers of their own, they do not affect the runs of the others.
         let drawn = Feature::ALL.map(|feature| match feature {
             Feature::Updates => stream(seed, 6).random_bool(0.7),
+            Feature::Slips => stream(seed, 7).random_bool(0.8),
+            Feature::Clusters => stream(seed, 8).random_bool(0.6),
+            Feature::Members if is_host(&protocol) => rng.random_bool(0.75),
             _ => rng.random_bool(share(feature, focus)),
         });
         let (size, spare) = ([3, 3, 4, 5, 5][rng.random_range(0..5)], rng.random_range(2..=3));
@@ -100,6 +114,10 @@ impl Plan {
         features.retain(|feature| *feature != Feature::Quorums || !rules(nodes).is_empty());
         let (mutant, mut faults, failing) = (self.mutant.clone(), self.draw_faults(seed, focus), self.failing);
         faults.aims.retain(|aim| (protocol.as_str(), *aim) != ("small", Aim::OldCopy));
+        if is_host(&protocol) {
+            faults.kinds.retain(|kind| FAULTS.contains(kind));
+            faults.aims.retain(|aim| *aim == Aim::OldCopy);
+        }
         Combination { seed, protocol, mutant, nodes, spare, features, faults, failing }
     }
 
@@ -138,6 +156,10 @@ impl Plan {
     fn is_plain(&self) -> bool {
         self.mutant.as_deref().is_some_and(|name| name.parse::<Undone>().is_err())
     }
+}
+
+fn is_host(protocol: &str) -> bool {
+    protocol.starts_with("host")
 }
 
 /// The probability that a seed with this focus draws `feature`. An aimed fault is wasted without the features whose moments it

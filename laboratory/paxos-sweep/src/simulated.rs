@@ -41,6 +41,8 @@ pub struct Outcome {
     pub trace: Vec<u8>,
     /// A number that is the same for the same choices.
     pub fingerprint: u64,
+    /// The steps of the operator, in a run of the host.
+    pub steps: Vec<String>,
 }
 
 /// The name for the number of histories that were too hard to check.
@@ -121,6 +123,7 @@ impl<S: System<Process: Scriptable, Load: Clients>, const SCRIPTS: bool> Simulat
             milliseconds: run.time.as_millis() as u64,
             violation: run.violation,
             counts: run.counts,
+            steps: Vec::new(),
         }
     }
 

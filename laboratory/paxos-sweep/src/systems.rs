@@ -19,6 +19,7 @@ use paxos_small::{Changing, Commands, Reads};
 use crate::{
     Combination, Feature, Undone,
     combination::uneven_elections,
+    host::Host,
     own::{self, Updating},
     simulated::{Simulated, scripted, unscripted},
     undone::{LastLeader, NoPast, PassedLease},
@@ -76,6 +77,7 @@ impl Creating<'_> {
                     |id, quorums, _| Changed(Egalitarian::new(id, quorums).retaining(options.log.retain), NoPast);
                 (self.task)(&unscripted(mixed(self.combination, simulated::kv(nodes, options.store, make))));
             }
+            ("host" | "host-raft", ..) => (self.task)(&Host { combination: self.combination, options, undone }),
             ("etcd", ..) => {
                 let updates = self.combination.has(Feature::Updates);
                 let longest = if updates { CoordinationLoad::SHORT } else { MAX_REQUEST };

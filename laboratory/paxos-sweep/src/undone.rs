@@ -1,4 +1,4 @@
-//! Three mistakes that lie where two features meet. Each mutant takes back the rule against one of them.
+//! Mistakes that lie where two features meet, or in the host. Each mutant takes back the rule against one of them.
 //!
 //! They need clocks, a driver or an old disk, so only a sweep can find them, and they are not in the kill matrix of
 //! `paxos-mutants`. They run with the same combinations as the correct code.
@@ -24,11 +24,17 @@ pub enum Undone {
     X2,
     /// Old copies: a node does not tell its driver what it has stored, so no peer can show that its past is missing.
     X3,
+    /// The host: a leader keeps the time of only one waiting change of members, so two changes keep each other waiting.
+    X4,
+    /// The host: a client accepts the ID of a cluster that was created again, and keeps its session.
+    X5,
+    /// The host: a tool compares no cluster IDs, and saves another cluster.
+    X6,
 }
 
 impl Undone {
     /// All of them.
-    pub const ALL: [Self; 3] = [Self::X1, Self::X2, Self::X3];
+    pub const ALL: [Self; 6] = [Self::X1, Self::X2, Self::X3, Self::X4, Self::X5, Self::X6];
 
     /// The service in which the mutant has its mistake.
     #[must_use]
@@ -37,6 +43,7 @@ impl Undone {
             Self::X1 => "multi",
             Self::X2 => "etcd",
             Self::X3 => "epaxos",
+            Self::X4 | Self::X5 | Self::X6 => "host",
         }
     }
 }

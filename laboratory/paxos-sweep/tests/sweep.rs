@@ -7,7 +7,7 @@ use paxos_sim::{
     Invariant,
     timed::{Aim, Kind, Violation},
 };
-use paxos_sweep::{Combination, Faults, Feature, Plan, SERVICES, Undone, Wanted};
+use paxos_sweep::{BEYOND_A_LIMIT, Combination, Faults, Feature, Plan, SERVICES, Undone, Wanted};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -16,7 +16,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn seeds(protocol: Option<&str>) -> Range<u64> {
     0..match protocol {
         Some("multi") | None => 800,
-        Some("etcd") => 300,
+        Some("etcd" | "host" | "host-raft") => 300,
         Some("own") => 100,
         Some(_) => 40,
     }
@@ -50,7 +50,7 @@ fn all_services_hold() {
 
 #[test]
 fn the_services_of_the_mutants_hold() {
-    let [_, etcd, _] = Undone::ALL.map(|mutant| holds(Some(mutant.protocol())));
+    let [_, etcd, _] = [Undone::X1, Undone::X2, Undone::X3].map(|mutant| holds(Some(mutant.protocol())));
     assert!(0 < etcd["withdrawn writes"], "{etcd:?}");
     assert!(0 < etcd["writes in halves"] && 0 < etcd["commands refused as too new"], "{etcd:?}");
 }
@@ -59,6 +59,29 @@ fn the_services_of_the_mutants_hold() {
 fn updates_hold_during_faults() {
     let happened = holds(Some("own"));
     assert!(0 < happened["programs replaced"] && 0 < happened["commands refused as too new"], "{happened:?}");
+}
+
+#[test]
+fn the_host_holds_and_few_seeds_pass_a_limit_of_the_manual() {
+    for protocol in ["host", "host-raft"] {
+        let happened = holds(Some(protocol));
+        for name in [
+            "starts with wrong options",
+            "disks replaced",
+            "overlapping changes",
+            "second clusters",
+            "tolerances tried",
+            "backups",
+        ] {
+            assert!(happened.get(name).is_some_and(|count| 0 < *count), "{protocol}: no {name}");
+        }
+        if is_full() {
+            assert!(10 * happened[BEYOND_A_LIMIT] < seeds(Some(protocol)).end, "{happened:?}");
+            for name in ["old copies", "old files of members", "sessions ended with their cluster"] {
+                assert!(0 < happened[name], "{protocol}: no {name}");
+            }
+        }
+    }
 }
 
 /// The first seed of CI in which `mutant` fails.
@@ -93,8 +116,23 @@ fn a_node_that_runs_without_its_past_is_found() {
     assert_eq!(run.shrunk(&violation, &mut || true).faults.aims, [Aim::OldCopy]);
 }
 
+#[test]
+fn the_mistakes_of_the_host_are_found_and_told_as_steps() {
+    for (mutant, problem, step) in [
+        (Undone::X4, "does not end", "the time of 15s is over"),
+        (Undone::X5, "a client with a session of", "create the cluster there again"),
+        (Undone::X6, "a tool has taken an answer of", "to a second cluster"),
+    ] {
+        let (run, violation) = kill(mutant);
+        let steps = run.run(Wanted::default()).steps;
+        assert!(violation.to_string().contains(problem) && steps.concat().contains(step), "{steps:#?}");
+        assert_eq!(steps, run.run(Wanted::default()).steps, "a seed always gives the same run");
+    }
+}
+
 /// Each feature and each aimed fault of a service meets each other one within a thousand seeds. Only with members are the first
-/// quorums always majorities, because the operator changes them. The small log does not detect old copies.
+/// quorums always majorities, because the operator changes them. The small log does not detect old copies, and the
+/// host has no other aimed fault.
 #[test]
 fn all_pairs_meet() {
     for (protocol, _) in SERVICES {
@@ -109,10 +147,11 @@ fn all_pairs_meet() {
                 .collect()
         };
         let runs: Vec<_> = (0..1_000).map(|seed| words(plan.draw(seed))).collect();
+        let has_aim = |aim: &&str| if *aim == "old-copy" { protocol != "small" } else { !protocol.starts_with("host") };
         let all = Feature::of(protocol)
             .iter()
             .map(|it| it.word())
-            .chain(Aim::ALL.iter().map(|it| it.word()).filter(|aim| (protocol, *aim) != ("small", "old-copy")))
+            .chain(Aim::ALL.iter().map(|it| it.word()).filter(has_aim))
             .chain(["replaced"]);
         for pair in all.clone().flat_map(|one| all.clone().map(move |other| [one, other])) {
             let meets = runs.iter().any(|run| pair.iter().all(|word| run.contains(word)));

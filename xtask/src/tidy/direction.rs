@@ -102,8 +102,9 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (
         Both,
         "paxos-sweep",
-        "process messages quorums catalogue small multi kv registers coordination judge sim models mutants",
+        "process messages quorums catalogue small multi kv registers coordination judge sim models mutants host-sim",
     ),
+    (Both, "paxos-host-sim", "process messages quorums members catalogue host kv sim"),
     (Both, "paxos-lenses", ANYTHING),
     // paxos-course is built before the first lab, so it needs hardly more crates than paxos-quick.
     (Both, "paxos-course", "process node judge quick server site"),

@@ -24,6 +24,7 @@ Examples:
                                                            save the client history and the trace
   cargo paxos sweep --protocol kv --seeds 0..1000 --with leases,members
                                                            use exactly these features in every run
+  cargo paxos sweep --protocol host --seeds 0..1000        run whole nodes, and an operator who makes slips
   cargo paxos sweep --protocol basic --seeds 42..43        repeat one run
   cargo paxos sweep --protocol multi --seeds 0..1000 --mutant L6
                                                            see how many runs it takes to find a bug
@@ -65,7 +66,8 @@ pub struct Sweep {
     #[arg(long, value_name = "NODES", value_parser = clap::value_parser!(u8).range(0..=26))]
     pub spare: Option<u8>,
     /// Use exactly these features, separated by commas, or `none`: leases, members, quorums (other than majorities), thrifty,
-    /// joined (messages), snapshots, uneven (election timeouts), updates (of a state machine)
+    /// joined (messages), snapshots, uneven (election timeouts), updates (of a state machine), slips (wrong options and
+    /// old files), clusters (others at the same addresses)
     /// [default: each seed draws some]
     #[arg(long, value_name = "FEATURES", value_parser = any_case::<Features>)]
     pub with: Option<Features>,
@@ -76,13 +78,14 @@ pub struct Sweep {
     #[arg(long, value_name = "I/N", value_parser = shard)]
     pub shard: Option<(u64, u64)>,
     /// Run a mutant, which has one wrong rule, instead of the protocol: see `cargo paxos mutants`. Only a sweep has
-    /// X1 (leases and members), X2 (an overdue lease) and X3 (an old copy)
+    /// X1 (leases and members), X2 (an overdue lease), X3 (an old copy), and X4 to X6 (the host)
     #[arg(long, value_parser = Mutant::of_sweep)]
     pub mutant: Option<Mutant>,
     /// Allow only these kinds of faults, separated by commas, or `none` [default: all that the seed selects]
     #[arg(long, value_name = "FAULTS", value_parser = any_case::<Faults>)]
     pub faults: Option<Faults>,
-    /// How long faults happen, such as 500ms [default and maximum: 2s for one decision, 8s for etcd, 4s for all others]
+    /// How long faults happen, such as 500ms [default and maximum: 2s for one decision, 8s for etcd, up to 20s for
+    /// the host, 4s for all others]
     #[arg(long, value_name = "TIME", value_parser = args::duration)]
     pub failing: Option<Duration>,
     #[arg(help = format!("Write the client history to this file, in the format paxos-history/1. Only for {}", those(has_history)))]
@@ -151,9 +154,11 @@ fn protocols() -> Vec<(&'static str, String)> {
     entries.map(|entry| (entry.name, entry.about.into())).chain(stores).chain(services).collect()
 }
 
-const SERVICES: [(&str, &str); 2] = [
+const SERVICES: [(&str, &str); 4] = [
     ("etcd", "The coordination service, and clients with watches and leases"),
     ("own", "A state machine of an application, on Multi-Paxos"),
+    ("host", "Whole nodes of Multi-Paxos, with their starts, handshakes and an operator who makes slips"),
+    ("host-raft", "The same with Raft"),
 ];
 
 /// The protocols that have a property, as a text.

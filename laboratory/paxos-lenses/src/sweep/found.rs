@@ -69,6 +69,7 @@ pub(super) fn save(
         again,
         script,
         history,
+        steps: outcome.steps,
     })
 }
 

@@ -72,6 +72,9 @@ pub(super) struct Broken {
     pub(super) script: Option<String>,
     /// The file with the client history, if the history shows the violation.
     pub(super) history: Option<String>,
+    /// The steps of the operator in the smaller run, if it is one of the host.
+    #[serde(default)]
+    pub(super) steps: Vec<String>,
 }
 
 impl Report {
@@ -128,10 +131,18 @@ impl Report {
             self.seconds,
             runs as f64 / self.seconds.max(1e-9),
         ));
-        let happened: Vec<String> = self.counts.iter().map(|(what, count)| format!("{count} {what}")).collect();
+        // A run of the host counts only its own events, so a 0 would mislead.
+        let counted = self.counts.iter().filter(|(_, count)| 0 < **count || !self.protocol.starts_with("host"));
+        let happened: Vec<String> = counted.map(|(what, count)| format!("{count} {what}")).collect();
         say(format_args!("happened: {}", happened.join(", ")));
         match &self.broken {
             Some(broken) => {
+                if !broken.steps.is_empty() {
+                    say(format_args!(
+                        "the steps of the operator, with their results indented:\n{}",
+                        broken.steps.join("\n")
+                    ));
+                }
                 say(format_args!("violated: {}, with seed {}", broken.violation, broken.seed));
                 let paxos = called();
                 if !broken.combination.is_empty() {
@@ -157,7 +168,14 @@ impl Report {
             None if self.is_complete() && self.is_undecided() => {
                 say("no violation found, but some client histories were too hard to check");
             }
-            None if self.is_complete() => say("held: every invariant, after every choice, and every cluster recovered"),
+            None if self.is_complete() => {
+                say("held: every invariant, after every choice, and every cluster recovered");
+                if let Some(count @ 1..) = self.counts.get(paxos_sweep::BEYOND_A_LIMIT) {
+                    say(format_args!(
+                        "except: {count} of {runs} runs ended early, at a slip beyond a limit of the manual"
+                    ));
+                }
+            }
             None => {
                 let (first, end) = self.wanted;
                 say(format_args!("stopped after {runs} of {} seeds, without a violation", end - first));

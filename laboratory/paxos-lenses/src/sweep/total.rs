@@ -108,8 +108,13 @@ impl Total {
 
     /// The number of events of each kind, by name. Kinds that never happened are included with 0.
     pub(super) fn named(&self) -> BTreeMap<String, u64> {
-        let kinds = self.counts.iter().map(|(kind, count)| (kind.name().to_owned(), count));
-        let aims = Aim::ALL.iter().map(|aim| (aim.name().to_owned(), self.counts.of_aim(*aim)));
-        kinds.chain(aims).chain(self.tally.iter().map(|(what, count)| ((*what).to_owned(), *count))).collect()
+        let kinds = self.counts.iter().map(|(kind, count)| (kind.name(), count));
+        let aims = Aim::ALL.iter().map(|aim| (aim.name(), self.counts.of_aim(*aim)));
+        let mut named = BTreeMap::new();
+        // The host has its faults in the tally, under the same names.
+        for (name, count) in kinds.chain(aims).chain(self.tally.clone()) {
+            *named.entry(name.to_owned()).or_default() += count;
+        }
+        named
     }
 }

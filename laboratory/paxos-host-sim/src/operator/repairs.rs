@@ -1,0 +1,132 @@
+//! The end of a run: the operator repairs the cluster, and then it must work in every respect.
+
+use std::time::Duration;
+
+use paxos_host::{
+    readiness::tolerated,
+    start::{Intent, Refusal},
+};
+use paxos_members::Goal;
+use paxos_process::{NodeId, NodeSet};
+
+use super::Operator;
+use crate::{clock::ms, judge::Limit, node::Exit, tools::Change, users::User};
+
+impl Operator {
+    pub(super) async fn finish(&mut self) {
+        self.tell("the faults end");
+        self.heal();
+        self.interrupt_commands();
+        if let Err(problem) = self.check_all().await {
+            self.world.judge.complain(format!("after the faults, {problem}"));
+        }
+    }
+
+    async fn check_all(&mut self) -> Result<(), String> {
+        let mut changes = self.open.take();
+        self.repair().await?;
+        if 0 < self.world.setup.spare {
+            changes.extend([self.draw_goal(), self.draw_goal()].into_iter().flatten().map(Change::To));
+            changes.retain(|change| match change {
+                Change::To(goal) => goal.joins.iter().all(|(new, _)| self.living().contains(*new)),
+                Change::Move(_) => false, // the repair has moved all nodes
+            });
+            for node in self.living().intersection(self.members().unused()) {
+                self.follow_advice(node);
+            }
+            if let Some(change) = self.run_all(changes).await.first() {
+                return Err(format!("`{change}` does not end"));
+            }
+        }
+        let mut user = User::new(&self.world, self.tool().given);
+        user.write().await.ok_or("no write succeeds")?;
+        user.read().await.ok_or("no read succeeds")?;
+        Ok(())
+    }
+
+    /// Goes on until all living members can vote, and the dead ones are removed if the members may change.
+    async fn repair(&mut self) -> Result<(), String> {
+        self.those(|it| it.has_slipped && !it.is_dead).iter().for_each(|node| self.start(node));
+        self.start_stopped();
+        let mut unable = NodeSet::EMPTY;
+        for round in 0..ROUNDS {
+            unable.iter().for_each(|node| self.follow_advice(node));
+            self.world.clock.sleep(ms(2_000) * (1 + round)).await;
+            if tolerated(&self.members(), self.living().difference(self.damaged())).is_none() {
+                self.world.judge.end_at(Limit::MajorityLost);
+            }
+            let open = self.run_all(self.needed_changes()).await;
+            let can_vote = self.tool().overview().await.map_or(NodeSet::EMPTY, |it| it.can_vote);
+            self.tell(format_args!("members: {can_vote} can vote"));
+            unable = self.members().nodes().intersection(self.living()).difference(can_vote);
+            // A recovery needs all other nodes.
+            if self.world.setup.spare == 0 && 1 < self.damaged().len() {
+                unable = unable.difference(self.damaged());
+            }
+            if unable.is_empty() && open.is_empty() && self.needed_changes().is_empty() {
+                return Ok(());
+            }
+        }
+        Err(format!("the repairs do not end, and {unable} cannot vote"))
+    }
+
+    /// Dead members leave, and moved ones get their addresses.
+    fn needed_changes(&self) -> Vec<Change> {
+        let members = self.members().members;
+        let dead = members.nodes().difference(self.living()).iter().filter(|_| 0 < self.world.setup.spare);
+        let mut moved = self.addresses(members.nodes().intersection(self.living()));
+        moved.retain(|node, at| members.addresses.get(node).or(self.first.get(node)) != Some(at));
+        let removals = dead.map(|node| Change::To(Goal { leaves: Some(node), ..Goal::default() }));
+        removals.chain((!moved.is_empty()).then_some(Change::Move(moved))).collect()
+    }
+
+    /// Does what the manual or the error says about a node that cannot vote. No advice may cost data that the cluster counts on.
+    fn follow_advice(&mut self, id: NodeId) {
+        use Refusal::{LostLearner, LostVoter, NoData, NotNew};
+
+        self.stop(id);
+        let members = self.members();
+        let node = &self.nodes[&id].node;
+        let exit = node.exit.take();
+        let history = node.disk.borrow().history;
+        let lost = self.damaged().intersection(self.living()).intersection(members.nodes());
+        let may_lose_data = lost.contains(id) || history.met.is_empty();
+        let must_stay_down = match &exit {
+            Some(Exit::Refused(why)) => matches!(**why, NoData | NotNew(_) | LostVoter(_) | LostLearner(_)),
+            // A recovery needs all other nodes, so two of them wait for each other.
+            _ => lost.contains(id) && 1 < lost.len(),
+        };
+        let has_wrong_data = matches!(exit, Some(Exit::OldCopy | Exit::LogOfOtherMembers))
+            || (history.replaces_lost && history.has_founded);
+        if members.unused().contains(id) {
+            node.disk.take();
+        } else if may_lose_data && must_stay_down {
+            self.tell(format_args!("give up {id}"));
+            self.installation(id).is_dead = true;
+            return;
+        } else if may_lose_data && has_wrong_data {
+            self.empty_directory(id);
+        }
+        let peers = self.addresses(members.nodes().with(id));
+        let is_damaged = self.damaged().contains(id);
+        let flags = &mut self.installation(id).flags;
+        flags.peers = peers;
+        if is_damaged && flags.intent == Intent::NewCluster {
+            flags.intent = Intent::Member;
+        }
+        self.start(id);
+    }
+
+    /// Runs these changes at the same time, and returns those that have not ended.
+    async fn run_all(&mut self, changes: Vec<Change>) -> Vec<Change> {
+        changes.into_iter().for_each(|change| self.run_command(self.tool(), change, PATIENT));
+        while self.has_commands() {
+            self.world.clock.sleep(ms(100)).await;
+        }
+        self.open.take()
+    }
+}
+
+const ROUNDS: u32 = 6;
+/// The `--wait` of a command after the faults.
+const PATIENT: Duration = ms(15_000);
