@@ -3,8 +3,18 @@
 //! **This crate is internal, and promises importers nothing.** Use `paxos-node`, `paxos-kv` or `paxos-server`.
 //!
 //! A decision is a function, or a small state machine. It gets facts, and returns a value that says what to do. Threads,
-//! sockets and files only collect the facts and carry out the result. So a simulator can run the same decisions as a real
+//! sockets and files only collect the facts and carry out the result. So `paxos-host-sim` runs the same decisions as a real
 //! node. The time is an argument: a `Duration` since any fixed moment.
+//!
+//! | question | modules |
+//! |---|---|
+//! | Is this node new, lost or removed? | [`start`] |
+//! | Whose data are these, and may two nodes connect? | [`peers`], [`cluster_id`] |
+//! | At which address is a member? | [`routes`], [`membership`] |
+//! | Can a node vote now? | [`readiness`] |
+//! | May the members change now? | [`changes`], [`reachability`] |
+//! | How does a client change them? | [`course`] |
+//! | Which cluster does a client or tool believe? | [`belief`] |
 
 #![no_std]
 

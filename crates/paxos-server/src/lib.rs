@@ -28,28 +28,21 @@
 //! }
 //! ```
 //!
-//! To read the source, take the files in this order:
+//! The decisions of a node are pure, and in `paxos-host`. This crate collects their facts, and carries them out. Each folder uses
+//! only those below it in this table. To read the source, begin with `start/life.rs`.
 //!
-//! 1. `config.rs` has the options of a node, and `settings.rs` checks them. `start/life.rs` is the life of the node. It has one
-//!    of two owners (`owner.rs`): the handle in `replicated.rs`, or `program/process.rs` with `flags.rs`.
-//! 2. `paxos-catalogue`, a crate of its own, has the protocols of the store.
-//! 3. `host.rs` runs a process as a node, and `start/listen_address.rs` decides at which address it listens. `advice.rs` says what to
-//!    do if the node cannot start with its data. `paxos-node` finds out whether the node has lost them.
-//!    `disagreement.rs` protects the data of a node that has found a violated invariant, with a file of `marks.rs`.
-//! 4. `node/answers.rs` answers the requests of clients. `node/membership.rs` connects the node to new members, and
-//!    `members_file.rs` stores them. `start/join.rs` finds out whether a node without data is a new member, and
-//!    `start/scout.rs` whether its options are older or newer than the members.
-//!    `node/reachability.rs` checks the addresses of the members.
-//! 5. `event_log.rs` logs what the node does, `record.rs` records the run, and `metrics.rs` serves the counters.
-//!    `handover.rs` makes another node the leader before this one stops. `transfers.rs` limits such requests of tools.
-//! 6. `basic.rs` is the node of a single decision, and `decree.rs` has the values that it decides. It runs in the same way,
-//!    with the same options.
-//! 7. `args.rs` parses command-line arguments, also for other programs of a cluster. `tls.rs` has the flags for certificates.
-//! 8. `cluster.rs` runs the nodes of a cluster as processes, and `inspect.rs` asks running nodes for their state.
-//!    `operator/survey.rs` keeps such a tool away from other clusters.
-//! 9. `etcd.rs` has the options of a node of `paxos-etcd`, and starts it. `program/client_port.rs` has what its server gets.
-//! 10. `backup.rs` takes and restores backups. `downloads.rs` and `start/restore.rs` are its parts inside a node.
-//! 11. `samples.rs`, `node/comparison.rs` and `states.rs` compare the states of the nodes, and `node/programs.rs` their programs.
+//! | folder | content |
+//! |---|---|
+//! | `program` | a node as a whole program, with flags and exit codes, and the commands that the programs share |
+//! | `embedded` | a node inside your own program |
+//! | `start` | the way from the options to a running process |
+//! | `node` | the parts around the running process: answers, members, metrics and the log of events |
+//! | `backup` | takes and restores backups |
+//! | `cluster` | runs the nodes of a cluster as processes on this machine |
+//! | `operator` | the questions that tools ask running nodes |
+//! | `data` | the small files beside the log |
+//! | `options` | the options of a node, its errors, and the advice for them |
+//! | `os` | signals, threads and output |
 
 use std::process::ExitCode;
 

@@ -1,3 +1,5 @@
+//! Prepares a backup of the coordination service for a restore.
+//!
 //! A backup of the coordination service is not restored as it is. The new cluster would give out revisions a second time,
 //! and clients use them as fencing tokens. So `paxos-etcd`, which can decode the state, prepares another one.
 

@@ -26,7 +26,7 @@ use crate::{
 
 /// Translates client requests into requests of the service, and outputs of the service into answers.
 #[derive(Clone, Default)]
-pub(crate) struct Answering {
+pub(crate) struct Responder {
     counts: Arc<OnceLock<Stats>>,
     /// Whether the protocol has no leader. Each node then reports itself as the leader, and `for_clients` removes this
     /// from the status.
@@ -48,7 +48,7 @@ pub(crate) struct Answering {
     downloads: Downloads,
 }
 
-impl Answering {
+impl Responder {
     pub(crate) fn of(protocol: Protocol, recovery: Recovery) -> Self {
         Self { leaderless: !protocol.has_leader(), recovery, ..Self::default() }
     }
@@ -84,7 +84,7 @@ impl Answering {
     }
 }
 
-impl<P: StoreNode> Answers<P> for Answering {
+impl<P: StoreNode> Answers<P> for Responder {
     type Ask = WireAsk;
     type Reply = Reply;
 
@@ -243,13 +243,13 @@ pub(crate) mod tests {
         identity: Identity,
         addresses: &BTreeMap<NodeId, SocketAddr>,
         election: Duration,
-    ) -> Config<R, Answering> {
+    ) -> Config<R, Responder> {
         let mut peers = addresses.clone();
         let listen = peers.remove(&identity.node).unwrap();
         let election = election..=election;
         let timeouts = Timeouts { heartbeat: Duration::from_millis(10), retry: election.clone(), election };
         let durations = Box::new(move |timer: R::Timer| timer.length(&timeouts));
-        let answers = Answering { monitor: Monitor::new(identity.node, None, None, None), ..Answering::default() };
+        let answers = Responder { monitor: Monitor::new(identity.node, None, None, None), ..Responder::default() };
         Config { identity, listen, peers, durations, answers, key: None, seed: 1, delay: Duration::ZERO }
     }
 
@@ -308,10 +308,10 @@ pub(crate) mod tests {
     #[test]
     fn a_protocol_without_a_leader_reports_none() {
         for protocol in Protocol::ALL {
-            let mut answering = Answering::of(protocol, Recovery::default());
+            let mut responder = Responder::of(protocol, Recovery::default());
             let mut told = None;
             let output = Output::Answer { token: 1, reply: Reply::Status(STATUS) };
-            Answers::<Service<paxos_multi::Replica<Batch>>>::answered(&mut answering, output, &mut |_, reply| {
+            Answers::<Service<paxos_multi::Replica<Batch>>>::answered(&mut responder, output, &mut |_, reply| {
                 told = Some(reply);
             });
             let Some(Reply::Status(status)) = told else { panic!("{told:?}") };

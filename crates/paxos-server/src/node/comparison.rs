@@ -21,7 +21,7 @@ use paxos_process::NodeId;
 use tracing::{error, info};
 
 use crate::{
-    node::{answers::Answering, owner::Access, settings::Settings},
+    node::{answers::Responder, owner::Access, settings::Settings},
     operator::{
         inspect::{SLOW_NODE, ask, question},
         samples::{Sampler, Samples},
@@ -43,17 +43,17 @@ pub(crate) struct Findings {
 /// Compares the states on a new thread, until the second result is dropped.
 pub(crate) fn start(
     settings: &Settings,
-    answering: &Answering,
+    responder: &Responder,
     handle: Arc<dyn Access>,
 ) -> io::Result<(Arc<Findings>, mpsc::Sender<()>)> {
     let (running, ended) = mpsc::channel();
     let findings = Arc::default();
-    let roster = answering.members.as_ref().map(|members| members.roster.clone());
+    let roster = responder.members.as_ref().map(|members| members.roster.clone());
     let comparing = Comparing {
         node: settings.id,
         cluster: settings.for_own_cluster().1,
         roster: roster.unwrap_or_else(|| Roster::new(settings.id, settings.peers.clone())),
-        sampler: answering.sampler.clone(),
+        sampler: responder.sampler.clone(),
         findings: Arc::clone(&findings),
     };
     spawn(&format!("{} compare", settings.id), move || comparing.run(&*handle, &ended))?;

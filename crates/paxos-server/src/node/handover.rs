@@ -22,7 +22,8 @@ use crate::{
 /// two `election` timeouts for this, or two of those that its links and disks need.
 pub(crate) fn stop(monitor: &Monitor, handle: Arc<dyn Access>, election: Duration, haste: Haste) {
     if haste == Haste::HandOver {
-        let (monitor, handle) = (monitor.clone(), Arc::clone(&handle));
+        let monitor = monitor.clone();
+        let handle = Arc::clone(&handle);
         let election = election.max(handle.stats().delay().timeout());
         // This has its own thread, so that the user can still stop the node at once.
         let stop = move || {
@@ -42,10 +43,14 @@ pub(crate) fn stop(monitor: &Monitor, handle: Arc<dyn Access>, election: Duratio
 /// If this node leads, makes another node the leader. Returns when this node knows the new leader and has answered the
 /// clients whose commands it has proposed, or when no other node can lead.
 async fn hand_over(monitor: &Monitor, handle: &dyn Access, election: Duration) {
-    let (mut asked, begin, mut next) = (Vec::new(), Instant::now(), Instant::now());
+    let mut asked = Vec::new();
+    let begin = Instant::now();
+    let mut next = Instant::now();
     loop {
-        let (status, own) = (status(handle).await, monitor.readiness());
-        let (node, leads) = (own.node, status.is_some_and(|status| status.leads));
+        let status = status(handle).await;
+        let own = monitor.readiness();
+        let node = own.node;
+        let leads = status.is_some_and(|status| status.leads);
         let voters = own.members.map_or(own.connected, |now| now.members.voters().intersection(own.connected));
         let is_over = |status: Status| asked.is_empty() || (status.leader.is_some() && status.under_way == 0);
         if voters.is_empty() || (!leads && status.is_some_and(is_over)) {
@@ -84,7 +89,7 @@ mod tests {
     use super::*;
     use crate::{
         Protocol,
-        node::answers::{Answering, tests::config},
+        node::answers::{Responder, tests::config},
     };
 
     /// Only n1 starts an election by itself. So after it has stopped, another node leads only if n1 has handed over.
@@ -95,7 +100,8 @@ mod tests {
 
         fn store<R: StoreNode>(self, make: impl Make<R>) {
             let members = NodeSet::first(3);
-            let (quorums, addresses) = (Quorums::majority(members).unwrap(), free_addresses(members).unwrap());
+            let quorums = Quorums::majority(members).unwrap();
+            let addresses = free_addresses(members).unwrap();
             let data = tempfile::tempdir().unwrap();
             let mut monitors = BTreeMap::new();
             let start = |id: NodeId| {
@@ -112,9 +118,9 @@ mod tests {
             let mut nodes: BTreeMap<_, _> = members.iter().map(start).collect();
             let waiting = Builder::new_current_thread().enable_time().build().unwrap();
             let has_led =
-                |handle: &Handle<R, Answering>| waiting.block_on(status(handle)).is_some_and(|status| status.leads);
+                |handle: &Handle<R, Responder>| waiting.block_on(status(handle)).is_some_and(|status| status.leads);
             let first = nodes.remove(&NodeId(1)).unwrap();
-            let until_one_leads = |handles: &[Handle<R, Answering>]| {
+            let until_one_leads = |handles: &[Handle<R, Responder>]| {
                 let begin = Instant::now();
                 while !handles.iter().any(&has_led) {
                     assert!(begin.elapsed() < LONG_ELECTION / 2, "no node leads");

@@ -22,7 +22,7 @@ use tokio::{runtime::Builder, time::timeout};
 
 use crate::{
     node::{
-        answers::Answering,
+        answers::Responder,
         comparison::Findings,
         monitor::Monitor,
         owner::{Access, Owner},
@@ -40,19 +40,19 @@ pub(crate) fn serve_at(
     address: SocketAddr,
     settings: &Settings,
     handle: Arc<dyn Access>,
-    answering: &Answering,
+    responder: &Responder,
     findings: Arc<Findings>,
     owner: Arc<dyn Owner>,
 ) -> anyhow::Result<MetricsServer> {
     let is_reserved = |port| settings.peers.values().any(|peer| peer.port() == port);
     let listener = listen(address, &settings.data, is_reserved);
     let listener = listener.with_context(|| format!("cannot serve metrics at {address}"))?;
-    let roster = answering.members.as_ref().map(|members| members.roster.clone());
+    let roster = responder.members.as_ref().map(|members| members.roster.clone());
     let probe = Probe::new(
         settings.for_own_cluster().1,
         roster.unwrap_or_else(|| Roster::new(settings.id, settings.peers.clone())),
     );
-    serve(listener, handle, answering.monitor.clone(), findings, Some(probe), move || owner.metrics())
+    serve(listener, handle, responder.monitor.clone(), findings, Some(probe), move || owner.metrics())
 }
 
 /// Serves the metrics of a node at `listener`, and whether the node can vote now.
@@ -65,12 +65,15 @@ fn serve(
     more: impl Fn() -> Option<String> + Send + 'static,
 ) -> anyhow::Result<MetricsServer> {
     let waiting = Arc::new(Builder::new_current_thread().enable_time().build().context("cannot serve metrics")?);
-    let (asked, runtime, measured, probe) =
-        (Arc::clone(&handle), Arc::clone(&waiting), monitor.clone(), probe.map(RefCell::new));
+    let asked = Arc::clone(&handle);
+    let runtime = Arc::clone(&waiting);
+    let measured = monitor.clone();
+    let probe = probe.map(RefCell::new);
     let write = move |text: &mut String| {
         handle.stats().counts().write_text(text);
         gauge(text, "inputs_waiting", "Messages and requests that wait for the process.", handle.waiting() as u64);
-        let (different, slot) = (findings.different.load(Relaxed), findings.slot.load(Relaxed));
+        let different = findings.different.load(Relaxed);
+        let slot = findings.slot.load(Relaxed);
         gauge(text, "peers_with_different_state", "Connected peers with another state. This must be 0.", different);
         gauge(text, "state_compared_slot", "The newest slot at which the state was compared with a peer.", slot);
         let status = waiting.block_on(status(&*handle));
@@ -113,7 +116,8 @@ fn listen(address: SocketAddr, data: &Path, mut is_reserved: impl FnMut(u16) -> 
     }
     let file = data.join("metrics-port");
     let earlier = fs::read_to_string(&file).ok().and_then(|port| port.parse().ok());
-    let (mut port, mut refused) = (earlier.unwrap_or(0), Vec::new());
+    let mut port = earlier.unwrap_or(0);
+    let mut refused = Vec::new();
     loop {
         match TcpListener::bind((address.ip(), port)) {
             Ok(listener) => {
@@ -229,7 +233,8 @@ mod tests {
     #[test]
     fn no_server_takes_the_port_of_a_peer_that_is_down() {
         let anywhere = SocketAddr::from(([127, 0, 0, 1], 0));
-        let (mut reserved, data) = (Vec::new(), tempfile::tempdir().unwrap());
+        let mut reserved = Vec::new();
+        let data = tempfile::tempdir().unwrap();
         let chosen_unless = |is_reserved: &mut dyn FnMut(u16) -> bool| {
             listen(anywhere, data.path(), is_reserved).unwrap().local_addr().unwrap().port()
         };
@@ -251,7 +256,8 @@ mod tests {
 
     #[test]
     fn metrics_are_served_while_the_disk_hangs() {
-        let (id, anywhere) = (NodeId(1), SocketAddr::from(([127, 0, 0, 1], 0)));
+        let id = NodeId(1);
+        let anywhere = SocketAddr::from(([127, 0, 0, 1], 0));
         let quorums = Quorums::majority(NodeSet::only(id)).unwrap();
         let identity = crate::identity(Protocol::Multi.words(), id, "alone", &quorums);
         let config = config(identity, &[(id, anywhere)].into(), Duration::from_millis(20));

@@ -53,7 +53,9 @@ impl Probe {
     }
 
     fn ask(&self, leader: NodeId) -> Option<Receiver<Result<Readiness, ClientError>>> {
-        let (address, cluster, (answer, asking)) = (self.roster.address(leader)?, self.cluster.clone(), channel());
+        let address = self.roster.address(leader)?;
+        let cluster = self.cluster.clone();
+        let (answer, asking) = channel();
         let ask = move || {
             let found = address.reach(Instant::now() + SLOW_NODE, |address, deadline| {
                 let config = Config { nodes: [(leader, address)].into(), ..cluster.clone() };

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use crate::{
     NodeError,
     node::{
-        answers::Answering,
+        answers::Responder,
         comparison, handover, metrics,
         monitor::Monitor,
         owner::{Access, Visit},
@@ -39,7 +39,7 @@ impl Companions {
         host: &Host,
         run: Run,
         node: Arc<dyn Access>,
-        answers: &Answering,
+        answers: &Responder,
         survey: Option<ProgramSurvey>,
     ) -> Result<Option<MetricsServer>, NodeError> {
         let Host { settings, owner, .. } = host;
@@ -83,7 +83,7 @@ fn stop_on_request(host: &Host, monitor: Monitor, node: Arc<dyn Access>) {
     });
 }
 
-impl<R: StoreNode> Access for Handle<R, Answering> {
+impl<R: StoreNode> Access for Handle<R, Responder> {
     fn ask(&self, ask: WireAsk) -> Result<oneshot::Receiver<Reply>, AskError> {
         self.ask(ask)
     }

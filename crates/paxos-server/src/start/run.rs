@@ -21,7 +21,7 @@ use crate::{
     NodeError, Protocol,
     data::bookmark::BookmarkFile,
     node::{
-        answers::Answering, event_log::EventLog, membership::Membership, monitor::Monitor, programs::ProgramSurvey,
+        answers::Responder, event_log::EventLog, membership::Membership, monitor::Monitor, programs::ProgramSurvey,
         reactions::Reactions, record::Recording, recovery::Recovery, settings::Settings,
     },
     start::{
@@ -108,8 +108,8 @@ fn known(settings: &Settings, run: &Run) -> Result<Option<KnownNodes>, NodeError
 }
 
 /// The answers read the state that the reactions keep up to date.
-fn answers(settings: &Settings, reactions: &Reactions) -> Answering {
-    let mut answers = Answering::of(settings.protocol, reactions.recovery.clone());
+fn answers(settings: &Settings, reactions: &Reactions) -> Responder {
+    let mut answers = Responder::of(settings.protocol, reactions.recovery.clone());
     answers.monitor.clone_from(&reactions.monitor);
     answers.members.clone_from(&reactions.members);
     answers.removed = settings.members_file.as_ref().map(|file| file.removed).unwrap_or_default();
