@@ -147,7 +147,7 @@ async fn inspect(client: &mut Client) -> (Vec<Rc<Server>>, Option<NodeId>) {
 
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Goal { joins, leaves, only_learns, rule } = match self {
+        let Goal { joins, leaves, only_learns, .. } = match self {
             Self::Move(addresses) => return write!(f, "members move {}", list(addresses)),
             Self::To(goal) => goal,
         };
@@ -156,7 +156,6 @@ impl fmt::Display for Change {
             Some(old) if joins.is_some() => write!(f, "members replace {} {new}", old.0),
             Some(old) => write!(f, "members remove {}", old.0),
             None => write!(f, "members add {new}{}", if *only_learns { " --learner" } else { "" }),
-        }?;
-        rule.iter().try_for_each(|rule| write!(f, " --quorums '{rule}'"))
+        }
     }
 }

@@ -50,7 +50,10 @@ impl Operator {
         self.start_stopped();
         let mut unable = NodeSet::EMPTY;
         for round in 0..ROUNDS {
-            unable.iter().for_each(|node| self.follow_advice(node));
+            for node in unable {
+                self.follow_advice(node);
+                self.world.clock.sleep(ms(1_000)).await;
+            }
             self.world.clock.sleep(ms(2_000) * (1 + round)).await;
             if tolerated(&self.members(), self.living().difference(self.damaged())).is_none() {
                 self.world.judge.end_at(Limit::MajorityLost);
