@@ -11,13 +11,12 @@ use std::{
     env,
     fmt::Write as _,
     fs,
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     path::{Path, PathBuf},
-    process::{Child, Command},
-    thread,
-    time::Duration,
+    process::Command,
 };
 
+use paxos_testbed::{Guard, poll, reserve_address};
 use serde_json::Value;
 
 #[test]
@@ -116,7 +115,7 @@ impl Outside<'_> {
         run(self.cargo("bank", "test").args(["--test", "cluster"]));
         run(self.cargo("seats", "test").args(["--test", "life"]));
         run(&mut self.cargo("store", "build"));
-        let _node = Node::start(&self.folder.join("client/paxos-cluster"));
+        let _node = start_store(&self.folder.join("client/paxos-cluster"));
         run(&mut self.cargo("client", "run"));
     }
 
@@ -151,31 +150,19 @@ impl Outside<'_> {
     }
 }
 
-/// A cluster of one node, which ends with this value.
-struct Node(Child);
-
-impl Node {
-    /// Starts the program `store`, and waits until it accepts connections.
-    fn start(cluster: &Path) -> Self {
-        let address = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).unwrap();
-        let description = cluster.join("cluster.toml");
-        write(&description, &format!("[peers]\n1 = \"{address}\"\n"));
-        let mut command = Command::new(Path::new(TARGET).join("debug/store"));
-        command.args(["--new-cluster", "--id", "1", "--config"]).arg(description).arg("--data").arg(cluster.join("n1"));
-        let mut node = Self(command.spawn().unwrap());
-        while TcpStream::connect(address).is_err() {
-            assert_eq!(node.0.try_wait().unwrap(), None, "the node has ended");
-            thread::sleep(Duration::from_millis(50));
-        }
-        node
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        self.0.kill().unwrap();
-        self.0.wait().unwrap();
-    }
+/// Starts the program `store` as a cluster of one node, and waits until it accepts connections.
+fn start_store(cluster: &Path) -> Guard {
+    let address = reserve_address();
+    let description = cluster.join("cluster.toml");
+    write(&description, &format!("[peers]\n1 = \"{address}\"\n"));
+    let mut command = Command::new(Path::new(TARGET).join("debug/store"));
+    command.args(["--new-cluster", "--id", "1", "--config"]).arg(description).arg("--data").arg(cluster.join("n1"));
+    let mut node = Guard::spawn(&mut command);
+    poll(|| {
+        assert_eq!(node.status(), None, "the node has ended");
+        TcpStream::connect(address)
+    });
+    node
 }
 
 /// The documentation of a crate, which is the beginning of its `lib.rs`.

@@ -6,17 +6,16 @@ use std::{
     net::SocketAddr,
     path::Path,
     process::{Command, Output},
-    thread::sleep,
     time::{Duration, Instant},
 };
 
-use paxos_node::free_addresses;
-use paxos_process::{NodeId, NodeSet};
+use paxos_process::NodeId;
 use paxos_server::{
     Protocol,
     cluster::{Event, Events, LocalCluster, Supervisor},
     etcd::MACHINE,
 };
+use paxos_testbed::{Deadline, WAIT_LIMIT, reserve_addresses};
 use tempfile::TempDir;
 
 #[path = "etcdctl/members.rs"]
@@ -40,7 +39,8 @@ impl Cluster {
         }
         let (directory, protocol) = (tempfile::tempdir().unwrap(), Protocol::Multi);
         let path = directory.path().join("cluster");
-        let cluster = LocalCluster::create_for(Some(MACHINE), &path, protocol, protocol.quorums(), 3, None).unwrap();
+        let port = Some(reserve_addresses(3)[0].port());
+        let cluster = LocalCluster::create_for(Some(MACHINE), &path, protocol, protocol.quorums(), 3, port).unwrap();
         Some(Self::of(cluster, directory))
     }
 
@@ -56,8 +56,7 @@ impl Cluster {
     fn of(cluster: LocalCluster, directory: TempDir) -> Self {
         let mut nodes = Supervisor::new(cluster, Events::new()).unwrap();
         nodes.program = PROGRAM.into();
-        let mut this =
-            Self { nodes, addresses: free_addresses(NodeSet::first(5)).unwrap().into_values().collect(), directory };
+        let mut this = Self { nodes, addresses: reserve_addresses(5), directory };
         (1..=3).for_each(|node| this.start(node, &[]));
         this.until(1, "member list", |members| members.matches(" started").count() == 3);
         this
@@ -68,7 +67,7 @@ impl Cluster {
             .start_with(NodeId(node), &[&[format!("--clients={}", self.address(node))], options].concat())
             .unwrap();
         loop {
-            match self.nodes.next_event(Instant::now() + PATIENCE).unwrap().expect("the node starts") {
+            match self.nodes.next_event(Instant::now() + COMMAND_LIMIT).unwrap().expect("the node starts") {
                 Event::Ready { .. } => return,
                 Event::Ended { node, .. } => panic!("{}", self.nodes.cluster.last_words(node)),
                 _ => {}
@@ -98,14 +97,10 @@ impl Cluster {
 
     /// Repeats a command until its output is right.
     fn until(&self, node: u8, arguments: &str, is_right: impl Fn(&str) -> bool) -> String {
-        let deadline = Instant::now() + PATIENCE;
-        loop {
-            match self.etcdctl(node, arguments) {
-                output if is_right(&output) => return output,
-                output => assert!(Instant::now() < deadline, "{arguments}: {output}"),
-            }
-            sleep(Duration::from_millis(50));
-        }
+        Deadline::after(COMMAND_LIMIT).poll(|| match self.etcdctl(node, arguments) {
+            output if is_right(&output) => Ok(output),
+            output => Err(format!("{arguments}: {output}")),
+        })
     }
 
     fn check_script(&self, node: u8, script: &Path) {
@@ -225,4 +220,5 @@ fn each_restore_continues_above_all_earlier_revisions() {
 }
 
 /// Only a test that hangs waits this long.
-const PATIENCE: Duration = Duration::from_secs(120);
+/// The time for all attempts of one command. A single attempt of `etcdctl` can take long.
+const COMMAND_LIMIT: Duration = WAIT_LIMIT.saturating_mul(2);

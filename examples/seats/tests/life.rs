@@ -166,7 +166,7 @@ fn guest(nodes: &Addresses, first: u32) -> Receiver<(u32, Option<String>)> {
 /// Returns the body of a successful response.
 fn ask(address: &str, request: &str, body: &str) -> Option<String> {
     let (mut connection, mut response) = (TcpStream::connect(address).ok()?, String::new());
-    connection.set_read_timeout(Some(PATIENCE)).ok()?;
+    connection.set_read_timeout(Some(WAIT_LIMIT)).ok()?;
     connection
         .write_all(format!("{request} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len()).as_bytes())
         .ok()?;
@@ -180,9 +180,9 @@ fn until<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
         if let Some(result) = attempt() {
             return result;
         }
-        assert!(begin.elapsed() < PATIENCE, "the test still waits for {what}");
+        assert!(begin.elapsed() < WAIT_LIMIT, "the test still waits for {what}");
         thread::sleep(Duration::from_millis(10));
     }
 }
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_LIMIT: Duration = Duration::from_secs(60);

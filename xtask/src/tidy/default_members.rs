@@ -6,11 +6,13 @@ use super::words::names;
 use super::workspace::Crate;
 
 /// No crate for users may depend on the laboratory, not even for a test. Otherwise its tests would build the laboratory.
+/// Tests may use `paxos-testbed`, which needs no other crate.
 pub(crate) fn arrows(crates: &[Crate]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for krate in crates.iter().filter(|krate| is_for_users(krate)) {
         let is_outside = |name: &str| crates.iter().any(|other| other.name == name && !is_for_users(other));
-        for arrow in krate.dependencies.iter().filter(|arrow| arrow.in_workspace && is_outside(&arrow.name)) {
+        let arrows = krate.dependencies.iter().filter(|arrow| !(arrow.for_tests && arrow.name == "paxos-testbed"));
+        for arrow in arrows.filter(|arrow| arrow.in_workspace && is_outside(&arrow.name)) {
             let repair = format!("{} is a crate for users and may not depend on {}", krate.name, arrow.name);
             failures.push(Failure::new(krate.manifest(), repair));
         }

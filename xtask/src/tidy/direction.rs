@@ -110,6 +110,8 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Both, "paxos-course", "process node judge quick server site"),
     (Both, "paxos-lab-node", "process messages node lab-log"),
     (Both, "paxos-cli", "quick course etcd lenses node"),
+    // The tests of all crates may use paxos-testbed, so it needs no other crate.
+    (Both, "paxos-testbed", ""),
     (Both, "paxos-cluster-tests", "quick node"),
     (Both, "examples", ANYTHING),
     // An example of a program outside this project that needs only one role.

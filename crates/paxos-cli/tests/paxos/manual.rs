@@ -22,6 +22,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use paxos_testbed::{Deadline, WAIT_LIMIT};
+
 use self::{
     page::{Step, fits, shows},
     shell::{STOPPED, Shell},
@@ -129,7 +131,7 @@ fn check(step: &Step, shell: &mut Shell) -> Result<(), String> {
         _ => vec!["whole", command],
     };
     // A client can come before the election, or a slow machine can exceed its deadline.
-    let deadline = Instant::now() + Duration::from_secs(if exception("repeat").is_some() { 60 } else { 0 });
+    let deadline = Deadline::after(if exception("repeat").is_some() { WAIT_LIMIT } else { Duration::ZERO });
     // An attempt can fail because an earlier one has had its effect, so the report has each different failure.
     let mut failures = Vec::new();
     loop {
@@ -139,11 +141,11 @@ fn check(step: &Step, shell: &mut Shell) -> Result<(), String> {
             return Ok(());
         }
         failures.push(format!("-- but it has exit code {code}, and prints:\n{output}"));
-        if code == 2 || deadline <= Instant::now() {
+        if code == 2 || deadline.has_passed() {
             failures.dedup_by(|one, other| one.lines().last() == other.lines().last());
             return Err(format!("{}{}", step.shown, failures.concat()));
         }
-        thread::sleep(Duration::from_millis(200));
+        deadline.pause();
     }
 }
 

@@ -3,8 +3,7 @@
 
 use std::{fs, path::Path};
 
-use paxos_node::free_addresses;
-use paxos_process::NodeSet;
+use paxos_testbed::reserve_address;
 
 use crate::local::{Local, transcript::follow_in};
 
@@ -26,9 +25,8 @@ fn copy(from: &Path, to: &Path) {
     }
     let description = to.join("cluster.toml");
     let Ok(text) = fs::read_to_string(&description) else { return };
-    let mut addresses = free_addresses(NodeSet::first(3)).unwrap().into_values();
     let line = |line: &str| match line.split_once(" = \"127.0.0.1:") {
-        Some((node, _)) => format!("{node} = \"{}\"\n", addresses.next().unwrap()),
+        Some((node, _)) => format!("{node} = \"{}\"\n", reserve_address()),
         None => format!("{line}\n"),
     };
     fs::write(description, text.lines().map(line).collect::<String>()).unwrap();

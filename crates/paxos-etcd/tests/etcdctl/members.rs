@@ -1,9 +1,6 @@
 //! Calls about the members that overlap, are abandoned, or take long.
 
-use std::{
-    thread::sleep,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use paxos_coordination::{
     Call, Request,
@@ -12,9 +9,10 @@ use paxos_coordination::{
 };
 use paxos_kv::{Operation, client::blocking::Client, members::Roles};
 use paxos_process::NodeId;
+use paxos_testbed::eventually;
 use prost::Message as _;
 
-use super::{Cluster, PATIENCE};
+use super::{COMMAND_LIMIT, Cluster};
 
 impl Cluster {
     /// Runs commands of etcdctl at the same time, each at its node. Returns their outputs.
@@ -27,7 +25,7 @@ impl Cluster {
     }
 
     fn client(&self) -> Client {
-        Client::new(paxos_kv::client::Config { deadline: PATIENCE, ..self.nodes.cluster.config() }).unwrap()
+        Client::new(paxos_kv::client::Config { deadline: COMMAND_LIMIT, ..self.nodes.cluster.config() }).unwrap()
     }
 }
 
@@ -42,7 +40,7 @@ fn each_member_has_the_role_of_the_call_that_has_added_it() {
     let client = cluster.client();
     // The roles outlast a change that knows nothing about them.
     let same = [(NodeId(1), cluster.nodes.cluster.members[&NodeId(1)].to_string())].into();
-    let now = client.move_members(&same, PATIENCE).unwrap().configuration.members;
+    let now = client.move_members(&same, COMMAND_LIMIT).unwrap().configuration.members;
     assert_eq!(outputs.iter().filter(|output| output.contains("already exists")).count(), 2, "{outputs:?}");
     for (output, (_, place, is_learner)) in outputs.iter().zip(calls).filter(|(output, _)| !output.contains("exists")) {
         let id = NodeId(output.split_whitespace().nth(1).unwrap().parse().expect(output));
@@ -72,15 +70,13 @@ fn a_restart_clears_the_flag_that_an_earlier_version_has_left() {
             config.nodes[&NodeId(1)],
             &config.cluster,
             config.key.as_ref(),
-            begin + PATIENCE,
+            begin + COMMAND_LIMIT,
         )
         .unwrap();
-        let reply = node.ask(&Request::new(2, Call::Published(Empty {})).ask(), begin + PATIENCE).unwrap();
+        let reply = node.ask(&Request::new(2, Call::Published(Empty {})).ask(), begin + COMMAND_LIMIT).unwrap();
         decode::<MemberListResponse>(&reply).unwrap().members.iter().any(|member| member.id == 4 && member.is_learner)
     };
-    while !is_cleared() {
-        sleep(Duration::from_millis(50));
-    }
+    eventually("the flag is cleared", is_cleared);
 }
 
 #[test]
@@ -88,10 +84,8 @@ fn a_restart_clears_the_flag_that_an_earlier_version_has_left() {
 fn the_leader_moves_to_each_voter() {
     let Some(cluster) = Cluster::new() else { return };
     let endpoints = [1, 2, 3].map(|node| cluster.address(node).to_string()).join(",");
-    let (begin, to) = (Instant::now(), format!("env -u ETCDCTL_ENDPOINTS etcdctl --endpoints {endpoints} move-leader"));
+    let to = format!("env -u ETCDCTL_ENDPOINTS etcdctl --endpoints {endpoints} move-leader");
     for target in 1..=3 {
-        while !cluster.run(1, &format!("{to} {target}")).status.success() {
-            assert!(begin.elapsed() < PATIENCE, "n{target} does not lead");
-        }
+        eventually(&format!("n{target} leads"), || cluster.run(1, &format!("{to} {target}")).status.success());
     }
 }

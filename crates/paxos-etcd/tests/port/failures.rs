@@ -21,9 +21,9 @@ messages! {
 fn a_node_that_stops_removes_the_keys_of_its_waiters() {
     let mut node = Node::start("", 1, "");
     let _waiter = queue(&node, NO_LIMIT);
-    node.shell(&format!("kill {}", node.process.id()));
+    node.process.signal("TERM");
     node.logs("stopped");
-    node.process.wait().unwrap();
+    node.process.wait();
     let saved = node.shell(&format!("'{PROGRAM}' backup saved --data n1 && '{PROGRAM}' backup saved --check --json"));
     let gave_up = node.shell("cat log").contains("cannot remove the keys"); // only on a very slow machine
     assert!(saved.contains(r#""keys":1,"#) || gave_up, "{saved}");

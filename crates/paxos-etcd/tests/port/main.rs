@@ -9,19 +9,17 @@ use std::{
     env, fs,
     io::{BufReader, Read as _, Write as _},
     net::{SocketAddr, TcpStream},
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     thread,
-    time::{Duration, Instant},
 };
 
 use paxos_coordination::api::Done;
-use paxos_node::free_addresses;
-use paxos_process::NodeSet;
+use paxos_testbed::{Guard, WAIT_LIMIT, poll, reserve_address, reserve_addresses};
 use prost::Message;
 use tempfile::TempDir;
 
 struct Node {
-    process: Child,
+    process: Guard,
     clients: SocketAddr,
     metrics: SocketAddr,
     directory: TempDir,
@@ -30,7 +28,7 @@ struct Node {
 impl Node {
     /// Runs `before` in a shell, and then the first of this many nodes.
     fn start(before: &str, nodes: usize, options: &str) -> Self {
-        let addresses: Vec<_> = free_addresses(NodeSet::first(4)).unwrap().into_values().collect();
+        let addresses = reserve_addresses(4);
         let (clients, metrics, directory) = (addresses[0], addresses[1], tempfile::tempdir().unwrap());
         let peers: String = (1..=nodes).map(|id| format!("peers.{id} = '{}'\n", addresses[1 + id])).collect();
         fs::write(directory.path().join("cluster.toml"), format!("machine = 'etcd/1'\n{peers}")).unwrap();
@@ -40,20 +38,20 @@ impl Node {
         );
         let mut shell = Command::new("sh");
         shell.args(["-c", &script, PROGRAM]).current_dir(&directory).stdin(Stdio::piped());
-        let node = Self { process: shell.spawn().unwrap(), clients, metrics, directory };
+        let node = Self { process: Guard::spawn(&mut shell), clients, metrics, directory };
         node.logs("is ready");
         node
     }
 
     /// Starts the second node.
-    fn peer(&self, options: &str) -> Peer {
-        let clients = free_addresses(NodeSet::first(1)).unwrap().into_values().next().unwrap();
+    fn peer(&self, options: &str) -> Guard {
+        let clients = reserve_address();
         let script = format!(
             "exec \"$0\" node --config cluster.toml --id 2 --stop-with-stdin --clients {clients} {options} >peer 2>&1"
         );
         let mut shell = Command::new("sh");
         shell.args(["-c", &script, PROGRAM]).current_dir(&self.directory).stdin(Stdio::piped());
-        let peer = Peer(shell.spawn().unwrap());
+        let peer = Guard::spawn(&mut shell);
         until("200 OK", || get(self.clients, "/health"));
         peer
     }
@@ -86,31 +84,16 @@ impl Node {
     }
 }
 
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = (self.process.kill(), self.process.wait());
-    }
-}
-
-struct Peer(Child);
-
-impl Drop for Peer {
-    fn drop(&mut self) {
-        let _ = (self.0.kill(), self.0.wait());
-    }
-}
-
 fn until(words: &str, text: impl Fn() -> String) {
-    let deadline = Instant::now() + PATIENCE;
-    while let Some(text) = Some(text()).filter(|text| !text.contains(words)) {
-        assert!(Instant::now() < deadline, "no {words:?} in {text}");
-        thread::sleep(Duration::from_millis(20));
-    }
+    poll(|| match text() {
+        text if text.contains(words) => Ok(()),
+        text => Err(format!("no {words:?} in {text}")),
+    });
 }
 
 fn connect(address: SocketAddr, first: &[u8]) -> TcpStream {
     let mut socket = TcpStream::connect(address).unwrap();
-    let _ = (socket.set_read_timeout(Some(PATIENCE)), socket.write_all(first)); // the node may refuse it
+    let _ = (socket.set_read_timeout(Some(WAIT_LIMIT)), socket.write_all(first)); // the node may refuse it
     socket
 }
 
@@ -286,5 +269,3 @@ const SETTINGS: u8 = 4;
 const PING: u8 = 6;
 const GO_AWAY: u8 = 7;
 const WINDOW: u8 = 8;
-/// Only a test that hangs waits this long.
-const PATIENCE: Duration = Duration::from_secs(60);

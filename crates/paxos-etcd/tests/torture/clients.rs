@@ -17,7 +17,7 @@ use tokio::time::{sleep, timeout};
 use crate::{
     Run,
     faults::HANGS,
-    grpc::{Client, PATIENCE},
+    grpc::{CALL_LIMIT, Client},
 };
 
 messages! {
@@ -57,7 +57,7 @@ pub(crate) async fn fill_log(mut client: Client) {
     let request = TxnRequest { failure: vec![Operation::Put(ballast).into()], ..TxnRequest::default() };
     let enough = client.run.counted("long writes") + LONG_WRITES;
     while client.run.counted("long writes") < enough {
-        client.patience = HANGS; // further copies would overload a slow machine
+        client.call_limit = HANGS; // further copies would overload a slow machine
         client.call::<Done>("KV/Txn", &request).await.inspect(|_| client.run.count("long writes"));
     }
 }
@@ -113,7 +113,7 @@ pub(crate) async fn watch(mut client: Client, mut watch: Watch, is_recorder: boo
         };
         assert!(created);
         // With long silence, a watch stays at a node until that node has caught up, perhaps with a snapshot.
-        let (before, silence) = (cursor, PATIENCE * if run.below(4) == 0 { 10 } else { 1 });
+        let (before, silence) = (cursor, CALL_LIMIT * if run.below(4) == 0 { 10 } else { 1 });
         for _ in 0..=run.below(100) {
             if must_end.get() || run.below(10) == 0 {
                 stream.send(&WatchRequest { request: Some(api::Watch::Progress(Empty {})) });
@@ -159,7 +159,7 @@ pub(crate) async fn hold_locks(mut client: Client) {
                     Some(LeaseResponse { ttl: 1.., .. }) => renewed.set(sent),
                     _ => renewer.move_on(),
                 }
-                sleep(PATIENCE).await;
+                sleep(CALL_LIMIT).await;
             }
             std::future::pending::<()>().await;
         };
@@ -175,7 +175,7 @@ async fn hold(client: &mut Client, lease: i64, renewed: &Cell<u64>, stalls: &Cel
     let (run, key) = (Rc::clone(&client.run), format!("lock/{lease:x}"));
     let changes = vec![(key.clone(), Some(String::new()))];
     run.seen.borrow_mut().writes.push(Write { begin: run.now(), end: End::Unknown, revision: 0, changes });
-    client.patience = HANGS / 6;
+    client.call_limit = HANGS / 6;
     client.call::<Done>("Lock/Lock", &LockRequest { name: "lock".into(), lease }).await?;
     run.count("locks");
     stalls.set(run.counted("locks").is_multiple_of(15));
@@ -260,7 +260,7 @@ pub(crate) const FENCED: &str = "fenced";
 /// This runs without faults.
 pub(crate) async fn repeat_lock([mut holder, mut first, mut second]: [Client; 3]) {
     async fn call<T: Message + Default>(client: &mut Client, path: &str, request: impl Message) -> T {
-        client.patience = HANGS;
+        client.call_limit = HANGS;
         client.call(path, &request).await.expect(path)
     }
     let lock = |lease| LockRequest { name: "again".into(), lease };

@@ -15,6 +15,7 @@ use paxos_server::{
     cluster::{Event, Events, LocalCluster, Supervisor, has_old_copy, is_port_taken},
     etcd::MACHINE,
 };
+use paxos_testbed::Deadline;
 use paxos_torture::{Combination, LinkFaults, Network};
 use tokio::{task::JoinSet, time::sleep};
 
@@ -158,9 +159,9 @@ impl Cluster {
 
     /// Waits until `is_done`. Meanwhile, no client may fail, and no node may end by itself.
     pub(crate) async fn wait(&mut self, what: &str, is_done: impl Fn(&Self) -> bool) {
-        let deadline = Instant::now() + HANGS;
+        let deadline = Deadline::after(HANGS);
         while !is_done(self) {
-            assert!(Instant::now() < deadline, "waited in vain for {what}: {:?}", self.run.counts.borrow());
+            deadline.check(format_args!("{what}: {:?}", self.run.counts.borrow()));
             sleep(Duration::from_millis(20)).await;
             self.clients.try_join_next().transpose().expect("a client has failed");
             while let Some(event) = self.supervisor.next_event(Instant::now()).unwrap() {
@@ -197,7 +198,7 @@ impl Cluster {
             self.wait("writes without a fault", |cluster| enough <= cluster.run.counted("writes")).await;
             for node in NODES.iter() {
                 let mut client = Client::new(&self.run, node);
-                client.patience = HANGS;
+                client.call_limit = HANGS;
                 let status: Option<StatusResponse> = client.call("Maintenance/Status", &Empty {}).await;
                 leaders.extend(status.filter(|it| it.leader == u64::from(node.0)).map(|it| (it.raft_term, node)));
             }

@@ -13,7 +13,7 @@ pub(crate) struct Client {
     pub(crate) run: Rc<Run>,
     pub(crate) node: NodeId,
     /// How long the next call may take. It doubles after each timeout, so that a slow machine makes progress too.
-    pub(crate) patience: Duration,
+    pub(crate) call_limit: Duration,
     connection: Option<SendRequest<Bytes>>,
 }
 
@@ -22,7 +22,7 @@ pub(crate) struct Stream(SendStream<Bytes>, RecvStream, Vec<u8>);
 
 impl Client {
     pub(crate) fn new(run: &Rc<Run>, node: NodeId) -> Self {
-        Self { run: Rc::clone(run), node, patience: PATIENCE, connection: None }
+        Self { run: Rc::clone(run), node, call_limit: CALL_LIMIT, connection: None }
     }
 
     pub(crate) fn move_to(&mut self, node: NodeId) {
@@ -46,7 +46,7 @@ impl Client {
         is_last: bool,
     ) -> Option<(T, Stream)> {
         let (address, connection) = (self.run.addresses[&self.node], self.connection.take());
-        let opened = time::timeout(self.patience, async {
+        let opened = time::timeout(self.call_limit, async {
             let connection = if let Some(connection) = connection {
                 connection
             } else {
@@ -67,9 +67,9 @@ impl Client {
             Some((stream.next().await?, stream))
         });
         let opened = opened.await;
-        self.patience = if opened.is_ok() { PATIENCE } else { 2 * self.patience };
+        self.call_limit = if opened.is_ok() { CALL_LIMIT } else { 2 * self.call_limit };
         if let Ok(None) = opened {
-            time::sleep(PATIENCE / 10).await; // a node that is down refuses at once
+            time::sleep(CALL_LIMIT / 10).await; // a node that is down refuses at once
         }
         opened.ok().flatten()
     }
@@ -102,4 +102,5 @@ fn frame(message: &impl Message) -> Bytes {
     [&[0][..], &u32::try_from(bytes.len()).unwrap().to_be_bytes(), &bytes].concat().into()
 }
 
-pub(crate) const PATIENCE: Duration = Duration::from_millis(250);
+/// The time for the first attempt of a call.
+pub(crate) const CALL_LIMIT: Duration = Duration::from_millis(250);

@@ -2,13 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    io::{Read, Write},
-    net::{Shutdown, SocketAddr, TcpListener, TcpStream},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst},
-    },
-    thread,
+    net::SocketAddr,
     time::{Duration, Instant},
 };
 
@@ -18,9 +12,10 @@ use paxos_kv::{
 };
 use paxos_messages::{Bytes, Timed, Timeouts, multi::Record};
 use paxos_multi::Replica;
-use paxos_node::{Carried, Config as NodeConfig, Connection, Identity, Key, Node, Store, free_addresses};
+use paxos_node::{Carried, Config as NodeConfig, Connection, Identity, Key, Node, Store};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
+use paxos_testbed::{Deadline, Relay, WAIT_LIMIT, reserve_addresses};
 use tempfile::TempDir;
 use tokio::{runtime::Builder, task::JoinSet};
 
@@ -42,7 +37,7 @@ struct Cluster {
 
 impl Cluster {
     fn start(options: Options) -> Self {
-        let addresses = free_addresses(NodeSet::first(3)).unwrap();
+        let addresses = NodeSet::first(3).iter().zip(reserve_addresses(3)).collect();
         let (disks, key) = (tempfile::tempdir().unwrap(), Key::generate().unwrap());
         let mut cluster = Self { addresses, disks, nodes: BTreeMap::new(), key, options };
         (1..=3).for_each(|id| cluster.start_node(NodeId(id)));
@@ -100,64 +95,11 @@ impl Drop for Cluster {
     }
 }
 
-/// A proxy in front of a node.
-struct Proxy {
-    address: SocketAddr,
-    state: Arc<ProxyState>,
-}
-
-#[derive(Default)]
-struct ProxyState {
-    /// The number of accepted connections.
-    accepted: AtomicUsize,
-    /// The number of forgotten connections. These are the oldest ones. They stay open, but the data on them is lost.
-    forgotten: AtomicUsize,
-    /// Whether the proxy has stopped reading what the node sends.
-    is_stopped: AtomicBool,
-}
-
-impl Proxy {
-    fn to(node: SocketAddr) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let (address, state) = (listener.local_addr().unwrap(), Arc::<ProxyState>::default());
-        let proxy = Self { address, state: Arc::clone(&state) };
-        thread::spawn(move || {
-            for client in listener.incoming().map_while(Result::ok) {
-                let number = state.accepted.fetch_add(1, SeqCst);
-                let Ok(node) = TcpStream::connect(node) else { continue };
-                for (from, to, is_node) in [(&client, &node, false), (&node, &client, true)] {
-                    let (from, to, state) = (from.try_clone().unwrap(), to.try_clone().unwrap(), Arc::clone(&state));
-                    thread::spawn(move || state.forward(from, to, number, is_node));
-                }
-            }
-        });
-        proxy
-    }
-
-    fn forget_all(&self) {
-        self.state.forgotten.store(self.state.accepted.load(SeqCst), SeqCst);
-    }
-}
-
-impl ProxyState {
-    fn forward(&self, mut from: TcpStream, mut to: TcpStream, number: usize, is_node: bool) {
-        let mut buffer = [0; 4096];
-        while let Ok(length @ 1..) = from.read(&mut buffer) {
-            while is_node && self.is_stopped.load(SeqCst) {
-                thread::park(); // both ends stay open
-            }
-            if self.forgotten.load(SeqCst) <= number && to.write_all(&buffer[..length]).is_err() {
-                break;
-            }
-        }
-        let _ = to.shutdown(Shutdown::Both); // the connection may already be closed
-    }
-}
-
 /// Waits until a node leads, and returns it.
 async fn leader(client: &Client) -> NodeId {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while Instant::now() < deadline {
+    let deadline = Deadline::after(WAIT_LIMIT);
+    loop {
+        deadline.check("a node leads");
         client.get(bytes("")).await.unwrap();
         for node in [1, 2, 3].map(NodeId) {
             if client.status(node).await.is_ok_and(|status| status.leads) {
@@ -165,7 +107,6 @@ async fn leader(client: &Client) -> NodeId {
             }
         }
     }
-    panic!("no node leads");
 }
 
 #[tokio::test]
@@ -265,9 +206,9 @@ async fn a_client_that_reads_no_answers_does_not_disturb_the_others() {
     for nth in 0..32 {
         client.put(bytes(&format!("page {nth:02}")), vec![0; 16 << 10]).await.unwrap();
     }
-    let proxy = Proxy::to(cluster.addresses[&leader(&client).await]);
-    let silent = cluster.connect(proxy.address).await;
-    proxy.state.is_stopped.store(true, SeqCst);
+    let relay = Relay::to(cluster.addresses[&leader(&client).await]);
+    let silent = cluster.connect(relay.address()).await;
+    relay.hold_answers_with("");
     // All answers together have half a gigabyte, which is more than the limits for one client and for all clients.
     let page = Ask::Read(Query::Range { start: bytes("page"), end: None, limit: u32::MAX });
     let _waiting: Vec<_> = (0..1_000).map(|_| silent.ask(&page)).collect();
@@ -277,20 +218,20 @@ async fn a_client_that_reads_no_answers_does_not_disturb_the_others() {
     }
 }
 
-/// A client that reaches each node through a proxy, with the time limit `attempt` for one node.
-fn client_with_proxies(cluster: &Cluster, attempt: Duration) -> (Client, BTreeMap<NodeId, Proxy>) {
-    let proxies: BTreeMap<_, _> = cluster.addresses.iter().map(|(id, address)| (*id, Proxy::to(*address))).collect();
-    let nodes = proxies.iter().map(|(id, proxy)| (*id, proxy.address)).collect();
-    (Client::new(Config { nodes, attempt, ..cluster.config() }), proxies)
+/// A client that reaches each node through a relay, with the time limit `attempt` for one node.
+fn client_with_relays(cluster: &Cluster, attempt: Duration) -> (Client, BTreeMap<NodeId, Relay>) {
+    let relays: BTreeMap<_, _> = cluster.addresses.iter().map(|(id, address)| (*id, Relay::to(*address))).collect();
+    let nodes = relays.iter().map(|(id, relay)| (*id, relay.address())).collect();
+    (Client::new(Config { nodes, attempt, ..cluster.config() }), relays)
 }
 
 #[tokio::test]
 async fn a_client_replaces_a_connection_without_answers() {
     let cluster = Cluster::start(Options::default());
-    let (client, proxies) = client_with_proxies(&cluster, Duration::from_millis(200));
+    let (client, relays) = client_with_relays(&cluster, Duration::from_millis(200));
     assert_eq!(client.append(bytes("k"), bytes("x")).await, Ok(1));
     for length in 2..5 {
-        proxies.values().for_each(Proxy::forget_all);
+        relays.values().for_each(Relay::forget_all);
         assert_eq!(client.append(bytes("k"), bytes("x")).await, Ok(length));
     }
 }
@@ -307,14 +248,14 @@ fn a_client_can_be_used_on_several_runtimes() {
 
 /// Sends 1,000 reads at once with a new client, and returns the number of connections to each node.
 async fn connections_for_many(cluster: &Cluster) -> BTreeMap<NodeId, usize> {
-    let (client, proxies) = client_with_proxies(cluster, Duration::from_secs(20));
+    let (client, relays) = client_with_relays(cluster, Duration::from_secs(20));
     let mut tasks = JoinSet::new();
     for _ in 0..1_000 {
         let client = client.clone();
         tasks.spawn(async move { client.get(bytes("k")).await });
     }
     tasks.join_all().await.into_iter().for_each(|answer| assert_eq!(answer, Ok(None)));
-    proxies.iter().map(|(id, proxy)| (*id, proxy.state.accepted.load(SeqCst))).collect()
+    relays.iter().map(|(id, relay)| (*id, relay.accepted())).collect()
 }
 
 #[tokio::test]
@@ -364,9 +305,10 @@ async fn leaders_restart_from_their_snapshots() {
         cluster.start_node(leads);
     }
     // All nodes must reach the same state.
-    let (begin, mut states) = (Instant::now(), Vec::new());
+    let deadline = Deadline::after(WAIT_LIMIT);
+    let mut states = Vec::new();
     while states.len() < 3 || states.iter().any(|state| *state != states[0]) {
-        assert!(begin.elapsed() < Duration::from_secs(60), "the nodes do not agree: {states:?}");
+        deadline.check(format_args!("the nodes agree: {states:?}"));
         tokio::time::sleep(Duration::from_millis(10)).await;
         states.clear();
         for node in [1, 2, 3].map(NodeId) {

@@ -1,12 +1,8 @@
 //! Tests of incoming connections with short time limits and a process that never answers, and of a link that fails.
 
-use std::future::pending;
-
 use paxos_process::{EffectsOf, EventOf, Process};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional},
-    sync::watch,
-};
+use paxos_testbed::{Deadline, Relay, WAIT_LIMIT};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 mod hostile;
 mod leases;
@@ -46,9 +42,6 @@ impl Process for Idle {
 
 type IdleInbox = Inbox<Idle, Matching<Idle>>;
 type IdleInput = Input<Idle, Matching<Idle>>;
-
-/// Far longer than any test here needs.
-const TEST_LIMIT: Duration = Duration::from_secs(20);
 
 /// The settings of n1 or n2, the two members of a cluster.
 fn own(node: u8, key: Option<&Key>) -> Own {
@@ -90,14 +83,14 @@ async fn listen(listener: &Arc<Listener>) -> SocketAddr {
 }
 
 async fn connect(address: SocketAddr, key: Option<&Key>) -> Result<Connection<u8, u8>, ClientError> {
-    Connection::connect(address, "test", key, Instant::now() + TEST_LIMIT).await
+    Connection::connect(address, "test", key, Instant::now() + WAIT_LIMIT).await
 }
 
 /// Waits until `done` returns true.
 async fn until(what: &str, mut done: impl FnMut() -> bool) {
-    let deadline = Instant::now() + TEST_LIMIT;
+    let deadline = Deadline::after(WAIT_LIMIT);
     while !done() {
-        assert!(Instant::now() < deadline, "{what}");
+        deadline.check(what);
         yield_now().await;
     }
 }
@@ -177,7 +170,7 @@ async fn a_connection_is_closed_with_its_last_handle() {
 
 #[tokio::test]
 async fn a_client_that_does_not_read_is_disconnected() {
-    let limits = TimeLimits { idle: 10 * TEST_LIMIT, stalled: Duration::from_millis(20) };
+    let limits = TimeLimits { idle: 10 * WAIT_LIMIT, stalled: Duration::from_millis(20) };
     let (listener, inbox) = listener_with(own(1, None), 1000, |listener| listener.limits = limits);
     let mut client = TcpStream::connect(listen(&listener).await).await.unwrap();
     client.write_all(&hello_of_client()).await.unwrap();
@@ -230,7 +223,7 @@ async fn a_peer_receives_heartbeats() {
             heartbeats += 1;
         }
         let read = channel.inbound.read_from(&mut channel.stream);
-        tokio::time::timeout(TEST_LIMIT, read).await.expect("a heartbeat arrives").unwrap();
+        tokio::time::timeout(WAIT_LIMIT, read).await.expect("a heartbeat arrives").unwrap();
     }
 }
 
@@ -271,39 +264,20 @@ fn run(link: Link, inbox: &IdleInbox) -> impl FnMut(u8) -> bool {
     }
 }
 
-/// Forwards the connections of `listener` to `to`. When `whole` becomes false, the open connections carry no more data,
-/// and neither end gets an error. New connections then get no answer until `whole` is true again.
-async fn forward(listener: TcpListener, to: SocketAddr, whole: watch::Receiver<bool>) {
-    loop {
-        let (mut caller, _) = listener.accept().await.unwrap();
-        let (mut cut, mut healed) = (whole.clone(), whole.clone());
-        healed.wait_for(|whole| *whole).await.unwrap();
-        tokio::spawn(async move {
-            let mut node = TcpStream::connect(to).await.unwrap();
-            select! {
-                _ = copy_bidirectional(&mut caller, &mut node) => {}
-                () = async { drop(cut.wait_for(|whole| !whole).await) } => pending().await, // both ends stay open
-            }
-        });
-    }
-}
-
 #[tokio::test]
 async fn a_link_detects_a_broken_connection_and_connects_again() {
     let key = Key::from_bytes([1; 32]);
     let (listener, inbox) = listener(own(1, Some(&key)), 1 << 20);
     let node = listen(&listener).await;
-    let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, own) = (proxy.local_addr().unwrap(), own(2, Some(&key)));
-    let (cut, whole) = watch::channel(true);
-    tokio::spawn(forward(proxy, node, whole));
+    let relay = Relay::to(node);
+    let own = own(2, Some(&key));
     let stats = own.stats.clone();
     let connected = || stats.counts().peers[&NodeId(1)].connected;
-    let mut arrives = run(link(own, address.into(), Duration::from_millis(300)), &inbox);
+    let mut arrives = run(link(own, relay.address().into(), Duration::from_millis(300)), &inbox);
     until("the link connects", || arrives(1) && connected()).await;
-    cut.send(false).unwrap();
+    relay.cut();
     until("the link detects that the connection is broken", || !connected()).await;
-    cut.send(true).unwrap();
+    relay.heal();
     until("the link connects again", || arrives(2) && connected()).await;
 }
 
@@ -315,7 +289,7 @@ async fn a_link_tries_each_address_of_a_name_and_finds_a_peer_that_has_moved() {
     let sockets = [TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap()];
     let addresses = sockets.each_ref().map(|socket| socket.local_addr().unwrap());
     let name = Address::of_name(&[nowhere, addresses[0]]);
-    let mut arrives = run(link(own(2, Some(&key)), name.clone(), TEST_LIMIT), &inbox);
+    let mut arrives = run(link(own(2, Some(&key)), name.clone(), WAIT_LIMIT), &inbox);
     for (message, socket) in (1_u8..).zip(sockets) {
         let (stream, from) = socket.accept().await.unwrap();
         let receiving = tokio::spawn(Arc::clone(&listener).receive(stream, from));
@@ -338,7 +312,7 @@ async fn a_peer_with_other_data_is_refused_with_and_without_a_key() {
         let address: Address = listen(&listener).await.into();
         let connect = async |known: Option<&KnownNodes>| {
             let own = Own { known: known.cloned(), ..own(2, key.as_ref()) };
-            match link(own, address.clone(), TEST_LIMIT).connect().await {
+            match link(own, address.clone(), WAIT_LIMIT).connect().await {
                 Ok(_) => String::new(),
                 Err(ReadError::Wrong(reason)) => reason,
                 Err(error) => panic!("{error}"),

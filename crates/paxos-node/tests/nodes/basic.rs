@@ -13,8 +13,9 @@ use paxos_messages::single::{Output, Record, Request, Timer};
 use paxos_node::{AskError, Client, ClientError, Config, Faulty, Key, MAX_REQUEST, Matching, Node, NodeError, Store};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
+use paxos_testbed::WAIT_LIMIT;
 
-use crate::{MEMBERSHIP, PATIENCE, PROTOCOL, Places, frame, identity};
+use crate::{MEMBERSHIP, PROTOCOL, Places, frame, identity};
 
 type Value = String;
 type Basic = Replica<Value>;
@@ -22,7 +23,7 @@ type Answers = Matching<Basic>;
 type Asker = Client<Request<Value>, Output<Value>>;
 
 fn deadline() -> Instant {
-    Instant::now() + PATIENCE
+    Instant::now() + WAIT_LIMIT
 }
 
 /// A cluster of three nodes, with their addresses and disks. The nodes stop when it is dropped.
@@ -99,7 +100,7 @@ fn replica(id: NodeId) -> Basic {
 /// Sends these bytes to a node, which must answer with the reason `why` and close the connection.
 fn refuses(address: SocketAddr, bytes: &[u8], why: &str) {
     let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
     stream.write_all(bytes).unwrap();
     let mut answer = Vec::new();
     // The node must close the connection in time. It can reset the connection, because it has not read everything.

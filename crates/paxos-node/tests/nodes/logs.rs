@@ -19,8 +19,9 @@ use paxos_multi::{Options, Replica};
 use paxos_node::{Beginning, Connection, KnownNodes, Matching, Node, NodeData, Peers};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
+use paxos_testbed::{WAIT_LIMIT, eventually};
 
-use crate::{PATIENCE, Places, frame, identity};
+use crate::{Places, frame, identity};
 
 type Log = Replica<String>;
 type Running = (Node<Log, Matching<Log>>, Option<KnownNodes>);
@@ -51,7 +52,7 @@ fn start(places: &Places, timeouts: &Timeouts, id: u8, beginning: Beginning) -> 
 fn write(nodes: &[&Running], value: &str, limit: Duration) -> Option<u64> {
     let end = Instant::now() + limit;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-    let attempt = |answer| runtime.block_on(async { tokio::time::timeout(PATIENCE / 10, answer).await });
+    let attempt = |answer| runtime.block_on(async { tokio::time::timeout(WAIT_LIMIT / 20, answer).await });
     for (node, _) in nodes.iter().cycle().take_while(|_| Instant::now() < end) {
         if let Ok(answer) = node.handle().ask(Request::Propose(value.into()))
             && let Ok(Ok(Output::Chosen { slot, .. })) = attempt(answer)
@@ -63,16 +64,8 @@ fn write(nodes: &[&Running], value: &str, limit: Duration) -> Option<u64> {
     None
 }
 
-fn wait_until(what: &str, is_so: impl Fn() -> bool) {
-    let end = Instant::now() + PATIENCE;
-    while !is_so() {
-        assert!(Instant::now() < end, "it takes too long until {what}");
-        thread::sleep(Duration::from_millis(5));
-    }
-}
-
 fn wait_for_peers((node, _): &Running) {
-    wait_until("the nodes connect", || node.handle().stats().counts().peers.values().all(|peer| peer.connected));
+    eventually("the nodes connect", || node.handle().stats().counts().peers.values().all(|peer| peer.connected));
 }
 
 fn stop((node, _): Running) {
@@ -85,10 +78,10 @@ fn a_node_that_has_lost_its_disk_forgets_no_acknowledged_write() {
     let places = Places::new();
     let start = |id, beginning| start(&places, &Timeouts::default(), id, beginning);
     let [first, second, third] = [1, 2, 3].map(|id| start(id, Beginning::NewCluster));
-    write(&[&first, &second, &third], "before", PATIENCE).expect("three nodes");
+    write(&[&first, &second, &third], "before", WAIT_LIMIT).expect("three nodes");
     wait_for_peers(&third); // n1 and n2 may have chosen the value before n3 has met them
     stop(third);
-    let slot = write(&[&first, &second], "acknowledged", PATIENCE).expect("two of three nodes");
+    let slot = write(&[&first, &second], "acknowledged", WAIT_LIMIT).expect("two of three nodes");
     // n2 is down, and n1 loses its disk. If n1 voted as if it were new, it could choose another value with n3.
     stop(second);
     stop(first);
@@ -96,7 +89,7 @@ fn a_node_that_has_lost_its_disk_forgets_no_acknowledged_write() {
     let third = start(3, Beginning::NewCluster);
     let (node, known) = start(1, Beginning::NewCluster); // the option is still on the command line
     let ending = thread::spawn(|| node.join().unwrap());
-    wait_until("n1 ends by itself", || ending.is_finished());
+    eventually("n1 ends by itself", || ending.is_finished());
     ending.join().unwrap();
     let why = known.unwrap().lost().expect("n3 knows that n1 had data before");
     assert!(why.contains("n1 has lost its data"), "{why}");
@@ -104,7 +97,7 @@ fn a_node_that_has_lost_its_disk_forgets_no_acknowledged_write() {
     let too_early = write(&[&first, &third], "too early", Duration::from_secs(2));
     assert_eq!(too_early, None, "n1 has voted, although it does not know its earlier votes");
     let second = start(2, Beginning::NewCluster);
-    let after = write(&[&first, &second, &third], "after", PATIENCE).expect("three nodes");
+    let after = write(&[&first, &second, &third], "after", WAIT_LIMIT).expect("three nodes");
     assert!(slot < after, "the acknowledged write has lost its slot");
     [first, second, third].into_iter().for_each(stop);
 }
@@ -117,14 +110,14 @@ const COMMANDS: usize = 500;
 async fn propose_together(running @ (leader, _): &Running) -> BTreeMap<NodeId, u64> {
     let peers = || leader.handle().stats().counts().peers.into_iter();
     wait_for_peers(running);
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + WAIT_LIMIT;
     let connection: Connection<Request<String>, Output<String>> =
         Connection::connect(leader.address(), "test", None, end).await.unwrap();
     connection.ask(&Request::Campaign).await.unwrap();
     let before: BTreeMap<_, _> = peers().collect();
     let asked: Vec<_> = (0..COMMANDS).map(|n| connection.ask(&Request::Propose(n.to_string()))).collect();
     for answer in asked {
-        tokio::time::timeout(PATIENCE, answer).await.unwrap().unwrap();
+        tokio::time::timeout(WAIT_LIMIT, answer).await.unwrap().unwrap();
     }
     peers().map(|(peer, counts)| (peer, counts.sent - before[&peer].sent)).collect()
 }
@@ -154,7 +147,7 @@ fn earlier_version(listener: &TcpListener, messages: &Mutex<Vec<Message<String>>
 
 #[tokio::test]
 async fn commands_share_messages_except_to_a_node_with_an_earlier_version() {
-    let never = 10 * PATIENCE..=10 * PATIENCE; // no node starts an election by itself
+    let never = 10 * WAIT_LIMIT..=10 * WAIT_LIMIT; // no node starts an election by itself
     let (mut places, timeouts) = (Places::new(), Timeouts { election: never, ..Timeouts::default() });
     let (listener, messages) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::new(Mutex::new(Vec::new())));
     places.addresses.insert(NodeId(2), listener.local_addr().unwrap());
@@ -172,7 +165,7 @@ async fn commands_share_messages_except_to_a_node_with_an_earlier_version() {
 /// The shortest election timeout is longer than the test may take, so only the closed connections can start the election.
 #[tokio::test]
 async fn the_followers_notice_at_once_that_the_leader_has_ended() {
-    let election = 10 * PATIENCE..=10 * PATIENCE + Duration::from_millis(400);
+    let election = 10 * WAIT_LIMIT..=10 * WAIT_LIMIT + Duration::from_millis(400);
     let (places, timeouts) = (Places::new(), Timeouts { election, ..Timeouts::default() });
     let [leader, second, third] = [1, 2, 3].map(|id| start(&places, &timeouts, id, Beginning::NewCluster));
     propose_together(&leader).await;
@@ -184,9 +177,9 @@ async fn the_followers_notice_at_once_that_the_leader_has_ended() {
         )
     };
     let blocking = thread::spawn(move || {
-        wait_until("the followers know their leader", || follows(&second) && follows(&third));
+        eventually("the followers know their leader", || follows(&second) && follows(&third));
         stop(leader);
-        assert!(write(&[&second, &third], "after", PATIENCE).is_some());
+        assert!(write(&[&second, &third], "after", WAIT_LIMIT).is_some());
         [second, third].into_iter().for_each(stop);
     });
     blocking.join().unwrap();

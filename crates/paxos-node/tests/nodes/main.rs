@@ -5,12 +5,11 @@ mod logs;
 
 use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf, time::Duration};
 
-use paxos_node::{Answers, Config, Durations, Identity, free_addresses};
+use paxos_node::{Answers, Config, Durations, Identity};
 use paxos_process::{NodeId, NodeSet, Process};
+use paxos_testbed::reserve_addresses;
 use tempfile::TempDir;
 
-/// Far longer than any test here needs. A test that reaches this limit has failed.
-const PATIENCE: Duration = Duration::from_secs(30);
 const MEMBERSHIP: &str = "{n1,n2,n3} 2 of 3";
 const PROTOCOL: &str = "paxos/1";
 
@@ -22,7 +21,10 @@ struct Places {
 
 impl Places {
     fn new() -> Self {
-        Self { addresses: free_addresses(NodeSet::first(3)).unwrap(), disks: tempfile::tempdir().unwrap() }
+        Self {
+            addresses: NodeSet::first(3).iter().zip(reserve_addresses(3)).collect(),
+            disks: tempfile::tempdir().unwrap(),
+        }
     }
 
     fn disk(&self, id: NodeId) -> PathBuf {

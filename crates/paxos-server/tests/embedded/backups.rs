@@ -7,16 +7,17 @@ use paxos_server::{
     Config, NodeError, Protocol, Replicated, Start,
     backup::{Backup, BackupError},
 };
+use paxos_testbed::WAIT_LIMIT;
 use tempfile::tempdir;
 
-use crate::{PATIENCE, Sum, leader_of, soon, start_all};
+use crate::{Sum, leader_of, soon, start_all};
 
 fn cluster(directory: &Path, nodes: u8, protocol: Protocol) -> Vec<Config> {
     Config::on_loopback(directory, nodes).unwrap().into_iter().map(|config| config.protocol(protocol)).collect()
 }
 
 fn from(file: &Path, config: &Config) -> Config {
-    config.clone().cluster("second").start(Start::FromBackup(file.to_owned())).deadline(PATIENCE)
+    config.clone().cluster("second").start(Start::FromBackup(file.to_owned())).deadline(WAIT_LIMIT)
 }
 
 async fn start(config: Config) -> Result<Replicated<Sum>, NodeError> {
@@ -28,7 +29,7 @@ async fn join(member: &Replicated<Sum>, config: &Config, name: &str, protocol: P
     let (id, spare) = (NodeId(4), Config::on_loopback("", 1).unwrap());
     let address = spare[0].peers().next().unwrap().1;
     let config = Config::new(id, config.data().with_file_name("n4"), config.peers().chain([(id, address)]));
-    let new = start(config.cluster(name).protocol(protocol).start(Start::Join).deadline(PATIENCE)).await.unwrap();
+    let new = start(config.cluster(name).protocol(protocol).start(Start::Join).deadline(WAIT_LIMIT)).await.unwrap();
     soon(member.add_member(id, address)).await.unwrap();
     new
 }

@@ -14,9 +14,10 @@ use paxos_server::{
     inspect::inspect,
     states::{Comparison, compare},
 };
+use paxos_testbed::WAIT_LIMIT;
 use serde::{Deserialize, Serialize};
 
-use crate::{PATIENCE, soon, start_all, until};
+use crate::{soon, start_all, until};
 
 /// Its answers never show its number.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -64,7 +65,7 @@ async fn restart(config: &Config) -> Replicated<Faulty> {
 
 fn metric(node: &Replicated<Faulty>, name: &str) -> u64 {
     let (mut stream, mut text) = (TcpStream::connect(node.metrics_address().unwrap()).unwrap(), String::new());
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
     stream.write_all(b"GET /metrics HTTP/1.1\r\n\r\n").unwrap();
     stream.read_to_string(&mut text).unwrap();
     text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap()
@@ -73,7 +74,7 @@ fn metric(node: &Replicated<Faulty>, name: &str) -> u64 {
 /// What `kv status` finds.
 fn status(configs: &[Config]) -> Comparison {
     let nodes = configs[0].peers().map(|(node, address)| (node, address.parse().unwrap()));
-    let (config, deadline) = (client::Config::new(nodes.collect(), "paxos".into()), Instant::now() + PATIENCE);
+    let (config, deadline) = (client::Config::new(nodes.collect(), "paxos".into()), Instant::now() + WAIT_LIMIT);
     compare(&config, &inspect(&config, deadline), deadline)
 }
 
@@ -151,7 +152,7 @@ async fn with_old_copies(configs: &[Config], padding: usize) -> ([Node; 2], Resu
     copies.iter().for_each(|(file, bytes)| fs::write(file, bytes).unwrap());
     let majority = [restart(&configs[0]).await, restart(&configs[1]).await];
     majority[0].apply(Command::Set(100)).await.unwrap();
-    (majority, Node::start(configs[2].clone().start(Start::Member).deadline(PATIENCE)).await)
+    (majority, Node::start(configs[2].clone().start(Start::Member).deadline(WAIT_LIMIT)).await)
 }
 
 type Node = Replicated<Faulty>;

@@ -9,18 +9,19 @@ use std::{
 };
 
 use paxos_server::{Config, Error, Goal, NodeError, NodeId, Protocol, Replicated, Slot, Start, client};
+use paxos_testbed::WAIT_LIMIT;
 use tempfile::{TempDir, tempdir};
 use tokio::{
     select,
     task::{JoinSet, spawn_blocking, yield_now},
 };
 
-use crate::{PATIENCE, Sum, leader_of, soon, start_all, until};
+use crate::{Sum, leader_of, soon, start_all, until};
 
 fn configs(nodes: u8, protocol: Protocol) -> (TempDir, Vec<Config>) {
     let place = tempdir().unwrap();
     let configs = Config::on_loopback(&place, nodes).unwrap().into_iter();
-    (place, configs.map(|config| config.protocol(protocol).deadline(PATIENCE)).collect())
+    (place, configs.map(|config| config.protocol(protocol).deadline(WAIT_LIMIT)).collect())
 }
 
 async fn start(config: Config) -> Result<Replicated<Sum>, NodeError> {
@@ -90,7 +91,7 @@ async fn a_leader_hands_over_when_it_is_shut_down() {
     let (_place, mut configs) = configs(3, Protocol::Multi);
     // Only n1 starts an election by itself.
     configs[0] = configs[0].clone().election(Duration::from_secs(2)..=Duration::from_secs(2));
-    configs[1..].iter_mut().for_each(|config| *config = config.clone().election(50 * PATIENCE..=60 * PATIENCE));
+    configs[1..].iter_mut().for_each(|config| *config = config.clone().election(50 * WAIT_LIMIT..=60 * WAIT_LIMIT));
     let nodes = start_all::<Sum>(&configs).await;
     nodes[0].apply(1).await.unwrap();
     let (applied, first, second) = tokio::join!(nodes[0].apply(1), nodes[0].shutdown(), nodes[0].shutdown());
@@ -202,7 +203,7 @@ async fn a_leader_replaces_itself() {
         let (nodes, id, address) = (start_all::<Sum>(&configs).await, NodeId(4), spare[0].peers().next().unwrap().1);
         nodes[0].apply(5).await.unwrap();
         let config = Config::new(id, place.path().join("n4"), configs[0].peers().chain([(id, address)]));
-        let config = config.protocol(protocol).start(Start::Join).deadline(PATIENCE);
+        let config = config.protocol(protocol).start(Start::Join).deadline(WAIT_LIMIT);
         soon(start(config.clone()).await.unwrap().shutdown()).await.unwrap(); // while it waits
         let (new, old) = (start(config).await.unwrap(), leader_of(&nodes).await);
         soon(nodes[old].replace_member(nodes[old].id(), id, address)).await.unwrap();
@@ -219,13 +220,14 @@ async fn blocking_clients_and_monitoring_reach_an_embedded_node() {
     let (_place, configs) = configs(1, Protocol::Multi);
     let node = start(configs[0].clone().metrics(([127, 0, 0, 1], 0).into())).await.unwrap();
     let nodes = configs[0].peers().map(|(id, at)| (id, at.parse().unwrap())).collect();
-    let config = client::Config { deadline: PATIENCE, attempt: PATIENCE, ..client::Config::new(nodes, "paxos".into()) };
+    let config =
+        client::Config { deadline: WAIT_LIMIT, attempt: WAIT_LIMIT, ..client::Config::new(nodes, "paxos".into()) };
     let metrics = node.metrics_address().unwrap();
     let outside = spawn_blocking(move || {
         let client = client::blocking::Client::new(config).unwrap();
         let (_, slot) = client.apply_with_slot::<Sum>(&1).unwrap();
         assert!(slot <= client.status(NodeId(1)).unwrap().applied);
-        let unchanged = client.change_members(&Goal::default(), PATIENCE, |_, _| {}).unwrap();
+        let unchanged = client.change_members(&Goal::default(), WAIT_LIMIT, |_, _| {}).unwrap();
         assert_eq!(unchanged.configuration, client.members().unwrap().configuration);
         let (mut connection, mut text) = (TcpStream::connect(metrics).unwrap(), String::new());
         connection.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();

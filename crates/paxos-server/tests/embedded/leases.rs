@@ -8,9 +8,10 @@ use std::{
 };
 
 use paxos_server::{Config, Error, NodeError, Protocol, Replicated};
+use paxos_testbed::WAIT_LIMIT;
 use tempfile::TempDir;
 
-use crate::{PATIENCE, Sum, soon, start_all};
+use crate::{Sum, soon, start_all};
 
 #[tokio::test]
 async fn a_quorum_of_one_node_waits_for_its_earlier_leases_with_any_settings() {
@@ -28,7 +29,7 @@ async fn a_quorum_of_one_node_waits_for_its_earlier_leases_with_any_settings() {
 
 #[tokio::test]
 async fn a_waiting_node_answers_and_stops_and_its_next_start_waits_again() {
-    let (_dir, config) = after_leases(Protocol::Raft, 10 * PATIENCE).await;
+    let (_dir, config) = after_leases(Protocol::Raft, 10 * WAIT_LIMIT).await;
     let config = config.election(SHORT..=SHORT).metrics(([127, 0, 0, 1], 0).into()).deadline(3 * SHORT);
     for _ in 0..2 {
         let node = soon(Replicated::<Sum>::start(config.clone())).await.unwrap();
@@ -41,7 +42,7 @@ async fn a_waiting_node_answers_and_stops_and_its_next_start_waits_again() {
 
 #[tokio::test]
 async fn a_node_does_not_guess_what_it_has_promised() {
-    let (_dir, config) = after_leases(Protocol::Multi, 10 * PATIENCE).await;
+    let (_dir, config) = after_leases(Protocol::Multi, 10 * WAIT_LIMIT).await;
     let file = config.data().join("leases");
     for content in [&b""[..], b"600", b"\xff"] {
         fs::write(&file, content).unwrap();
@@ -64,7 +65,7 @@ async fn after_leases(protocol: Protocol, election: Duration) -> (TempDir, Confi
 
 fn page(node: &Replicated<Sum>, name: &str) -> String {
     let (mut stream, mut text) = (TcpStream::connect(node.metrics_address().unwrap()).unwrap(), String::new());
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
     stream.write_all(format!("GET /{name} HTTP/1.1\r\n\r\n").as_bytes()).unwrap();
     stream.read_to_string(&mut text).unwrap();
     text

@@ -14,6 +14,7 @@ mod versions;
 use std::time::Duration;
 
 use paxos_server::{Config, Replicated, StateMachine};
+use paxos_testbed::WAIT_LIMIT;
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
@@ -40,7 +41,7 @@ impl StateMachine for Sum {
 async fn start_all<M: StateMachine>(configs: &[Config]) -> Vec<Replicated<M>> {
     let mut nodes = Vec::new();
     for config in configs {
-        nodes.push(Replicated::start(config.clone().deadline(PATIENCE)).await.unwrap());
+        nodes.push(Replicated::start(config.clone().deadline(WAIT_LIMIT)).await.unwrap());
     }
     nodes
 }
@@ -66,8 +67,5 @@ async fn until(mut condition: impl AsyncFnMut() -> bool) {
 }
 
 async fn soon<T>(future: impl Future<Output = T>) -> T {
-    timeout(PATIENCE, future).await.expect("the test hangs")
+    timeout(WAIT_LIMIT, future).await.expect("the test hangs")
 }
-
-/// Ends a test that hangs.
-const PATIENCE: Duration = Duration::from_secs(60);

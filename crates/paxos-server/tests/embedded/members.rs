@@ -5,8 +5,9 @@ use std::time::Instant;
 use paxos_kv::{Ask, Reply, members::Goal};
 use paxos_node::Client;
 use paxos_server::{Config, Protocol};
+use paxos_testbed::WAIT_LIMIT;
 
-use crate::{PATIENCE, Sum, start_all, until};
+use crate::{Sum, start_all, until};
 
 /// The leader measures the voters before each change. One request must not restart the measurement of another.
 #[tokio::test]
@@ -25,7 +26,7 @@ async fn one_of_two_changes_is_chosen_although_their_requests_alternate() {
             for node in &nodes[1..] {
                 let goal = Goal { leaves: Some(node.id()), ..Goal::default() };
                 let change = Ask::Change(Box::new(goal.next(&report.configuration).unwrap().unwrap()));
-                let deadline = Instant::now() + PATIENCE / 10;
+                let deadline = Instant::now() + WAIT_LIMIT / 10;
                 let client = Client::<Ask, Reply>::connect(leader.parse().unwrap(), "paxos", None, deadline);
                 let _ = client.and_then(|mut client| client.ask(&change, deadline)); // a removed leader may have stopped
             }

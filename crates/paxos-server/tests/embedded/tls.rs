@@ -5,10 +5,11 @@
 mod authority;
 
 use paxos_server::{Config, Key, StateMachine, Tls, TlsOptions, client};
+use paxos_testbed::WAIT_LIMIT;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
-use crate::{PATIENCE, start_all};
+use crate::start_all;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Text(String);
@@ -46,7 +47,7 @@ async fn handles_and_clients_send_long_values_with_tls() {
 
     let addresses = configs[0].peers().map(|(node, address)| (node, address.parse().unwrap())).collect();
     let config =
-        client::Config { deadline: PATIENCE, attempt: PATIENCE, ..client::Config::new(addresses, "paxos".into()) };
+        client::Config { deadline: WAIT_LIMIT, attempt: WAIT_LIMIT, ..client::Config::new(addresses, "paxos".into()) };
     let with = |key| client::Client::new(client::Config { key: Some(key), ..config.clone() });
     let refused = with(key.clone()).ask::<Text>(&()).await.unwrap_err().to_string();
     assert!(refused.contains("accepts only TLS"), "{refused}");

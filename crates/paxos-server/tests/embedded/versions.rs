@@ -9,10 +9,11 @@ use paxos_server::{
     Config, Error, NodeError, NodeId, NodeSet, Protocol, Replicated, Start, StateMachine, Upgrade, client,
     inspect::inspect, states::compare, versions::versions,
 };
+use paxos_testbed::WAIT_LIMIT;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
-use crate::{PATIENCE, soon, start_all, until};
+use crate::{soon, start_all, until};
 
 mod v1 {
     use super::{Deserialize, Serialize, StateMachine};
@@ -149,7 +150,7 @@ async fn a_learner_counts_until_it_is_removed() {
     let config = Config::new(id, place.path().join("n2"), configs[0].peers().chain([(id, address)]));
     let _learner = Replicated::<v1::Account>::start(config.start(Start::Join)).await.unwrap();
     let goal = paxos_server::Goal { joins: Some((id, address.into())), only_learns: true, ..Default::default() };
-    old.client().change_members(&goal, PATIENCE, |_, _| {}).await.unwrap();
+    old.client().change_members(&goal, WAIT_LIMIT, |_, _| {}).await.unwrap();
     let new: Replicated<Account> = restart(old, &configs[0]).await;
     refuses(&new, &[2]).await;
     soon(new.remove_member(id)).await.unwrap();
@@ -214,7 +215,7 @@ async fn old_cluster(protocol: Protocol) -> (TempDir, Vec<Config>, [Replicated<v
 }
 
 async fn start<M: StateMachine>(config: &Config) -> Result<Replicated<M>, NodeError> {
-    soon(Replicated::start(config.clone().start(Start::Member).deadline(PATIENCE))).await
+    soon(Replicated::start(config.clone().start(Start::Member).deadline(WAIT_LIMIT))).await
 }
 
 async fn restart<M: StateMachine>(node: Replicated<impl StateMachine>, config: &Config) -> Replicated<M> {
@@ -242,7 +243,7 @@ fn operator(configs: &[Config]) -> client::Config {
 }
 
 fn programs_and_effects(configs: &[Config]) -> Vec<(u32, u32)> {
-    let all = versions(&operator(configs), NodeSet::first(3), Instant::now() + PATIENCE);
+    let all = versions(&operator(configs), NodeSet::first(3), Instant::now() + WAIT_LIMIT);
     all.values().map(|it| (it.program, it.in_effect)).collect()
 }
 

@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, fmt::Display, fs, net::SocketAddr, path::PathBuf, process::Command};
 
 use paxos_kv::client::{Config, blocking::Client};
-use paxos_node::free_addresses;
-use paxos_process::{NodeId, NodeSet};
+use paxos_process::NodeId;
+use paxos_testbed::{Logs, poll, reserve_addresses};
 use tempfile::TempDir;
 
 use crate::support::{Guard, ends_with, eventually, executed, paxos, run};
@@ -12,15 +12,22 @@ use crate::support::{Guard, ends_with, eventually, executed, paxos, run};
 /// Numbered machines, each with an address and a data directory. A list such as `1 2=7` means: n1 on machine 1, n2 on machine 7.
 pub(crate) struct Machines {
     protocol: &'static str,
-    addresses: BTreeMap<NodeId, SocketAddr>,
+    addresses: Vec<SocketAddr>,
     running: BTreeMap<u8, Guard>,
+    _logs: Logs,
     place: TempDir,
 }
 
 impl Machines {
     pub(crate) fn empty(protocol: &'static str) -> Self {
-        let (addresses, place) = (free_addresses(NodeSet::first(9)).unwrap(), tempfile::tempdir().unwrap());
-        Self { protocol, addresses, running: BTreeMap::new(), place }
+        let place = tempfile::tempdir().unwrap();
+        Self {
+            protocol,
+            addresses: reserve_addresses(9),
+            running: BTreeMap::new(),
+            _logs: Logs(place.path().into()),
+            place,
+        }
     }
 
     /// Creates a cluster on the first three machines.
@@ -32,7 +39,7 @@ impl Machines {
     }
 
     pub(crate) fn at(&self, machine: u8) -> SocketAddr {
-        self.addresses[&NodeId(machine)]
+        self.addresses[usize::from(machine) - 1]
     }
 
     pub(crate) fn start(&mut self, nodes: &str, peers: &str, options: &str) {
@@ -82,13 +89,12 @@ impl Machines {
 
     /// Runs a command until it advises `expected`, and then follows this advice.
     fn follow(&self, arguments: &str, machine: u8, expected: &str) {
-        let mut advice = None;
-        eventually(expected, || {
+        let advice = poll(|| {
             let (.., stderr) = run(&mut self.tool(arguments, machine));
-            advice = stderr.split('`').find_map(|part| Some(part[part.find(expected)?..].to_owned()));
-            advice.is_some()
+            let advice = stderr.split('`').find_map(|part| Some(part[part.find(expected)?..].to_owned()));
+            advice.ok_or_else(|| format!("{expected:?} in {stderr}"))
         });
-        let (code, _, stderr) = executed(&mut paxos(&advice.unwrap()));
+        let (code, _, stderr) = executed(&mut paxos(&advice));
         assert_eq!(code, 0, "{expected}: {stderr}");
     }
 }

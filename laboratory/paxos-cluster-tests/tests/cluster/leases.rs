@@ -1,6 +1,8 @@
 //! Leases while the nodes get other settings, one after the other.
 
-use crate::support::{Cluster, answered, founding, json_of, paxos, run, with};
+use paxos_testbed::poll;
+
+use crate::support::{Cluster, answered, founding, paxos, run, with};
 
 /// The followers of a leader with long leases restart with short election timeouts and without leases. They also move to
 /// other addresses, so the old leader is cut off. When they have acknowledged a write, the old leader must not answer a
@@ -12,8 +14,11 @@ fn no_read_is_old(protocol: &'static str) {
         assert!(cluster.start_as(node, |command| leased(founding(command))), "{}", cluster.log(node));
     }
     answered(&mut cluster.kv("put colour old"));
-    let status = json_of(&mut cluster.kv("status --json"));
-    let leader: usize = status["leader"].as_str().unwrap()[1..].parse().unwrap();
+    // If the machine has stalled, the leader can be missing in one status.
+    let leader: usize = poll(|| {
+        let status: serde_json::Value = serde_json::from_str(&run(&mut cluster.kv("status --json")).1).unwrap();
+        status["leader"].as_str().map(|name| name[1..].parse().unwrap()).ok_or("a node leads")
+    });
     let old = std::mem::replace(&mut cluster.addresses, Cluster::store(protocol).addresses);
     let followers = (1..=3).filter(|node| *node != leader).collect::<Vec<_>>();
     for node in &followers {

@@ -9,18 +9,19 @@ use std::{
     fs::File,
     path::{Path, PathBuf},
     process::Command,
-    time::Instant,
 };
 
+use paxos_testbed::{Deadline, Logs, WAIT_LIMIT, poll, reserve_addresses, signal};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{Guard, PATIENCE, eventually, paxos, run};
+use crate::support::{Guard, eventually, paxos, run};
 
 /// A cluster of three nodes with its supervisor, in a temporary directory.
 pub(crate) struct Local {
-    place: TempDir,
     supervisor: Option<Guard>,
+    _logs: [Logs; 2],
+    place: TempDir,
     /// The process ID of each running node, as the supervisor has reported it.
     pub(crate) pids: BTreeMap<String, u64>,
 }
@@ -34,13 +35,15 @@ impl Local {
     /// Starts a new cluster with additional options.
     pub(crate) fn start_with(options: &str) -> Self {
         let mut local = Self::not_started();
-        local.run(options);
+        local.run(&format!("{options} --port {}", reserve_addresses(3)[0].port()));
         local
     }
 
     /// A cluster without its directory. The test can create it.
     pub(crate) fn not_started() -> Self {
-        Self { place: tempfile::tempdir().unwrap(), supervisor: None, pids: BTreeMap::new() }
+        let place = tempfile::tempdir().unwrap();
+        let logs = [place.path().into(), place.path().join("cluster")].map(Logs);
+        Self { supervisor: None, _logs: logs, place, pids: BTreeMap::new() }
     }
 
     /// Starts the cluster that is already in the directory.
@@ -50,7 +53,7 @@ impl Local {
 
     fn run(&mut self, options: &str) {
         let mut command = paxos(&format!("cluster {options} --json --metrics --data"));
-        let errors = File::create(self.place.path().join("errors")).unwrap();
+        let errors = File::create(self.place.path().join("errors.log")).unwrap();
         let record = command.arg(self.directory()).arg("--record").arg(self.path().join("runs"));
         self.supervisor = Some(Guard::spawn(record.stderr(errors)));
         self.pids.clear();
@@ -71,9 +74,9 @@ impl Local {
 
     /// Reads the events of the supervisor until `enough` returns true for one of them. Returns this event.
     pub(crate) fn until(&mut self, what: &str, mut enough: impl FnMut(&Self, &Value) -> bool) -> Value {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Deadline::after(WAIT_LIMIT);
         loop {
-            assert!(Instant::now() < deadline, "still waiting: {what}");
+            deadline.check(what);
             let line = self.supervisor().line().unwrap_or_else(|| panic!("it ends before {what}"));
             let event: Value = serde_json::from_str(&line).unwrap();
             if event["event"] == "ready" {
@@ -94,9 +97,7 @@ impl Local {
 
     /// Sends a signal to a node.
     pub(crate) fn signal(&mut self, node: &str, name: &str) {
-        let pid = self.pids.remove(node).unwrap();
-        let sent = Command::new("kill").args([&format!("-{name}"), &pid.to_string()]).status().unwrap();
-        assert!(sent.success());
+        signal(self.pids.remove(node).unwrap(), name);
     }
 
     /// Stops a node. It then stays down.
@@ -164,12 +165,7 @@ impl Local {
 
     /// Waits until there is a leader, and returns its name.
     pub(crate) fn leader(&self) -> String {
-        let mut found = None;
-        eventually("a node leads", || {
-            found = self.status()["leader"].as_str().map(str::to_owned);
-            found.is_some()
-        });
-        found.unwrap()
+        poll(|| self.status()["leader"].as_str().map(str::to_owned).ok_or("a node leads"))
     }
 
     /// Waits until all three nodes have the same state.
@@ -185,7 +181,7 @@ impl Local {
     /// Stops the supervisor and all nodes, as Ctrl-C does.
     pub(crate) fn stop(&mut self) {
         self.supervisor().signal("TERM");
-        assert_eq!(self.supervisor().exit_code(), Some(0), "the cluster must stop within {PATIENCE:?}");
+        assert_eq!(self.supervisor().exit_code(), Some(0));
         self.supervisor = None;
     }
 }

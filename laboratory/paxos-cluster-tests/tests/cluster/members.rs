@@ -8,6 +8,7 @@ use std::{
 };
 
 use paxos_kv::client::{Config, NodeId, blocking::Client};
+use paxos_testbed::reserve_address;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -89,7 +90,7 @@ struct Joiner {
 impl Joiner {
     /// Runs `paxos members` to its end. `arguments` end with the ID of the new node.
     fn of(cluster: &Cluster, arguments: &str) -> Self {
-        let address = Cluster::new().addresses.into_iter().find(|free| !cluster.addresses.contains(free)).unwrap();
+        let address = reserve_address().to_string();
         let to = &cluster.addresses[0];
         let mut members = Guard::spawn(&mut paxos(&format!("members {arguments}={address} --deadline 20s --to {to}")));
         let printed = |line: String| Some(line.split_once("paxos node")?.1.replace(['\'', '"'], ""));

@@ -7,16 +7,17 @@ use paxos_kv::{
     members::Goal,
 };
 use paxos_process::NodeId;
+use paxos_testbed::WAIT_LIMIT;
 use tokio::{runtime::Builder, time::timeout};
 
 use crate::{
     addresses::Machines,
-    support::{PATIENCE, answered, ends_with, eventually, executed, paxos, run},
+    support::{answered, ends_with, eventually, executed, paxos, run},
 };
 
 fn config(all: &Machines) -> Config {
     let nodes = (1..=3).map(|id| (NodeId(id), all.at(id))).collect();
-    Config { deadline: PATIENCE, ..Config::new(nodes, "paxos".into()) }
+    Config { deadline: WAIT_LIMIT, ..Config::new(nodes, "paxos".into()) }
 }
 
 fn erase(all: &mut Machines, machine: u8) {
@@ -58,7 +59,7 @@ fn a_change_of_members_ends_with_its_cluster() {
     let client = blocking::Client::new(config(&all)).unwrap();
     let (goal, mut is_replaced) = (Goal { leaves: Some(NodeId(3)), ..Goal::default() }, false);
     // The cluster is created again after the first report, from which the client plans its change.
-    let changed = client.change_members(&goal, PATIENCE, |_, _| {
+    let changed = client.change_members(&goal, WAIT_LIMIT, |_, _| {
         if !std::mem::replace(&mut is_replaced, true) {
             (1..=3).for_each(|machine| erase(&mut all, machine));
             all.start("1 2 3", "1 2 3", "--new-cluster");

@@ -2,20 +2,15 @@
 
 use std::{
     fs,
-    io::{self, Read, Write},
-    net::{Shutdown, TcpListener, TcpStream},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
-    thread,
-    time::Duration,
+    io::{self, Write},
+    net::TcpStream,
 };
 
 use paxos_kv::client::{Config, NodeId, blocking::Client};
+use paxos_testbed::{Relay, WAIT_LIMIT};
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, PATIENCE, answered, ends_with, eventually, paxos, run, with};
+use crate::support::{Cluster, answered, ends_with, eventually, paxos, run, with};
 
 #[test]
 fn a_raft_node_that_fetches_a_few_large_slots_cannot_vote() {
@@ -30,10 +25,10 @@ fn a_multi_paxos_node_that_fetches_a_few_large_slots_cannot_vote() {
 #[test]
 fn a_node_without_a_leader_is_not_ready_while_it_catches_up() {
     for protocol in ["basic", "epaxos"] {
-        let (cluster, is_slow) = with_third_behind(protocol, "--metrics 127.0.0.1:0");
+        let (cluster, link) = with_third_behind(protocol, "--metrics 127.0.0.1:0");
         eventually("n3 has a quorum", || !http(&cluster, 3, "ready").contains("no quorum"));
         assert!(http(&cluster, 3, "ready").starts_with("HTTP/1.1 503"));
-        is_slow.store(false, Relaxed);
+        link.heal();
         eventually("n3 is ready", || http(&cluster, 3, "ready").starts_with("HTTP/1.1 200"));
     }
 }
@@ -49,11 +44,12 @@ fn a_node_without_a_leader_is_not_ready_before_the_first_report() {
     assert!(http(&cluster, 2, "metrics").contains("\npaxos_can_vote 0"));
 }
 
-/// n3 has restarted with these `options`, and lacks 6 MB. Its link is slow until the flag is cleared.
-fn with_third_behind(protocol: &'static str, options: &str) -> (Cluster, Arc<AtomicBool>) {
-    let (mut cluster, is_slow) = (Cluster::store(protocol), Arc::new(AtomicBool::new(false)));
+/// n3 has restarted with these `options`, and lacks 6 MB. Its link is slow until the test heals it.
+fn with_third_behind(protocol: &'static str, options: &str) -> (Cluster, Relay) {
+    let mut cluster = Cluster::store(protocol);
     let direct = cluster.addresses[2].clone();
-    cluster.addresses[2] = relay(direct.clone(), Arc::clone(&is_slow));
+    let link = Relay::to(direct.parse().unwrap());
+    cluster.addresses[2] = link.address().to_string();
     assert!((1..=2).all(|node| cluster.start_as(node, with(FOUNDER))));
     cluster.addresses[2] = direct;
     assert!(cluster.start_as(3, with(FOUNDER)));
@@ -62,13 +58,13 @@ fn with_third_behind(protocol: &'static str, options: &str) -> (Cluster, Arc<Ato
     let nodes = (1..=2).map(NodeId).zip(&cluster.addresses).map(|(node, address)| (node, address.parse().unwrap()));
     let client = Client::new(Config::new(nodes.collect(), "paxos".into())).unwrap();
     (0..100).for_each(|_| eventually("a large write", || client.put("large", vec![7; 60_000]).is_ok()));
-    is_slow.store(true, Relaxed);
+    link.throttle(100_000);
     assert!(cluster.start_as(3, with(options)));
-    (cluster, is_slow)
+    (cluster, link)
 }
 
 fn catches_up_on_a_slow_link(protocol: &'static str) {
-    let (cluster, is_slow) = with_third_behind(protocol, "--metrics 127.0.0.1:0 --election 20s..30s");
+    let (cluster, link) = with_third_behind(protocol, "--metrics 127.0.0.1:0 --election 20s..30s");
     let to = cluster.addresses.join(",");
     let command = |words: &str| paxos(&format!("{words} --to {to}"));
     eventually("n3 knows the leader", || http(&cluster, 3, "metrics").contains("\npaxos_has_leader 1"));
@@ -81,7 +77,7 @@ fn catches_up_on_a_slow_link(protocol: &'static str) {
         members["can_vote"] == json!(["n1", "n2"])
     });
     assert_eq!(json_in(&format!("kv status --to {to}"))["nodes"][2]["can_vote"], false);
-    is_slow.store(false, Relaxed);
+    link.heal();
     eventually("n3 is ready", || http(&cluster, 3, "ready").starts_with("HTTP/1.1 200"));
     eventually("the alarm ends", || {
         (1..=3).any(|node| http(&cluster, node, "metrics").contains("\npaxos_failures_tolerated 1"))
@@ -153,35 +149,9 @@ fn json_in(arguments: &str) -> Value {
 fn http(cluster: &Cluster, node: usize, path: &str) -> String {
     let port = fs::read_to_string(cluster.data(node).join("metrics-port")).unwrap();
     let mut stream = TcpStream::connect(format!("127.0.0.1:{port}")).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
     stream.write_all(format!("GET /{path} HTTP/1.1\r\n\r\n").as_bytes()).unwrap();
     io::read_to_string(stream).unwrap()
-}
-
-/// Returns an address whose connections lead to `target`. While it `is_slow`, each carries at most 100 kB/s.
-fn relay(target: String, is_slow: Arc<AtomicBool>) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap().to_string();
-    let forward = move |mut from: TcpStream, mut to: TcpStream| {
-        let (mut bytes, is_slow) = ([0; 8_192], Arc::clone(&is_slow));
-        thread::spawn(move || {
-            while let Ok(length @ 1..) = from.read(&mut bytes)
-                && to.write_all(&bytes[..length]).is_ok()
-            {
-                thread::sleep(Duration::from_micros(10 * length as u64) * u32::from(is_slow.load(Relaxed)));
-            }
-            let _ = to.shutdown(Shutdown::Both);
-        });
-    };
-    thread::spawn(move || {
-        for (near, far) in
-            listener.incoming().flatten().filter_map(|near| Some((near, TcpStream::connect(&target).ok()?)))
-        {
-            forward(near.try_clone().unwrap(), far.try_clone().unwrap());
-            forward(far, near);
-        }
-    });
-    address
 }
 
 const FOUNDER: &str = "--new-cluster --metrics 127.0.0.1:0";

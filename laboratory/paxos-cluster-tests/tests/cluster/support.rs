@@ -1,23 +1,16 @@
-//! Processes of the program under test. Each one is ended by its process ID, and every wait has a deadline.
+//! Commands of the program under test, and a cluster whose nodes a test starts one by one.
 
 use std::{
     fs::File,
-    io::{BufRead, BufReader},
     net::SocketAddr,
     path::{Path, PathBuf},
-    process::{Child, Command, Output, Stdio},
-    sync::mpsc::{Receiver, channel},
-    thread,
-    time::{Duration, Instant},
+    process::{Command, Stdio},
 };
 
-use paxos_node::free_addresses;
-use paxos_process::NodeSet;
+use paxos_testbed::{Deadline, Logs, WAIT_LIMIT, reserve_addresses};
+pub(crate) use paxos_testbed::{Guard, eventually, run};
 use serde_json::Value;
 use tempfile::TempDir;
-
-/// Much longer than any step takes. A test that waits this long has failed.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The program under test, with arguments that are separated by spaces.
 pub(crate) fn paxos(arguments: &str) -> Command {
@@ -29,22 +22,16 @@ pub(crate) fn paxos(arguments: &str) -> Command {
     command
 }
 
-/// Runs a command to its end. Returns its exit code, stdout and stderr.
-pub(crate) fn run(command: &mut Command) -> (i32, String, String) {
-    let Output { status, stdout, stderr } = command.output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    (status.code().unwrap_or(-1), text(stdout), text(stderr))
-}
-
-/// Runs a client command like [`run`]. Repeats it while its exit code is 4, but not longer than [`PATIENCE`]. This code
+/// Runs a client command like [`run`]. Repeats it while its exit code is 4, but not longer than [`WAIT_LIMIT`]. This code
 /// means that nothing was executed: if the machine has stalled, a client may not reach the leader.
 pub(crate) fn executed(command: &mut Command) -> (i32, String, String) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Deadline::after(WAIT_LIMIT);
     loop {
         let ended = run(command);
-        if ended.0 != 4 || deadline < Instant::now() {
+        if ended.0 != 4 || deadline.has_passed() {
             return ended;
         }
+        deadline.pause();
     }
 }
 
@@ -100,79 +87,15 @@ pub(crate) fn founding(command: Command) -> Command {
     with("--new-cluster")(command)
 }
 
-/// A process that is killed when it is dropped.
-pub(crate) struct Guard {
-    child: Child,
-    lines: Receiver<String>,
-}
-
-impl Guard {
-    pub(crate) fn spawn(command: &mut Command) -> Self {
-        let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
-        let (sender, lines) = channel();
-        let stdout = child.stdout.take().unwrap();
-        thread::spawn(move || {
-            BufReader::new(stdout).lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
-        });
-        Self { child, lines }
-    }
-
-    /// The next line of its stdout, or `None` if the process ends first.
-    pub(crate) fn line(&self) -> Option<String> {
-        match self.lines.recv_timeout(PATIENCE) {
-            Ok(line) => Some(line),
-            Err(std::sync::mpsc::RecvTimeoutError::Disconnected) => None,
-            Err(std::sync::mpsc::RecvTimeoutError::Timeout) => panic!("the process prints nothing"),
-        }
-    }
-
-    /// Sends a signal, such as `TERM`.
-    pub(crate) fn signal(&self, name: &str) {
-        let sent = Command::new("kill").args([&format!("-{name}"), &self.child.id().to_string()]).status().unwrap();
-        assert!(sent.success());
-    }
-
-    /// Whether the process is still running.
-    pub(crate) fn is_running(&mut self) -> bool {
-        self.child.try_wait().unwrap().is_none()
-    }
-
-    /// Waits until the process ends, and returns its exit code.
-    pub(crate) fn exit_code(&mut self) -> Option<i32> {
-        let mut status = None;
-        eventually("the process ends", || {
-            status = self.child.try_wait().unwrap();
-            status.is_some()
-        });
-        status.and_then(|status| status.code())
-    }
-}
-
-impl Drop for Guard {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
-/// Polls until `condition` returns true. Fails the test if this takes longer than [`PATIENCE`].
-pub(crate) fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    let begin = Instant::now();
-    while !condition() {
-        assert!(begin.elapsed() < PATIENCE, "still waiting: {what}");
-        // The pause grows, because most checks start a process.
-        thread::sleep((begin.elapsed() / 2).clamp(Duration::from_millis(5), Duration::from_millis(200)));
-    }
-}
-
-/// Three nodes that a test starts one by one.
+/// Three nodes that a test starts one by one. If the test fails, it prints their logs.
 pub(crate) struct Cluster {
     /// The protocol of the store. It is empty for nodes that decide only once.
     pub(crate) protocol: &'static str,
     /// The address of each node, as `--peers` and `--to` expect it.
     pub(crate) addresses: Vec<String>,
-    directory: TempDir,
     nodes: Vec<Option<Guard>>,
+    _logs: Logs,
+    directory: TempDir,
 }
 
 impl Cluster {
@@ -183,20 +106,16 @@ impl Cluster {
 
     /// Selects ports and directories for three nodes of a store on this protocol, and starts none.
     pub(crate) fn store(protocol: &'static str) -> Self {
-        let addresses = free_addresses(NodeSet::first(3)).unwrap().values().map(SocketAddr::to_string).collect();
-        Self { protocol, addresses, directory: tempfile::tempdir().unwrap(), nodes: vec![None, None, None] }
+        let addresses = reserve_addresses(3).iter().map(SocketAddr::to_string).collect();
+        let directory = tempfile::tempdir().unwrap();
+        Self { protocol, addresses, nodes: vec![None, None, None], _logs: Logs(directory.path().into()), directory }
     }
 
-    /// Starts three nodes that decide once. Tries again with three other ports if another program takes one of them in
-    /// the meantime.
+    /// Starts three nodes that decide once.
     pub(crate) fn start_all() -> Self {
-        for _ in 0..10 {
-            let mut cluster = Self::new();
-            if (1..=3).all(|node| cluster.start(node)) {
-                return cluster;
-            }
-        }
-        panic!("no free ports")
+        let mut cluster = Self::new();
+        assert!((1..=3).all(|node| cluster.start(node)));
+        cluster
     }
 
     /// The command of one node.
@@ -210,7 +129,7 @@ impl Cluster {
         command
     }
 
-    /// Starts a node, and returns whether it is ready.
+    /// Starts a node, and returns whether it is ready. If it is not, the output of the test has its log.
     pub(crate) fn start(&mut self, node: usize) -> bool {
         self.start_as(node, |command| command)
     }
@@ -218,7 +137,12 @@ impl Cluster {
     /// Starts a node with a command that `wrap` has changed. The log of the node goes to the same file as with `start`.
     pub(crate) fn start_as(&mut self, node: usize, wrap: impl FnOnce(Command) -> Command) -> bool {
         self.spawn(node, wrap);
-        self.node(node).line().is_some_and(|line| line.starts_with(&format!("n{node} is ready at ")))
+        let line = self.node(node).line().unwrap_or_else(|| self.node(node).wait().to_string());
+        let is_ready = line.starts_with(&format!("n{node} is ready at "));
+        if !is_ready {
+            eprintln!("n{node} with the protocol {:?} is not ready: {line}\n{}", self.protocol, self.log(node));
+        }
+        is_ready
     }
 
     /// Starts a node like [`start_as`](Self::start_as), but does not wait until it is ready.

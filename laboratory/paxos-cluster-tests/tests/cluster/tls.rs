@@ -12,7 +12,9 @@ use std::{
 
 use authority::{Authority, CA, CLIENT, NAMED, NODE, VALID};
 
-use crate::support::{Cluster, Guard, PATIENCE, answered, ends_with, eventually, executed, paxos, run};
+use paxos_testbed::WAIT_LIMIT;
+
+use crate::support::{Cluster, Guard, answered, ends_with, eventually, executed, paxos, run};
 
 fn start(cluster: &mut Cluster, node: usize, wrap: impl Fn(Command) -> Command) {
     cluster.kill(node);
@@ -76,7 +78,7 @@ fn a_wrong_certificate_in_the_first_round_costs_no_quorum_and_needs_no_restart()
     let shows = |line: &str| {
         eventually(line, || {
             let (mut stream, mut text) = (TcpStream::connect(&metrics).unwrap(), String::new());
-            stream.set_read_timeout(Some(PATIENCE)).unwrap();
+            stream.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
             stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
             stream.read_to_string(&mut text).is_ok() && text.lines().any(|shown| shown == line)
         });

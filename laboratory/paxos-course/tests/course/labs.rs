@@ -3,12 +3,13 @@
 
 use std::{
     fs::File,
-    io::{BufRead as _, BufReader, Read as _, Write as _},
+    io::{Read as _, Write as _},
     net::TcpStream,
     path::Path,
-    process::{Command, Stdio},
+    process::Command,
 };
 
+use paxos_testbed::Guard;
 use serde_json::{Value, json};
 
 use crate::{PROGRAM, support::ends_with, transcript::follow_in};
@@ -31,12 +32,8 @@ fn a_student_passes_a_lab_and_a_teacher_grades_it() {
 
 /// The rule of the starter breaks the run that the page shows first.
 fn the_page_shows_the_own_rule(here: &Path) {
-    let mut program = Command::new(PROGRAM);
-    program.args(["lab", "play", "--json"]).current_dir(here).stdout(Stdio::piped());
-    let mut program = program.spawn().expect("the program starts");
-    let mut output = BufReader::new(program.stdout.take().expect("a pipe"));
-    let mut line = String::new();
-    output.read_line(&mut line).expect("the address");
+    let program = Guard::spawn(Command::new(PROGRAM).args(["lab", "play", "--json"]).current_dir(here));
+    let line = program.line().expect("the address");
     let url: Value = serde_json::from_str(&line).expect("JSON");
     let address = url["url"].as_str().expect("an address").trim_start_matches("http://").trim_end_matches('/');
     let ask = |question: Value| -> Value {
@@ -59,5 +56,4 @@ fn the_page_shows_the_own_rule(here: &Path) {
     assert!(first["script"].as_str().is_some_and(|script| !script.contains("mutant")), "{first}");
     // The student can check the next answer while the page is open.
     ends_with(Command::new(PROGRAM).args(["lab", "check"]).current_dir(here), 1, &[]);
-    program.kill().and_then(|()| program.wait()).expect("the program ends");
 }

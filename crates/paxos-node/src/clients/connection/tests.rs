@@ -1,5 +1,6 @@
 //! Tests of a connection to a node that sends only what the test tells it to send.
 
+use paxos_testbed::WAIT_LIMIT;
 use tokio::{
     io::AsyncReadExt,
     net::TcpListener,
@@ -10,9 +11,6 @@ use tokio::{
 
 use super::*;
 use crate::link::Seal;
-
-/// Far longer than any test here needs. A test that reaches this limit has failed.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 fn runtime() -> Runtime {
     Builder::new_current_thread().enable_io().enable_time().build().unwrap()
@@ -39,7 +37,7 @@ async fn a_request_whose_caller_has_stopped_waiting_no_longer_counts() {
         drop(connection.ask(&0));
     }
     let mut asked: Vec<_> = (0..IN_FLIGHT).map(|_| connection.ask(&0)).collect();
-    let full = timeout(PATIENCE, connection.ask(&0)).await.unwrap();
+    let full = timeout(WAIT_LIMIT, connection.ask(&0)).await.unwrap();
     assert!(matches!(full, Err(ClientError::Busy)), "{full:?}");
     // It makes no difference whether the future of the answer was already polled.
     let mut polled = Box::pin(asked.pop().unwrap());
@@ -51,7 +49,7 @@ async fn a_request_whose_caller_has_stopped_waiting_no_longer_counts() {
     let last = connection.ask(&0);
     answer(&mut node, 0, 5).await; // the caller of this request has stopped waiting
     answer(&mut node, 2 * IN_FLIGHT as u64 + 1, 6).await;
-    assert_eq!(timeout(PATIENCE, last).await.unwrap().unwrap(), 6);
+    assert_eq!(timeout(WAIT_LIMIT, last).await.unwrap().unwrap(), 6);
     // An answered request no longer counts, even if its caller has not read the answer.
     let _filled = connection.ask(&0);
     assert_eq!(connection.shared.places.available_permits(), 0);
@@ -61,7 +59,7 @@ async fn a_request_whose_caller_has_stopped_waiting_no_longer_counts() {
             yield_now().await;
         }
     };
-    timeout(PATIENCE, is_free).await.unwrap();
+    timeout(WAIT_LIMIT, is_free).await.unwrap();
     drop((asked, _filled));
     assert_eq!(connection.shared.places.available_permits(), IN_FLIGHT);
 }
@@ -78,9 +76,9 @@ fn a_connection_ends_with_its_runtime() {
         drop(runtime_of_it);
         assert!(connection.is_over());
         runtime().block_on(async {
-            let error = timeout(PATIENCE, asked).await.unwrap().unwrap_err();
+            let error = timeout(WAIT_LIMIT, asked).await.unwrap().unwrap_err();
             assert!(error.is_unknown() && error.to_string().contains("runtime"), "{error}");
-            let error = timeout(PATIENCE, connection.ask(&0)).await.unwrap().unwrap_err();
+            let error = timeout(WAIT_LIMIT, connection.ask(&0)).await.unwrap().unwrap_err();
             assert!(!error.is_unknown(), "it was never sent: {error}");
         });
     }
@@ -94,7 +92,7 @@ async fn the_number_of_reads_shows_whether_the_node_answers() {
     node.read_exact(&mut request).await.unwrap(); // so the task has run
     assert_eq!(connection.heard(), 0);
     answer(&mut node, 0, 5).await;
-    assert_eq!(timeout(PATIENCE, first).await.unwrap().unwrap(), 5);
+    assert_eq!(timeout(WAIT_LIMIT, first).await.unwrap().unwrap(), 5);
     let reads = connection.heard();
     assert!(0 < reads);
     drop(connection.ask(&0));

@@ -106,7 +106,7 @@ async fn an_operator_can_connect_when_there_are_too_many_clients() {
     let address = listen(&listener).await;
     assert!(matches!(connect(address, None).await, Err(ClientError::Refused(_))));
     let operate = async || {
-        let operate = move || crate::Client::<u8, u8>::operate(address, "test", None, Instant::now() + TEST_LIMIT);
+        let operate = move || crate::Client::<u8, u8>::operate(address, "test", None, Instant::now() + WAIT_LIMIT);
         tokio::task::spawn_blocking(operate).await.unwrap()
     };
     let mut operators = Vec::new();

@@ -11,7 +11,7 @@ async fn the_messages_of_a_peer_without_leases_wait_until_all_leases_have_ended(
     let address = listen(&listener).await.into();
     let begin = Instant::now();
     assert_eq!(leases.wait(), wait);
-    let mut arrives = run(link(own(2, None), address, TEST_LIMIT), &inbox);
+    let mut arrives = run(link(own(2, None), address, WAIT_LIMIT), &inbox);
     until("the message arrives", || arrives(1)).await;
     assert!(wait <= begin.elapsed(), "{:?}", begin.elapsed());
     assert_eq!(leases.wait(), Duration::ZERO, "now there are no leases");

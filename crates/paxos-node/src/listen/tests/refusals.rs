@@ -16,7 +16,7 @@ fn changing(node: u8, key: Option<&Key>) -> Own {
 
 /// Lets n2 call n1 at `address`, which must fail. Returns whether n2 believes that it was removed.
 async fn believes(key: Option<&Key>, address: SocketAddr) -> bool {
-    let link = link(changing(2, key), address.into(), TEST_LIMIT);
+    let link = link(changing(2, key), address.into(), WAIT_LIMIT);
     assert!(link.connect().await.is_err());
     link.own.roster.unwrap().is_removed()
 }
@@ -73,7 +73,7 @@ async fn a_node_that_joins_first_calls_the_members_that_are_alive() {
     let (data, (address, hellos)) = (tempfile::tempdir().unwrap(), refusing(REMOVED).await);
     let (known, own) = (KnownNodes::open(&data, NodeId(2), Origin::Lost).unwrap(), changing(2, None));
     own.roster.as_ref().unwrap().call_first(NodeSet::only(NodeId(3)));
-    let mut link = link(Own { known: Some(known), ..own }, address.into(), TEST_LIMIT);
+    let mut link = link(Own { known: Some(known), ..own }, address.into(), WAIT_LIMIT);
     for (opened, has_just_started) in
         [(Instant::now() + 1_000 * OWN_PEERS_ONLY, true), (Instant::now() - OWN_PEERS_ONLY, false)]
     {
@@ -121,13 +121,13 @@ async fn version_7_is_tried_only_for_a_peer_that_may_have_it() {
     };
     let tried = async |own: &Own| {
         let (address, versions) = refusing(OLDER).await;
-        assert!(link(own.clone(), address.into(), TEST_LIMIT).connect().await.is_err());
+        assert!(link(own.clone(), address.into(), WAIT_LIMIT).connect().await.is_err());
         versions.lock().unwrap().clone()
     };
     let first = listen(&listener(start(1), 1000).0).await;
     for second in [start(2), own(2, Some(&key))] {
         assert_eq!(tried(&second).await, [8, 7]);
-        assert!(link(second.clone(), first.into(), TEST_LIMIT).connect().await.is_ok());
+        assert!(link(second.clone(), first.into(), WAIT_LIMIT).connect().await.is_ok());
         assert_eq!(tried(&second).await, [8]);
     }
     let second = start(2);

@@ -110,8 +110,8 @@ impl Site {
             None
         });
         // A program in the background of a script ignores SIGINT, and so do its child processes.
-        process.signal("-INT");
-        process.signal("-TERM");
+        process.signal("INT");
+        process.signal("TERM");
         let code = self.until("the command ends", |_| process.code());
         self.note_output(code, &(process.output() + "\n^C"));
         // The operator thinks that the change hangs, and restarts nodes in the middle of it.
@@ -233,8 +233,8 @@ impl Site {
 
     fn stop(&mut self) -> Option<()> {
         let id = self.dispensable()?;
-        let (mut process, signal) = (self.machine(id).process.take()?, self.random.pick(["-TERM", "-KILL"])?);
-        self.note(format!("# kill {signal} n{id}"));
+        let (mut process, signal) = (self.machine(id).process.take()?, self.random.pick(["TERM", "KILL"])?);
+        self.note(format!("# kill -{signal} n{id}"));
         process.signal(signal);
         self.until("the node ends", |_| process.code());
         Some(())

@@ -2,19 +2,20 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::{self, File},
+    fs,
     path::PathBuf,
-    process::{self, Child, Command},
+    process::{self, Command},
     sync::atomic::{AtomicU8, Ordering::Relaxed},
     thread,
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use paxos_node::free_addresses;
 use paxos_process::NodeSet;
+use paxos_testbed::{Guard, last_lines, poll};
 use tempfile::TempDir;
 
-use crate::support::{PATIENCE, paxos};
+use crate::support::paxos;
 
 /// What is the same during a whole sequence.
 #[derive(Clone, Copy, Debug, Default)]
@@ -175,10 +176,7 @@ impl Site {
     pub(super) fn spawn(&mut self, line: &str) -> Process {
         self.note(line.into());
         let (file, output) = tempfile::NamedTempFile::new_in(&self.directory).unwrap().keep().unwrap();
-        Process {
-            child: self.command(line).stdout(File::try_clone(&file).unwrap()).stderr(file).spawn().unwrap(),
-            output,
-        }
+        Process { guard: Guard::spawn_into(&mut self.command(line), file), output }
     }
 
     /// Runs a command to its end. Returns its exit code and all its output.
@@ -191,14 +189,7 @@ impl Site {
 
     /// Polls until there is a result.
     pub(super) fn until<T>(&mut self, what: &str, mut result: impl FnMut(&mut Self) -> Option<T>) -> T {
-        let begin = Instant::now();
-        loop {
-            if let Some(result) = result(self) {
-                return result;
-            }
-            assert!(begin.elapsed() < 2 * PATIENCE, "still waiting: {what}"); // it can include several commands
-            thread::sleep(Duration::from_millis(25) + (begin.elapsed() / 4).min(Duration::from_secs(1))); // the pause between two checks
-        }
+        poll(|| result(self).ok_or(what))
     }
 
     pub(super) fn path(&self, name: &str) -> PathBuf {
@@ -233,7 +224,7 @@ impl Drop for Site {
 
 /// A process whose stdout and stderr go to one file. It is killed when it is dropped.
 pub(super) struct Process {
-    child: Child,
+    guard: Guard,
     output: PathBuf,
 }
 
@@ -246,21 +237,14 @@ impl Process {
 
     /// Its exit code, if it has ended. It is -1 after a signal.
     pub(super) fn code(&mut self) -> Option<i32> {
-        self.child.try_wait().unwrap().map(|status| status.code().unwrap_or(-1))
+        self.guard.status().map(|status| status.code().unwrap_or(-1))
     }
 
-    /// Sends a signal, such as `-INT`.
+    /// Sends a signal, such as `INT`.
     pub(super) fn signal(&mut self, signal: &str) {
         if self.code().is_none() {
-            assert!(Command::new("kill").args([signal, &self.child.id().to_string()]).status().unwrap().success());
+            self.guard.signal(signal);
         }
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -291,10 +275,6 @@ fn own_host() -> String {
     static SITES: AtomicU8 = AtomicU8::new(0);
     let ([low, high, ..], site) = (process::id().to_le_bytes(), SITES.fetch_add(1, Relaxed));
     if cfg!(target_os = "linux") { format!("127.{}.{low}.{site}", high % 250 + 1) } else { "127.0.0.1".into() }
-}
-
-fn last_lines(text: &str) -> String {
-    text.lines().skip(text.lines().count().saturating_sub(12)).map(|line| format!("\n           | {line}")).collect()
 }
 
 /// It is not the default, so a printed command works only if it has the name.
