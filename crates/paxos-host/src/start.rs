@@ -115,13 +115,14 @@ fn open_and_run(options: &Options, answers: &Answers, plan: Plan, has_changed: b
     let Some(Opened { origin, records }) = answers.opened else { return Step::Open(plan) };
     assert!(origin != Origin::NewCluster || plan.beginning == Beginning::NewCluster, "only the plan makes a node new");
     let is_learner = plan.report.is_some_and(|report| report.configuration.members.learners.contains(options.node));
-    let is_alone = options.intent == Intent::NewCluster && !has_changed && plan.first.members().len() == 1;
+    let may_found = matches!(options.intent, Intent::NewCluster | Intent::FromBackup);
+    let is_sole_founder = may_found && !has_changed && plan.first.members().len() == 1;
     let run = Run {
         first: plan.first,
         // Peers may know a learner with an earlier disk. And a new learner cannot know which of its peers are new.
         origin: if is_learner { Origin::Lost } else { origin },
-        founds_alone: is_alone && records == Records::None,
-        is_alone,
+        founds_alone: is_sole_founder && (records == Records::None || answers.is_log_from_backup),
+        is_sole_founder,
         is_unused: !has_changed && records.are_unused(),
     };
     match origin {

@@ -196,10 +196,7 @@ impl<D: Directory> Known<D> {
             contact.introduction.as_ref().is_some_and(|it| matches!(it.receiver, Knowledge::Known(_)));
         let may_be_second = knows_other_data && !contact.can_be_called && self.ids.is_new();
         if may_be_second && self.founds_alone {
-            self.note_loss(format!(
-                "{} was started with --new-cluster, but {peer} knows earlier data of it",
-                self.node
-            ));
+            self.note_loss(format!("{} has created a new cluster, but {peer} knows earlier data of it", self.node));
             return None;
         }
         is_first.then_some(if may_be_second { Notice::MayBeSecondCluster(peer) } else { Notice::CallerWaits(peer) })

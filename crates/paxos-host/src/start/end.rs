@@ -37,9 +37,10 @@ pub enum Next {
 pub fn after_run(options: &Options, run: &Run, end: End) -> Next {
     match end {
         End { is_removed: true, .. } => Next::Refuse(Refusal::Removed),
-        // A cluster has grown from one node, which has lost its disk but kept --new-cluster. The caller could also belong to
-        // another cluster with the same name, key and first member. So no data is removed, and the operator can overrule this.
-        End { lost: Some(why), .. } if run.is_alone => Next::MarkSecondCluster(why),
+        // A cluster has grown from one node, which has lost its disk but kept --new-cluster or its backup. The caller could
+        // also belong to another cluster with the same name, key and first member. So no data is removed, and the
+        // operator can overrule this.
+        End { lost: Some(why), .. } if run.is_sole_founder => Next::MarkSecondCluster(why),
         End { lost: Some(why), .. } if options.recovers => Next::Recover(why),
         End { lost: Some(why), .. } => Next::Refuse(Refusal::NotNew(why)),
         End { contradiction: Some(peer), .. } => Next::RemoveLog(peer),

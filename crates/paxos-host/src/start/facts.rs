@@ -114,7 +114,9 @@ impl StoredMembers {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Answers {
     /// Whether the data directory has the content of the backup.
-    pub is_restored: bool,
+    pub(super) is_restored: bool,
+    /// Whether this start has created the log from the backup, so that no record is from an earlier run.
+    pub(super) is_log_from_backup: bool,
     /// The nodes that have answered at the known addresses.
     pub peers: Vec<Sighting>,
     /// Whether all addresses have answered or failed, or their time is over.
@@ -123,15 +125,22 @@ pub struct Answers {
     pub leader: Vec<LeaderAnswer>,
     /// What the open log has shown.
     pub opened: Option<Opened>,
-    is_lost: bool,
+    /// Whether a peer has shown in the last run that this node is not new, but has lost earlier data.
+    is_loss_proved: bool,
     /// A peer with other first members than the last run, and whether the log of that run is removed.
     pub(super) contradiction: Option<(Sighting, bool)>,
 }
 
 impl Answers {
+    /// Ends [`Step::Restore`](super::Step::Restore). `before` is the disk as it was before this step.
+    pub fn note_restore(&mut self, before: &Disk) {
+        self.is_restored = true;
+        self.is_log_from_backup = before.log == Log::Absent;
+    }
+
     /// Prepares the start after [`Next::Recover`](super::Next::Recover).
     pub const fn note_loss(&mut self) {
-        self.is_lost = true;
+        self.is_loss_proved = true;
         self.opened = None;
     }
 
@@ -141,7 +150,7 @@ impl Answers {
     }
 
     pub(super) const fn beginning(&self, may_be_new: bool) -> Beginning {
-        match (self.is_lost, may_be_new) {
+        match (self.is_loss_proved, may_be_new) {
             (true, _) => Beginning::Lost,
             (false, true) => Beginning::NewCluster,
             (false, false) => Beginning::Member,

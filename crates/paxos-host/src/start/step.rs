@@ -27,7 +27,7 @@ pub enum Step {
     Refuse(Refusal),
     /// Pause for [`RETRY_PAUSE`](super::RETRY_PAUSE), and clear `leader`.
     Wait(Wait),
-    /// Restore the backup, unless an earlier start has done so. Read the disk again, and set `is_restored`.
+    /// Restore the backup, unless an earlier start has done so. Call `note_restore`, and then read the disk again.
     Restore,
     /// Ask all known addresses once, also that of this node, with this time limit. Add the next answers to `peers`. When no
     /// more can come, set `has_all_peers`.
@@ -75,8 +75,9 @@ pub struct Run {
     pub origin: Origin,
     /// Whether this run creates a cluster without other members. It calls no peer, so a caller can show that it has lost data.
     pub founds_alone: bool,
-    /// Whether this run or an earlier one may have done so.
-    pub(super) is_alone: bool,
+    /// Whether the options create a cluster of this node alone, and no file names later members. This is also true after a
+    /// restart. Such a node accepts writes without a peer, so its log is never cleared.
+    pub(super) is_sole_founder: bool,
     /// Whether the node has no promise, no vote and no file of members, so that it can still take other first members.
     pub(super) is_unused: bool,
 }

@@ -111,7 +111,7 @@ fn log(node: NodeId, notice: Notice) {
         ),
         Notice::MayBeSecondCluster(peer) => warn!(
             target: "paxos::link", %node, from = %peer,
-            "this node was started with --new-cluster, but a caller knows earlier data of it. If it has lost its disk, \
+            "this node has created a new cluster, but a caller knows earlier data of it. If it has lost its disk, \
              it may now run a second cluster: stop it, move the whole directory away, add a current member to --peers, \
              and start it with --join, and without --new-cluster"
         ),

@@ -125,8 +125,8 @@ impl Life {
 
     fn restore(&mut self) -> Result<(), NodeError> {
         restore(&self.host.settings)?;
+        self.answers.note_restore(&self.disk);
         self.disk = facts::disk(&self.host.settings)?;
-        self.answers.is_restored = true;
         Ok(())
     }
 

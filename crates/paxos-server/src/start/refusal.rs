@@ -5,7 +5,7 @@ use paxos_kv::members::Objection;
 use paxos_process::NodeId;
 
 use crate::{
-    NodeError,
+    NodeError, Start,
     data::marks::SECOND_CLUSTER,
     node::{settings::Settings, target::target},
     options::{
@@ -68,15 +68,18 @@ fn other_first_members(id: NodeId, Sighting { node, address, first, .. }: &Sight
 }
 
 fn second_cluster(settings: &Settings, why: &str) -> String {
+    let (founding, joining) = match settings.config.start {
+        Start::FromBackup(_) => ("`Start::FromBackup`", "its peers, and start it with `Start::Join`"),
+        _ => ("--new-cluster", "--peers, and start it with --join"),
+    };
     let advice = if settings.protocol.recalls() {
-        "move the whole directory away, add a current member to --peers, and start it with --join, and without --new-cluster"
-            .into()
+        format!("move the whole directory away, add a current member to {joining}, and without {founding}")
     } else {
         without_data(settings.protocol, settings.id, &settings.data, &target(settings, None))
     };
     format!(
         "{why}. It stops, because it may now run a second cluster. Writes that it has accepted are only in {}. If it has \
-         lost its disk, {advice}. If you want a separate cluster, remove {}, and take --new-cluster out of its options",
+         lost its disk, {advice}. If you want a separate cluster, remove {}, and take {founding} out of its options",
         settings.data.display(),
         settings.data.join(SECOND_CLUSTER).display()
     )

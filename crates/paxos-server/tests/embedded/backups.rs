@@ -35,6 +35,26 @@ async fn join(member: &Replicated<Sum>, config: &Config, name: &str, protocol: P
 }
 
 #[tokio::test]
+async fn a_node_that_was_restored_alone_stops_its_second_cluster() {
+    let place = tempdir().unwrap();
+    let [old, new, file] = ["old", "new", "backup"].map(|name| place.path().join(name));
+    let source = start_all::<Sum>(&cluster(&old, 1, Protocol::Multi)).await.remove(0);
+    source.apply(5).await.unwrap();
+    source.backup(&file).await.unwrap();
+    let config = from(&file, &cluster(&new, 1, Protocol::Multi)[0]);
+    let founder = start(config.clone()).await.unwrap();
+    let _caller = join(&founder, &config, "second", Protocol::Multi).await;
+    founder.shutdown().await.unwrap();
+    fs::remove_dir_all(config.data()).unwrap();
+    let why = match start(config.clone()).await {
+        Ok(node) => soon(node.ended()).await,
+        Err(why) => why,
+    };
+    assert!(matches!(&why, NodeError::LostData(text) if text.contains("without `Start::FromBackup`")), "{why}");
+    assert_eq!(start(config).await.unwrap_err(), why);
+}
+
+#[tokio::test]
 async fn the_last_node_becomes_a_cluster_that_restarts_grows_and_notices_a_lost_disk() {
     for protocol in [Protocol::Multi, Protocol::Raft] {
         let place = tempdir().unwrap();

@@ -52,7 +52,7 @@ impl Case {
     fn successors(&self, step: &Step) -> Vec<Self> {
         match step {
             Step::Restore => self.with_each([log_of(self.options.first)], |next, restored| {
-                next.answers.is_restored = true;
+                next.answers.note_restore(&next.disk);
                 if next.disk.log == Log::Absent {
                     next.disk = Disk { members: next.disk.members, ..restored };
                 }
@@ -136,7 +136,11 @@ impl Case {
         }
         let Some(run) = run_of(step) else { return };
         if files.unwrap().records == Records::Used {
-            rule(matches!(step, Step::Resume(_)) && !run.is_unused && !run.founds_alone, "votes are kept");
+            rule(matches!(step, Step::Resume(_)) && !run.is_unused, "votes are kept");
+            rule(
+                !run.founds_alone || answers.is_log_from_backup,
+                "no caller stops a node with votes of an earlier run",
+            );
         }
         if let [.., LeaderAnswer::Founding(first, protocol), LeaderAnswer::Members(last)] = &answers.leader[..] {
             rule(run.first == *first && *protocol == options.protocol, "a node has the identity of its cluster");

@@ -16,6 +16,20 @@ fn what_follows_a_run() {
 }
 
 #[test]
+fn a_caller_stops_the_first_run_of_a_sole_founder_and_its_log_stays() {
+    for intent in [NewCluster, FromBackup] {
+        let options = alone(multi(intent));
+        let runs = [EMPTY, log_of(options.first)].map(|disk| run(&options, disk));
+        assert_eq!(runs.map(|run| run.founds_alone), [true, false], "{intent:?}");
+        for run in runs {
+            let end = End { lost: Some("why".into()), ..End::default() };
+            assert_eq!(after_run(&options, &run, end), Next::MarkSecondCluster("why".into()), "{intent:?}");
+        }
+        assert!(!run(&multi(intent), EMPTY).founds_alone);
+    }
+}
+
+#[test]
 fn only_its_own_cluster_removes_a_node() {
     for role in ROLES {
         for is_same_cluster in [false, true] {

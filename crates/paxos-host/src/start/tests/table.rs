@@ -81,8 +81,8 @@ pub(super) fn outcome(options: &Options, mut disk: Disk, peers: &[Sighting]) -> 
     for _ in 0..20 {
         match start(options, &disk, &answers) {
             Step::Restore => {
+                answers.note_restore(&disk);
                 disk = log_of(options.first);
-                answers.is_restored = true;
             }
             Step::AskPeers(_) => match peers.get(answers.peers.len()) {
                 Some(peer) => answers.peers.push(peer.clone()),
