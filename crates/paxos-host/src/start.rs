@@ -22,6 +22,7 @@ use core::time::Duration;
 pub use end::{End, Next, REPLACEMENT_TIMEOUT, after_run, is_replaced};
 pub use facts::{
     Answers, Disk, Intent, LeaderAnswer, Log, Opened, Options, Sighting, StoredMembers, first_members, membership,
+    quorum_rule,
 };
 use paxos_quorums::Quorums;
 pub use step::{Guide, Plan, Question, Refusal, Remedy, Run, Step, Wait};
@@ -112,7 +113,11 @@ fn as_member(options: &Options, disk: &Disk, answers: &Answers, first: Quorums) 
 
 /// The last two steps of each start. With `has_changed`, the node has a file of members.
 fn open_and_run(options: &Options, answers: &Answers, plan: Plan, has_changed: bool) -> Step {
-    let Some(Opened { origin, records }) = answers.opened else { return Step::Open(plan) };
+    let Some(Opened { origin, records }) = answers.opened else {
+        // After a loss, the last run has stored the report, and perhaps newer members.
+        let report = plan.report.filter(|_| plan.beginning != Beginning::Lost);
+        return Step::Open(Plan { report, ..plan });
+    };
     assert!(origin != Origin::NewCluster || plan.beginning == Beginning::NewCluster, "only the plan makes a node new");
     let is_learner = plan.report.is_some_and(|report| report.configuration.members.learners.contains(options.node));
     let may_found = matches!(options.intent, Intent::NewCluster | Intent::FromBackup);

@@ -9,10 +9,9 @@ use paxos_host::{
     readiness::Meter,
     routes::Roster,
     start::{
-        self, ANSWER_TIMEOUT, Answers, Guide, Intent, LeaderAnswer, Next, Opened, Options, Plan, Question,
-        REPLACEMENT_TIMEOUT, RETRY_PAUSE, Refusal, Round, Run, Sighting, Step, Verdict, WATCH_INTERVAL, Watch,
-        after_run,
-        data::{self, Beginning, Change, KnownFile},
+        self, ANSWER_TIMEOUT, Answers, Guide, LeaderAnswer, Next, Opened, Options, Plan, Question, REPLACEMENT_TIMEOUT,
+        RETRY_PAUSE, Refusal, Round, Run, Sighting, Step, Verdict, WATCH_INTERVAL, Watch, after_run,
+        data::{self, Change, KnownFile},
         first_members, is_replaced, membership,
     },
 };
@@ -72,7 +71,7 @@ impl<'a> Life<'a> {
         let Flags { intent, peers, rule, expects_data } = flags;
         let files = node.disk.borrow();
         let members = files.members.as_ref().map(|file| file.stored);
-        let rule = if intent == Intent::Join { Rule::Majority } else { rule };
+        let rule = start::quorum_rule(intent, Some(rule), Rule::Majority);
         let options = Options {
             node: node.id,
             address: peers[&node.id].clone(),
@@ -166,7 +165,7 @@ impl<'a> Life<'a> {
     fn open(&mut self, plan: Plan) -> Result<Opened, Exit> {
         let disk = &mut *self.node.disk.borrow_mut();
         self.leader = None;
-        if let Some(report) = plan.report.filter(|_| plan.beginning != Beginning::Lost) {
+        if let Some(report) = plan.report {
             disk.store_members(plan.first, &report.configuration);
             self.alive = report.alive;
         }

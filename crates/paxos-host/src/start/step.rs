@@ -62,7 +62,7 @@ pub struct Plan {
     pub beginning: Beginning,
     /// A further peer.
     pub guide: Option<Guide>,
-    /// The report of the leader, if the node has asked it. Store its members and `first` before the log is created.
+    /// The report of the leader, if it is not stored yet. Store its members and `first` before the log is created.
     pub report: Option<Report>,
 }
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use paxos_catalogue::Options;
-use paxos_host::start::{Guide, first_members};
+use paxos_host::start::{Guide, Intent, first_members, quorum_rule};
 use paxos_kv::client;
 use paxos_node::{Address, Identity, Key, Roster};
 use paxos_process::{NodeId, NodeSet};
@@ -61,7 +61,7 @@ impl Settings {
             Evidence::new(id, &config.data, protocol, machine).refuse_start()?;
             return Err(NodeError::Removed);
         }
-        let rule = config.quorums.filter(|_| config.start != Start::Join).unwrap_or(protocol.quorums());
+        let rule = quorum_rule(config.intent(), config.quorums, protocol.quorums());
         protocol.entry().allows(rule).map_err(|why| invalid(why.into()))?;
         let quorums = first_members(rule, peers.keys().copied().collect(), stored);
         let quorums = quorums.map_err(|error| invalid(error.to_string()))?;
@@ -145,6 +145,15 @@ impl Settings {
 }
 
 impl Config {
+    pub(crate) const fn intent(&self) -> Intent {
+        match self.start {
+            Start::Member => Intent::Member,
+            Start::NewCluster => Intent::NewCluster,
+            Start::Join => Intent::Join,
+            Start::FromBackup(_) => Intent::FromBackup,
+        }
+    }
+
     fn members(&self) -> Result<BTreeMap<NodeId, Address>, String> {
         let mut members = BTreeMap::new();
         for (id, address) in self.peers() {

@@ -1,10 +1,10 @@
 //! Collects the options and the files that decide about the start of a node.
 
-use paxos_host::start::{Disk, Intent, Log, Options};
+use paxos_host::start::{Disk, Log, Options};
 use paxos_node::Identity;
 
 use crate::{
-    NodeError, Start, cluster,
+    NodeError, cluster,
     data::{marks, members_file::MembersFile},
     node::settings::Settings,
     options::identity::words_with,
@@ -16,12 +16,7 @@ pub(super) fn options(settings: &Settings) -> Options {
         address: settings.own.to_string(),
         knows_peers: settings.for_client().0.keys().any(|node| *node != settings.id),
         first: settings.quorums,
-        intent: match settings.config.start {
-            Start::Member => Intent::Member,
-            Start::NewCluster => Intent::NewCluster,
-            Start::Join => Intent::Join,
-            Start::FromBackup(_) => Intent::FromBackup,
-        },
+        intent: settings.config.intent(),
         expects_data: settings.config.expect_data,
         protocol: words_with(settings.protocol, settings.machine.as_deref()),
         has_leader: settings.protocol.has_leader(),

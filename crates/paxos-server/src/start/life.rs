@@ -150,7 +150,7 @@ impl Life {
     /// Takes the settings of the plan, and returns the address at which the node listens.
     fn prepare(&mut self, plan: &Plan) -> Result<SocketAddr, NodeError> {
         if let (Beginning::Lost, Some(listen)) = (plan.beginning, self.listen) {
-            return Ok(listen); // the rest of the plan is that of the last run
+            return Ok(listen); // such a plan has nothing new, and the last run has passed the checks
         }
         self.leader = None;
         let given = self.host.settings.with_guide(plan.guide.as_ref())?;

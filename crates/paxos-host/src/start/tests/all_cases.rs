@@ -148,7 +148,9 @@ impl Case {
         }
         let mut again = answers.clone();
         again.note_loss();
-        let recovers = matches!(start(options, disk, &again), Step::Open(plan) if plan.beginning == Beginning::Lost && plan.first == run.first);
+        let Step::Open(plan) = start(options, disk, &again) else { panic!("a loss opens the log again: {self:?}") };
+        rule(plan.report.is_none(), "an old report is not stored again");
+        let recovers = plan.beginning == Beginning::Lost && plan.first == run.first;
         rule(recovers, "after a loss, the same node starts as a lost one");
     }
 

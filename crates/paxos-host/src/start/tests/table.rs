@@ -1,5 +1,7 @@
 //! One line for each start that an operator meets. The options name three first members.
 
+use paxos_quorums::Rule;
+
 use super::*;
 
 #[test]
@@ -41,6 +43,12 @@ fn a_node_without_data_whose_options_do_not_fit_its_peers() {
         let expected = Step::Refuse(Refusal::OtherFirstMembers(peer.clone(), remedy));
         assert_eq!(outcome(&options, EMPTY, &[peer]), expected);
     }
+}
+
+#[test]
+fn only_a_node_that_joins_ignores_its_quorums() {
+    let rules = [Member, NewCluster, FromBackup, Join].map(|it| quorum_rule(it, Some(Rule::Fast), Rule::Majority));
+    assert_eq!(rules, [Rule::Fast, Rule::Fast, Rule::Fast, Rule::Majority]);
 }
 
 #[test]
