@@ -4,6 +4,16 @@
 //!
 //! To drive this, make the change of [`before_log`], and open or create the log. Then make the changes of [`open`] in their
 //! order. Each must be on disk before the next one begins.
+//!
+//! Records without the mark are safe. A node that has lost its data stores the beginning of its recovery before any other
+//! record, so it continues to recover after a restart. Only an empty log needs the mark.
+//!
+//! A crash changes the result in two places. Both leave the same files as an operator who removes `known-nodes`, so the
+//! next start cannot repair them:
+//!
+//! - After [`Change::WriteMark`], until the file of known nodes exists. The node then no longer waits for a peer to confirm
+//!   that it is new. In the other order, a crash would make a new node look like one that has lost its log.
+//! - After [`Change::RemoveKnownFile`]. The node continues to recover, and needs an empty directory to become a founder.
 
 use alloc::vec::Vec;
 

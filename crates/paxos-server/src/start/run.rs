@@ -43,6 +43,8 @@ impl Host {
         let settings = &self.settings;
         assert_eq!(settings.quorums, run.first, "the log and the process have the same first members");
         let OpenLog { data: NodeData { store, records, .. }, last_write, was_connected } = log;
+        // This comes first. A founder that fails before it has this file is no longer new at its next start.
+        let known = known(settings, &run)?;
         let survey = ProgramSurvey::new(settings, !records.is_empty())?;
         let (bookmark, found) = BookmarkFile::open(&settings.data, !records.is_empty()).map_err(NodeError::disk)?;
         // A recording has neither of these settings, so its replay would differ.
@@ -54,7 +56,6 @@ impl Host {
             warn!(target: "paxos::node", node = %settings.id, "still without votes, until all other nodes have answered");
         }
         let leases = leases(settings, was_connected)?;
-        let known = known(settings, &run)?;
         let reactions = Reactions {
             log: EventLog::new(settings.id),
             recovery,

@@ -1,7 +1,12 @@
 //! Opens all data directories in all ways.
 
+use alloc::string::String;
+
 use super::*;
-use crate::start::data::{Change, before_log};
+use crate::{
+    peers::{self, DataIds, Known},
+    start::data::{Change, before_log},
+};
 
 #[test]
 fn only_a_node_without_a_past_is_new() {
@@ -26,12 +31,62 @@ fn a_mark_does_not_outlive_its_log() {
 #[test]
 fn no_crash_lets_a_node_resume_without_its_votes() {
     for (beginning, files) in all().filter(|(_, files)| files.records == Records::Used) {
-        let (changes, _) = open(beginning, files);
-        for done in 0..=changes.len() {
-            let Opened { origin, records } = opened(Beginning::Member, after(files, &changes[..done]));
-            assert!(records == Records::Used || origin == Origin::Lost, "{files:?} after {:?}", &changes[..done]);
+        for (left, _) in states(beginning, files, data_ids(files.known)) {
+            let is_safe = |restart| {
+                let Opened { origin, records } = opened(restart, left);
+                records == Records::Used || origin == Origin::Lost
+            };
+            assert!(is_safe(Beginning::Member), "{files:?} became {left:?}");
+            // Only a node with a file of known nodes can learn of a loss.
+            assert!(is_safe(Beginning::NewCluster) || files.known == KnownFile::Absent, "{files:?} became {left:?}");
         }
     }
+}
+
+/// The header of `start/data.rs` explains both.
+#[test]
+fn only_two_crashes_change_the_result_of_a_start() {
+    let result = |states: &[(Files, Option<DataIds>)]| {
+        let (files, ids) = states.last().unwrap();
+        let own_line = ids.as_ref().unwrap().text().lines().nth(1).map(String::from);
+        (files.records, files.has_mark, own_line)
+    };
+    let mut found = Vec::new();
+    // A node with the mark never begins a recovery.
+    for (beginning, files) in all().filter(|(_, files)| !(files.has_mark && files.records == Records::Recovery)) {
+        let whole = states(beginning, files, data_ids(files.known));
+        for (left, ids) in whole.clone() {
+            if result(&states(beginning, left, ids)) != result(&whole) && !found.contains(&left) {
+                found.push(left);
+            }
+        }
+    }
+    assert_eq!(found, [Files { has_mark: true, ..NO_FILES }, Files { records: Records::Recovery, ..NO_FILES }]);
+}
+
+/// The directory before a start, after each change, and after [`Known::open`].
+fn states(beginning: Beginning, files: Files, ids: Option<DataIds>) -> Vec<(Files, Option<DataIds>)> {
+    let (changes, origin) = open(beginning, files);
+    let with_ids = |left: Files| (left, ids.clone().filter(|_| left.known != KnownFile::Absent));
+    let mut states: Vec<_> = (0..=changes.len()).map(|done| with_ids(after(files, &changes[..done]))).collect();
+    let (files, ids) = with_ids(after(files, &changes));
+    let ids = open_known(ids, origin);
+    let known = if ids.is_loss_unproved() { KnownFile::WithoutProof } else { KnownFile::Present };
+    states.push((Files { known, ..files }, Some(ids)));
+    states
+}
+
+fn data_ids(known: KnownFile) -> Option<DataIds> {
+    match known {
+        KnownFile::Absent => None,
+        KnownFile::WithoutProof => Some(open_known(None, Origin::Lost)),
+        KnownFile::Present => Some(open_known(None, Origin::NewCluster)),
+    }
+}
+
+fn open_known(data_ids: Option<DataIds>, origin: Origin) -> DataIds {
+    let directory = peers::Files { data_ids, ..peers::Files::default() };
+    Known::open(directory, NODE, origin, [1; 16]).unwrap().directory().data_ids.clone().unwrap()
 }
 
 fn all() -> impl Iterator<Item = (Beginning, Files)> {
