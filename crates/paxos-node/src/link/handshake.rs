@@ -84,7 +84,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
         let key = own.key.as_ref().and_then(Key::if_secret);
         hello.check_key(key.is_some())?;
         // For a peer, the fields contain the data ID of this node, and the one that this node has stored for the peer.
-        let fields = hello.fields.as_ref().map(|_| Fields::new(&own.step(|handshake| handshake.answer(hello.peer()))));
+        let fields = hello.fields.as_ref().map(|_| Fields::new(&own.read(|handshake| handshake.answer(hello.peer()))));
         let node = own.identity.node;
         let Some(key) = key else {
             let admitted = admit(&hello)?;

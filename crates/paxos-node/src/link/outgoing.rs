@@ -170,7 +170,7 @@ impl Link {
     }
 
     async fn connect_with(&self, key: Option<&Key>) -> Result<(Channel<Stream>, bool), ReadError> {
-        if !self.own.step(|handshake| handshake.may_call(self.peer)) {
+        if !self.own.read(|handshake| handshake.may_call(self.peer)) {
             return Err(io::Error::other("this new node first calls the peers that answer the leader").into());
         }
         let Some(roster) = self.own.roster.as_ref().filter(|roster| roster.snapshot().knows(self.peer)) else {
@@ -212,7 +212,7 @@ impl Link {
         key: Option<&Key>,
     ) -> Result<(Channel<Stream>, bool), ReadError> {
         let known = self.own.known.as_ref();
-        let fields = Fields::new(&self.own.step(|handshake| handshake.hello(self.peer)));
+        let fields = Fields::new(&self.own.read(|handshake| handshake.hello(self.peer)));
         let (channel, fields) = match self.greet(address, host, key, Some(fields)).await {
             Err(ReadError::Wrong(reason)) if is_older(&reason) && self.own.versions.may_be_older(self.peer, known) => {
                 self.greet(address, host, key, None).await?

@@ -12,7 +12,7 @@ use super::{
     hello::{Fields, Hello},
     key::Key,
     pasts::Pasts,
-    roster::Roster,
+    roster::{Access, Roster},
     versions::Versions,
 };
 use crate::{
@@ -56,8 +56,21 @@ impl Own {
         Ok(())
     }
 
-    /// Runs one step. Only here does a thread hold more than one of the three locks.
+    /// Runs a step that changes nothing. It wakes no link, because a caller without the key can cause it.
+    pub(crate) fn read<T>(&self, step: impl FnOnce(&Handshake<'_>) -> T) -> T {
+        self.lend(Access::Read, |handshake| step(handshake))
+    }
+
+    /// Runs a step that can change what this node knows.
     pub(crate) fn step<T>(&self, step: impl FnOnce(&mut Handshake<'_>) -> T) -> T {
+        let result = self.lend(Access::Write, step);
+        self.known.iter().for_each(KnownNodes::wake_if_lost);
+        self.pasts.wake_if_old_copy();
+        result
+    }
+
+    /// Only here does a thread hold more than one of the three locks.
+    fn lend<T>(&self, access: Access, step: impl FnOnce(&mut Handshake<'_>) -> T) -> T {
         let (result, notices) = {
             let mut known = self.known.as_ref().map(KnownNodes::lock);
             let mut pasts = self.pasts.lock();
@@ -73,13 +86,11 @@ impl Own {
                 (step(&mut handshake), handshake.notices)
             };
             match &self.roster {
-                Some(roster) => roster.modify(|roster| run(Some(roster))),
+                Some(roster) => roster.lend(access, |roster| run(Some(roster))),
                 None => run(None),
             }
         };
         notices.into_iter().for_each(|notice| log(self.identity.node, notice));
-        self.known.iter().for_each(KnownNodes::wake_if_lost);
-        self.pasts.wake_if_old_copy();
         result
     }
 

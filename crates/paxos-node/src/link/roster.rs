@@ -21,6 +21,13 @@ pub struct Roster(watch::Sender<State>);
 
 type State = routes::Roster<Address>;
 
+/// What a borrower does with the state. Only a write wakes the tasks that wait for a change.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Access {
+    Read,
+    Write,
+}
+
 impl Roster {
     /// Creates the roster of `node`. `addresses` has those that the operator has given, also that of the node itself. They
     /// are tried before all addresses that the node learns later.
@@ -107,8 +114,15 @@ impl Roster {
     /// Changes the state in one step. `change` must not use this roster, which is locked.
     #[doc(hidden)]
     pub fn modify<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        self.lend(Access::Write, change)
+    }
+
+    pub(super) fn lend<T>(&self, access: Access, user: impl FnOnce(&mut State) -> T) -> T {
         let mut result = None;
-        self.0.send_modify(|state| result = Some(change(state)));
+        self.0.send_if_modified(|state| {
+            result = Some(user(state));
+            access == Access::Write
+        });
         result.expect("the closure was called")
     }
 

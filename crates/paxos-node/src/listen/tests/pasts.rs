@@ -15,7 +15,7 @@ async fn a_peer_learns_the_past_of_a_node_from_its_heartbeats_and_stops_an_old_c
     let _send = run(link(witness.clone(), listen(&listener_of_first).await.into(), SILENCE), &inbox);
     first.pasts.proves(Past::proposed(5));
     let is_known = || {
-        let answer = witness.step(|handshake| handshake.answer(Some(NodeId(1))));
+        let answer = witness.read(|handshake| handshake.answer(Some(NodeId(1))));
         replayed(1, &key).step(|handshake| handshake.admitted(NodeId(2), &answer)).is_err()
     };
     until("n2 knows the past of n1", is_known).await;
@@ -60,7 +60,7 @@ async fn a_peer_without_a_testimony_gets_empty_heartbeats() {
     let (listener, _inbox) = listener(node, 1000);
     let role = Role::Peer { id: NodeId(2), to: NodeId(1), membership, protocol };
     let mut channel = Channel::new(TcpStream::connect(listen(&listener).await).await.unwrap());
-    let fields = Fields::new(&own(2, None).step(|handshake| handshake.answer(None)));
+    let fields = Fields::new(&own(2, None).read(|handshake| handshake.answer(None)));
     channel.call(&Caller::new("test", None, role, Some(fields)).unwrap()).await.unwrap();
     for _ in 0..3 {
         assert_eq!(channel.payload().await.unwrap(), []);

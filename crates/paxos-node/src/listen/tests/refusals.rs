@@ -1,5 +1,11 @@
 //! Tests of what a node believes when its call is refused, by a peer or by a program without the key.
 
+use std::{
+    pin::pin,
+    sync::OnceLock,
+    task::{Context, Wake, Waker},
+};
+
 use paxos_codec::decode;
 use paxos_host::peers::OWN_PEERS_ONLY;
 
@@ -138,4 +144,22 @@ async fn version_7_is_tried_only_for_a_peer_that_may_have_it() {
     let caller = Caller::new("test", Some(&key), Role::Peer { id, to: NodeId(2), membership, protocol }, None).unwrap();
     Channel::new(TcpStream::connect(listen(&second_listens).await).await.unwrap()).call(&caller).await.unwrap();
     assert_eq!(tried(&second).await, [8, 7]);
+}
+
+#[test]
+fn a_refusal_wakes_the_links_but_an_answer_does_not() {
+    struct Alarm(OnceLock<()>);
+    impl Wake for Alarm {
+        fn wake(self: Arc<Self>) {
+            self.0.get_or_init(|| ());
+        }
+    }
+    let own = changing(2, None);
+    let alarm = Arc::new(Alarm(OnceLock::new()));
+    let mut link = pin!(own.parted(NodeId(1)));
+    assert!(link.as_mut().poll(&mut Context::from_waker(&Waker::from(Arc::clone(&alarm)))).is_pending());
+    own.read(|handshake| handshake.answer(None));
+    assert_eq!(alarm.0.get(), None);
+    own.step(|handshake| handshake.refused(NodeId(1), REMOVED));
+    assert_eq!(alarm.0.get(), Some(&()));
 }
