@@ -149,7 +149,7 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         operation.check()?;
         let is_valid = match operation {
             Operation::Custom { command } => decoded::<M, M::Command>(command).is_ok(),
-            // A node that joins needs any command that is chosen: see `joining.rs` in `paxos-server`.
+            // A node that joins needs any command that is chosen: see `start/join.rs` in `paxos-host`.
             Operation::Read(Query::Get { key: [] }) => true,
             Operation::Read(query) => catch_panic(|| asked::<M>(query).is_ok()) == Ok(true),
             _ => false,

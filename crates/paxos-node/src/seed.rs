@@ -14,7 +14,7 @@ use paxos_process::NodeSet;
 use paxos_wal::{WalError, create_directory, private_file, sync_directory};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{Disk as _, Identity, KnownNodes, Origin, Store, StoreError, found};
+use crate::{Disk as _, Identity, KnownNodes, Origin, Store, StoreError, found, store::cluster_file};
 
 /// A hash of the records with which all first members of a cluster begin. It becomes their cluster ID. So nodes with
 /// another seed, or with none, are refused, although the nodes have never met.
@@ -56,7 +56,7 @@ impl Seed {
             store.checkpoint(records)?;
             // As a new member, the node learns from its peers if it has had other data in this cluster before.
             KnownNodes::open(&unfinished, node, Origin::NewCluster).map_err(failed)?;
-            crate::store::cluster_file::store(&ClusterId::common(members, self.0), &unfinished).map_err(failed)?;
+            cluster_file::store(&ClusterId::common(members, self.0), &unfinished).map_err(failed)?;
             Ok(found(&unfinished).map_err(failed)?)
         });
         written.inspect_err(|_| drop(clear(directory)))?; // a full disk gets its space back
@@ -66,7 +66,7 @@ impl Seed {
     /// Whether the data in `directory` certainly belong to a cluster that has not begun with this seed.
     #[must_use]
     pub fn contradicts(self, directory: &Path) -> bool {
-        let stored = crate::store::cluster_file::read(directory).ok().flatten();
+        let stored = cluster_file::read(directory).ok().flatten();
         stored.is_some_and(|id| id.contradicts(&ClusterId::common(id.nodes(), self.0)))
     }
 }

@@ -25,12 +25,12 @@ pub trait Directory {
     fn cluster_id(&self) -> Result<Option<ClusterId>, Self::Error>;
     /// Removes the cluster ID, if there is one.
     fn remove_cluster_id(&mut self) -> Result<(), Self::Error>;
-    /// Writes the cluster ID. If this fails, the node gets the missing marks from its peers again after a restart.
+    /// Writes the cluster ID. If this fails, the node learns it from its peers again after a restart.
     fn store_cluster_id(&mut self, id: &ClusterId);
 
     /// Fails if the directory is marked as an old copy.
     fn check_old_copy(&self) -> Result<(), Self::Error>;
-    /// Removes this mark, if there is one.
+    /// Undoes [`mark_old_copy`](Self::mark_old_copy), if the directory is marked.
     fn unmark_old_copy(&mut self) -> Result<(), Self::Error>;
     /// Marks the directory as an old copy.
     fn mark_old_copy(&mut self, why: &str);

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use paxos_host::belief::Claim;
+use paxos_host::{belief::Claim, cluster_id::ClusterId};
 
-use paxos_host::cluster_id::ClusterId;
+use crate::store::cluster_file;
 
 /// What a node says about itself in the handshake with a client. An earlier version says nothing.
 #[derive(Clone, Debug, Default)]
@@ -18,7 +18,7 @@ impl Fingerprint {
     /// The fingerprint of the cluster to which a data directory belongs. It says nothing if the directory has no valid ID.
     #[must_use]
     pub fn of_directory(directory: &Path) -> Self {
-        Self { cluster: crate::store::cluster_file::read(directory).ok().flatten(), run: None }
+        Self { cluster: cluster_file::read(directory).ok().flatten(), run: None }
     }
 
     /// Whether the two nodes certainly belong to different clusters. A copy of the files counts as the same cluster.

@@ -3,7 +3,7 @@
 //! | from | to | the values of its frames |
 //! |---|---|---|
 //! | a peer | a node | the messages of the process |
-//! | a node | a peer | a heartbeat, at least every second. It is empty, or has the past of the node: see `pasts.rs` |
+//! | a node | a peer | a heartbeat, at least every second. It is empty, or has the past of the node: see `paxos_host::peers` |
 //! | a client | a node | `(id u64, Ask)`: many at a time, with IDs that the client chooses |
 //! | a node | a client | `Answer`s in any order, each with the ID of its request |
 //!

@@ -126,7 +126,9 @@ fn log(node: NodeId, notice: Notice) {
              it may now run a second cluster: stop it, move the whole directory away, add a current member to --peers, \
              and start it with --join, and without --new-cluster"
         ),
-        Notice::PeerHasLostData(peer) => info!(%node, %peer, "the peer has lost its data, and has a new data ID"),
+        Notice::PeerHasLostData(peer) => {
+            info!(target: "paxos_node::store::known", %node, %peer, "the peer has lost its data, and has a new data ID");
+        }
         Notice::PeerHasOldCopy(peer, missing) => {
             warn!(target: "paxos::link", %node, %peer, %missing, "the peer has an old copy of its data, and must stop");
         }

@@ -1,4 +1,6 @@
 //! Reads and writes the files that say whose data a directory has: `known-nodes`, `cluster-id` and `old-copy`.
+//!
+//! The targets of the warnings are the released ones, which an operator may have in `RUST_LOG`.
 
 use std::{
     fs, io,
@@ -41,7 +43,10 @@ impl Directory for IdFiles {
     fn store_data_ids(&mut self, ids: &DataIds) -> bool {
         let Err(error) = self.create_data_ids(ids) else { return true };
         let file = known_nodes(&self.directory);
-        warn!(node = %self.node, file = %file.display(), %error, "the data ID of a peer cannot be stored");
+        warn!(
+            target: "paxos_node::store::known", node = %self.node, file = %file.display(), %error,
+            "the data ID of a peer cannot be stored"
+        );
         false
     }
 
@@ -55,7 +60,10 @@ impl Directory for IdFiles {
 
     fn store_cluster_id(&mut self, id: &ClusterId) {
         if let Err(error) = cluster_file::store(id, &self.directory) {
-            warn!(node = %self.node, directory = %self.directory.display(), %error, "the cluster ID cannot be stored");
+            warn!(
+                target: "paxos_node::store::known::meeting", node = %self.node, directory = %self.directory.display(), %error,
+                "the cluster ID cannot be stored"
+            );
         }
     }
 
@@ -69,7 +77,10 @@ impl Directory for IdFiles {
 
     fn mark_old_copy(&mut self, why: &str) {
         if let Err(error) = OldCopy::new(why).store(&self.directory) {
-            warn!(node = %self.node, %error, "the data directory cannot be marked as an old copy");
+            warn!(
+                target: "paxos_node::store::known", node = %self.node, %error,
+                "the data directory cannot be marked as an old copy"
+            );
         }
     }
 }

@@ -9,6 +9,8 @@ use std::{
 use paxos_node::{ClientError, StoreError, WalError};
 use paxos_process::NodeId;
 
+use crate::options::identity::{COORDINATION, program_of};
+
 /// Why a backup cannot be taken, read or restored.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -77,7 +79,9 @@ impl fmt::Display for BackupError {
                 "backups work only with Multi-Paxos and Raft. With another protocol, stop all nodes, and copy all data \
                  directories",
             ),
-            Self::Coordination => f.write_str("for the coordination service, use `paxos-etcd restore`"),
+            Self::Coordination => {
+                write!(f, "for the coordination service, use `{} restore`", program_of(Some(COORDINATION)))
+            }
             Self::Foreign => f.write_str(
                 "it is not a backup of paxos-etcd. To copy the keys of a real etcd, use `etcdctl make-mirror`",
             ),
