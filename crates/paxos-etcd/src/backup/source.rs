@@ -6,6 +6,7 @@
 use std::{future::pending, sync::Arc};
 
 use paxos_coordination::{Error, Restore, api::StatusResponse};
+use paxos_server::{etcd::MACHINE, tools::command_line::program_of};
 use tokio::select;
 use tracing::warn;
 
@@ -40,7 +41,8 @@ pub(super) async fn check(node: &Node) -> Result<(), Status> {
         }
         (None, Some(Refusal::Empty)) => format!(
             "{id} has no leader, and has applied no write: use another endpoint. If no other node is left, \
-             `paxos-etcd backup FILE --node {}` also saves the writes that it has only voted for",
+             `{} backup FILE --node {}` also saves the writes that it has only voted for",
+            program_of(Some(MACHINE)),
             id.0
         ),
         (None, None) => {
