@@ -54,13 +54,25 @@ pub(crate) fn update_strays(world: &World, server: &Server) {
 }
 
 fn refusal(world: &World, server: &Server, next: &Members) -> Option<Reply> {
-    let Memory { replica, meter, gate, last_change, connections, .. } = &mut *server.memory.borrow_mut();
+    let Memory { replica, meter, gate, last_change, connections, evidence, .. } = &mut *server.memory.borrow_mut();
+    let requested = *evidence.requested.entry(next.clone()).or_insert(world.now());
     mutant::before_gate(world.setup.mutant, gate, last_change, next);
-    Some(match gate.check(next, replica.report(), meter, &connections.links(), world.now()).err()? {
-        Refusal::NotLeader(leader) => Reply::NotLeader { leader },
-        Refusal::Objection(objection) => Reply::Objection(objection),
-        Refusal::Busy => Reply::Busy,
-    })
+    match gate.check(next, replica.report(), meter, &connections.links(), world.now()) {
+        Err(Refusal::NotLeader(leader)) => return Some(Reply::NotLeader { leader }),
+        Err(Refusal::Objection(objection)) => return Some(Reply::Objection(objection)),
+        Err(Refusal::Busy) => return Some(Reply::Busy),
+        Ok(()) => {}
+    }
+    let heard = evidence.heard.iter().filter(|(_, time)| requested <= **time).map(|(node, _)| *node);
+    let heard = heard.chain([server.node.id]).collect();
+    if next.quorums != replica.report().configuration.members.quorums && !next.quorums.is_phase2(heard) {
+        world.judge.complain(format!(
+            "{} allows the voters {}, but only {heard} have run since the request",
+            server.node,
+            next.voters()
+        ));
+    }
+    None
 }
 
 /// Lets the voters call each other. These calls take no time.

@@ -76,6 +76,7 @@ fn turn(world: &World, server: &Server, events: Vec<Event<Packet, Infallible, Re
         let Event::Receive { from, message } = event else { continue };
         if *from != server.node.id {
             memory.pasts.heard(*from, message.past);
+            memory.evidence.heard.insert(*from, world.now());
         }
         if let Some(chosen) = message.chosen {
             memory.meter.on_chosen(*from, chosen);

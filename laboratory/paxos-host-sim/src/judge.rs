@@ -5,7 +5,9 @@
 //! | an acknowledged write is lost or doubled, or two nodes apply different commands | here |
 //! | a client or tool takes the answer of another cluster for its own | `client.rs`, `users.rs` |
 //! | nodes of two clusters connect, or an old copy passes a peer that knows better | `links.rs` |
-//! | a member ends as a removed node | `life.rs` |
+//! | a member ends as a removed node, or gives up intact data | `life.rs` |
+//! | a leader allows voters without a running quorum | `answers.rs` |
+//! | a change is reported as done, but is not | `operator/changes.rs` |
 //! | the reported tolerance is not true | `operator/tolerance.rs` |
 //! | after the faults, a member cannot vote, or a change does not end | `operator/repairs.rs` |
 //!
@@ -57,7 +59,7 @@ pub(crate) enum Limit {
     NodeMeetsStranger,
     /// Another cluster gives most of the answers to a new tool.
     ToolMeetsStrangers,
-    /// A node that is not new has --new-cluster, and its first peer has it too and does not know the node.
+    /// A node that is not new has --new-cluster. It has no peer, or its first one has this option too and does not know it.
     FalseFounders,
     /// An old copy reaches a peer that does not know its missing part.
     UnseenOldCopy,

@@ -25,7 +25,7 @@ use crate::{
     client::Client,
     driver,
     judge::Limit,
-    node::{Addresses, Connections, Exit, Flags, Input, Memory, Node, Server},
+    node::{Addresses, Connections, Evidence, Exit, Flags, Input, Memory, Node, Server},
     replica::{Log, Recipe},
     world::World,
 };
@@ -97,12 +97,18 @@ impl<'a> Life<'a> {
         loop {
             match start::start(&self.options, &self.disk, &self.answers) {
                 Step::Found(run) => {
-                    self.node.disk.borrow_mut().history.has_founded = true;
+                    self.judge_founder(run);
                     self.serve(run, false, "as a founder").await?;
                 }
                 Step::Resume(run) => self.serve(run, false, "with its data").await?,
                 Step::Join(run) => self.serve(run, false, "as a new learner").await?,
-                Step::Recover(run) => self.serve(run, true, "and recovers").await?,
+                Step::Recover(run) => {
+                    let history = self.node.disk.borrow().history;
+                    if !history.replaces_lost && !history.met.is_empty() {
+                        self.world.judge.complain(format!("{} has given up its intact data", self.node));
+                    }
+                    self.serve(run, true, "and recovers").await?;
+                }
                 Step::Refuse(refusal) => return Err(refused(refusal)),
                 Step::Wait(_) => {
                     self.world.clock.sleep(RETRY_PAUSE).await;
@@ -127,6 +133,14 @@ impl<'a> Life<'a> {
                 }
                 Step::Open(plan) => self.answers.opened = Some(self.open(plan)?),
             }
+        }
+    }
+
+    fn judge_founder(&self, run: Run) {
+        let history = &mut self.node.disk.borrow_mut().history;
+        history.has_founded = true;
+        if run.founds_alone && (history.replaces_lost || run.first != self.world.judge.first(self.node.cluster)) {
+            self.world.judge.end_at(Limit::FalseFounders);
         }
     }
 
@@ -269,7 +283,7 @@ impl<'a> Life<'a> {
             farewells: BTreeMap::new(),
             callers: BTreeMap::new(),
             next_token: 0,
-            witnessed: BTreeMap::new(),
+            evidence: Evidence { given: self.peers.clone(), ..Evidence::default() },
         })
     }
 }

@@ -72,13 +72,13 @@ fn judge(world: &World, server: &Server, peer: &Server) {
     let node = &server.node;
     let [own, its] = [server, peer].map(|it| it.node.disk.borrow().history);
     if node.cluster != peer.node.cluster {
-        if own.met.is_empty() || its.met.is_empty() {
+        if may_be_misled(world, server) || may_be_misled(world, peer) {
             world.judge.end_at(Limit::NodeMeetsStranger);
         } else {
             world.judge.complain(format!("{node} has connected to {}", peer.node));
         }
     } else if let Some(past) = own.old_past {
-        if peer.memory.borrow().witnessed.get(&node.id).is_some_and(|seen| past.lacks(*seen).is_some()) {
+        if peer.memory.borrow().evidence.pasts.get(&node.id).is_some_and(|seen| past.lacks(*seen).is_some()) {
             world.judge.complain(format!("{node} runs with an old copy, although {} knows newer data", peer.node));
         } else {
             world.judge.end_at(Limit::UnseenOldCopy);
@@ -89,6 +89,16 @@ fn judge(world: &World, server: &Server, peer: &Server) {
             world.judge.end_at(Limit::FalseFounders);
         }
     }
+}
+
+/// Whether a node has no data, and its `--peers` lead to another cluster, or to no node that can accept it.
+fn may_be_misled(world: &World, server: &Server) -> bool {
+    let given = &server.memory.borrow().evidence.given;
+    let others = given.iter().filter(|(id, _)| **id != server.node.id);
+    let reached = others.filter_map(|(id, at)| world.reach(&server.address, at).ok().filter(|it| it.node.id == *id));
+    let (own, strangers): (Vec<_>, Vec<_>) = reached.partition(|it| it.node.cluster == server.node.cluster);
+    let has_no_peer = own.iter().all(|it| it.identity != server.identity);
+    server.node.disk.borrow().history.met.is_empty() && (has_no_peer || !strangers.is_empty())
 }
 
 /// Receives the heartbeats of the peer, with its past.
@@ -114,7 +124,7 @@ async fn until_closed(world: &World, server: &Server, peer: &Server) {
         let past = peer.memory.borrow().pasts.proved();
         let mut memory = server.memory.borrow_mut();
         memory.pasts.heard(peer.node.id, past);
-        memory.witnessed.insert(peer.node.id, past);
+        memory.evidence.pasts.insert(peer.node.id, past);
     }
 }
 

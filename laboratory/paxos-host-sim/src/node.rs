@@ -142,8 +142,20 @@ pub(crate) struct Memory {
     /// The open requests by their tokens.
     pub(crate) callers: BTreeMap<u64, Caller>,
     pub(crate) next_token: u64,
-    /// Only for the judge: the past of each peer in its last heartbeat.
-    pub(crate) witnessed: BTreeMap<NodeId, Past>,
+    pub(crate) evidence: Evidence,
+}
+
+/// What the judge knows about a running node. No decision of the node uses this.
+#[derive(Default)]
+pub(crate) struct Evidence {
+    /// Its `--peers`.
+    pub(crate) given: Addresses,
+    /// The past of each peer in its last heartbeat.
+    pub(crate) pasts: BTreeMap<NodeId, Past>,
+    /// When the last message of each peer has arrived.
+    pub(crate) heard: BTreeMap<NodeId, Duration>,
+    /// When each change was first requested.
+    pub(crate) requested: BTreeMap<Members, Duration>,
 }
 
 /// The connections that a node has opened, and on which it sends.

@@ -116,10 +116,13 @@ const STEPS: [(Step, u32); 18] = [
 
 impl Operator {
     fn new(world: &Rc<World>) -> Self {
-        let first: Addresses = world.setup.first.members().iter().map(|node| (node, format!("m{}", node.0))).collect();
+        let mut rng = stream(world.setup.seed, 0);
+        let grows_from_one = rng.random_bool(0.1) && 0 < world.setup.spare;
+        let founders = if grows_from_one { NodeSet::first(1) } else { world.setup.first.members() };
+        let first: Addresses = founders.iter().map(|node| (node, format!("m{}", node.0))).collect();
         Self {
             world: Rc::clone(world),
-            rng: stream(world.setup.seed, 0),
+            rng,
             cluster: Cluster(0),
             machines: first.len(),
             first,

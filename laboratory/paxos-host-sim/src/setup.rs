@@ -17,7 +17,7 @@ pub struct Setup {
     pub protocol: Protocol,
     /// The options of the processes.
     pub options: Options,
-    /// The first members.
+    /// The first members. If the members can change, some runs begin with n1 alone.
     pub first: Quorums,
     /// How many members the operator may add to their number. With 0, the members never change.
     pub spare: u8,

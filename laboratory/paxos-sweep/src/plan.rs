@@ -69,7 +69,7 @@ impl Plan {
                 (Feature::Members, ..) if self.spare == Some(0) => "it needs spare nodes",
                 (Feature::Members, _, Some(..3)) => "it needs 3 nodes or more, because a node may lose its disk",
                 (Feature::Quorums, ..) if self.has(Feature::Members) == Some(true) => {
-                    "with members, the operator selects the quorums"
+                    "with members, a cluster begins with majorities"
                 }
                 (Feature::Quorums, _, Some(nodes)) if rules(nodes).is_empty() => "it needs 4 or 5 nodes",
                 _ => continue,

@@ -71,6 +71,8 @@ fn the_host_holds_and_few_seeds_pass_a_limit_of_the_manual() {
             "overlapping changes",
             "second clusters",
             "tolerances tried",
+            "changes of members",
+            "writes acknowledged",
             "backups",
         ] {
             assert!(happened.get(name).is_some_and(|count| 0 < *count), "{protocol}: no {name}");
@@ -119,7 +121,7 @@ fn a_node_that_runs_without_its_past_is_found() {
 #[test]
 fn the_mistakes_of_the_host_are_found_and_told_as_steps() {
     for (mutant, problem, step) in [
-        (Undone::X4, "does not end", "the time of 15s is over"),
+        (Undone::X4, "DoesNotRecover", "the time of 15s is over"),
         (Undone::X5, "a client with a session of", "create the cluster there again"),
         (Undone::X6, "a tool has taken an answer of", "to a second cluster"),
     ] {

@@ -3,7 +3,7 @@
 use std::{rc::Rc, time::Duration};
 
 use paxos_host::{course::Failure, start::Intent};
-use paxos_members::Goal;
+use paxos_members::{Configuration, Goal};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 use rand::RngExt;
@@ -44,8 +44,11 @@ impl Operator {
     pub(super) fn draw_goal(&mut self) -> Option<Goal> {
         let members = self.members().members;
         let planned = self.living().difference(self.members().removed).len();
-        let has_room = planned < self.first.len() + usize::from(self.world.setup.spare);
-        let leaves = self.pick(members.nodes().intersection(self.damaged())).or_else(|| self.pick(members.nodes()));
+        let has_room = planned < self.world.setup.first.members().len() + usize::from(self.world.setup.spare);
+        // A careless operator removes a healthy node beside a damaged one, or one of the last three.
+        let is_careless = self.world.setup.has_slips && self.rng.random_bool(0.3);
+        let damaged = self.pick(members.nodes().intersection(self.damaged())).filter(|_| !is_careless);
+        let leaves = damaged.or_else(|| self.pick(members.nodes()));
         let learner = self.pick(members.learners.intersection(self.living()));
         Some(match (self.rng.random_range(0..4), learner) {
             (0, Some(learner)) => Goal { joins: Some((learner, self.address(learner))), ..Goal::default() },
@@ -53,13 +56,13 @@ impl Operator {
                 Goal { joins: Some(self.new_node()?), only_learns: self.rng.random_bool(0.3), ..Goal::default() }
             }
             (2, _) if has_room => Goal { joins: Some(self.new_node()?), leaves, ..Goal::default() },
-            _ if 3 < members.voters().len() => Goal { leaves, ..Goal::default() },
+            _ if is_careless || 3 < members.voters().len() => Goal { leaves, ..Goal::default() },
             _ => Goal { joins: Some(has_room.then(|| self.new_node())??), leaves, ..Goal::default() },
         })
     }
 
     /// Sets up a node on a new machine, or on that of a removed node.
-    fn new_node(&mut self) -> Option<(NodeId, String)> {
+    pub(super) fn new_node(&mut self) -> Option<(NodeId, String)> {
         let id = NodeId::try_from(self.nodes.len() as u8 + 1).ok()?;
         let free = self.members().may_stop().intersection(self.living()).difference(self.running());
         let machine = match self.pick(free).filter(|_| self.rng.random_bool(0.5)) {
@@ -89,6 +92,9 @@ impl Operator {
             let (has_ended, result) = match tool.change(&change, limit).await {
                 Ok(()) => {
                     judge.count("changes of members");
+                    if !is_made(&change, &judge.members(tool.cluster)) {
+                        judge.complain(format!("`{change}` reports a success that is not one"));
+                    }
                     (true, "done".into())
                 }
                 Err(Failure::Refusal(objection)) => (!objection.may_pass(), format!("refused: {objection}")),
@@ -105,6 +111,20 @@ impl Operator {
 
     pub(super) fn interrupt_commands(&mut self) {
         self.commands.drain(..).for_each(|command| self.world.clock.cancel(command));
+    }
+}
+
+/// Whether the members `now` show the change. Another command may have removed its node since.
+fn is_made(change: &Change, now: &Configuration) -> bool {
+    match change {
+        Change::Move(to) => {
+            to.iter().all(|(node, at)| now.members.addresses.get(node) == Some(at) || now.removed.contains(*node))
+        }
+        Change::To(Goal { joins, leaves, only_learns, .. }) => {
+            let role = if *only_learns { now.members.nodes() } else { now.members.voters() };
+            joins.iter().all(|(new, _)| role.union(now.removed).contains(*new))
+                && leaves.is_none_or(|old| now.may_stop().contains(old))
+        }
     }
 }
 

@@ -17,7 +17,7 @@ use crate::{
 impl Operator {
     /// Creates a cluster at the first addresses. `--new-cluster` stays in the service files.
     pub(super) fn create_cluster(&mut self) {
-        let first = self.world.setup.first;
+        let first = self.world.setup.first.rule().of(self.first.keys().copied().collect()).expect("the rule fits");
         self.cluster = self.world.judge.add_cluster(first);
         let flags = founding(self.first.clone(), first.rule());
         self.nodes =

@@ -8,6 +8,7 @@ use paxos_host::{
 };
 use paxos_members::Goal;
 use paxos_process::{NodeId, NodeSet};
+use paxos_sim::timed::Violation;
 
 use super::Operator;
 use crate::{clock::ms, judge::Limit, node::Exit, tools::Change, users::User};
@@ -18,7 +19,8 @@ impl Operator {
         self.heal();
         self.interrupt_commands();
         if let Err(problem) = self.check_all().await {
-            self.world.judge.complain(format!("after the faults, {problem}"));
+            self.tell(format_args!("  {problem}"));
+            self.world.judge.fail(Violation::DoesNotRecover);
         }
     }
 
@@ -37,6 +39,12 @@ impl Operator {
             if let Some(change) = self.run_all(changes).await.first() {
                 return Err(format!("`{change}` does not end"));
             }
+            // Overlapping changes can make each other impossible. So a last one runs alone, and must succeed.
+            if let Some((new, machine)) = self.new_node() {
+                self.start(new);
+                self.run_all(vec![Change::To(Goal { joins: Some((new, machine)), ..Goal::default() })]).await;
+                self.members().all_voters().contains(new).then_some(()).ok_or("no member can be added")?;
+            }
         }
         let mut user = User::new(&self.world, self.tool().given);
         user.write().await.ok_or("no write succeeds")?;
@@ -50,7 +58,7 @@ impl Operator {
         self.start_stopped();
         let mut unable = NodeSet::EMPTY;
         for round in 0..ROUNDS {
-            for node in unable {
+            for node in unable.intersection(self.in_need_of_help()) {
                 self.follow_advice(node);
                 self.world.clock.sleep(ms(1_000)).await;
             }
@@ -71,6 +79,15 @@ impl Operator {
             }
         }
         Err(format!("the repairs do not end, and {unable} cannot vote"))
+    }
+
+    /// A node that runs with its data must come back by itself, unless a move has left the addresses wrong.
+    fn in_need_of_help(&self) -> NodeSet {
+        if self.needed_changes().iter().any(|change| matches!(change, Change::Move(_))) {
+            return self.living();
+        }
+        self.those(|it| it.node.life.get().is_none() || it.node.disk.borrow().history.met.is_empty())
+            .union(self.damaged())
     }
 
     /// Dead members leave, and moved ones get their addresses.
