@@ -33,16 +33,18 @@ pub struct Claim(pub Option<ClusterId>);
 
 /// The cluster that a caller believes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Belief(
+pub struct Belief {
     /// `None` if no node has sent a cluster ID.
-    Option<ClusterId>,
-);
+    id: Option<ClusterId>,
+    /// The first answers, if none had a majority. They may come from nodes that have not met yet, or from several clusters.
+    undecided: Vec<ClusterId>,
+}
 
 impl Belief {
     /// The cluster of this node.
     #[must_use]
     pub fn of(node: &Claim) -> Self {
-        Self(node.0.clone())
+        Self { id: node.0.clone(), undecided: Vec::new() }
     }
 
     /// The belief of a new caller that has got these `answers`. `None` without answers, and if they come from several clusters
@@ -54,7 +56,9 @@ impl Belief {
         }
         // The first members of a new cluster have no common mark until they have met.
         let may_be_one = ids.iter().all(|id| ids.iter().all(|other| id.may_join(other)));
-        majority(&ids, ids.len()).or_else(|| may_be_one.then(|| Self::in_all(ids)))
+        majority(&ids, ids.len()).or_else(|| {
+            may_be_one.then(|| Self { undecided: ids.iter().copied().cloned().collect(), ..Self::in_all(ids) })
+        })
     }
 
     /// Whether the rest of this number of `addresses` need not answer, because most of them have given the same answer.
@@ -86,7 +90,7 @@ impl Belief {
     /// earlier nodes, so that sessions must end. This is not assumed if those nodes have only had an earlier version.
     fn learn(&mut self, node: &Claim) -> bool {
         let is_news = self.marks().is_none() && node.marks().is_some();
-        is_news && core::mem::replace(self, Self::of(node)).0.is_some()
+        is_news && core::mem::replace(self, Self::of(node)).id.is_some()
     }
 
     /// Checks that a client can send its requests to `node`.
@@ -110,7 +114,10 @@ impl Belief {
 
     fn check_as(&self, is_operator: bool, node: &Claim) -> Result<(), String> {
         let (Some(own), Some(its)) = (self.marks(), &node.0) else { return Ok(()) };
-        if own.may_match(its) || (its.is_empty() && is_operator) {
+        // Only one cluster can come to have the marks of most answers. So a client waits for it, and never uses two.
+        let has_most = self.undecided.is_empty()
+            || self.undecided.len() < 2 * self.undecided.iter().filter(|id| id.may_match(its)).count();
+        if (own.may_match(its) && (has_most || is_operator)) || (its.is_empty() && is_operator) {
             Ok(())
         } else if own.may_join(its) {
             Err("it has not met the other nodes yet, and may belong to another cluster".into())
@@ -121,13 +128,13 @@ impl Belief {
     }
 
     fn marks(&self) -> Option<&ClusterId> {
-        self.0.as_ref().filter(|id| !id.is_empty())
+        self.id.as_ref().filter(|id| !id.is_empty())
     }
 
     fn in_all<'a>(ids: impl IntoIterator<Item = &'a ClusterId>) -> Self {
         let mut all = ClusterId::default();
         ids.into_iter().for_each(|id| all.inherit(id));
-        Self(Some(all))
+        Self::of(&Claim(Some(all)))
     }
 }
 

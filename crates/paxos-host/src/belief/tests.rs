@@ -42,7 +42,6 @@ fn a_new_caller_believes_most_answers_in_any_order() {
         ("a123 b123 c123", None),
         ("a a a123", Some("a123")),
         ("old old a123", Some("a123")),
-        ("a1 a2 a3", Some("a123")),
         ("old", Some("old")),
         ("A123+a1 A123+a2", Some("A123+a12")),
         ("A123+a123 A123+a123 A123+b123", Some("A123+a123")),
@@ -52,6 +51,23 @@ fn a_new_caller_believes_most_answers_in_any_order() {
             assert_eq!(Belief::first(&all), expected.map(belief), "{answers}");
             all.reverse();
         }
+    }
+}
+
+/// A cluster that has grown from one node keeps a single mark, and so looks like a node that has not met the others yet.
+#[test]
+fn answers_without_a_common_mark_give_a_client_no_cluster_until_most_of_them_have_met() {
+    for (answers, its, of_client) in [
+        ("a1 b3", "a1", false),
+        ("a1 b3", "b3", false),
+        ("a123 b4", "b4", false),
+        ("a1 a2 b3", "b3", false),
+        ("a1 a2 a3", "a12", true),
+        ("a12 a3", "a123", true),
+    ] {
+        let belief = Belief::first(&nodes(answers)).unwrap();
+        assert_eq!(belief.check(&node(its)).is_ok(), of_client, "{answers}: {its}");
+        assert_eq!(belief.check_for_operator(&node(its)), Ok(()), "an operator must see why nodes do not meet");
     }
 }
 
