@@ -73,11 +73,15 @@ impl Operator {
         self.start_with(node, flags);
     }
 
-    /// Gives a node the `members.toml` that it had at the last such step, or none.
+    /// Gives a node the `members.toml` that it had at the last such step. Only a first member has ever had none.
     pub(super) fn swap_members_file(&mut self) -> Option<()> {
         let node = self.pick(self.those(|it| !it.is_dead && it.node.disk.borrow().members.is_some()))?;
         self.stop(node);
+        let has_joined = !self.first.contains_key(&node);
         let it = self.installation(node);
+        if has_joined && it.old_members.is_none() {
+            it.old_members.clone_from(&it.node.disk.borrow().members);
+        }
         mem::swap(&mut it.old_members, &mut it.node.disk.borrow_mut().members);
         let file = it.node.disk.borrow().members.as_ref().map_or(0, |file| file.changes);
         self.tell(format_args!("put back the members.toml of {node} as it was after {file} changes"));
@@ -88,7 +92,7 @@ impl Operator {
 
     /// Copies the directory of a voter, lets it vote, and goes back to the copy.
     pub(super) async fn start_old_copy(&mut self) -> Option<()> {
-        let id = self.pick(self.members().all_voters().difference(self.damaged()))?;
+        let id = self.pick(self.members().all_voters().difference(self.damaged())).filter(|id| self.can_lose(*id))?;
         let node = Rc::clone(&self.nodes[&id].node);
         let past = self.world.server_of(&node)?.memory.borrow().replica.past(id);
         self.stop(id);

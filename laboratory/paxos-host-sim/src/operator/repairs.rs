@@ -120,6 +120,9 @@ impl Operator {
             || (history.replaces_lost && history.has_founded);
         if members.unused().contains(id) {
             node.disk.take();
+        } else if node.disk.borrow_mut().second_cluster.take().is_some() {
+            self.tell(format_args!("remove the file second-cluster of {id}"));
+            self.installation(id).flags.intent = Intent::Member;
         } else if may_lose_data && must_stay_down {
             self.tell(format_args!("give up {id}"));
             self.installation(id).is_dead = true;
