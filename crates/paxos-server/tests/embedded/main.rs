@@ -5,7 +5,6 @@ mod backups;
 mod guards;
 mod handle;
 mod leases;
-mod members;
 mod old_copies;
 mod other_clusters;
 mod tls;

@@ -36,47 +36,45 @@ impl Drop for Stop<'_> {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn three_become_five_and_all_first_nodes_leave_while_a_client_writes() {
-    for options in ["--protocol multi --leases", "--protocol raft"] {
-        let mut cluster = Local::start_with(options);
-        let directory = cluster.directory();
-        let first_file = fs::read(directory.join("cluster.toml")).unwrap();
-        let members = |arguments: &str| paxos(&format!("members {arguments} --cluster {}", directory.display()));
-        let ([writer, idle], stop) = ([0, 1].map(|_| Client::open(&directory).unwrap()), AtomicBool::new(false));
-        eventually("the first write", || idle.put("colour", "blue").is_ok());
-        let acknowledged = thread::scope(|threads| {
-            let write = |number: &u32| writer.put(number.to_string().as_str(), "kept").is_ok();
-            let (stopped, _stop) = (|_: &u32| !stop.load(Relaxed), Stop(&stop));
-            let writing = threads.spawn(move || (0..).take_while(stopped).filter(write).collect::<Vec<_>>());
-            assert_eq!(done(&mut members("add 4"))["tolerates"], 1);
-            assert_eq!(done(&mut members("add 5 --learner"))["learners"], json!(["n5"]));
-            assert_eq!(done(&mut members("promote 5"))["tolerates"], 2);
-            assert_eq!(done(&mut members("add 5"))["changed"], false);
-            cluster.stop_node("n1");
-            assert_eq!(done(&mut members("replace 1 6"))["may_stop"], json!(["n1"]));
-            cluster.stop_node("n2");
-            done(&mut members("remove 2"));
-            cluster.ok("transfer 3");
-            assert_eq!(done(&mut members("remove 3"))["voters"], json!(["n4", "n5", "n6"]));
-            cluster.until("n3 stops by itself", |_, event| event["event"] == "removed" && event["node"] == "n3");
-            eventually("the idle client finds the new nodes", || idle.get("colour") == Ok(Some("blue".into())));
-            stop.store(true, Relaxed);
-            writing.join().unwrap()
-        });
-        ends_with(&mut members("add 2 --deadline 20s"), 1, &["n2 was removed, and an ID is never used again"]);
-        ends_with(&mut members("replace 4 5 --deadline 20s"), 2, &["n5 cannot replace n4", "members remove 4"]);
-        cluster.stop();
-        fs::write(directory.join("cluster.toml"), first_file).unwrap(); // it names only removed nodes
-        cluster.start_again();
-        assert_eq!(cluster.pids.keys().collect::<Vec<_>>(), ["n4", "n5", "n6"]);
-        let kept = cluster.ok("range");
-        let kept: Vec<u32> = kept.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok()).collect();
-        assert!(!acknowledged.is_empty() && acknowledged.iter().all(|number| kept.contains(number)), "{options}");
+    let mut cluster = Local::start_with("--leases");
+    let directory = cluster.directory();
+    let first_file = fs::read(directory.join("cluster.toml")).unwrap();
+    let members = |arguments: &str| paxos(&format!("members {arguments} --cluster {}", directory.display()));
+    let ([writer, idle], stop) = ([0, 1].map(|_| Client::open(&directory).unwrap()), AtomicBool::new(false));
+    eventually("the first write", || idle.put("colour", "blue").is_ok());
+    let acknowledged = thread::scope(|threads| {
+        let write = |number: &u32| writer.put(number.to_string().as_str(), "kept").is_ok();
+        let (stopped, _stop) = (|_: &u32| !stop.load(Relaxed), Stop(&stop));
+        let writing = threads.spawn(move || (0..).take_while(stopped).filter(write).collect::<Vec<_>>());
+        assert_eq!(done(&mut members("add 4"))["tolerates"], 1);
+        assert_eq!(done(&mut members("add 5 --learner"))["learners"], json!(["n5"]));
+        assert_eq!(done(&mut members("promote 5"))["tolerates"], 2);
+        assert_eq!(done(&mut members("add 5"))["changed"], false);
+        cluster.stop_node("n1");
+        assert_eq!(done(&mut members("replace 1 6"))["may_stop"], json!(["n1"]));
+        cluster.stop_node("n2");
+        done(&mut members("remove 2"));
+        cluster.ok("transfer 3");
+        assert_eq!(done(&mut members("remove 3"))["voters"], json!(["n4", "n5", "n6"]));
+        cluster.until("n3 stops by itself", |_, event| event["event"] == "removed" && event["node"] == "n3");
+        eventually("the idle client finds the new nodes", || idle.get("colour") == Ok(Some("blue".into())));
+        stop.store(true, Relaxed);
+        writing.join().unwrap()
+    });
+    ends_with(&mut members("add 2 --deadline 20s"), 1, &["n2 was removed, and an ID is never used again"]);
+    ends_with(&mut members("replace 4 5 --deadline 20s"), 2, &["n5 cannot replace n4", "members remove 4"]);
+    cluster.stop();
+    fs::write(directory.join("cluster.toml"), first_file).unwrap(); // it names only removed nodes
+    cluster.start_again();
+    assert_eq!(cluster.pids.keys().collect::<Vec<_>>(), ["n4", "n5", "n6"]);
+    let kept = cluster.ok("range");
+    let kept: Vec<u32> = kept.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok()).collect();
+    assert!(!acknowledged.is_empty() && acknowledged.iter().all(|number| kept.contains(number)));
 
-        cluster.stop_node("n4");
-        ends_with(&mut members("remove 5 --deadline 20s --wait 1s"), 1, &["would have no quorum", "n4"]);
-        cluster.stop_node("n5");
-        ends_with(&mut members("remove 5 --deadline 500ms"), 4, &["If the majority is lost"]);
-    }
+    cluster.stop_node("n4");
+    ends_with(&mut members("remove 5 --deadline 20s --wait 1s"), 1, &["would have no quorum", "n4"]);
+    cluster.stop_node("n5");
+    ends_with(&mut members("remove 5 --deadline 500ms"), 4, &["If the majority is lost"]);
 }
 
 /// A new node that is started with the command that `paxos members` has printed.

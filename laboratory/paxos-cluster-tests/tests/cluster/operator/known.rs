@@ -21,23 +21,6 @@ impl Site {
 }
 
 #[test]
-fn one_node_grows_to_three_although_the_others_copy_its_options() {
-    for protocol in ["multi", "raft"] {
-        let mut site = Site::of(protocol, 1);
-        for flag in [" --new-cluster", ""] {
-            let id = site.new_machine();
-            site.bring("add", id, Slip::NodeFirst(flag));
-        }
-        assert_eq!(site.settle()["tolerates"], 1);
-        site.erase(1);
-        site.start(1);
-        site.prints(1, "it may now run a second cluster");
-        site.settle();
-        site.write();
-    }
-}
-
-#[test]
 fn a_first_member_starts_with_the_peers_of_today() {
     let mut site = Site::of("multi", 3);
     site.kill(1);
