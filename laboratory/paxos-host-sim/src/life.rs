@@ -109,7 +109,10 @@ impl<'a> Life<'a> {
                     }
                     self.serve(run, true, "and recovers").await?;
                 }
-                Step::Refuse(refusal) => return Err(refused(refusal)),
+                Step::Refuse(refusal) => {
+                    self.judge_refusal(&refusal);
+                    return Err(refused(refusal));
+                }
                 Step::Wait(_) => {
                     self.world.clock.sleep(RETRY_PAUSE).await;
                     self.answers.leader.clear();
@@ -141,6 +144,19 @@ impl<'a> Life<'a> {
         history.has_founded = true;
         if run.founds_alone && (history.replaces_lost || run.first != self.world.judge.first(self.node.cluster)) {
             self.world.judge.end_at(Limit::FalseFounders);
+        }
+    }
+
+    /// A first member without votes cannot tell a stranger that it has never met from its own cluster.
+    fn judge_refusal(&self, refusal: &Refusal) {
+        let Refusal::OtherFirstMembers(peer, _) = refusal else { return };
+        let is_stranger =
+            self.world.servers.borrow().get(&peer.address).is_some_and(|it| it.node.cluster != self.node.cluster);
+        if is_stranger
+            && self.options.first == self.world.judge.first(self.node.cluster)
+            && !self.node.disk.borrow().history.met.contains(peer.node)
+        {
+            self.world.judge.end_at(Limit::NodeMeetsStranger);
         }
     }
 
@@ -304,6 +320,7 @@ async fn watch(world: Rc<World>, server: Rc<Server>, mut watch: Watch) {
         let round = Round {
             has_applied,
             is_removed: memory.roster.is_removed(),
+            met: memory.known.data_ids().met(),
             asked: others.len(),
             peers,
             ..Round::default()

@@ -37,7 +37,7 @@ impl Relay {
         let relay = Self { address: listener.local_addr().unwrap(), state: Arc::default(), change: Arc::default() };
         let clone = relay.clone();
         thread::spawn(move || {
-            listener.incoming().map_while(Result::ok).for_each(|caller| clone.connect(&caller, node))
+            listener.incoming().map_while(Result::ok).for_each(|caller| clone.connect(&caller, node));
         });
         relay
     }

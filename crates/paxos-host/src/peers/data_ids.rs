@@ -15,7 +15,7 @@
 
 use alloc::{collections::BTreeMap, format, string::String};
 
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::{cluster_id::DataId, origin::Origin};
@@ -77,6 +77,11 @@ impl DataIds {
     /// Such a node may be a member of a new cluster.
     pub fn is_loss_unproved(&self) -> bool {
         self.origin == Origin::Lost && self.peers.values().all(|peer| peer.knew_no_other)
+    }
+
+    /// The peers with a stored data ID.
+    pub fn met(&self) -> NodeSet {
+        self.peers.keys().copied().filter(|peer| self.of(*peer).is_some()).collect()
     }
 
     /// The stored data ID of a peer.

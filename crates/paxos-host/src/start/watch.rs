@@ -6,7 +6,7 @@
 use alloc::{collections::BTreeSet, string::String, vec::Vec};
 use core::time::Duration;
 
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
 
 use crate::start::{Options, Run, Sighting};
 
@@ -28,6 +28,8 @@ pub struct Round {
     pub has_applied: bool,
     /// Whether it already knows that it was removed.
     pub is_removed: bool,
+    /// The peers whose data IDs it has stored.
+    pub met: NodeSet,
     /// The number of addresses that it has asked.
     pub asked: usize,
     /// The answers.
@@ -94,7 +96,9 @@ impl Watch {
         let peers = self.options.peers_among(&round.peers);
         let (own, foreign): (Vec<_>, Vec<_>) = peers.partition(|peer| peer.first == self.run.first);
         let may_be_wrong = self.run.is_unused && !round.has_applied && !own.iter().any(|peer| peer.has_begun);
-        if may_be_wrong && let Some(peer) = foreign.into_iter().find(|peer| peer.has_begun) {
+        // A peer that has met this node had the same first members then. So another cluster may have got its address since.
+        let is_witness = |peer: &&Sighting| peer.has_begun && !round.met.contains(peer.node);
+        if may_be_wrong && let Some(peer) = foreign.into_iter().find(is_witness) {
             return Verdict::Contradiction(peer.clone());
         }
         if own.iter().any(|peer| peer.proves_removal(self.options.node)) {

@@ -12,7 +12,7 @@ use paxos_host::{
     cluster_id::DataId,
     peers::{DataIds, Known},
 };
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
 use paxos_wal::sync_directory;
 use tokio::sync::SetOnce;
 
@@ -78,6 +78,13 @@ impl KnownNodes {
     #[must_use]
     pub fn lost(&self) -> Option<String> {
         self.lock().lost().map(String::from)
+    }
+
+    /// The peers whose data IDs this node has stored.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn met(&self) -> NodeSet {
+        self.lock().data_ids().met()
     }
 
     /// Call this when the log of the node has a change of members. The only member of a cluster then no longer waits for a

@@ -51,7 +51,9 @@ impl Companions {
         }
         if let Some(roster) = roster {
             let watch = Watch::new(facts::options(settings), run);
-            self.watch = Some(Scout::new(settings).watch(watch, Arc::clone(&node), roster).map_err(NodeError::system)?);
+            let known = answers.members.as_ref().and_then(|members| members.known.clone());
+            self.watch =
+                Some(Scout::new(settings).watch(watch, Arc::clone(&node), roster, known).map_err(NodeError::system)?);
         }
         stop_on_request(host, answers.monitor.clone(), Arc::clone(&node));
         self.others.push(owner.attach(settings, Arc::clone(&node))?);

@@ -15,7 +15,7 @@ use std::{
 
 use paxos_host::start::{ANSWER_TIMEOUT, Rejection, Round, Sighting, Verdict, WATCH_INTERVAL, Warning, Watch};
 use paxos_kv::{Ask, Reply, client::Config};
-use paxos_node::{Address, ClientError, Fingerprint, Roster};
+use paxos_node::{Address, ClientError, Fingerprint, KnownNodes, Roster};
 use paxos_process::{NodeId, NodeSet};
 use tracing::warn;
 
@@ -70,7 +70,13 @@ impl Scout {
     }
 
     /// Drives the watch over the running `node` on a new thread.
-    pub(super) fn watch(self, mut watch: Watch, node: Arc<dyn Access>, roster: Roster) -> io::Result<WatchThread> {
+    pub(super) fn watch(
+        self,
+        mut watch: Watch,
+        node: Arc<dyn Access>,
+        roster: Roster,
+        known: Option<KnownNodes>,
+    ) -> io::Result<WatchThread> {
         let (running, ended) = mpsc::channel();
         let (found, contradiction) = mpsc::channel();
         spawn(&format!("{} scout", self.node), move || {
@@ -80,10 +86,11 @@ impl Scout {
                 if !watch.tick(status.leader.is_some()) {
                     continue;
                 }
-                match watch.judge(&self.round(&roster, 0 < status.applied.0)) {
+                let round = self.round(&roster, 0 < status.applied.0);
+                match watch.judge(&Round { met: known.as_ref().map(KnownNodes::met).unwrap_or_default(), ..round }) {
                     Verdict::Continue => {}
                     Verdict::Warn(why) => {
-                        warn!(target: "paxos::node", node = %self.node, "finds no leader. {}", self.advice(&why))
+                        warn!(target: "paxos::node", node = %self.node, "finds no leader. {}", self.advice(&why));
                     }
                     Verdict::Removed => roster.change([], NodeSet::only(self.node)),
                     Verdict::Contradiction(peer) => {

@@ -129,6 +129,9 @@ impl Operator {
             return;
         } else if may_lose_data && has_wrong_data {
             self.empty_directory(id);
+        } else if history.has_founded && history.met.is_empty() && self.first.contains_key(&id) {
+            self.tell(format_args!("remove the file known-nodes of {id}, which has never met a peer"));
+            node.disk.borrow_mut().files.data_ids = None;
         }
         let peers = self.addresses(members.nodes().with(id));
         let is_damaged = self.damaged().contains(id);

@@ -43,11 +43,16 @@ fn only_its_own_cluster_removes_a_node() {
 
 #[test]
 fn only_an_unused_node_gives_up_its_first_members() {
-    for case in 0..16 {
-        let [has_votes, has_applied, own_has_begun, other_is_new] = [1, 2, 4, 8].map(|bit| case & bit != 0);
+    for case in 0..32 {
+        let [has_votes, has_applied, own_has_begun, other_is_new, has_met] =
+            [1, 2, 4, 8, 16].map(|bit| case & bit != 0);
         let own = Sighting { has_begun: own_has_begun, ..peer(3, Founder) };
         let other = Sighting { has_begun: !other_is_new, ..peer(2, Voter) };
-        let round = Round { has_applied, ..round(&[own, other.clone()]) };
+        let round = Round {
+            has_applied,
+            met: has_met.then_some(other.node).into_iter().collect(),
+            ..round(&[own, other.clone()])
+        };
         let verdict = watch(if has_votes { log_of(nodes(3)) } else { EMPTY }).judge(&round);
         assert_eq!(verdict, if case == 0 { Verdict::Contradiction(other) } else { Verdict::Continue }, "{case}");
     }
