@@ -208,25 +208,25 @@ pub fn towards(goal: &Goal, now: &Configuration) -> Plan {
 #[derive(Clone, Debug)]
 pub struct Move {
     addresses: BTreeMap<NodeId, String>,
-    /// The number of the members in the first report.
-    first: Option<u64>,
+    /// The last change that it has planned.
+    planned: Option<Members>,
 }
 
 impl Move {
     /// A move to these addresses.
     pub const fn to(addresses: BTreeMap<NodeId, String>) -> Self {
-        Self { addresses, first: None }
+        Self { addresses, planned: None }
     }
 
-    /// A report can have addresses that the log lacks. So there is a change even if the first report has all of them.
+    /// A report can have addresses that the log lacks. So the move is done only when the members are those that it has planned.
     ///
     /// # Errors
     ///
     /// If the members of `now` cannot move in this way.
     pub fn plan(&mut self, now: &Configuration) -> Plan {
-        let has_changed = *self.first.get_or_insert(now.members.number) < now.members.number;
-        let has_all = self.addresses.iter().all(|(node, at)| now.members.addresses.get(node) == Some(at));
-        now.moved(&self.addresses).map(|next| (!(has_changed && has_all)).then_some(next))
+        let next = now.moved(&self.addresses)?;
+        let is_done = self.planned.replace(next.clone()).is_some_and(|planned| planned == now.members);
+        Ok((!is_done).then_some(next))
     }
 }
 

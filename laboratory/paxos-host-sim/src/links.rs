@@ -3,7 +3,7 @@
 use std::{rc::Rc, time::Duration};
 
 use paxos_host::{
-    peers::{Files, Handshake, Identity},
+    peers::{Files, Handshake, Identity, OWN_PEERS_ONLY},
     routes::NEXT_CALL,
 };
 use paxos_process::{NodeId, NodeSet};
@@ -91,13 +91,14 @@ fn judge(world: &World, server: &Server, peer: &Server) {
     }
 }
 
-/// Whether a node has no data, and its `--peers` lead to another cluster, or to no node that can accept it.
+/// Whether a node has no data, and its `--peers` lead to another cluster, or have led to no node that accepts it.
 fn may_be_misled(world: &World, server: &Server) -> bool {
     let given = &server.memory.borrow().evidence.given;
     let others = given.iter().filter(|(id, _)| **id != server.node.id);
     let reached = others.filter_map(|(id, at)| world.reach(&server.address, at).ok().filter(|it| it.node.id == *id));
     let (own, strangers): (Vec<_>, Vec<_>) = reached.partition(|it| it.node.cluster == server.node.cluster);
-    let has_no_peer = own.iter().all(|it| it.identity != server.identity);
+    let has_no_peer =
+        server.started + OWN_PEERS_ONLY <= world.now() || own.iter().all(|it| it.identity != server.identity);
     server.node.disk.borrow().history.met.is_empty() && (has_no_peer || !strangers.is_empty())
 }
 

@@ -103,3 +103,14 @@ fn only_an_answer_that_shows_the_change_saves_a_request() {
         assert_eq!(run(&[(1, Asks(Answer::Members(numbered(number))))]).0.resume(), step);
     }
 }
+
+/// The leader reports the address at which it has found a member, also while the log has another one.
+#[test]
+fn a_move_does_not_take_the_change_of_another_call_for_its_own() {
+    let members =
+        |text: &str| format!("members {text}, n1 at a:1, n2 at new:1; since s1").parse::<Configuration>().unwrap();
+    let mut plan = Move::to([(NodeId(2), "new:1".into())].into());
+    for (now, next) in [("1: n1 n2 n3", Some(2)), ("2: n1 n2", Some(3)), ("3: n1 n2", None)] {
+        assert_eq!(plan.plan(&members(now)).unwrap().map(|it| it.number), next, "{now}");
+    }
+}
