@@ -126,11 +126,11 @@ impl Judge {
 
     pub(crate) fn end_at(&self, limit: Limit) {
         let name = match limit {
-            Limit::NodeMeetsStranger => "limits: an empty node met another cluster",
-            Limit::ToolMeetsStrangers => "limits: a tool met mostly another cluster",
-            Limit::FalseFounders => "limits: --new-cluster without a witness",
-            Limit::UnseenOldCopy => "limits: an old copy without a witness",
-            Limit::MajorityLost => "limits: the majority was lost",
+            Limit::NodeMeetsStranger => "runs ended because an empty node met another cluster",
+            Limit::ToolMeetsStrangers => "runs ended because a tool met mostly another cluster",
+            Limit::FalseFounders => "runs ended because no peer could notice a wrong --new-cluster",
+            Limit::UnseenOldCopy => "runs ended because a peer could not notice an old copy",
+            Limit::MajorityLost => "runs ended because the majority was lost",
         };
         if !self.has_decided.replace(true) {
             self.count(BEYOND_A_LIMIT);

@@ -99,7 +99,9 @@ fn may_be_misled(world: &World, server: &Server) -> bool {
     let (own, strangers): (Vec<_>, Vec<_>) = reached.partition(|it| it.node.cluster == server.node.cluster);
     let has_no_peer =
         server.started + OWN_PEERS_ONLY <= world.now() || own.iter().all(|it| it.identity != server.identity);
-    server.node.disk.borrow().history.met.is_empty() && (has_no_peer || !strangers.is_empty())
+    let disk = server.node.disk.borrow();
+    let is_alone = disk.history.met.is_empty();
+    (is_alone && has_no_peer) || ((is_alone || disk.log.content().are_unused()) && !strangers.is_empty())
 }
 
 /// Receives the heartbeats of the peer, with its past.

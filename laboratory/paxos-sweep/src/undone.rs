@@ -28,7 +28,7 @@ pub enum Undone {
     X4,
     /// The host: a client accepts the ID of a cluster that was created again, and keeps its session.
     X5,
-    /// The host: a tool compares no cluster IDs, and saves another cluster.
+    /// The host: a tool compares no cluster IDs, and uses another cluster.
     X6,
 }
 

@@ -46,7 +46,7 @@ the last lines of the output show how to repeat it. Ctrl-C ends this search too,
 saved.
 
 Exit code: 0 all checks passed in every run; 1 a check failed; 2 invalid arguments; 3 undecided: stopped before the \
-last run, or a client history was too hard to check; 4 the command could not finish.";
+last run, all runs of the host ended early, or a client history was too hard to check; 4 the command could not finish.";
 
 /// Simulate many seeds on all cores, with faults in clocks, links and disks
 #[derive(Args)]
@@ -97,7 +97,8 @@ pub struct Sweep {
     /// Write the results to this file, for `cargo paxos merge`
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-    /// Save a run that fails to this file, as a script [default: PROTOCOL-SEED.script]
+    /// Save a run that fails to this file, as a script [default: PROTOCOL-SEED.script]. For the host, the file gets the
+    /// steps of the operator, and there is no default
     #[arg(long = "save", alias = "script", value_name = "FILE")]
     pub script: Option<PathBuf>,
     /// Print the results as one JSON object

@@ -132,6 +132,10 @@ impl Operator {
         } else {
             self.empty_directory(node);
         }
+        // The manual says to take this option out.
+        if !self.world.setup.has_slips && self.nodes[&node].flags.intent == Intent::NewCluster {
+            self.installation(node).flags.intent = Intent::Member;
+        }
         if self.world.setup.has_slips && self.rng.random_bool(0.6) {
             self.start_wrongly(node);
         } else {

@@ -46,6 +46,7 @@ impl Operator {
                 self.members().all_voters().contains(new).then_some(()).ok_or("no member can be added")?;
             }
         }
+        self.try_tolerance().await;
         let mut user = User::new(&self.world, self.tool().given);
         user.write().await.ok_or("no write succeeds")?;
         user.read().await.ok_or("no read succeeds")?;
@@ -63,7 +64,7 @@ impl Operator {
                 self.world.clock.sleep(ms(1_000)).await;
             }
             self.world.clock.sleep(ms(2_000) * (1 + round)).await;
-            if tolerated(&self.members(), self.living().difference(self.damaged())).is_none() {
+            if self.has_lost_majority() {
                 self.world.judge.end_at(Limit::MajorityLost);
             }
             let open = self.run_all(self.needed_changes()).await;
@@ -79,6 +80,17 @@ impl Operator {
             }
         }
         Err(format!("the repairs do not end, and {unable} cannot vote"))
+    }
+
+    /// Raft also needs the voters of a change that is not chosen yet.
+    fn has_lost_majority(&self) -> bool {
+        let chosen = self.members();
+        let servers = self.nodes.values().filter_map(|it| self.world.server_of(&it.node));
+        let used = servers.map(|server| server.memory.borrow().replica.configuration().clone());
+        let intact = self.living().difference(self.damaged());
+        used.filter(|used| chosen.members.number < used.members.number)
+            .chain([chosen.clone()])
+            .any(|members| tolerated(&members, intact).is_none())
     }
 
     /// A node that runs with its data must come back by itself, unless a move has left the addresses wrong.

@@ -16,7 +16,7 @@ impl Operator {
             self.world.clock.sleep((self.last_cut + LONGEST_SILENCE + ms(100)).saturating_sub(self.world.now())).await;
         }
         let Overview { members, leader, can_vote, tolerated } = self.tool().overview().await?;
-        self.tell(format_args!("members: {leader} leads, {can_vote} can vote, and {tolerated} may fail"));
+        self.tell(format_args!("members: {leader} leads, {can_vote} can vote, and {tolerated} may fail. Try this"));
         let mut killed = NodeSet::EMPTY;
         while killed.len() < tolerated {
             let voter = if self.rng.random_bool(0.5) {
@@ -27,7 +27,7 @@ impl Operator {
             killed.insert(voter);
             self.stop(voter);
         }
-        self.world.judge.count(if killed.is_empty() { "reports without tolerance" } else { "tolerances tried" });
+        self.world.judge.count(if killed.is_empty() { "tolerances of 0 tried" } else { "tolerances tried" });
         let mut user = User::new(&self.world, self.tool().given);
         if user.write().await.is_none()
             && user.write().await.is_none()

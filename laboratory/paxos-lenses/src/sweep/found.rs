@@ -55,6 +55,10 @@ pub(super) fn save(
             say(text);
         }
     }
+    // No script can express the steps of an operator, so they are saved only on request.
+    if flags.script.is_some() && !outcome.steps.is_empty() {
+        write(&file, format!("To repeat the run: {again}\n{}\n", outcome.steps.join("\n")).as_bytes())?;
+    }
     // Write the client history only if it shows the violation. Some violations are not visible to clients, such as two
     // nodes with different states before any client has read from both.
     if let Ok(Verdict::NotLinearizable(_)) = simulated::judged(&outcome.calls) {

@@ -104,11 +104,16 @@ impl Report {
         self.counts.get(paxos_sweep::UNDECIDED).is_some_and(|many| 0 < *many)
     }
 
+    /// Whether each run has ended at a limit of the manual, before its last checks.
+    fn has_no_whole_run(&self) -> bool {
+        self.counts.get(paxos_sweep::BEYOND_A_LIMIT) == Some(&self.runs())
+    }
+
     /// The exit code of `sweep` and `merge`.
     pub(super) fn exit_code(&self) -> ExitCode {
         match self.broken {
             Some(_) => ExitCode::from(1),
-            None if self.is_complete() && !self.is_undecided() => ExitCode::SUCCESS,
+            None if self.is_complete() && !self.is_undecided() && !self.has_no_whole_run() => ExitCode::SUCCESS,
             None => ExitCode::from(UNDECIDED),
         }
     }
@@ -139,7 +144,7 @@ impl Report {
             Some(broken) => {
                 if !broken.steps.is_empty() {
                     say(format_args!(
-                        "the steps of the operator, with their results indented:\n{}",
+                        "the steps of the operator in the smaller run, with their results indented:\n{}",
                         broken.steps.join("\n")
                     ));
                 }
@@ -168,11 +173,14 @@ impl Report {
             None if self.is_complete() && self.is_undecided() => {
                 say("no violation found, but some client histories were too hard to check");
             }
+            None if self.is_complete() && self.has_no_whole_run() => say(
+                "undecided: each run has ended early, beyond a limit of docs/src/running-a-store.md. Use more seeds",
+            ),
             None if self.is_complete() => {
                 say("held: every invariant, after every choice, and every cluster recovered");
                 if let Some(count @ 1..) = self.counts.get(paxos_sweep::BEYOND_A_LIMIT) {
                     say(format_args!(
-                        "except: {count} of {runs} runs ended early, at a slip beyond a limit of the manual"
+                        "except: {count} of {runs} runs ended early, beyond a limit of docs/src/running-a-store.md"
                     ));
                 }
             }
@@ -310,6 +318,13 @@ mod tests {
             assert_eq!((whole.is_complete(), whole.runs() == 20), (missing.is_empty(), missing.is_empty()));
             assert_eq!((gaps(&whole), twice, whole.choices, whole.counts["crashes"]), (missing, repeated, 20, 4));
         }
+    }
+
+    #[test]
+    fn a_sweep_without_a_whole_run_is_undecided() {
+        let ended_early =
+            |runs| Report { counts: [(paxos_sweep::BEYOND_A_LIMIT.into(), runs)].into(), ..report((0, 2)) };
+        assert_eq!([1, 2].map(|runs| ended_early(runs).exit_code()), [ExitCode::SUCCESS, UNDECIDED.into()]);
     }
 
     #[test]
