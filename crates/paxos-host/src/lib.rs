@@ -15,6 +15,7 @@
 //! | May the members change now? | [`changes`], [`reachability`] |
 //! | How does a client change them? | [`course`] |
 //! | Which cluster does a client or tool believe? | [`belief`] |
+//! | Which node does a client ask next? | [`search`] |
 
 #![no_std]
 
@@ -31,4 +32,5 @@ pub mod peers;
 pub mod reachability;
 pub mod readiness;
 pub mod routes;
+pub mod search;
 pub mod start;

@@ -6,7 +6,10 @@ use std::{
     time::Duration,
 };
 
-use paxos_host::belief::{Belief, Era, Fate, Survey, View};
+use paxos_host::{
+    belief::{Belief, Era, Fate, Survey, View},
+    search::Search,
+};
 use paxos_kv::{Ask, Query, Reply};
 use paxos_process::NodeId;
 
@@ -25,8 +28,7 @@ pub(crate) struct Client {
     /// The belief of a tool.
     bound: Option<Belief>,
     connections: BTreeMap<NodeId, (Rc<Server>, Era)>,
-    /// The node that gets the next request.
-    asked: NodeId,
+    search: Search,
     /// Only for the judge: the clusters that have had enough of the answers in a survey. `None` while no node had a cluster ID.
     entitled: Option<BTreeSet<Cluster>>,
 }
@@ -40,14 +42,14 @@ pub(crate) struct Answer {
 
 impl Client {
     pub(crate) fn new(world: &Rc<World>, machine: &str, given: Addresses) -> Self {
-        let asked = *given.keys().next().expect("a client has an address");
+        let search = Search::at(*given.keys().next().expect("a client has an address"));
         Self {
             world: Rc::clone(world),
             machine: machine.into(),
             view: View::new(given),
             bound: None,
             connections: BTreeMap::new(),
-            asked,
+            search,
             entitled: None,
         }
     }
@@ -70,7 +72,7 @@ impl Client {
         let deadline = self.world.now() + DEADLINE;
         let mut pause = ms(4);
         while self.world.now() < deadline {
-            let node = self.asked;
+            let node = self.search.node();
             let server = self.connection(node).await;
             let era = self.view.era();
             if session.is_some_and(|session| {
@@ -79,19 +81,22 @@ impl Client {
                 self.world.judge.count("sessions ended with their cluster");
                 return None;
             }
-            let nodes = self.view.nodes();
-            self.asked = nodes.iter().find(|next| node < *next).or(nodes.iter().next())?;
-            if let Some(server) = server {
-                match self.ask_on(&server, ask.clone()).await {
-                    Some(Reply::NotLeader { leader: Some(leader) }) => {
+            let reply = match &server {
+                Some(server) => self.ask_on(server, ask.clone()).await,
+                None => None,
+            };
+            match reply.zip(server) {
+                Some((Reply::NotLeader { leader }, server)) => {
+                    if leader.is_some() {
                         self.ask_on(&server, Ask::Members).await;
-                        self.asked = leader;
                     }
-                    None | Some(Reply::NotLeader { .. } | Reply::Busy | Reply::Unknown) => {}
-                    Some(reply) => {
-                        self.asked = node;
-                        return Some(self.accept(reply, server));
-                    }
+                    self.search.on_failure(node, leader, self.view.nodes());
+                }
+                None | Some((Reply::Unknown, _)) => self.search.on_failure(node, None, self.view.nodes()),
+                Some((Reply::Busy, _)) => {}
+                Some((reply, server)) => {
+                    self.search.on_success();
+                    return Some(self.accept(reply, server));
                 }
             }
             self.world.clock.sleep(pause).await;

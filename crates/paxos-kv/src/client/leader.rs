@@ -9,7 +9,10 @@ use std::{
     time::Duration,
 };
 
-use paxos_host::belief::{Era, Fate, REPLACED};
+use paxos_host::{
+    belief::{Era, Fate, REPLACED},
+    search::Search,
+};
 use paxos_members::Objection;
 use paxos_node::{Address, ClientError, Connection};
 use paxos_process::{NodeId, NodeSet};
@@ -34,8 +37,7 @@ pub(super) struct Leader {
     /// The node that needs no connection.
     own: Option<Own>,
     patience: Mutex<Patience>,
-    /// The node that gets the next request: the last known leader, or the next node in order.
-    asked: Mutex<NodeId>,
+    search: Mutex<Search>,
     /// The task that asks for the members. It ends with this value, or with the runtime of the caller that has started it.
     following: Mutex<Option<JoinHandle<()>>>,
 }
@@ -64,13 +66,13 @@ struct FailedAttempt {
 impl Leader {
     pub(super) fn new(config: &Config, addresses: BTreeMap<NodeId, Address>, own: Option<Own>) -> Self {
         let first = own.as_ref().map(|(node, _)| node).or(addresses.keys().next());
-        let asked = Mutex::new(*first.expect("a cluster has a node"));
+        let search = Mutex::new(Search::at(*first.expect("a cluster has a node")));
         let following = Mutex::default();
         Self {
             connections: Connections::new(config, addresses),
             own,
             patience: Mutex::new(Patience::new(config.attempt)),
-            asked,
+            search,
             following,
         }
     }
@@ -81,7 +83,7 @@ impl Leader {
         loop {
             sleep(BETWEEN_LOOKS).await;
             let Some(leader) = leader.upgrade() else { return };
-            let first = *leader.asked();
+            let first = leader.search().node();
             for node in [first].into_iter().chain(leader.connections.nodes().without(first)) {
                 let deadline = Instant::now() + leader.patience().longest();
                 if leader.attempt(node, &Ask::Members, deadline).await.is_ok() {
@@ -99,8 +101,8 @@ impl Leader {
         self.connections.stay();
     }
 
-    fn asked(&self) -> MutexGuard<'_, NodeId> {
-        self.asked.lock().expect("the lock is never poisoned")
+    fn search(&self) -> MutexGuard<'_, Search> {
+        self.search.lock().expect("the lock is never poisoned")
     }
 
     /// Asks one node after the other, until there is a final reply or the deadline is reached.
@@ -126,7 +128,7 @@ impl Leader {
         let mut redirects = 0;
         let mut refusals = Refusals::default();
         loop {
-            let node = *self.asked();
+            let node = self.search().node();
             let begin = Instant::now();
             let link = self.link(node, deadline).await;
             let link_era = link.as_ref().map_or_else(|_| self.era(), Link::era);
@@ -139,6 +141,7 @@ impl Leader {
                 Ok(link) => match self.attempt_on(node, &link, ask, deadline).await {
                     Ok(reply) => {
                         self.patience().answered(begin.elapsed());
+                        self.search().on_success();
                         return Ok(Some(FinalReply { reply, node, link, may_be_done }));
                     }
                     Err(failed) => failed,
@@ -149,7 +152,9 @@ impl Leader {
             if failed.leader.is_some_and(|leader| self.connections.misses(leader)) {
                 let _ = self.attempt(node, &Ask::Members, deadline).await; // without an answer, the next node is asked
             }
-            self.leave(node, &failed);
+            if !failed.is_busy {
+                self.search().on_failure(node, failed.leader, self.connections.nodes());
+            }
             refusals.note(node, failed.cause, &failed.why);
             // Ask a named leader without a pause. But two nodes can name each other, so the number of redirects is
             // limited.
@@ -275,18 +280,6 @@ impl Leader {
             | Reply::Members(_)
             | Reply::Founding { .. }
             | Reply::Objection(_) => Ok(answer),
-        }
-    }
-
-    /// Selects the node for the next request: the leader that `node` has named, or the next node in order. Changes
-    /// nothing if `node` was only busy, or if another caller has already selected another node.
-    fn leave(&self, node: NodeId, failed: &FailedAttempt) {
-        let mut asked = self.asked();
-        if *asked == node && !failed.is_busy {
-            let nodes = self.connections.nodes();
-            let known = failed.leader.filter(|leader| nodes.contains(*leader));
-            let next = nodes.iter().find(|next| node < *next).or(nodes.iter().next());
-            *asked = known.or(next).unwrap_or(node);
         }
     }
 }
