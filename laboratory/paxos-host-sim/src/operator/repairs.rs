@@ -10,7 +10,7 @@ use paxos_members::Goal;
 use paxos_process::{NodeId, NodeSet};
 use paxos_sim::timed::Violation;
 
-use super::Operator;
+use super::{Installation, Operator};
 use crate::{clock::ms, judge::Limit, node::Exit, tools::Change, users::User};
 
 impl Operator {
@@ -93,9 +93,15 @@ impl Operator {
             .any(|members| tolerated(&members, intact).is_none())
     }
 
-    /// A node that runs with its data must come back by itself, unless a move has left the addresses wrong.
+    /// A node that runs with its data must come back by itself, unless a node has moved and not all members have learned this.
     fn in_need_of_help(&self) -> NodeSet {
-        if self.needed_changes().iter().any(|change| matches!(change, Change::Move(_))) {
+        let members = self.members().nodes().intersection(self.living());
+        let has_missed_move = |it: &Installation| {
+            let mut known = it.flags.peers.clone();
+            known.extend(it.node.disk.borrow().members.iter().flat_map(|file| file.peers.clone()));
+            members.iter().any(|node| known.get(&node).is_some_and(|at| *at != self.address(node)))
+        };
+        if !self.those(has_missed_move).intersection(members).is_empty() {
             return self.living();
         }
         self.those(|it| it.node.life.get().is_none() || it.node.disk.borrow().history.met.is_empty())
