@@ -17,6 +17,7 @@ const FOLDERS: &[&str] = &[
     "crates/paxos-text",
     "crates/paxos-codec",
     "crates/paxos-wal",
+    "crates/paxos-host",
     "crates/paxos-run",
     "crates/paxos-sim",
     "crates/paxos-judge",
