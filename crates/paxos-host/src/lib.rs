@@ -16,6 +16,22 @@
 //! | How does a client change them? | [`course`] |
 //! | Which cluster does a client or tool believe? | [`belief`] |
 //! | Which node does a client ask next? | [`search`] |
+//!
+//! For example, a node with `--new-cluster` and an empty log is not new if it has a file of known nodes:
+//!
+//! ```toml
+//! [dependencies]
+//! paxos-host = { git = "URL", rev = "COMMIT" }
+//! ```
+//!
+//! ```
+//! use paxos_host::origin::Origin;
+//! use paxos_host::start::data::{Beginning, Files, KnownFile, Records, open};
+//!
+//! let files = Files { records: Records::None, has_mark: false, known: KnownFile::Present };
+//! let (_, origin) = open(Beginning::NewCluster, files);
+//! assert_eq!(origin, Origin::Lost);
+//! ```
 
 #![no_std]
 
