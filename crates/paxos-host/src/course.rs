@@ -225,7 +225,10 @@ impl Move {
     /// If the members of `now` cannot move in this way.
     pub fn plan(&mut self, now: &Configuration) -> Plan {
         let next = now.moved(&self.addresses)?;
-        let is_done = self.planned.replace(next.clone()).is_some_and(|planned| planned == now.members);
+        // The leader can add a note to the addresses, so only those of members count.
+        let mut found = now.members.clone();
+        found.addresses.retain(|node, _| now.members.nodes().contains(*node));
+        let is_done = self.planned.replace(next.clone()) == Some(found);
         Ok((!is_done).then_some(next))
     }
 }

@@ -111,6 +111,8 @@ fn a_move_does_not_take_the_change_of_another_call_for_its_own() {
         |text: &str| format!("members {text}, n1 at a:1, n2 at new:1; since s1").parse::<Configuration>().unwrap();
     let mut plan = Move::to([(NodeId(2), "new:1".into())].into());
     for (now, next) in [("1: n1 n2 n3", Some(2)), ("2: n1 n2", Some(3)), ("3: n1 n2", None)] {
-        assert_eq!(plan.plan(&members(now)).unwrap().map(|it| it.number), next, "{now}");
+        let mut now = members(now);
+        now.members.addresses.insert(NodeId(0), "note".into()); // the leader passes on the roles of the learners
+        assert_eq!(plan.plan(&now).unwrap().map(|it| it.number), next, "{now:?}");
     }
 }
