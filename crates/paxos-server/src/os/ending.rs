@@ -191,7 +191,7 @@ mod tests {
     /// Starts this program again, for one test and with the environment variable [`INNER`].
     fn again(test: &str, inner: &str) -> Command {
         let mut again = Command::new(env::current_exe().unwrap());
-        again.args(["--exact", &format!("ending::tests::{test}"), "--nocapture"]);
+        again.args(["--exact", &format!("os::ending::tests::{test}"), "--nocapture"]);
         again.env(INNER, inner).env_remove("RUST_BACKTRACE");
         again
     }
