@@ -13,6 +13,8 @@ use crate::{Packet, Step};
 impl Witnessed {
     fn add<V>(&mut self, peer: NodeId, fact: &Fact<V>, has_owners: bool) {
         match fact {
+            // CASPaxos takes this promise from the present state of the voter. The message does not show it to the receiver.
+            Fact::All(facts) if matches!(facts[..], [Fact::VotedAll { .. }, Fact::Promised { .. }]) => {}
             Fact::All(facts) => facts.iter().for_each(|fact| self.add(peer, fact, has_owners)),
             Fact::Proposed { slot, ballot: Ballot::FAST, .. } if has_owners && CommandId::of(*slot).owner == peer => {
                 self.command = self.command.max(Some(*slot));
