@@ -74,7 +74,7 @@ pub enum Answer {
     /// A node has refused the call, for this reason.
     Refusal(String),
     /// No node has answered. The text is the error.
-    Nobody(String),
+    Unreachable(String),
 }
 
 impl Check {
@@ -198,7 +198,7 @@ impl Answer {
             ),
             Self::Node(..) => return None,
             Self::Refusal(why) => why,
-            Self::Nobody(why) => return Some(Failure { why, is_taken: false }),
+            Self::Unreachable(why) => return Some(Failure { why, is_taken: false }),
         };
         Some(Failure { why, is_taken: true })
     }

@@ -99,7 +99,7 @@ fn objection(world: &World, leader: &Server, next: &Members) -> Option<Objection
 fn test_call(world: &World, from: &Server, to: &str) -> Answer {
     match world.reach(&from.address, to) {
         Ok(other) => Answer::Node(other.node.id, other.memory.borrow().roster.run(other.node.id)),
-        Err(_) => Answer::Nobody(NO_ANSWER.into()),
+        Err(_) => Answer::Unreachable(NO_ANSWER.into()),
     }
 }
 

@@ -21,12 +21,12 @@ fn a_new_voter_needs_calls_to_all_linked_voters_and_a_move_only_to_the_member() 
 #[test]
 fn a_member_can_move_to_where_it_answers_or_while_it_is_down() {
     for (at_new, at_old, objection) in [
-        (member(3), nobody(), None),
-        (nobody(), nobody(), None),
-        (nobody(), member(3), Some(("silence", Some("c")))),
-        (member(2), nobody(), Some(("n2 answers there", None))),
-        (Answer::Node(N3, Some(99)), nobody(), Some(("another cluster", None))),
-        (Answer::Refusal("wrong key".into()), nobody(), Some(("wrong key", None))),
+        (member(3), no_answer(), None),
+        (no_answer(), no_answer(), None),
+        (no_answer(), member(3), Some(("silence", Some("c")))),
+        (member(2), no_answer(), Some(("n2 answers there", None))),
+        (Answer::Node(N3, Some(99)), no_answer(), Some(("another cluster", None))),
+        (Answer::Refusal("wrong key".into()), no_answer(), Some(("wrong key", None))),
     ] {
         let roster = roster("c");
         let check = check(3, "a b z").unwrap();
@@ -56,7 +56,7 @@ fn before_a_promotion_all_running_voters_must_be_linked() {
     ] {
         let results = [(N1, links(of_leader, of_leader)), (N2, of_second)].into();
         let strays = stray.map(|at| (N3, at.into())).into_iter().collect();
-        let link = check.objection(&results, &roster, &strays, |_| nobody()).map(|objection| {
+        let link = check.objection(&results, &roster, &strays, |_| no_answer()).map(|objection| {
             let Objection::Unreachable { from, to, .. } = objection else { panic!("{objection:?}") };
             (from, to)
         });
@@ -70,7 +70,7 @@ fn a_move_must_not_make_the_leader_look_like_a_copy() {
     for (next, expected) in [("x y c", None), ("x y z", Some(Objection::NotStartedAt(N1, "x".into())))] {
         let check = check(3, next).unwrap();
         let results = check.calls(0, &roster).results(BTreeMap::new(), set(&[]), set(&[]), &roster);
-        assert_eq!(check.objection(&[(N1, Ok(results))].into(), &roster, &Strays::new(), |_| nobody()), expected);
+        assert_eq!(check.objection(&[(N1, Ok(results))].into(), &roster, &Strays::new(), |_| no_answer()), expected);
     }
 }
 
@@ -80,7 +80,7 @@ fn a_stray_answers_only_at_the_address_in_its_hello() {
         [("z", set(&[]), true), ("z", set(&[3]), false), ("c z", set(&[]), false), ("", set(&[]), false)]
     {
         let mut roster = roster("z");
-        let call = |at: &String| if answers_at.contains(at) { member(3) } else { nobody() };
+        let call = |at: &String| if answers_at.contains(at) { member(3) } else { no_answer() };
         let strays = find_strays(set(&[2, 3]), linked, &roster, call);
         assert_eq!(uncorrected(&strays, &roster).contains_key(&N3), is_stray, "{answers_at}");
         roster.relocate(&addresses("a b z"));
@@ -107,8 +107,8 @@ fn member(id: u8) -> Answer {
     Answer::Node(NodeId(id), Some(id.into()))
 }
 
-fn nobody() -> Answer {
-    Answer::Nobody("silence".into())
+fn no_answer() -> Answer {
+    Answer::Unreachable("silence".into())
 }
 
 fn set(nodes: &[u8]) -> NodeSet {

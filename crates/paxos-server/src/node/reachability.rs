@@ -157,7 +157,7 @@ impl Reachability {
         match self.connect(address) {
             Ok(other) => Answer::Node(other.node(), other.fingerprint().run()),
             Err(ClientError::Refused(why)) => Answer::Refusal(why),
-            Err(error) => Answer::Nobody(error.to_string()),
+            Err(error) => Answer::Unreachable(error.to_string()),
         }
     }
 
