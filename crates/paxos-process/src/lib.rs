@@ -42,7 +42,8 @@
 //!    The state contains no time and no random numbers, so it is `Clone + Eq + Hash`, and a model checker can enumerate
 //!    it. If several timers are overdue, for example after a slow sync, inputs must wait for them: see [`Overdue`].
 //! 5. **The driver makes batches.** It can run many steps with one `Effects`, sync once, and then send all votes. With
-//!    [`step_all`](Process::step_all), a process can also join the messages of these steps.
+//!    [`step_all`](Process::step_all), a process can also join the messages of these steps. The driver can also run
+//!    further steps while its disk syncs: see [`Syncs`]. So no step may assume that the records of earlier steps are stable.
 //! 6. **A storage error never reaches a process.** When a sync fails, the driver ends the process.
 //! 7. **A process returns no errors.** Messages can be late, repeated, malformed or sent to the wrong node. The process
 //!    ignores or refuses them, or repeats its answer. It panics only if a rule of the protocol is already broken, for
@@ -110,6 +111,7 @@ mod overdue;
 mod pace;
 mod past;
 mod silence;
+mod syncs;
 mod turn;
 
 use alloc::vec::Vec;
@@ -122,6 +124,7 @@ pub use overdue::Overdue;
 pub use pace::{Delay, Pace, Wait};
 pub use past::{MissingPast, Past};
 pub use silence::{Awaited, Silence};
+pub use syncs::Syncs;
 pub use turn::{Environment, turn};
 
 /// Plain data, such as messages and the values of an application. Implemented for all types that have these traits.

@@ -69,6 +69,12 @@ impl Pace {
         self.sync
     }
 
+    /// The connected peers whose syncs take less than `time`.
+    #[must_use]
+    pub fn syncing_within(&self, time: Duration) -> NodeSet {
+        self.peers.iter().filter(|(_, delay)| delay.sync < time).map(|(peer, _)| *peer).collect()
+    }
+
     /// A timer has fired while it waited for this.
     pub fn fired(&mut self, wait: Wait) {
         self.failed_ballots = match wait {
@@ -153,8 +159,8 @@ impl Delay {
         Self { round_trip: round_trip.min(SLOWEST), sync: sync.min(SLOWEST) }
     }
 
-    /// The shortest election timeout that works. An election takes two round trips and two syncs. A leader is silent for
-    /// several syncs when it replaces its log.
+    /// The shortest election timeout that works. An election takes two round trips and two syncs, and each of these syncs can
+    /// have to wait for an earlier one.
     #[must_use]
     pub fn timeout(&self) -> Duration {
         3 * self.round_trip + 5 * self.sync

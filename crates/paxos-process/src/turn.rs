@@ -35,7 +35,7 @@ pub trait Environment<P: Process> {
 
 // ANCHOR: turn
 /// Lets `process` handle `events`, and carries out the effects in the right order. A driver that calls this function
-/// cannot send a vote before its record is stable.
+/// cannot send a vote before its record is stable. Its process waits for each sync.
 ///
 /// `out` can contain effects of earlier steps. It is empty afterwards, and can be used for the next turn.
 ///
