@@ -19,6 +19,9 @@ impl Options {
         let is_egalitarian = header.protocol == Protocol::Epaxos.world();
         let known = match find(&header.protocol) {
             Some((entry, _)) if is_egalitarian => [entry.options, &["pipeline", "batch_commands"]].concat(),
+            Some((entry, true)) if header.protocol == Protocol::Raft.world() => {
+                [LOG, STORE, entry.options, &["receipts", "early_answers"]].concat()
+            }
             Some((entry, true)) if entry.purpose == Purpose::Log => [LOG, STORE, entry.options, &["receipts"]].concat(),
             Some((entry, true)) if entry.is_log() => [LOG, STORE, entry.options].concat(),
             Some((entry, false)) if entry.has_limits() => [LOG, entry.options].concat(),
@@ -68,6 +71,12 @@ pub fn find(name: &str) -> Option<(&'static Entry, bool)> {
 #[must_use]
 pub fn has_receipts<I>(header: &Header<I>) -> bool {
     header.options.get("receipts").is_some_and(|value| *value != 0)
+}
+
+/// Whether the followers of this cluster give [early answers](crate::Visitor::wants_early_answers).
+#[must_use]
+pub fn has_early_answers<I>(header: &Header<I>) -> bool {
+    header.options.get("early_answers").is_some_and(|value| *value != 0)
 }
 
 /// The quorums of the acceptors. The registers of `cas` can have fewer acceptors than nodes. So can a log with the option

@@ -52,7 +52,7 @@ use paxos_kv::{Batch, Service, State, Store};
 use paxos_registers::{Egalitarian, Registers};
 use serde::Deserialize;
 
-pub use header::{acceptors, find, has_receipts};
+pub use header::{acceptors, find, has_early_answers, has_receipts};
 pub use visitor::{Decision, Graph, Log, Make, Register, Registered, StoreNode, Subject, Visitor, Word};
 
 /// A protocol without a store.
@@ -315,14 +315,15 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
 /// [`world`](Protocol::world) of a store on a log.
 pub fn enter_with<S: State, V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) -> Option<W::Output> {
     let Options { log, thrifty, leases, store, .. } = *options;
-    let receipts = visitor.wants_receipts();
+    let (receipts, early) = (visitor.wants_receipts(), visitor.wants_early_answers());
     Some(match name {
         "kv" => visitor.store(move |id, quorums| {
             let replica = multi::Replica::new(id, quorums, log).thrifty(thrifty).leased(leases).with_receipts(receipts);
             Service::<_, S>::of(replica.changeable(Batch::CHANGES), store).changeable()
         }),
         "kv-raft" => visitor.store(move |id, quorums| {
-            let replica = raft::Replica::new(id, quorums, log).leased(leases).with_receipts(receipts);
+            let replica =
+                raft::Replica::new(id, quorums, log).leased(leases).with_receipts(receipts).with_early_answers(early);
             Service::<_, S>::of(replica.changeable(Batch::CHANGES), store).changeable()
         }),
         "kv-basic" => visitor.store(move |id, quorums| Service::<_, S>::of(OfBasic::new(id, quorums, log), store)),

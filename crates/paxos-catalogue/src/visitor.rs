@@ -32,6 +32,11 @@ pub trait Visitor<V: Word>: Sized {
         false
     }
 
+    /// Whether the store on Raft has [early answers](paxos::raft::Replica::with_early_answers), as in a real node.
+    fn wants_early_answers(&self) -> bool {
+        false
+    }
+
     /// Runs the task with a protocol that makes one decision.
     fn decision<P: Decision<V>>(self, make: impl Make<P>) -> Self::Output {
         self.any(make)

@@ -5,7 +5,7 @@ use std::hash::Hash;
 use paxos_cas as cas;
 use paxos_catalogue::{
     ENTRIES, Entry, Make, Options, Protocol, Purpose, Registered, StoreNode, Subject, Visitor, acceptors, find,
-    has_receipts,
+    has_early_answers, has_receipts,
 };
 use paxos_quorums::{Quorums, Rule};
 use paxos_sim::{Header, Invariant, Scriptable, Setting, World};
@@ -78,11 +78,13 @@ pub fn enter<W: InWorld>(header: &Header, what: W) -> Result<W::Output, String> 
         (true, false) => ".changeable(paxos_members::Commands::text())",
         (true, true) => ".changeable(Batch::CHANGES)",
     };
-    let receipts = has_receipts(header);
-    let replica =
-        replica(entry, &options, &acceptors) + if receipts { ".with_receipts(true)" } else { "" } + changeable;
+    let (receipts, early_answers) = (has_receipts(header), has_early_answers(header));
+    let replica = replica(entry, &options, &acceptors)
+        + if receipts { ".with_receipts(true)" } else { "" }
+        + if early_answers { ".with_early_answers(true)" } else { "" }
+        + changeable;
     let kind = if is_store { of_store(entry, &replica, &options) } else { of_replica(entry, replica) };
-    let inside = Inside { what, setting, quorums, kind, receipts };
+    let inside = Inside { what, setting, quorums, kind, receipts, early_answers };
     Ok(paxos_catalogue::enter(name, &options, Correct(inside)).expect("the protocol is in the catalogue"))
 }
 
@@ -98,6 +100,8 @@ pub struct Inside<W> {
     pub kind: Kind,
     /// Whether the leader of a store uses receipts.
     pub receipts: bool,
+    /// Whether its followers answer heartbeats during a sync.
+    pub early_answers: bool,
 }
 
 impl<W: InWorld> Visitor<String> for Inside<W> {
@@ -105,6 +109,10 @@ impl<W: InWorld> Visitor<String> for Inside<W> {
 
     fn wants_receipts(&self) -> bool {
         self.receipts
+    }
+
+    fn wants_early_answers(&self) -> bool {
+        self.early_answers
     }
 
     fn any<P: Subject>(self, make: impl Make<P>) -> W::Output {
@@ -121,6 +129,10 @@ impl<W: InWorld> Visitor<String> for Correct<W> {
 
     fn wants_receipts(&self) -> bool {
         self.0.receipts
+    }
+
+    fn wants_early_answers(&self) -> bool {
+        self.0.early_answers
     }
 
     /// A script can have any length. The runs of the catalogue and of the page are short, and list all changes.

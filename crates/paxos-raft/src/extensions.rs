@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `may_vote`, `vote_later`, `may_refuse_before_sync`, `notify_heartbeat` | `replica/leases.rs` |
 //! | `listens_to`, `voters`, `others`, `may_propose`, `notify_proposed`, `notify_written` | `replica/change.rs` |
+//! | `answers_early`, `receivers_of_answer` | `replica/early.rs` |
 //!
 //! The calls in this file concern several extensions, and fix their order.
 

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! A few calls go to extensions, and you need not follow them. Without extensions, the answer to each `may_…` is
-//! yes, each `notify_…` does nothing, and the `voters` are all nodes.
+//! yes, each `notify_…` does nothing, the `voters` are all nodes, and only the leader receives an answer.
 
 use paxos_messages::{
     Phase, Slot,
@@ -225,7 +225,7 @@ impl<V: Value> Replica<V> {
         let matched = add(self, out).max(self.chosen);
         // In terms of Paxos, this answer is a vote for all slots below `matched`, if the last entry there belongs to this
         // term. So it is sent only after these entries are on disk.
-        out.send_after_sync(NodeSet::only(from), Message::Appended { term, matched, round });
+        out.send_after_sync(self.receivers_of_answer(from), Message::Appended { term, matched, round });
         matched
     }
 
@@ -332,7 +332,7 @@ impl<V: Value> Replica<V> {
     }
 
     // ANCHOR: learn
-    /// All slots below `upto` are chosen and stored here. Delivers their entries to the application in order. A new
+    /// All slots below `upto` are chosen, and in this log. Delivers their entries to the application in order. A new
     /// leader also reports that it accepts requests, as soon as an entry of its own term is chosen.
     fn learn(&mut self, upto: Slot, out: &mut Effects<V>) {
         let served = self.serves();

@@ -3,6 +3,7 @@
 // The extensions that have fields in a node.
 pub(crate) mod bookmark;
 pub(crate) mod change;
+pub(crate) mod early;
 pub(crate) mod leases;
 mod repeats;
 
@@ -47,6 +48,8 @@ pub struct Replica<V> {
     pub(crate) receipts: Receipts,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) bookmark: bookmark::Bookmark,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) stable: early::Stable,
 }
 
 /// The role of a node in its term (Figure 4).
@@ -83,6 +86,7 @@ impl<V: Value> Replica<V> {
             unanswered: leases::Unanswered::NONE,
             receipts: Receipts::OFF,
             bookmark: bookmark::Bookmark::NONE,
+            stable: early::Stable::OFF,
         }
     }
 
@@ -217,7 +221,9 @@ impl<V: Value> Process for Replica<V> {
             Event::Start => self.on_start(out),
             Event::Receive { from, message } if self.listens_to(from) => {
                 self.check_leader(&message);
-                self.receive(from, message, out);
+                if !self.answers_early(from, &message, out) {
+                    self.receive(from, message, out);
+                }
             }
             Event::Receive { .. } => {}
             Event::Timeout(timer) => self.timeout(timer, out),

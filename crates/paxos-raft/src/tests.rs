@@ -1,5 +1,6 @@
 //! Tests that scripts cannot express: the cost of an election, all ways in which logs can differ, and long snapshots.
 
+mod early;
 mod joined;
 mod logs;
 

@@ -2,7 +2,8 @@
 
 use paxos_board::{Board, Clients, Decides, Game, Kind, MOST_NODES, Offer, Rule};
 use paxos_catalogue::{
-    ENTRIES, Entry, Make, Options, Protocol, Purpose, Subject, Visitor, acceptors, find, has_receipts,
+    ENTRIES, Entry, Make, Options, Protocol, Purpose, Subject, Visitor, acceptors, find, has_early_answers,
+    has_receipts,
 };
 use paxos_judge::Explanation;
 use paxos_lab_log::{PROTOCOL, WRONG, Wrong};
@@ -122,6 +123,10 @@ impl Visitor<String> for Begin {
 
     fn wants_receipts(&self) -> bool {
         has_receipts(&self.header)
+    }
+
+    fn wants_early_answers(&self) -> bool {
+        has_early_answers(&self.header)
     }
 
     fn any<P: Subject>(self, make: impl Make<P>) -> Box<dyn Board> {

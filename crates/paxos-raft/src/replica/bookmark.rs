@@ -17,10 +17,11 @@ impl Bookmark {
 }
 
 impl<V: Value> Replica<V> {
-    /// The position after the entries that this node knows to be chosen.
+    /// The position after the entries that this node knows to be chosen. With [early answers](Self::with_early_answers), they
+    /// are stable too, because a bookmark after the end of the log has no effect.
     #[must_use]
     pub fn bookmark(&self) -> Option<Position> {
-        self.log.position(self.chosen)
+        self.log.position(self.stable_and_chosen()?)
     }
 
     /// Lets the node deliver the entries before an earlier [`bookmark`](Self::bookmark) when it starts. The bookmark must come
