@@ -1,24 +1,31 @@
 //! The loop that runs a process on a real machine.
 //!
 //! The loop is synchronous and has its own thread. So its code can be read from top to bottom: step the process, send
-//! the messages that need no sync, write the records, sync them, send the votes. The loop depends on no protocol, and
-//! no process depends on the loop.
+//! the messages that need no sync, write the records, send the votes whose records are stable. The loop depends on no
+//! protocol, and no process depends on the loop.
+//!
+//! `drive/writer.rs` keeps each vote until its records are stable. `drive/job.rs` is the slow work of the disk, and
+//! `drive/thread.rs` does this work while the loop goes on.
 
-use std::time::Instant;
+mod job;
+mod thread;
+mod writer;
 
-use paxos_process::{
-    Effects, Environment, Event, EventOf, NodeId, NodeSet, Outgoing, Past, Process, QUIET, TimerOp, turn,
-};
+use paxos_process::{Effects, Event, EventOf, NodeId, NodeSet, Outgoing, Past, Process};
 
+use self::writer::{Activity, Writer};
+pub(crate) use self::{job::Desk, thread::DiskThread};
 use crate::{Answers, Disk, Local, Observer, Outbox};
 
-// ANCHOR: drive
 /// Runs `process` on node `id` until `local` is stopped, or until the process reports a
 /// [missing past](Process::missing_past). First replays `recovered`, the records from before the restart.
 ///
 /// If no message waits for a record, the loop syncs it later: together with other records, before it replaces the log,
 /// when it is idle for a moment, or when it ends. Messages to the process itself follow the same rules as messages to
 /// other nodes, and arrive in the next batch. Outputs do not wait for the disk, because no other node relies on them.
+///
+/// This function starts no thread, so the process waits for each sync. A [`Node`](crate::Node) runs the same loop with a second
+/// thread for its disk.
 ///
 /// # Errors
 ///
@@ -38,65 +45,61 @@ pub fn drive<P: Process, D: Disk<P::Record>, A: Answers<P>>(
     observer: &mut impl Observer<P>,
 ) -> Result<(), D::Error> {
     recovered.into_iter().for_each(|record| process.replay(record));
-    let (mut batch, mut out) = (vec![Event::Start], Effects::new());
-    let mut around = Around { id, disk, net, local, observer, next: Vec::new(), timers: Vec::new(), unsynced: None };
+    run(process, &Desk::new(disk), None, Around::new(id, net, local, observer))
+}
+
+/// The loop. With a `thread`, it goes on while a slow disk syncs.
+pub(crate) fn run<P: Process, D: Disk<P::Record, Error: Into<E>>, E>(
+    process: &mut P,
+    desk: &Desk<'_, D, P::Record, E>,
+    thread: Option<&DiskThread>,
+    mut around: Around<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
+) -> Result<(), E> {
+    let (mut batch, mut out, mut writer) = (vec![Event::Start], Effects::new(), Writer::new(around.id, desk, thread));
     loop {
+        let activity = if batch.is_empty() { Activity::Idle } else { Activity::Busy };
         batch.iter().for_each(|event| around.observer.stepping(event));
         if around.observer.is_replayed() {
             batch.drain(..).for_each(|event| process.step(event, &mut out));
         }
-        turn(process, batch.drain(..), &mut out, &mut around)?;
+        process.step_all(batch.drain(..), &mut out);
+        around.send(&mut out.sends); // these messages need not wait for the disk
+        around.deliver(&mut out.outputs);
+        writer.take(&mut out.records, &mut out.sends_after_sync);
+        writer.work(activity, process, &mut around)?; // sends the votes whose records are stable
+        out.timers.iter().for_each(|operation| around.observer.timing(*operation));
         if around.observer.stepped(process) {
-            around.disk.raise_version()?;
+            writer.raise_version()?;
         }
-        around.replace_log(process)?;
-        std::mem::swap(&mut batch, &mut around.next);
-        if around.disk.wants_snapshot() {
-            around.local.snapshot(&mut batch);
-        }
-        around.local.timers(&mut around.timers, process);
+        around.local.timers(&mut out.timers, process);
 
         if around.local.is_stopping() || process.missing_past().is_some() {
-            return around.sync(); // also sync the records that no vote waits for
+            return writer.work(Activity::Ending, process, &mut around);
         }
+        std::mem::swap(&mut batch, &mut around.next);
+        writer.advise(around.local, &mut batch);
         if batch.is_empty() {
-            // A sync that no vote needs would delay the next request, so it waits for a quiet moment.
-            let quiet = around.unsynced.map(|since: Instant| QUIET.saturating_sub(since.elapsed()));
-            around.local.wait(&mut batch, quiet, process);
-            if batch.is_empty() && around.unsynced.is_some_and(|since| QUIET <= since.elapsed()) {
-                around.sync()?;
-            }
+            around.local.wait(&mut batch, writer.next_work(), process);
         } else {
             around.local.take(&mut batch, process);
         }
     }
 }
-// ANCHOR_END: drive
 
-/// Everything around the process.
-struct Around<'a, P: Process, D, N, A: Answers<P>, O> {
+/// Everything around the process, except its disk.
+pub(crate) struct Around<'a, P: Process, N, A: Answers<P>, O> {
     id: NodeId,
-    disk: &'a mut D,
     net: &'a mut N,
     local: &'a mut Local<P, A>,
     observer: &'a mut O,
     /// The messages of the process to itself. They are in the next batch.
     next: Vec<EventOf<P>>,
-    /// Timers begin after the log was replaced, because this can take long.
-    timers: Vec<TimerOp<P::Timer>>,
-    /// The time of the first record that is not synced yet.
-    unsynced: Option<Instant>,
 }
 
-impl<P, D, N, A, O> Environment<P> for Around<'_, P, D, N, A, O>
-where
-    P: Process,
-    D: Disk<P::Record>,
-    N: Outbox<P::Message>,
-    A: Answers<P>,
-    O: Observer<P>,
-{
-    type Error = D::Error;
+impl<'a, P: Process, N: Outbox<P::Message>, A: Answers<P>, O: Observer<P>> Around<'a, P, N, A, O> {
+    pub(crate) const fn new(id: NodeId, net: &'a mut N, local: &'a mut Local<P, A>, observer: &'a mut O) -> Self {
+        Self { id, net, local, observer, next: Vec::new() }
+    }
 
     fn send(&mut self, messages: &mut Vec<Outgoing<P::Message>>) {
         if let Some(past) = messages.iter().map(|sent| P::past_in(&sent.message)).reduce(Past::merge) {
@@ -124,68 +127,6 @@ where
     fn deliver(&mut self, outputs: &mut Vec<P::Output>) {
         outputs.iter().for_each(|output| self.observer.telling(output));
         self.local.outputs(outputs);
-    }
-
-    fn append(&mut self, records: &mut Vec<P::Record>) -> Result<(), D::Error> {
-        records.drain(..).try_for_each(|record| self.write(&record))
-    }
-
-    /// Syncs the disk, if records were appended since the last sync.
-    fn sync(&mut self) -> Result<(), D::Error> {
-        if self.unsynced.is_some() {
-            self.disk.sync()?;
-            self.unsynced = None;
-            self.observer.synced();
-        }
-        Ok(())
-    }
-
-    fn set_timers(&mut self, timers: &mut Vec<TimerOp<P::Timer>>) {
-        timers.iter().for_each(|operation| self.observer.timing(*operation));
-        self.timers.append(timers);
-    }
-}
-
-impl<P, D, N, A, O> Around<'_, P, D, N, A, O>
-where
-    P: Process,
-    D: Disk<P::Record>,
-    N: Outbox<P::Message>,
-    A: Answers<P>,
-    O: Observer<P>,
-{
-    /// Appends a record. If the record joins others and is too long for the disk, appends its parts instead.
-    fn write(&mut self, record: &P::Record) -> Result<(), D::Error> {
-        if let Some(mut parts) = P::record_parts(record)
-            && !self.disk.accepts_joined(record)
-        {
-            return parts.try_for_each(|part| self.write(&part));
-        }
-        self.unsynced.get_or_insert_with(Instant::now);
-        self.disk.append(record)?;
-        self.observer.appended(record);
-        Ok(())
-    }
-
-    /// Replaces a long log by a checkpoint. If the disk can write the checkpoint in pieces, each call writes one piece, so
-    /// that no request waits for long.
-    fn replace_log(&mut self, process: &P) -> Result<(), D::Error> {
-        if self.disk.is_long() {
-            self.sync()?;
-            if let Some(records) = self.disk.begin_checkpoint(process.checkpoint())? {
-                let count = records.len();
-                self.observer.checkpointing(count);
-                self.disk.checkpoint(records)?;
-                self.observer.checkpointed(count);
-            }
-        }
-        if let Some(count) = self.disk.continue_checkpoint()? {
-            self.sync()?;
-            self.observer.checkpointing(count);
-            self.disk.end_checkpoint()?;
-            self.observer.checkpointed(count);
-        }
-        Ok(())
     }
 }
 

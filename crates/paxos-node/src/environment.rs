@@ -23,6 +23,16 @@ pub trait Disk<R> {
         false
     }
 
+    /// The size of `record` in bytes, about. A node uses it to limit the records that wait for a sync. The default does not
+    /// count what the record has on the heap.
+    #[must_use]
+    fn bytes_of(record: &R) -> u64
+    where
+        Self: Sized,
+    {
+        size_of_val(record) as u64
+    }
+
     /// Makes all appended records stable.
     ///
     /// # Errors
@@ -73,6 +83,12 @@ pub trait Disk<R> {
     /// The same as for [`checkpoint`](Self::checkpoint).
     fn begin_checkpoint(&mut self, records: Vec<R>) -> Result<Option<Vec<R>>, Self::Error> {
         Ok(Some(records))
+    }
+
+    /// Whether the checkpoint that was begun last is still being written. It is not if the disk has given it up. The default
+    /// is true.
+    fn has_checkpoint(&self) -> bool {
+        true
     }
 
     /// Writes the next piece of the checkpoint, if there is one. When all is written, returns the number of records
@@ -138,7 +154,8 @@ pub trait Observer<P: Process> {
     fn stepping(&mut self, event: &EventOf<P>) {
         let _ = event;
     }
-    /// The process has handled a batch of events, and now has this state. Returns whether its members have ever changed.
+    /// The process has handled a batch of events, and now has this state. Its records may not be stable yet. Returns whether
+    /// its members have ever changed.
     /// The loop then calls [`Disk::raise_version`].
     fn stepped(&mut self, process: &P) -> bool {
         let _ = process;
@@ -152,6 +169,9 @@ pub trait Observer<P: Process> {
     fn appended(&mut self, record: &P::Record) {
         let _ = record;
     }
+    /// A sync of the records of all steps so far has begun, and the process goes on. The records of its next steps are
+    /// appended only after [`synced`](Self::synced).
+    fn syncing(&mut self) {}
     /// All appended records are now stable.
     fn synced(&mut self) {}
     /// The log will now be replaced by this many records. If the node ends before `checkpointed` is called, it is

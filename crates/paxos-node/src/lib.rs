@@ -1,9 +1,9 @@
 //! Runs any process on a real machine, with a thread, a disk, network connections and timers.
 //!
 //! A [`Process`](paxos_process::Process) only returns its effects: messages, records, timers and outputs. This crate
-//! carries them out, and it contains no protocol. [`drive()`] is its loop. It calls [`paxos_process::turn()`] with one
-//! batch of events after the other. All durability claims depend on this function: it sends a vote only when all
-//! earlier records are stable.
+//! carries them out, and it contains no protocol. [`drive()`] is its loop, which handles one batch of events after the
+//! other. All durability claims depend on this loop: it sends a vote only when all earlier records are stable. A [`Node`] goes on
+//! with other work while a slow disk syncs, by the rules of [`Syncs`](paxos_process::Syncs).
 //!
 //! # Which types to use
 //!
@@ -124,6 +124,7 @@
 //! | | received data: a buffer and a frame | 1.25 MiB | |
 //! | a peer that is not connected | waiting messages | 2 MiB | one each |
 //! | the process | inputs that it has not handled | `INBOX` = 64 MiB | |
+//! | | records that are not stable | 2 × `Syncs::MANY` = 64 MiB, and those of one batch | |
 //! | all clients | requests without an answer | `WAITING` = 65,536 requests, and `WAITING_BYTES` = 128 MiB in total | |
 //!
 //! The numbers of connections are those of `Places` in `listen`. They are smaller if the process may not open enough
@@ -136,7 +137,7 @@
 //!
 //! - Each peer costs up to 148.5 MiB, but only if it is slow and catches up with values of 1 MiB. Usually it costs less
 //!   than 20 MiB, and 3.25 MiB if it is down.
-//! - The process, the open requests and the waiting answers cost up to 448 MiB.
+//! - The inputs and records of the process, the open requests and the waiting answers cost up to 512 MiB.
 //! - A client can cost up to 7 MiB, and 2 MiB more for 8192 short answers. A client that waits for each answer costs a
 //!   few KiB.
 //!

@@ -124,6 +124,11 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         batch.extend(self.answers.snapshot().map(Event::Request));
     }
 
+    /// Adds the request to hand over to `batch`, if the process leads and another node can do so.
+    pub(crate) fn hand_over(&mut self, batch: &mut Vec<EventOf<P>>) {
+        batch.extend(self.answers.hand_over().map(Event::Request));
+    }
+
     /// Adds the waiting inputs to `batch`, up to its limit. Does not wait for more.
     ///
     /// Timers that are due come first, and inputs can have to wait for them: see [`Overdue`]. This includes the events that
@@ -252,6 +257,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
             }
             Input::Disconnected { connection } => self.pending.disconnect(connection),
             Input::Visit(visit) => visit(process),
+            Input::DiskIsDone => {} // it only ends the wait for an input
             Input::Stop => self.stopping = true,
         }
     }

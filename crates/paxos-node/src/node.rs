@@ -1,4 +1,4 @@
-//! A node: a thread for its process and its connections, and a handle for it.
+//! A node: a thread for its process and its connections, a thread for its disk, and a handle for it.
 
 use std::{
     any::Any,
@@ -17,7 +17,11 @@ use tokio::sync::oneshot;
 
 use crate::{
     Address, Answers, AskError, Clock, Disk, Durations, Identity, Key, KnownNodes, Leases, Local, Observer, OldCopy,
-    Postbox, Roster, Stats, clients, drive, mailbox, pacing::Pacing,
+    Postbox, Roster, Stats,
+    clients::{self, Input},
+    drive::{self, Around, Desk, DiskThread},
+    mailbox,
+    pacing::Pacing,
 };
 
 mod connections;
@@ -162,12 +166,16 @@ where
         let measured = stats.measure(disk);
         let clock = Clock::new(seed, durations).paced(Pacing::new(id, stats.clone()));
         let local = Local::new(inbox, clock, answers, BATCH).serving(network).secluded(seclusion);
+        let own = postbox.clone();
         let run = move || {
             // Also a panic drops `local`, which closes the connections.
             let (mut local, mut disk, mut net) = (local, measured, net.proving(pasts.clone()));
             recovered.into_iter().for_each(|record| process.replay(record));
             pasts.replayed(&|node| process.past(node), receivers);
-            drive(id, &mut process, Vec::new(), &mut disk, &mut net, &mut local, &mut observer).map_err(Into::into)?;
+            let desk = Desk::new(&mut disk);
+            with_disk_thread(id, &|| desk.work(), &|| own.put_always(Input::DiskIsDone), &mut |thread| {
+                drive::run(&mut process, &desk, Some(thread), Around::new(id, &mut net, &mut local, &mut observer))
+            })?;
             process.missing_past().into_iter().for_each(|missing| pasts.found(missing));
             pasts.old_copy().map_or(Ok(()), |old_copy| Err(old_copy.into()))
         };
@@ -298,6 +306,19 @@ impl Error for NodeError {}
 /// Starts the thread of the process. The box lets all protocols share the code that starts a thread.
 fn spawn(id: NodeId, drive: Box<dyn FnOnce() -> Driven + Send>) -> io::Result<JoinHandle<Driven>> {
     thread::Builder::new().name(format!("{id} drive")).spawn(drive)
+}
+
+/// Calls `run` with a thread for the disk: see [`DiskThread::start`]. That thread has ended when this returns.
+fn with_disk_thread(
+    id: NodeId,
+    work: &(dyn Fn() + Sync),
+    wake: &(dyn Fn() + Sync),
+    run: &mut dyn FnMut(&DiskThread) -> Driven,
+) -> Driven {
+    thread::scope(|scope| {
+        let thread = DiskThread::start(id, scope, work, wake);
+        run(&thread.map_err(|error| format!("cannot start the thread for the disk: {error}"))?)
+    })
 }
 
 type Driven = Result<(), Box<dyn Error + Send + Sync>>;

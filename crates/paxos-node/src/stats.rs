@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_process::{Delay, NodeId, Pace};
+use paxos_process::{Delay, NodeId, NodeSet, Pace, Syncs};
 
 use crate::Disk;
 
@@ -40,7 +40,7 @@ pub struct Counts {
     pub longest_sync: Duration,
     /// The number of checkpoints: each replaces the log by a shorter one.
     pub checkpoints: u64,
-    /// The total time that the process has spent in checkpoints, including their syncs.
+    /// The total time of these checkpoints, including their syncs.
     pub checkpoint_time: Duration,
     /// The number of connected clients, without operators.
     pub clients: usize,
@@ -96,6 +96,12 @@ impl Stats {
         self.pace().slowest()
     }
 
+    /// The connected peers whose last syncs took less than half of [`Syncs::LONG`]. A leader can hand over to them.
+    #[must_use]
+    pub fn peers_with_working_disks(&self) -> NodeSet {
+        self.pace().syncing_within(Syncs::LONG / 2)
+    }
+
     /// Locks the measured delays, which the links, the disk and the clock share.
     pub(crate) fn pace(&self) -> MutexGuard<'_, Pace> {
         self.pace.lock().expect("the lock is never poisoned")
@@ -141,6 +147,10 @@ impl<R, D: Disk<R>> Disk<R> for Measured<D> {
         self.disk.accepts_joined(record)
     }
 
+    fn bytes_of(record: &R) -> u64 {
+        D::bytes_of(record)
+    }
+
     fn sync(&mut self) -> Result<(), D::Error> {
         let start = Instant::now();
         self.disk.sync()?;
@@ -177,6 +187,10 @@ impl<R, D: Disk<R>> Disk<R> for Measured<D> {
 
     fn begin_checkpoint(&mut self, records: Vec<R>) -> Result<Option<Vec<R>>, D::Error> {
         self.during_checkpoint(|disk| disk.begin_checkpoint(records))
+    }
+
+    fn has_checkpoint(&self) -> bool {
+        self.disk.has_checkpoint()
     }
 
     fn continue_checkpoint(&mut self) -> Result<Option<usize>, D::Error> {

@@ -20,7 +20,8 @@
 //! | `receive` | `from`, `message` | a message arrives |
 //! | `timeout` | `timer` | a timer fires |
 //! | `request` | `request` | the application sends a request |
-//! | `synced` | | all records so far are stable |
+//! | `syncing` | | a sync begins, and the node goes on. The records of its next inputs are written after `synced` |
+//! | `synced` | | all written records are stable |
 //! | `checkpointing` | `records` | this number of records will now replace the log |
 //! | `checkpoint` | `records` | this number of records has replaced the log |
 //! | `crashed` | `forgets` | the node stops, and loses this number of unsynced records |
@@ -121,7 +122,12 @@ impl<W: Write> Recorder<W> {
         self.event(node, json!({"ev": "wrote", "text": record.to_string()}));
     }
 
-    /// All records of `node` are stable.
+    /// `node` has begun a sync, and handles further inputs meanwhile.
+    pub fn syncing(&mut self, node: NodeId) {
+        self.event(node, json!({"ev": "syncing"}));
+    }
+
+    /// All written records of `node` are stable.
     pub fn synced(&mut self, node: NodeId) {
         self.event(node, json!({"ev": "synced"}));
     }

@@ -63,6 +63,8 @@ impl Run {
     /// If the file cannot be read, or is not a valid run.
     pub fn read(from: impl BufRead) -> Result<Self, ReadError> {
         let (mut run, mut inputs, mut torn) = (None, Vec::new(), None);
+        // A sync covers only the inputs before its beginning, so the replay makes it there. One that never ends is left out.
+        let mut syncing = None;
         for line in json_lines(from) {
             let (number, bytes) = line?;
             let wrong = |what| ReadError { line: number, what };
@@ -76,6 +78,7 @@ impl Run {
             };
             match (line["ev"] == "meta", torn.take()) {
                 (true, _) => {
+                    syncing = None;
                     let (header, node) = meta(&line).map_err(wrong)?;
                     match &run {
                         None => run = Some((header, node)),
@@ -91,7 +94,14 @@ impl Run {
                 (false, None) if run.is_none() => {
                     return Err(wrong("expected a `meta` line at the beginning".to_owned()));
                 }
-                (false, None) => inputs.push(input(number, &line).map_err(wrong)?),
+                (false, None) if line["ev"] == "syncing" => syncing = Some((inputs.len(), line["at_ns"].as_u64())),
+                (false, None) => {
+                    let input = input(number, &line).map_err(wrong)?;
+                    match syncing.take_if(|_| input.does == Does::Synced) {
+                        Some((place, at)) => inputs.insert(place, Input { at, ..input }),
+                        None => inputs.push(input),
+                    }
+                }
             }
         }
         match run {

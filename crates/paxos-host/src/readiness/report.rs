@@ -99,6 +99,13 @@ impl Readiness {
         followers.chain(self.obstacle.is_none().then_some(self.node)).collect()
     }
 
+    /// If this node leads: the voter among `nodes` that lags least, and can vote now.
+    #[doc(hidden)]
+    pub fn successor(&self, nodes: NodeSet) -> Option<NodeId> {
+        let voters = self.members.as_ref().filter(|_| self.leads())?.members.voters().intersection(nodes);
+        voters.iter().filter_map(|node| Some((self.followers.get(&node)?.ok()?, node))).min().map(|(_, node)| node)
+    }
+
     /// Adds what the `leader` has measured. If the news of this node have waited in a queue, its own age is too low.
     #[doc(hidden)]
     pub fn add_verdict_of(&mut self, leader: &Self) {

@@ -48,6 +48,13 @@ pub trait Answers<P: Process> {
         None
     }
 
+    /// The request with which the process hands over to another node, if it leads. The node asks for it repeatedly while its disk
+    /// [is behind](paxos_process::Syncs::is_behind). The default is `None`: the other nodes then replace a leader a little later,
+    /// when it has to wait for its disk.
+    fn hand_over(&mut self) -> Option<P::Request> {
+        None
+    }
+
     /// Calls `tell` for each request that `output` answers, with its token and the answer. Further answers to the same
     /// token are ignored, and so are answers to a client that has disconnected.
     fn answered(&mut self, output: P::Output, tell: &mut dyn FnMut(u64, Self::Reply));

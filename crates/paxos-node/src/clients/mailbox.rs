@@ -34,6 +34,8 @@ pub(crate) enum Input<P: Process, A: Answers<P>> {
     Local { request: A::Ask, reply: oneshot::Sender<A::Reply> },
     /// A function of this program that reads the process.
     Visit(Box<dyn FnOnce(&P) + Send>),
+    /// The disk has ended a job on its own thread.
+    DiskIsDone,
     /// Stops the process after all earlier inputs.
     Stop,
 }

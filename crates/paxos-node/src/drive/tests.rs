@@ -4,12 +4,17 @@
 //! The inbox is filled before the loop starts. So the events of each batch depend only on the batch limit, and not on
 //! time.
 
-use std::{cell::RefCell, time::Duration};
+use std::{
+    cell::RefCell,
+    time::{Duration, Instant},
+};
 
 use super::*;
 use crate::{Clock, Matching, Postbox, mailbox};
 use paxos_process::{Awaited, EffectsOf, NodeSet};
 
+mod beside;
+mod callers;
 mod seclusion;
 
 const ME: NodeId = NodeId(1);
@@ -35,6 +40,7 @@ enum Do {
 #[derive(Default)]
 struct Scripted {
     events: Vec<String>,
+    records: Vec<u8>,
 }
 
 impl Process for Scripted {
@@ -57,7 +63,10 @@ impl Process for Scripted {
             }
             Event::Request(instructions) => instructions.into_iter().for_each(|instruction| match instruction {
                 Do::Send(to, message) => out.send(to, message),
-                Do::Record(record) => out.persist(record),
+                Do::Record(record) => {
+                    self.records.push(record);
+                    out.persist(record);
+                }
                 Do::Vote(to, message) => out.send_after_sync(to, message),
                 Do::SetTimer(timer) => out.set_timer(timer),
                 Do::CancelTimer(timer) => out.cancel_timer(timer),
@@ -71,7 +80,7 @@ impl Process for Scripted {
     }
 
     fn checkpoint(&self) -> Vec<u8> {
-        vec![99]
+        self.records.clone()
     }
 
     fn awaited(&self, timer: u8) -> Option<Awaited> {
@@ -275,10 +284,10 @@ fn messages_of_a_process_to_itself_follow_the_same_rules() {
 fn a_long_log_is_replaced_when_all_of_it_is_stable() {
     let requests: [&[Do]; 2] = [&[Do::Record(1), Do::Send(PEER, 5)], &[Do::Record(2), Do::Vote(PEER, 7)]];
     let run = Setting { room: 2, ..WORKS }.run(1, &requests);
-    let expected = ["send 5 to {n2}", "append 1", "append 2", "sync", "send 7 to {n2}", "checkpoint [99]"];
+    let expected = ["send 5 to {n2}", "append 1", "append 2", "sync", "send 7 to {n2}", "checkpoint [1, 2]"];
     assert_eq!(run.calls, expected);
     let run = Setting { room: 1, ..WORKS }.run(1, &requests);
-    assert_eq!(run.calls[..4], ["send 5 to {n2}", "append 1", "sync", "checkpoint [99]"], "also without a vote");
+    assert_eq!(run.calls[..4], ["send 5 to {n2}", "append 1", "sync", "checkpoint [1]"], "also without a vote");
 }
 
 #[test]
@@ -387,5 +396,3 @@ fn an_idle_loop_waits_for_its_timer_and_syncs_when_it_is_quiet() {
         assert_eq!(answer.blocking_recv(), Ok(5));
     }
 }
-
-mod callers;

@@ -130,6 +130,10 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Faulty<R> {
         self.store.accepts_joined(record)
     }
 
+    fn bytes_of(record: &R) -> u64 {
+        Store::bytes_of(record)
+    }
+
     fn sync(&mut self) -> Result<(), StoreError> {
         if self.rng.random_bool(self.faults.slow) {
             thread::sleep(SLOWEST.mul_f64(self.rng.random()));
@@ -177,6 +181,10 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Faulty<R> {
 
     fn begin_checkpoint(&mut self, records: Vec<R>) -> Result<Option<Vec<R>>, StoreError> {
         self.store.begin_checkpoint(records)
+    }
+
+    fn has_checkpoint(&self) -> bool {
+        self.store.has_checkpoint()
     }
 
     fn continue_checkpoint(&mut self) -> Result<Option<usize>, StoreError> {

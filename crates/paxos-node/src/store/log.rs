@@ -5,7 +5,7 @@
 
 use std::{collections::VecDeque, error::Error, fmt, mem, path::Path, vec};
 
-use paxos_codec::{DecodeError, EncodeError, decode, encode, encoded_len};
+use paxos_codec::{DecodeError, EncodeError, MAX_PAYLOAD, decode, encode, encoded_len};
 use paxos_wal::{Image, LEFT_FREE, NewLog, Wal};
 use serde::{Serialize, de::DeserializeOwned};
 use tracing::warn;
@@ -195,6 +195,11 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
         encoded_len(&Entry::<Identity, _>::Record(record)).is_ok()
     }
 
+    fn bytes_of(record: &R) -> u64 {
+        // Only a joined record can be longer than a payload.
+        (Image::RECORD_HEADER + encoded_len(record).unwrap_or(MAX_PAYLOAD)) as u64
+    }
+
     fn sync(&mut self) -> Result<(), StoreError> {
         self.wal.sync()?;
         self.look();
@@ -236,6 +241,10 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
             Err(why) => self.put_off(&why),
         }
         Ok(None)
+    }
+
+    fn has_checkpoint(&self) -> bool {
+        self.checkpoint.is_some()
     }
 
     fn continue_checkpoint(&mut self) -> Result<Option<usize>, StoreError> {

@@ -108,7 +108,7 @@ fn gain(length: u64) -> u64 {
 
 /// The shortest difference between two logs that matters, in bytes.
 const STEP: u64 = 1 << 20;
-/// The size of a piece of a new log, in bytes, if no records were appended since the last piece. The process waits while
+/// The size of a piece of a new log, in bytes, if no records were appended since the last piece. Votes wait while
 /// a piece is written.
 pub(super) const PIECE: u64 = 256 << 10;
 

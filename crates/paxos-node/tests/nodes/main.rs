@@ -2,6 +2,7 @@
 
 mod basic;
 mod logs;
+mod slow_disks;
 
 use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf, time::Duration};
 

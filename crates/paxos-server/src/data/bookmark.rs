@@ -3,24 +3,28 @@
 //! The file is never synced. If it is missing, old or damaged, the node only applies less until it has a leader.
 
 use std::{
-    fs::{self, File},
+    fs,
     io::Write as _,
+    mem,
     path::{Path, PathBuf},
-    time::{Duration, Instant},
+    sync::mpsc::{Receiver, Sender, channel},
+    thread::{self, JoinHandle},
+    time::Duration,
 };
 
 use anyhow::Context as _;
 use paxos_kv::Fold;
 use paxos_messages::Slot;
+use paxos_node::private_file;
 use paxos_raft::{Position, Term};
 
-/// Keeps the bookmark of a running node in its data directory.
+/// Keeps the bookmark of a running node in its data directory. A thread writes the file, so that the process goes on if the disk
+/// hangs.
 pub(crate) struct BookmarkFile {
     path: PathBuf,
     newest: Position,
-    stored: Position,
-    /// The earliest time of the next write.
-    next: Instant,
+    /// The thread begins with the first new bookmark, so other protocols have none.
+    writer: Option<(Sender<Position>, JoinHandle<()>)>,
 }
 
 impl BookmarkFile {
@@ -31,35 +35,41 @@ impl BookmarkFile {
             fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;
         }
         let found = fs::read(&path).ok().and_then(|bytes| decode(&bytes));
-        let stored = found.unwrap_or(Position::ORIGIN);
-        Ok((Self { path, newest: stored, stored, next: Instant::now() }, found))
+        Ok((Self { path, newest: found.unwrap_or(Position::ORIGIN), writer: None }, found))
     }
 
     /// Call this after each batch of the process.
     pub(crate) fn note(&mut self, bookmark: Position) {
-        self.newest = bookmark;
-        if self.newest != self.stored && self.next <= Instant::now() {
-            self.store();
+        if mem::replace(&mut self.newest, bookmark) == bookmark {
+            return;
         }
-    }
-
-    fn store(&mut self) {
-        let mut options = File::options();
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        let file = options.write(true).create(true).truncate(false).open(&self.path);
-        if file.and_then(|mut file| file.write_all(&encode(self.newest))).is_ok() {
-            self.stored = self.newest;
+        if self.writer.is_none() {
+            let ((sender, bookmarks), path) = (channel(), self.path.clone());
+            let thread = thread::Builder::new().name("bookmark".into()).spawn(move || write(&path, &bookmarks));
+            self.writer = thread.ok().map(|thread| (sender, thread));
         }
-        self.next = Instant::now() + BETWEEN_WRITES;
+        self.writer.iter().for_each(|(sender, _)| _ = sender.send(bookmark));
     }
 }
 
 impl Drop for BookmarkFile {
+    /// Waits until the last bookmark is written.
     fn drop(&mut self) {
-        if self.newest != self.stored {
-            self.store();
+        if let Some((sender, thread)) = self.writer.take() {
+            drop(sender);
+            thread.thread().unpark();
+            let _ = thread.join();
         }
+    }
+}
+
+/// Writes the newest bookmark from time to time, until the node ends.
+fn write(path: &Path, bookmarks: &Receiver<Position>) {
+    while let Ok(first) = bookmarks.recv() {
+        let newest = bookmarks.try_iter().last().unwrap_or(first);
+        let file = private_file().write(true).create(true).truncate(false).open(path);
+        let _ = file.and_then(|mut file| file.write_all(&encode(newest))); // an older bookmark is true as well
+        thread::park_timeout(BETWEEN_WRITES);
     }
 }
 

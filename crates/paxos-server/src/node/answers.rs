@@ -3,6 +3,7 @@
 use std::{
     collections::BTreeMap,
     sync::{Arc, OnceLock},
+    time::Instant,
 };
 
 use paxos_catalogue::StoreNode;
@@ -11,7 +12,8 @@ use paxos_kv::{
     members::{Configuration, Objection},
 };
 use paxos_node::{Answers, Counts, Stats};
-use paxos_process::NodeSet;
+use paxos_process::{NodeSet, Syncs};
+use tracing::warn;
 
 use crate::{
     Protocol,
@@ -46,6 +48,8 @@ pub(crate) struct Responder {
     /// The same for changes that this node refuses if it leads.
     refused: BTreeMap<u64, Objection>,
     downloads: Downloads,
+    /// When this node has last handed over because of its disk.
+    handed_over: Option<Instant>,
 }
 
 impl Responder {
@@ -163,6 +167,16 @@ impl<P: StoreNode> Answers<P> for Responder {
 
     fn snapshot(&self) -> Option<Request> {
         Some(Request::Snapshot)
+    }
+
+    fn hand_over(&mut self) -> Option<Request> {
+        let own = self.monitor.readiness();
+        let to = own.successor(self.counts.get()?.peers_with_working_disks())?;
+        // A leader of Raft goes on leading for a moment, so the node can ask several times.
+        if self.handed_over.replace(Instant::now()).is_none_or(|last| Syncs::LONG < last.elapsed()) {
+            warn!(target: "paxos::node", node = %own.node, %to, "hands over its leadership, because its disk is too slow or hangs");
+        }
+        Some(Request::Transfer(to))
     }
 
     fn answered(&mut self, output: Output, tell: &mut dyn FnMut(u64, Reply)) {

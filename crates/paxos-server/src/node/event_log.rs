@@ -11,7 +11,7 @@
 //! | `paxos::received` | debug | a message arrives |
 //! | `paxos::timer` | debug | a timer fires |
 //! | `paxos::output` | trace | a client gets an answer, a slot is applied |
-//! | `paxos::record` | trace | a record is appended, or all records are on disk |
+//! | `paxos::record` | trace | a record is appended, or the appended records are on disk |
 
 use paxos_catalogue::StoreNode;
 use paxos_kv::{Output, Request};

@@ -2,7 +2,7 @@
 //! same server reports whether the node is ready.
 //!
 //! The counters of the driver are always available. Only the process of the protocol can report the counters of the
-//! store. It does not answer while it waits for a disk that hangs, and metrics are needed most at such a moment. So the
+//! store. It stops answering if its disk hangs, and metrics are needed most at such a moment. So the
 //! metrics server waits only briefly for the process. If there is no answer, it leaves out the counters of the store.
 
 use std::{

@@ -125,6 +125,11 @@ where
         self.then.appended(record);
     }
 
+    fn syncing(&mut self) {
+        self.record(Recorder::syncing);
+        self.then.syncing();
+    }
+
     fn synced(&mut self) {
         self.record(Recorder::synced);
         self.then.synced();

@@ -59,6 +59,10 @@ impl Visitor<String> for Host {
         true
     }
 
+    fn wants_early_answers(&self) -> bool {
+        true
+    }
+
     fn store<R: StoreNode>(self, make: impl Make<R>) -> Self::Output {
         self.run(make)
     }

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use paxos_basic::Replica;
-use paxos_messages::single::Request;
-use paxos_process::NodeId;
+use paxos_messages::single::{Request, Timer};
+use paxos_process::{Event, NodeId};
 use paxos_sim::{Choice, Happening, Invariant, Watch, World};
 use paxos_trace::{Recorder, Run, replay};
 
@@ -115,6 +115,24 @@ fn the_replay_keeps_the_records_that_a_killed_node_finds_again() {
     assert!(error.contains("amnesia: n1 finds 0 records, but 1 were stable"), "{error}");
     let error = killed(false, 3).unwrap_err();
     assert!(error.contains("n1 finds 3 records, but has written only 2"), "{error}");
+}
+
+/// n1 opens one ballot before its sync begins, and another one during the sync. Then it is killed.
+#[test]
+fn a_sync_covers_only_the_inputs_before_its_beginning() {
+    let replays = |has_ended: bool, found| {
+        let (mut nodes, propose) = (Nodes::new(), |value: &str| Event::Request(Request::Propose(value.to_owned())));
+        nodes.of(N1).input::<Replica<String>>(N1, &propose("a"));
+        nodes.of(N1).syncing(N1);
+        nodes.of(N1).input::<Replica<String>>(N1, &Event::Timeout(Timer::Retry));
+        if has_ended {
+            nodes.of(N1).synced(N1);
+        }
+        nodes.restart(N1, found);
+        replay(&nodes.runs(), fresh(), &mut ()).is_ok()
+    };
+    assert_eq!([0, 1, 2, 3].map(|found| replays(true, found)), [false, true, true, false]);
+    assert_eq!([0, 1, 2, 3].map(|found| replays(false, found)), [true, true, true, false]);
 }
 
 #[test]

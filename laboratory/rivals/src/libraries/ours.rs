@@ -2,7 +2,7 @@
 //!
 //! Their configuration, with the reasons:
 //!
-//! - `turn` drives them, as in `paxos-node`. If no vote waits, there is no sync, and the records are synced together
+//! - `turn` drives them, so they wait for each sync. If no vote waits, there is no sync, and the records are synced together
 //!   with later ones.
 //! - Commands that are offered together are proposed with one message ([`Process::step_all`]), as with the other
 //!   libraries.

@@ -8,7 +8,7 @@
 //! | `paxos::timer` | info | a timer fires |
 //! | `paxos::timer` | debug | a timer is set or cancelled |
 //! | `paxos::received` | debug | a message arrives |
-//! | `paxos::record` | debug | a record is appended, or all records are on disk |
+//! | `paxos::record` | debug | a record is appended, or the appended records are on disk |
 
 use paxos_catalogue::Decision;
 use paxos_messages::{
