@@ -235,7 +235,11 @@ impl<P: Observed> Named<P> {
     fn concerns(&self, id: NodeId) -> bool {
         let choice = match &self.step {
             Step::Choose(choice) => choice,
-            Step::Hold(node, _) | Step::Copy(node) | Step::Restore(node) | Step::Checkpoint(node) => {
+            Step::Hold(node, _)
+            | Step::Copy(node)
+            | Step::Restore(node)
+            | Step::Checkpoint(node)
+            | Step::BeginSync(node) => {
                 return *node == id;
             }
         };

@@ -24,6 +24,8 @@ pub(crate) struct Node<P: Observed> {
     pub(crate) unsynced: Vec<P::Record>,
     /// Messages that wait for these records.
     pub(crate) held: Vec<HeldOf<P>>,
+    /// During a sync: how many of these records and messages it covers. See [`Step::BeginSync`](crate::Step::BeginSync).
+    pub(crate) syncing: Option<(usize, usize)>,
     /// The timers that are set, sorted.
     pub(crate) timers: Vec<P::Timer>,
     /// The nodes from which the link to this one is cut.
@@ -55,10 +57,11 @@ impl<P: Observed + Hash> Hash for Node<P> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.id, self.up, self.cut_from, &self.process, &self.disk, &self.unsynced, &self.held, &self.timers)
             .hash(state);
-        // A search has neither, so its fingerprints do not depend on them.
+        // A search has none of these, so its fingerprints do not depend on them.
         if !self.requests.is_empty() || self.copy.is_some() {
             (&self.requests, &self.copy).hash(state);
         }
+        self.syncing.iter().for_each(|covered| covered.hash(state));
     }
 }
 
@@ -76,6 +79,7 @@ impl<P: Observed + Clone> Node<P> {
             disk,
             unsynced,
             held,
+            syncing: None,
             timers,
             requests,
             copy,
@@ -87,10 +91,20 @@ impl<P: Observed + Clone> Node<P> {
 
     /// Syncs the disk. Returns the messages that may leave now.
     pub(crate) fn sync(&mut self) -> Vec<HeldOf<P>> {
-        for record in self.unsynced.drain(..) {
+        let (records, messages) = self.syncing.take().unwrap_or((self.unsynced.len(), self.held.len()));
+        for record in self.unsynced.drain(..records) {
             self.disk.replay(record);
         }
-        std::mem::take(&mut self.held)
+        let later = self.held.split_off(messages);
+        std::mem::replace(&mut self.held, later)
+    }
+
+    /// Lets messages wait for all records so far.
+    pub(crate) fn hold(&mut self, messages: Vec<HeldOf<P>>) {
+        self.held.extend(messages);
+        if let Some((_, covered)) = self.syncing.as_mut().filter(|(records, _)| *records == self.unsynced.len()) {
+            *covered = self.held.len();
+        }
     }
 
     // ANCHOR: crash
@@ -111,6 +125,7 @@ impl<P: Observed + Clone> Node<P> {
             self.disk.replay(record);
         }
         self.requests.clear();
+        self.syncing = None;
         self.crash();
     }
 

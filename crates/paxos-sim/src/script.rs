@@ -38,6 +38,7 @@
 //!   `n1 n2 Prepare b1.1`, or its number
 //! - `deliver` alone: every message that is in flight now, once
 //! - `sync n1`, or `sync` for all nodes
+//! - `begin sync n1`: the next `sync n1` covers only the records so far, so n1 can write more meanwhile
 //! - `fire n1 Retry`
 //! - `crash n1`, or `crash n1 keeping 2` if the first two of its unsynced records are on disk
 //! - `restart n1`
@@ -103,6 +104,7 @@ pub(crate) enum Order {
     Copy(NodeId),
     Restore(NodeId),
     Checkpoint(NodeId),
+    BeginSync(NodeId),
 }
 
 /// One command of a script. Its text is not yet converted to the types of a protocol.

@@ -24,6 +24,9 @@ pub enum Step<T, Q> {
     /// A node without unsynced records replaces its log by a checkpoint of its running process, as a real node does. This
     /// also stores what has no record of its own, such as a snapshot of the application.
     Checkpoint(NodeId),
+    /// A node begins a sync, and goes on meanwhile. Its next [`Choice::Sync`] ends the sync. This covers only the records from before
+    /// this step, and only the messages leave that wait for no later record.
+    BeginSync(NodeId),
 }
 
 impl<T, Q> Step<T, Q> {
@@ -33,7 +36,7 @@ impl<T, Q> Step<T, Q> {
         match self {
             Self::Choose(choice) => Some(choice),
             Self::Hold(id, request) => Some(Choice::Request(id, request)),
-            Self::Copy(_) | Self::Restore(_) | Self::Checkpoint(_) => None,
+            Self::Copy(_) | Self::Restore(_) | Self::Checkpoint(_) | Self::BeginSync(_) => None,
         }
     }
 }

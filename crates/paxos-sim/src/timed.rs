@@ -15,9 +15,9 @@
 //! 2. All faults end. The cluster must then make progress within [`Limits::healing`] of virtual time. Earlier faults
 //!    may delay it, but must not stop it.
 //!
-//! A node works in batches, like a real node: it handles no event while votes wait for a sync, and its inputs wait for
-//! [overdue timers](paxos_process::Overdue). [`Random`](crate::Random) and the model checker also try the events that come
-//! during a sync.
+//! A node works in batches, like a real node, and its inputs wait for [overdue timers](paxos_process::Overdue). It handles no
+//! event during a sync, unless its system [says so](System::works_during_syncs). [`Random`](crate::Random) and the model checker
+//! always try such events.
 //!
 //! The simulation does not cause faults that no protocol can survive. It never damages more disks than the other nodes
 //! can replace. If a store refuses to open, its node stays down, or it restarts and knows that it has lost its data.
@@ -41,6 +41,7 @@ mod pacing;
 mod shrink;
 mod store;
 mod strike;
+mod syncing;
 
 use std::{fmt, hash::Hash, mem::discriminant, ops::RangeInclusive, time::Duration};
 
@@ -121,6 +122,13 @@ pub trait System {
     /// orders of events.
     fn sends_together(&self) -> bool {
         false
+    }
+
+    /// Whether a node goes on while a slow disk syncs, as a real node does: see [`Syncs`](paxos_process::Syncs). But a simulated
+    /// leader does not hand over when its disk is behind. By default, it does so in all runs with [aims](Self::aims), because the
+    /// other runs must be lists of choices.
+    fn works_during_syncs(&self) -> bool {
+        !self.aims().is_empty()
     }
 
     /// The rules for storage on disk.
@@ -245,8 +253,8 @@ impl fmt::Display for Violation {
 /// A finished run.
 #[derive(Debug)]
 pub struct Run<S: System> {
-    /// The choices. If the system [joins](System::joins) messages or has [aims](System::aims), they may not be enough to repeat
-    /// the run: see [`simulate_steps`].
+    /// The choices. If the system [joins](System::joins) messages, has [aims](System::aims) or
+    /// [works during syncs](System::works_during_syncs), they may not be enough to repeat the run: see [`simulate_steps`].
     pub path: Vec<ChoiceOf<S::Process>>,
     /// The number of choices before the faults ended.
     pub broken: usize,

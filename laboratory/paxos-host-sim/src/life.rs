@@ -276,8 +276,17 @@ impl<'a> Life<'a> {
         if run.founds_alone {
             known.founds_alone();
         }
-        let create =
-            |log| Recipe { node: node.id, first: run.first, is_lost, log, seed: world.random() }.create(&world.setup);
+        let create = |log| {
+            Recipe {
+                node: node.id,
+                first: run.first,
+                is_lost,
+                log,
+                seed: world.random(),
+                has_slow_disk: world.setup.has_slow_disks,
+            }
+            .create(&world.setup)
+        };
         let mut empty = Log::default();
         let membership =
             Membership::new(create(&mut empty).configuration(), disk.members.as_ref().map_or(0, |file| file.changes));

@@ -50,6 +50,8 @@ pub(crate) struct Log {
     /// Each with whether it begins a recovery.
     records: Vec<(Rc<dyn Any>, bool)>,
     synced: usize,
+    /// Whether a slow sync runs, during which the process goes on.
+    is_syncing: bool,
     /// The file `chosen` of Raft.
     bookmark: Option<Rc<dyn Any>>,
 }
@@ -59,8 +61,10 @@ impl Log {
         Records::of(&self.records, |(_, recovers)| *recovers)
     }
 
-    pub(crate) fn lose_unsynced(&mut self) {
+    /// Returns whether a slow sync was running.
+    pub(crate) fn lose_unsynced(&mut self) -> bool {
         self.records.truncate(self.synced);
+        mem::take(&mut self.is_syncing)
     }
 
     fn push<R: StoreNode>(&mut self, record: R::Record) {
@@ -76,6 +80,7 @@ pub(crate) struct Recipe<'a> {
     pub(crate) is_lost: bool,
     pub(crate) log: &'a mut Log,
     pub(crate) seed: u64,
+    pub(crate) has_slow_disk: bool,
 }
 
 impl Recipe<'_> {
@@ -91,8 +96,12 @@ impl Visitor<String> for Recipe<'_> {
         true
     }
 
+    fn wants_early_answers(&self) -> bool {
+        true
+    }
+
     fn store<R: StoreNode>(self, make: impl Make<R>) -> Self::Output {
-        let Self { node, first, is_lost, log, seed } = self;
+        let Self { node, first, is_lost, log, seed, has_slow_disk } = self;
         let mut process = make(node, first);
         if is_lost {
             process = process.without_memory(seed).expect("the protocol has a recovery");
@@ -100,12 +109,14 @@ impl Visitor<String> for Recipe<'_> {
         let bookmark = log.bookmark.iter().filter(|_| !log.records.is_empty()).map(typed);
         process = bookmark.fold(process.measured(), R::with_bookmark);
         log.records.iter().for_each(|(record, _)| process.replay(typed(record)));
-        log.synced = log.records.len();
+        (log.synced, log.is_syncing) = (log.records.len(), false);
         Box::new(Typed {
             process,
             timers: BTreeMap::new(),
             rng: ChaCha8Rng::seed_from_u64(seed),
             last_turn: Duration::ZERO,
+            has_slow_disk,
+            held: None,
         })
     }
 }
@@ -116,12 +127,15 @@ struct Typed<R: StoreNode> {
     rng: ChaCha8Rng,
     /// A node that is idle for a moment syncs the records for which no vote waits.
     last_turn: Duration,
+    has_slow_disk: bool,
+    /// During a slow sync: its end, and the votes that wait for it. It also covers the records that are written meanwhile.
+    held: Option<(Duration, Vec<Outgoing<R::Message>>)>,
 }
 
 impl<R: StoreNode> Replica for Typed<R> {
     fn turn(&mut self, events: Vec<Event<Packet, Infallible, Request>>, now: Duration, log: &mut Log) -> Turn {
-        let Self { process, timers, rng, last_turn } = self;
-        if mem::replace(last_turn, now) + QUIET <= now {
+        let Self { process, timers, rng, last_turn, has_slow_disk, held } = self;
+        if mem::replace(last_turn, now) + QUIET <= now && held.is_none() {
             log.synced = log.records.len();
         }
         let mut batch: Vec<_> =
@@ -131,11 +145,20 @@ impl<R: StoreNode> Replica for Typed<R> {
             Event::Receive { from, message } => Event::Receive { from, message: typed(&message.message) },
             Event::Request(request) => Event::Request(request),
         }));
+        let mut out = Effects::new();
+        process.step_all(batch, &mut out);
+        let leads = || process.counters().is_some_and(|status| status.leads);
+        if held.is_none() && *has_slow_disk && !out.sends_after_sync.is_empty() && leads() {
+            *held = Some((now + rng.random_range(Duration::ZERO..SLOWEST_SYNC), Vec::new()));
+        }
+        held.iter_mut().for_each(|(_, votes)| votes.append(&mut out.sends_after_sync));
+        out.sends_after_sync.extend(held.take_if(|(end, _)| *end <= now).into_iter().flat_map(|(_, votes)| votes));
+        log.is_syncing = held.is_some();
         let mut around = Around::<R> { log, timers, rng, now, turn: Turn::default() };
-        let Ok(()) = turn(process, batch, &mut Effects::new(), &mut around);
+        let Ok(()) = turn(process, [], &mut out, &mut around);
         let turn = around.turn;
-        log.bookmark = process.bookmark().map(|bookmark| Rc::new(bookmark) as _);
-        if LONG_LOG < log.records.len() && rng.random_ratio(1, TURNS_PER_CHECKPOINT) {
+        log.bookmark = process.bookmark().map(|bookmark| Rc::new(bookmark) as _).or(log.bookmark.take());
+        if held.is_none() && LONG_LOG < log.records.len() && rng.random_ratio(1, TURNS_PER_CHECKPOINT) {
             log.records.clear();
             process.checkpoint().into_iter().for_each(|record| log.push::<R>(record));
             log.synced = log.records.len();
@@ -144,7 +167,7 @@ impl<R: StoreNode> Replica for Typed<R> {
     }
 
     fn next_timer(&self) -> Option<Duration> {
-        self.timers.values().min().copied()
+        self.timers.values().chain(self.held.iter().map(|(end, _)| end)).min().copied()
     }
 
     fn configuration(&self) -> &Configuration {
@@ -225,6 +248,8 @@ fn typed<T: Clone + 'static>(value: &Rc<dyn Any>) -> T {
     value.downcast_ref::<T>().expect("all nodes of a run have the same protocol").clone()
 }
 
+/// The longest sync of a slow disk.
+const SLOWEST_SYNC: Duration = Duration::from_millis(300);
 /// A log with more records is long.
 const LONG_LOG: usize = 20;
 /// On average, a long log is replaced by a checkpoint after this many turns.

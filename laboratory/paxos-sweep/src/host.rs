@@ -41,6 +41,7 @@ impl Simulated for Host<'_> {
             spare: combination.spare,
             faults: conditions.faults(),
             has_old_copies: combination.faults.aims.contains(&Aim::OldCopy),
+            has_slow_disks: combination.faults.aims.contains(&Aim::PowerCut),
             has_slips: combination.has(Feature::Slips),
             has_other_clusters: combination.has(Feature::Clusters),
             failing: Duration::from_nanos(conditions.lasting),

@@ -48,9 +48,9 @@ impl Plan {
         }
         if let Some(Faults { kinds, aims }) =
             self.faults.as_ref().filter(|_| self.protocol.as_deref().is_some_and(is_host))
-            && (kinds.iter().any(|kind| !FAULTS.contains(kind)) || aims.iter().any(|aim| *aim != Aim::OldCopy))
+            && (kinds.iter().any(|kind| !FAULTS.contains(kind)) || aims.iter().any(|aim| !HOST_AIMS.contains(aim)))
         {
-            let possible = Faults { kinds: FAULTS.into(), aims: vec![Aim::OldCopy] };
+            let possible = Faults { kinds: FAULTS.into(), aims: HOST_AIMS.into() };
             return Err(format!("cannot use these --faults: the host has only {possible}"));
         }
         if self.protocol.is_none() && !SERVICES.iter().any(|(name, _)| self.may_draw(name)) {
@@ -116,7 +116,7 @@ impl Plan {
         faults.aims.retain(|aim| (protocol.as_str(), *aim) != ("small", Aim::OldCopy));
         if is_host(&protocol) {
             faults.kinds.retain(|kind| FAULTS.contains(kind));
-            faults.aims.retain(|aim| *aim == Aim::OldCopy);
+            faults.aims.retain(|aim| HOST_AIMS.contains(aim));
         }
         Combination { seed, protocol, mutant, nodes, spare, features, faults, failing }
     }
@@ -126,6 +126,8 @@ impl Plan {
         let mut rng = stream(seed, 2);
         let mut aims = Aim::ALL.to_vec();
         aims.retain(|aim| {
+            // With random numbers of its own, this fault does not affect the runs without it.
+            let rng = if *aim == Aim::PowerCut { &mut stream(seed, 10) } else { &mut rng };
             rng.random_bool(if focus.is_some() { 0.1 } else { 0.4 }) && !self.is_plain() || focus == Some(*aim)
         });
         if let Some(allowed) = &self.faults {
@@ -178,3 +180,5 @@ const fn share(feature: Feature, focus: Option<Aim>) -> f64 {
 /// The aimed fault on which a seed concentrates. These two need a cluster that works until their moment, so such a seed has only
 /// a few other faults.
 const FOCUS: [Option<Aim>; 4] = [None, None, Some(Aim::Away), Some(Aim::Stall)];
+/// The aimed faults of the host.
+const HOST_AIMS: [Aim; 2] = [Aim::OldCopy, Aim::PowerCut];

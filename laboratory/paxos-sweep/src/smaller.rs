@@ -113,6 +113,7 @@ impl Combination {
                 ("thrifty", 1, thrifty),
                 ("leases", 1, leases),
                 ("receipts", 1, is_store && entry.purpose == paxos_catalogue::Purpose::Log),
+                ("early_answers", 1, name == "kv-raft"),
             ];
             all.extend(rare.into_iter().filter_map(|(name, value, is_set)| is_set.then_some((name, value))));
         }

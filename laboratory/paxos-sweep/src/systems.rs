@@ -118,6 +118,10 @@ impl Visitor<String> for Creating<'_> {
         self.combination.mutant.is_none()
     }
 
+    fn wants_early_answers(&self) -> bool {
+        self.combination.mutant.is_none()
+    }
+
     fn decision<P: Decision<String>>(self, make: impl Make<P>) {
         (self.task)(&scripted(mixed(self.combination, simulated::basic(self.combination.nodes, make))));
     }

@@ -55,6 +55,23 @@ fn the_services_of_the_mutants_hold() {
     assert!(0 < etcd["writes in halves"] && 0 < etcd["commands refused as too new"], "{etcd:?}");
 }
 
+/// The power fails while a node goes on during a sync. So it can have delivered commands that its own disk lacks.
+#[test]
+fn each_service_survives_a_power_cut_during_a_sync() {
+    for (protocol, _) in SERVICES {
+        let faults = Some(Faults { kinds: vec![Kind::Crashed, Kind::AllCrashed], aims: vec![Aim::PowerCut] });
+        let plan = Plan { protocol: Some(protocol.to_owned()), faults, ..Plan::default() };
+        let runs = (0..300).map(|seed| plan.draw(seed)).filter(|run| !run.faults.aims.is_empty());
+        let has_cut = |run: &Combination| {
+            let outcome = run.run(Wanted::default());
+            assert_eq!(outcome.violation, None, "cargo paxos sweep {}", run.flags());
+            0 < outcome.counts.of_aim(Aim::PowerCut) || outcome.tally.iter().any(|it| it.0 == Aim::PowerCut.name())
+        };
+        let wanted = if is_full() { 3 } else { 1 };
+        assert_eq!(runs.filter(has_cut).take(wanted).count(), wanted, "{protocol}");
+    }
+}
+
 #[test]
 fn updates_hold_during_faults() {
     let happened = holds(Some("own"));
@@ -134,7 +151,7 @@ fn the_mistakes_of_the_host_are_found_and_told_as_steps() {
 
 /// Each feature and each aimed fault of a service meets each other one within a thousand seeds. Only with members are the first
 /// quorums always majorities, because the operator changes them. The small log does not detect old copies, and the
-/// host has no other aimed fault.
+/// host has no other aimed fault than these and power cuts.
 #[test]
 fn all_pairs_meet() {
     for (protocol, _) in SERVICES {
@@ -149,7 +166,11 @@ fn all_pairs_meet() {
                 .collect()
         };
         let runs: Vec<_> = (0..1_000).map(|seed| words(plan.draw(seed))).collect();
-        let has_aim = |aim: &&str| if *aim == "old-copy" { protocol != "small" } else { !protocol.starts_with("host") };
+        let has_aim = |aim: &&str| match *aim {
+            "old-copy" => protocol != "small",
+            "power-cut" => true,
+            _ => !protocol.starts_with("host"),
+        };
         let all = Feature::of(protocol)
             .iter()
             .map(|it| it.word())

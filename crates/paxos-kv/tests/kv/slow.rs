@@ -25,7 +25,10 @@ fn multi_paxos_elects_and_keeps_a_leader() {
 #[test]
 fn raft_elects_and_keeps_a_leader() {
     grid("raft", |id, quorums, leased| {
-        paxos_raft::Replica::new(id, quorums, Options::default()).leased(leased).with_receipts(true)
+        paxos_raft::Replica::new(id, quorums, Options::default())
+            .leased(leased)
+            .with_receipts(true)
+            .with_early_answers(true)
     });
 }
 
@@ -145,6 +148,10 @@ impl<P: Replica> System for Cluster<P> {
     }
 
     fn measures_delays(&self) -> bool {
+        true
+    }
+
+    fn works_during_syncs(&self) -> bool {
         true
     }
 

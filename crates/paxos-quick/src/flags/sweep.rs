@@ -35,10 +35,10 @@ Examples:
 
 The seed of a run selects all that no flag fixes: the service, the number of nodes, the features, and the faults. \
 Random faults are lost, duplicated and late messages, partitions of every shape, congested links, slow and paused nodes, \
-clocks that drift, crashes between any two effects, incomplete writes, and damaged or lost disks. Four faults aim at rare \
+clocks that drift, crashes between any two effects, incomplete writes, and damaged or lost disks. Five faults aim at rare \
 moments: a node that is away while the members change (away), a leader that pauses for longer than its lease (stall), \
-nodes that pause together (freeze), and a start with an old copy of a disk (old-copy). Then all faults end, and the \
-cluster must make progress again in time.
+nodes that pause together (freeze), a start with an old copy of a disk (old-copy), and a power cut while the disk of a \
+leader is behind (power-cut). Then all faults end, and the cluster must make progress again in time.
 
 The first violation ends the sweep, which prints the combination of this seed. The command then looks for a smaller run \
 with the same violation: first with fewer features and kinds of faults, then with fewer choices. It saves this run, and \

@@ -137,6 +137,7 @@ fn order(words: &[&str], line: &str) -> Result<Order, String> {
     Ok(match words {
         ["hold", id, _, ..] => Order::Hold(node(id)?, rest(line, 2).to_owned()),
         ["checkpoint", id] => Order::Checkpoint(node(id)?),
+        ["begin", "sync", id] => Order::BeginSync(node(id)?),
         ["copy", id] => Order::Copy(node(id)?),
         ["restore", id] => Order::Restore(node(id)?),
         _ => Order::Command(command(words, line)?),
@@ -165,7 +166,7 @@ fn command(words: &[&str], line: &str) -> Result<Command, String> {
             return Err(format!(
                 "invalid command `{}`: expected request n1 …, deliver [n1 n2 MESSAGE | NUMBER], duplicate …, drop …, \
                  sync [n1], fire n1 TIMER, crash n1 [keeping 3], restart n1, lose n1, cut n1 [n2], heal [n1 [n2]], \
-                 stabilize, hold n1 …, checkpoint n1, copy n1 or restore n1",
+                 stabilize, hold n1 …, begin sync n1, checkpoint n1, copy n1 or restore n1",
                 words.join(" ")
             ));
         }

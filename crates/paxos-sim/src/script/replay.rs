@@ -148,6 +148,7 @@ fn carry_out<P: Scriptable>(
         Order::Command(command) => return choose(command, world, watch, after),
         Order::Hold(id, words) => Step::Hold(*id, words.parse().map_err(|error| format!("{error}"))?),
         Order::Checkpoint(id) => Step::Checkpoint(*id),
+        Order::BeginSync(id) => Step::BeginSync(*id),
         Order::Copy(id) => Step::Copy(*id),
         Order::Restore(id) => Step::Restore(*id),
     };

@@ -59,6 +59,7 @@ pub fn write_steps<P: Scriptable>(header: &Header, about: &str, mut world: World
             Step::Choose(choice) => chosen(choice),
             Step::Hold(id, request) => format!("hold {id} {request}"),
             Step::Checkpoint(id) => format!("checkpoint {id}"),
+            Step::BeginSync(id) => format!("begin sync {id}"),
             Step::Copy(id) => format!("copy {id}"),
             Step::Restore(id) => format!("restore {id}"),
         };

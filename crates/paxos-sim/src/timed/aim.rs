@@ -17,11 +17,14 @@ pub enum Aim {
     Freeze,
     /// A node restarts with an old copy of its disk, while a peer that knows its missing past can reach it.
     OldCopy,
+    /// The disk of the leader becomes slow, so that the leader delivers commands that its own disk lacks. Then this node loses its
+    /// power, or all nodes do. Without a leader, this hits the node that has proposed last, or any node.
+    PowerCut,
 }
 
 impl Aim {
     /// All kinds.
-    pub const ALL: &[Self] = &[Self::Away, Self::Stall, Self::Freeze, Self::OldCopy];
+    pub const ALL: &[Self] = &[Self::Away, Self::Stall, Self::Freeze, Self::OldCopy, Self::PowerCut];
 
     /// The name on a command line.
     #[must_use]
@@ -41,6 +44,7 @@ impl Aim {
             Self::Stall => ["stall", "leaders stalled"],
             Self::Freeze => ["freeze", "pauses of several nodes"],
             Self::OldCopy => ["old-copy", "old copies"],
+            Self::PowerCut => ["power-cut", "power cuts during a sync"],
         }
     }
 }

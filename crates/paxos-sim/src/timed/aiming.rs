@@ -36,7 +36,15 @@ impl<S: System> Engine<'_, S> {
                 }
                 self.counts.add_aim(aim);
             }
-            (Aim::Away | Aim::Stall, None) => return self.agenda.enter(self.now + span / 16 + 1, Due::Aim(aim)),
+            (Aim::PowerCut, leader) => {
+                end += self.rng.random_range(span / 8..=span);
+                let position = leader.map(|leader| self.position(leader)).unwrap_or_else(|| self.random_node());
+                self.nodes[position].slow_disk = (end, self.rng.random_range(span / 64..=span / 4));
+                self.agenda.enter(end, Due::PowerCut(position));
+            }
+            (Aim::Away | Aim::Stall, None) => {
+                return self.agenda.enter(self.now + span / 16 + 1, Due::Aim(aim));
+            }
             (Aim::Freeze, _) => {
                 end += self.rng.random_range(span / 16..=span / 2);
                 let spared = self.companions(self.all());
@@ -53,6 +61,15 @@ impl<S: System> Engine<'_, S> {
             }),
         }
         self.plan_aim(aim, end);
+    }
+
+    /// A node loses its power if it works during a sync now. Often the other nodes share its power supply.
+    pub(super) fn cut_power(&mut self, position: usize) {
+        if self.nodes[position].background.is_some_and(|sync| !sync.has_ended) {
+            let hits_all = self.rng.random_bool(0.5);
+            (0..self.nodes.len()).filter(|node| hits_all || *node == position).for_each(|node| self.fail(node));
+            self.counts.add_aim(Aim::PowerCut);
+        }
     }
 
     fn leave(&mut self, leader: NodeId) {

@@ -1,14 +1,14 @@
 //! The loop of a node. Like `paxos_node::drive`, a node works in batches:
 //!
 //! 1. It processes an overdue timer, and the inputs that [`Overdue`] admits. It sends the messages that do not need a sync.
-//! 2. If votes wait for its records, it syncs them once. Then it sends the votes.
+//! 2. If votes wait for its records, it syncs them once. Then it sends the votes. `syncing.rs` has this step.
 //! 3. It sets its timers. Events that have arrived in the meantime are the next batch.
 //!
 //! So a node uses its processor, its link and its disk in the same order as a real node.
 
 use std::{collections::VecDeque, time::Duration};
 
-use paxos_process::{Awaited, NodeId, Overdue, Process, QUIET, Silence};
+use paxos_process::{Awaited, NodeId, Overdue, Process, Silence};
 use rand::{Rng, RngExt};
 
 use super::{
@@ -16,7 +16,6 @@ use super::{
     agenda::{Time, nanoseconds},
     engine::Engine,
     machine::{Due, Job, Machine, Work},
-    store::encoded,
 };
 use crate::{Choice, Step};
 
@@ -94,7 +93,7 @@ impl<S: System> Engine<'_, S> {
     /// Starts the next batch of a node, if the node is idle and has work.
     pub(super) fn go(&mut self, position: usize) {
         let node = &self.nodes[position];
-        if node.is_busy || node.inbox.is_empty() || self.now < node.paused_until {
+        if node.is_busy || node.inbox.is_empty() || self.now < node.paused_until || self.must_wait_for_disk(position) {
             return;
         }
         if self.system.sends_together() && self.now < self.cores.begin(self.now) {
@@ -200,36 +199,13 @@ impl<S: System> Engine<'_, S> {
         }
     }
 
-    /// The node has processed a batch since `begins`. Now it syncs its disk if this is necessary.
-    pub(super) fn finish_steps(&mut self, position: usize, begins: Time, must_sync: bool) {
-        let node = &mut self.nodes[position];
-        let mut end = self.leaves;
-        node.is_syncing = must_sync || self.world.waiting(node.id).next().is_some();
-        if node.is_syncing {
-            let (least, most) = self.conditions.costs.sync;
-            let sync = if least < most { self.rng.random_range(least..=most) } else { least };
-            let sync = sync + std::mem::take(&mut node.unsynced) * self.hardware.written / 1_000;
-            end += node.slowness.0 * node.slowness.1 * sync;
-            node.work.syncing += end - self.leaves;
-            node.work.syncs += 1;
-            node.pace.synced(Duration::from_nanos(end - self.leaves));
-            self.leaves = end.min(self.leaves + node.slowness.0 * self.hardware.flush);
-        }
-        node.work.busy += self.leaves - begins;
-        self.cores.end(self.leaves);
-        self.agenda.enter(end, Due::Processed(position, node.life));
-        self.leaves = self.now;
-    }
-
     /// Ends the batch of a node, and the sync if there was one. Then the node sends its votes and sets its timers.
     pub(super) fn end_batch(&mut self, position: usize) {
         let (begins, life) = (self.cores.begin(self.now), self.nodes[position].life);
         self.leaves = begins;
-        if std::mem::take(&mut self.nodes[position].is_syncing) {
-            self.sync(position);
-            if self.nodes[position].life != life {
-                return; // its disk has failed
-            }
+        self.end_sync(position);
+        if self.nodes[position].life != life {
+            return; // its disk has failed
         }
         for timer in std::mem::take(&mut self.nodes[position].new_timers) {
             if self.world.timers(self.nodes[position].id).contains(&timer) {
@@ -270,54 +246,15 @@ impl<S: System> Engine<'_, S> {
         }
     }
 
-    fn sync(&mut self, position: usize) {
-        let id = self.nodes[position].id;
-        if let Some(kind) = self.nodes[position].failing.take() {
-            self.counts.add(kind);
-            match &mut self.nodes[position].store {
-                Some(store) if !store.rules.ends_with_its_disk => store.fails(),
-                _ => return self.fail(position),
-            }
-        }
-        self.apply_if_possible(Choice::Sync(id));
-        if self.nodes[position].store.as_ref().is_some_and(|store| store.is_long()) && !self.world.has_unsynced(id) {
-            // A run without aimed faults must be a list of choices, and this step is none.
-            if !self.system.aims().is_empty() && self.world.is_up(id) {
-                self.take_step(Step::Checkpoint(id));
-            }
-            let records: Vec<Vec<u8>> = self.world.disk(id).checkpoint().iter().map(encoded).collect();
-            self.nodes[position].store.iter_mut().for_each(|store| store.replace(&records));
-            self.counts.add(Kind::Checkpoint);
-        }
-    }
-
     /// A node has ended a batch. It continues with the next one, or it is idle.
     pub(super) fn rest(&mut self, position: usize) {
-        self.nodes[position].is_busy = false;
+        let node = &mut self.nodes[position];
+        node.is_busy = node.background.is_some_and(|sync| sync.has_ended) && node.paused_until <= self.now;
+        if node.is_busy {
+            return self.end_batch(position);
+        }
         self.go(position);
-        let node = &mut self.nodes[position];
-        if !node.is_busy && !node.awaits_quiet && self.world.has_unsynced(node.id) {
-            node.awaits_quiet = true;
-            let at = (node.unsynced_since + nanoseconds(QUIET)).max(self.now);
-            self.agenda.enter(at, Due::Quiet(position, node.life));
-        }
-    }
-
-    /// If a node is idle, it syncs records that no vote has waited for.
-    pub(super) fn sync_if_idle(&mut self, position: usize) {
-        let node = &mut self.nodes[position];
-        node.awaits_quiet = false;
-        if node.is_busy || self.now < node.paused_until {
-            return; // it calls `rest` later
-        }
-        if self.now < node.unsynced_since + nanoseconds(QUIET) {
-            return self.rest(position); // these are newer records
-        }
-        if self.world.has_unsynced(node.id) {
-            node.is_busy = true;
-            self.leaves = self.cores.begin(self.now);
-            self.finish_steps(position, self.leaves, true);
-        }
+        self.plan_sync(position);
     }
 
     /// The pause of a node ends, unless another one has begun in the meantime.

@@ -9,7 +9,7 @@ use std::{
 
 use chacha20::ChaCha8Rng;
 use paxos_messages::Observed;
-use paxos_process::{NodeId, NodeSet, Pace, Process, Silence};
+use paxos_process::{NodeId, NodeSet, Pace, Process, Silence, Syncs};
 use rand::{RngExt, SeedableRng};
 
 use super::{
@@ -92,6 +92,10 @@ impl<'a, S: System> Engine<'a, S> {
             is_busy: false,
             is_done: false,
             is_syncing: false,
+            background: None,
+            syncs: Syncs::default(),
+            pause: None,
+            slow_disk: (0, 0),
             awaits_quiet: false,
             paused_until: 0,
             slow: (0, 0),
@@ -252,12 +256,19 @@ impl<'a, S: System> Engine<'a, S> {
         match due {
             Due::Processed(position, life)
             | Due::Wake(position, life)
+            | Due::Synced(position, life)
             | Due::Sent(position, life)
             | Due::Quiet(position, life)
             | Due::Restart(position, life)
             | Due::Crash(position, life)
                 if !lives(position, life) => {}
-            Due::Strike(..) | Due::Cut(_) | Due::Clog(..) | Due::Crash(..) | Due::Aim(_) | Due::Return(_)
+            Due::Strike(..)
+            | Due::Cut(_)
+            | Due::Clog(..)
+            | Due::Crash(..)
+            | Due::Aim(_)
+            | Due::PowerCut(_)
+            | Due::Return(_)
                 if self.mended.is_some() => {}
             Due::Transmit(from, to) => self.transmit(from, to),
             Due::Deliver(packet, bytes) => self.arrive(packet, bytes),
@@ -268,6 +279,7 @@ impl<'a, S: System> Engine<'a, S> {
             }
             Due::Processed(position, _) => self.end_batch(position),
             Due::Wake(position, _) | Due::Sent(position, _) => self.rest(position),
+            Due::Synced(position, _) => self.on_synced(position),
             Due::Resume(position) => self.resume(position),
             Due::Quiet(position, _) => self.sync_if_idle(position),
             Due::Ask => self.ask(),
@@ -275,6 +287,7 @@ impl<'a, S: System> Engine<'a, S> {
             Due::Crash(position, _) => self.fail(position),
             Due::Strike(kind, mean) => self.strike(kind, mean),
             Due::Aim(aim) => self.aim(aim),
+            Due::PowerCut(position) => self.cut_power(position),
             Due::Return(away) => self.come_back(away),
             Due::Cut(links) => links.into_iter().for_each(|(from, to)| self.apply_if_possible(Choice::Cut(from, to))),
             Due::Heal(links) => links.into_iter().for_each(|(from, to)| self.apply_if_possible(Choice::Heal(from, to))),

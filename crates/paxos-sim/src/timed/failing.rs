@@ -41,6 +41,7 @@ impl<S: System> Engine<'_, S> {
         (node.life, node.failing, node.unsynced) = (node.life + 1, None, 0);
         (node.is_busy, node.is_done, node.is_syncing, node.awaits_quiet) = (false, false, false, false);
         (node.paused_until, node.closed, node.silence, node.pace, node.collected) = Default::default();
+        (node.background, node.syncs, node.pause, node.slow_disk) = Default::default();
         node.new_timers.clear();
         node.witnessed.clear();
         let unread = take(&mut node.inbox).into_iter();
@@ -161,7 +162,7 @@ impl<S: System> Engine<'_, S> {
         self.heal();
         for position in 0..self.nodes.len() {
             let node = &mut self.nodes[position];
-            (node.slow, node.failing, node.paused_until) = ((0, 0), None, 0);
+            (node.slow, node.slow_disk, node.failing, node.paused_until) = Default::default();
             self.resume(position);
             self.restart(position);
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use paxos_codec::encoded_len;
 use paxos_messages::{Fact, Observed, Slot};
-use paxos_process::{NodeId, NodeSet, Pace, Past, Silence};
+use paxos_process::{NodeId, NodeSet, Pace, Past, Silence, Syncs};
 use paxos_wal::Image;
 use serde::Serialize;
 
@@ -13,6 +13,7 @@ use super::{
     Aim, Counts, Kind, System,
     agenda::Time,
     store::{Store, encoded},
+    syncing::Background,
 };
 use crate::{Happening, Packet};
 
@@ -31,11 +32,13 @@ pub(super) enum Due<P: Observed> {
     Wake(usize, u32),
     /// A node has processed a batch. If votes wait for its records, these are synced.
     Processed(usize, u32),
+    /// A sync ends during which its node has gone on.
+    Synced(usize, u32),
     /// A node has sent its votes.
     Sent(usize, u32),
     /// The pause of a node ends.
     Resume(usize),
-    /// A node may have been idle for long enough to sync records that no vote waits for.
+    /// An idle node may have waited long enough before its next sync.
     Quiet(usize, u32),
     /// The load returns its next requests.
     Ask,
@@ -47,6 +50,8 @@ pub(super) enum Due<P: Observed> {
     Strike(Kind, Time),
     /// An aimed fault begins.
     Aim(Aim),
+    /// The second part of [`Aim::PowerCut`].
+    PowerCut(usize),
     /// A node that is away may return.
     Return(Away),
     /// Links are cut, and lose all messages.
@@ -75,6 +80,13 @@ pub(super) struct Machine<P: Observed> {
     pub(super) is_done: bool,
     /// Whether it syncs its disk at the end of the batch.
     pub(super) is_syncing: bool,
+    /// The sync during which it goes on.
+    pub(super) background: Option<Background>,
+    pub(super) syncs: Syncs,
+    /// During the [pause](Syncs::pause) of its disk: the end of the pause, and the number of votes that waited at its beginning.
+    pub(super) pause: Option<(Time, usize)>,
+    /// The end of a slow period of its disk, and the additional time for each sync until then.
+    pub(super) slow_disk: (Time, Time),
     /// Whether [`Due::Quiet`] is planned.
     pub(super) awaits_quiet: bool,
     pub(super) paused_until: Time,

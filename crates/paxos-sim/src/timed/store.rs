@@ -61,6 +61,8 @@ pub(super) struct Store {
     ends: Vec<usize>,
     /// The number of synced records. They are the first ones.
     synced: usize,
+    /// The number of records that the running sync covers, if the node goes on during it.
+    syncing: Option<usize>,
     /// The number of records that the note in the other file covers.
     noted: usize,
     /// Data that the node wrongly takes to be stable. There is none unless a rule is broken.
@@ -92,7 +94,15 @@ pub(super) enum Found {
 impl Store {
     /// Creates an empty log that follows these rules.
     pub(super) fn new(rules: Storage) -> Self {
-        Self { rules, image: Image::new(), ends: Vec::new(), synced: 0, noted: 0, belief: Belief::default() }
+        Self {
+            rules,
+            image: Image::new(),
+            ends: Vec::new(),
+            synced: 0,
+            syncing: None,
+            noted: 0,
+            belief: Belief::default(),
+        }
     }
 
     /// Appends a record. Returns its size in the file.
@@ -102,8 +112,12 @@ impl Store {
         Image::RECORD_HEADER + record.len()
     }
 
+    pub(super) fn begin_sync(&mut self) {
+        self.syncing = Some(self.ends.len());
+    }
+
     pub(super) fn synced(&mut self) {
-        self.synced = self.ends.len();
+        self.synced = self.syncing.take().unwrap_or(self.ends.len());
         self.belief.cached = None;
     }
 
@@ -144,7 +158,7 @@ impl Store {
             self.ends.push(end);
         }
         debug_assert_eq!(end, self.image.bytes().len(), "every record is at its expected position");
-        self.noted = self.ends.len();
+        (self.noted, self.syncing) = (self.ends.len(), None);
         self.synced();
         self.belief = Belief::default();
     }

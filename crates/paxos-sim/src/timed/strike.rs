@@ -44,7 +44,7 @@ impl<S: System> Engine<'_, S> {
         }
     }
 
-    fn random_node(&mut self) -> usize {
+    pub(super) fn random_node(&mut self) -> usize {
         self.rng.random_range(0..self.nodes.len())
     }
 

@@ -200,7 +200,7 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
         if self.world.nodes[self.position].unsynced.is_empty() {
             self.send(votes);
         } else if !votes.is_empty() {
-            self.node().held.extend(votes);
+            self.node().hold(votes);
         }
     }
 

@@ -22,6 +22,9 @@ impl<P: Observed + Clone + Hash> World<P> {
             Step::Checkpoint(id) => self.obstacle(&Choice::Crash(*id)).or_else(|| {
                 self.has_unsynced(*id).then(|| format!("{id} has records that are not synced: `sync {id}`"))
             }),
+            Step::BeginSync(id) => self.obstacle(&Choice::Sync(*id)).or_else(|| {
+                self.nodes[self.known(*id)].syncing.map(|_| format!("the last sync of {id} has not ended: `sync {id}`"))
+            }),
         }
     }
 
@@ -49,6 +52,10 @@ impl<P: Observed + Clone + Hash> World<P> {
             Step::Restore(id) => {
                 let copy = self.copy(*id).expect("there is a copy").clone();
                 self.replace_disk(self.known(*id), copy);
+            }
+            Step::BeginSync(id) => {
+                let node = self.node(self.known(*id));
+                node.syncing = Some((node.unsynced.len(), node.held.len()));
             }
             Step::Checkpoint(id) => {
                 let node = self.node(self.known(*id));

@@ -74,6 +74,10 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
         true
     }
 
+    fn works_during_syncs(&self) -> bool {
+        true
+    }
+
     fn load(&self, _: u64) -> Gauges {
         Gauges::new(self.quorums, P::HAS_OWNERS, self.setting.nodes.len())
     }

@@ -113,7 +113,9 @@ impl Operator {
     fn crash(&mut self, nodes: NodeSet) {
         for node in nodes {
             self.stop(node);
-            self.nodes[&node].node.disk.borrow_mut().log.lose_unsynced();
+            if self.nodes[&node].node.disk.borrow_mut().log.lose_unsynced() {
+                self.world.judge.count(Aim::PowerCut.name());
+            }
         }
         for node in nodes {
             if self.rng.random_bool(0.7) {
