@@ -4,9 +4,10 @@
 #     docs/scripts/measure.sh                    all sections
 #     docs/scripts/measure.sh store fail-over    only these
 #
-# It needs jq and openssl, and etcd for the section of that name. PAXOS and PAXOS_ETCD can name programs that are already built.
+# It needs jq and openssl, etcd for the section of that name, and etcd and strace for slow-disks.
+# PAXOS and PAXOS_ETCD can name programs that are already built.
 set -euo pipefail
-sections=(builds store fail-over etcd simulator libraries)
+sections=(builds store fail-over etcd slow-disks simulator libraries)
 rounds=${ROUNDS:-5}
 median='def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;'
 
@@ -47,9 +48,43 @@ measure-fail-over() {
 
 measure-etcd() {
     etcd --version | sed -n 1p
-    cargo bench --quiet --profile release -p paxos-etcd --bench beside_etcd -- --rounds "$rounds" \
+    cargo bench --quiet --profile release -p paxos-etcd --bench beside_etcd -- --rounds "$rounds" "$@" \
         ${PAXOS_ETCD:+--program "$(realpath "$PAXOS_ETCD")"}
 }
+
+measure-slow-disks() {
+    echo '| mean, ms | 1 writer | 16 writers | a read beside them | with leases | 16 writers, if syncs of the leader take 60 ms |'
+    for protocol in multi raft; do
+        for _ in $(seq "$rounds"); do
+            { slow 10 '--clients 1' && slow 10 '--clients 16' '--clients 1 --reads 100' &&
+                LEASES=--leases slow 10 '--clients 16' '--clients 1 --reads 100' && slow 60 '--clients 16'; } |
+                jq -sc 'map(1000 * .clients / .operations_per_second) | del(.[3])'
+        done | jq -rs "$median"'transpose | map(median * 10 | round / 10) | "| '$protocol' | \(join(" | ")) |"'
+    done
+    measure-etcd --slow-syncs 10
+}
+
+# slow MS LOAD…: runs these loads together on a new cluster. The syncs of its leader take MS longer, and the others 10 ms.
+slow() (
+    local nodes=(127.0.0.1:2740{1,2,3}) kv loads=() running=()
+    trap 'kill "${running[@]}"; wait; rm -r "$work"/slow-*' EXIT
+    (umask 077 && openssl rand -hex 32 >"$work/slow-key")
+    for id in 1 2 3; do
+        strace -D -f --seccomp-bpf -o /dev/null -e trace=fsync,fdatasync -e "inject=fsync,fdatasync:delay_exit=$((id == 1 ? $1 : 10))ms" \
+            "$(program)" node --new-cluster --id $id --peers "1=${nodes[0]},2=${nodes[1]},3=${nodes[2]}" --data "$work/slow-$id" \
+            --key "$work/slow-key" --protocol "$protocol" ${LEASES:-} >/dev/null 2>&1 </dev/null &
+        running+=($!)
+    done
+    kv=(--to "${nodes[0]},${nodes[1]},${nodes[2]}" --key "$work/slow-key")
+    for _ in $(seq 60); do paxos kv put "${kv[@]}" first write && paxos kv transfer "${kv[@]}" 1 && break || sleep 0.3; done >/dev/null 2>&1
+    paxos kv transfer "${kv[@]}" 1 >/dev/null
+    for ((nth = 2; nth <= $#; nth++)); do
+        paxos kv load "${kv[@]}" --puts --seconds 3 --json ${!nth} >"$work/slow-load-$nth" &
+        loads+=($!)
+    done
+    wait "${loads[@]}"
+    cat "$work"/slow-load-*
+)
 
 measure-simulator() {
     # The scenario demands an idle machine, and the load average still includes the section before.
@@ -87,7 +122,8 @@ first() {
     awk -v command="$*" '{ printf "| `%s` | %.0f | %.0f |\n", command, $1, $2 + $3 }' "$work/time"
 }
 
-paxos() { TMPDIR=$work command "${PAXOS:-${CARGO_TARGET_DIR:-target}/release/paxos}" "$@"; }
+program() { echo "${PAXOS:-${CARGO_TARGET_DIR:-target}/release/paxos}"; }
+paxos() { TMPDIR=$work command "$(program)" "$@"; }
 
 [ $# != 0 ] || set -- "${sections[@]}"
 for section; do
@@ -103,7 +139,7 @@ echo "$(nproc) cores of$(grep -m1 'model name' /proc/cpuinfo | cut -d: -f2), $(f
     "$(df --output=fstype "$work" | tail -n 1), $(uname -sr), $(rustc --version), commit $(git rev-parse --short HEAD)"
 for section; do
     echo -e "\n## $section (load average $(cut -d' ' -f1 /proc/loadavg))\n"
-    if [[ -z ${PAXOS:-} && $section =~ store|fail-over|simulator ]]; then cargo build --quiet --release -p paxos-cli; fi
+    if [[ -z ${PAXOS:-} && $section =~ store|fail-over|slow-disks|simulator ]]; then cargo build --quiet --release -p paxos-cli; fi
     before=$(head -n 1 /proc/stat)
     "measure-$section"
     # A virtual machine can look idle while its host serves other guests.

@@ -30,6 +30,9 @@ struct Options {
     /// The number of turns of each program
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..))]
     rounds: u8,
+    /// Measure latencies instead, while each sync takes this many milliseconds longer. Needs strace
+    #[arg(long, value_name = "MS")]
+    slow_syncs: Option<u16>,
     /// `cargo bench` passes this option.
     #[arg(long, hide = true)]
     bench: bool,
@@ -41,15 +44,18 @@ fn main() -> Result<()> {
     for round in 1..=options.rounds {
         eprintln!("round {round} of {}", options.rounds);
         let turns = [(&options.etcd, true)].into_iter().chain(options.program.iter().map(|program| (program, false)));
-        rounds.push(turns.map(|(program, is_etcd)| turn(program, is_etcd)).collect::<Result<Vec<_>>>()?);
+        rounds.push(
+            turns.map(|(program, is_etcd)| turn(program, is_etcd, options.slow_syncs)).collect::<Result<Vec<_>>>()?,
+        );
     }
     for (column, program) in (1..).zip(&options.program) {
-        println!("\n{}\n\n| per second | etcd | these nodes | ratio: median (range) |", program.display());
+        let (unit, digits) = if options.slow_syncs.is_some() { ("mean, ms", 1) } else { ("per second", 0) };
+        println!("\n{}\n\n| {unit} | etcd | these nodes | ratio: median (range) |", program.display());
         println!("|---|---:|---:|---:|");
         for (row, (name, _)) in rounds[0][0].iter().enumerate() {
             let [etcd, own] = [0, column].map(|column| spread(rounds.iter().map(|round| round[column][row].1))[1]);
             let [least, median, most] = spread(rounds.iter().map(|round| round[column][row].1 / round[0][row].1));
-            println!("| {name} | {etcd:.0} | {own:.0} | {median:.2} ({least:.2} to {most:.2}) |");
+            println!("| {name} | {etcd:.digits$} | {own:.digits$} | {median:.2} ({least:.2} to {most:.2}) |");
         }
     }
     Ok(())
@@ -62,8 +68,8 @@ fn spread(values: impl Iterator<Item = f64>) -> [f64; 3] {
     [0, (values.len() - 1) / 2, values.len() - 1].map(|index| values[index])
 }
 
-/// Starts three nodes, and returns the name and the rate of each row.
-fn turn(program: &Path, is_etcd: bool) -> Result<Vec<(String, f64)>> {
+/// Starts three nodes, and returns the name and the result of each row.
+fn turn(program: &Path, is_etcd: bool, slow_syncs: Option<u16>) -> Result<Vec<(String, f64)>> {
     // The temporary directory of the system can be in memory, where a sync costs nothing.
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let addresses: Vec<_> = free_addresses(NodeSet::first(6))?.into_values().collect();
@@ -80,13 +86,23 @@ fn turn(program: &Path, is_etcd: bool) -> Result<Vec<(String, f64)>> {
         } else {
             format!("node --new-cluster --id {id} --peers {all} --data n{id} --key key --clients {client}")
         };
-        let mut node = Command::new(program.canonicalize().as_deref().unwrap_or(program));
+        let mut node = command(program.canonicalize().as_deref().unwrap_or(program), slow_syncs);
         node.args(arguments.split(' ')).current_dir(&directory).stdout(Stdio::null()).stderr(Stdio::null());
-        let advice = || format!("cannot start {}: install it, or use --etcd and --program", program.display());
+        let name = node.get_program().display().to_string();
+        let advice = || format!("cannot start {name}: install it, or use --etcd and --program");
         nodes.push(Node(node.spawn().with_context(advice)?));
     }
     let runtime = Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(async { time::timeout(Duration::from_secs(600), measure(clients)).await })?
+    runtime.block_on(async { time::timeout(Duration::from_secs(600), measure(clients, slow_syncs.is_some())).await })?
+}
+
+/// With `-D`, strace does not become the parent of the program, so killing the child ends both.
+fn command(program: &Path, slow_syncs: Option<u16>) -> Command {
+    let Some(milliseconds) = slow_syncs else { return Command::new(program) };
+    let mut strace = Command::new("strace");
+    strace.args("-D -f --seccomp-bpf -o /dev/null -e trace=fsync,fdatasync -e".split(' '));
+    strace.arg(format!("inject=fsync,fdatasync:delay_exit={milliseconds}ms")).arg(program);
+    strace
 }
 
 /// A process that is killed when it is dropped.
@@ -98,7 +114,7 @@ impl Drop for Node {
     }
 }
 
-async fn measure(addresses: &[SocketAddr]) -> Result<Vec<(String, f64)>> {
+async fn measure(addresses: &[SocketAddr], has_slow_syncs: bool) -> Result<Vec<(String, f64)>> {
     let (mut all, mut rows) = (Vec::new(), Vec::new());
     for address in addresses.iter().cycle().take(CONNECTIONS) {
         all.push(Client::when_ready(*address).await?);
@@ -110,6 +126,9 @@ async fn measure(addresses: &[SocketAddr]) -> Result<Vec<(String, f64)>> {
         leader = leader.or(status.header.filter(|header| header.member_id == status.leader).map(|_| index));
     }
     all.rotate_left(leader.context("no node leads")?);
+    if has_slow_syncs {
+        return latencies(&all).await;
+    }
     rows.push(("listed keys, in pages of 500".into(), list(&all[0]).await?));
     for (what, writes) in [("writes", true), ("linearizable reads", false)] {
         for (who, connections, clients) in [
@@ -122,6 +141,17 @@ async fn measure(addresses: &[SocketAddr]) -> Result<Vec<(String, f64)>> {
         }
     }
     Ok(rows)
+}
+
+/// Each client waits for its answer, so the mean latency follows from the rate (Little's law).
+async fn latencies(all: &[Client]) -> Result<Vec<(String, f64)>> {
+    let mean = async |clients: u8, writes| {
+        let rate = work(all, clients.into(), writes, |_, time| time < 2 * LENGTH).await?;
+        anyhow::Ok(1_000.0 * f64::from(clients) / rate)
+    };
+    let (alone, (writes, reads)) = (mean(1, true).await?, tokio::try_join!(mean(16, true), mean(3, false))?);
+    let names = ["1 writer at the leader", "16 writers at all nodes", "3 readers beside them"].map(String::from);
+    Ok(names.into_iter().zip([alone, writes, reads]).collect())
 }
 
 /// Returns the requests per second. Each client sends its next request when it has the answer, while it `goes_on`.
