@@ -32,6 +32,7 @@ const FOLDERS: &[&str] = &[
     // Only for lab 13.
     "laboratory/paxos-project",
     // Only for `paxos lab cluster`.
+    "crates/paxos-tag",
     "crates/paxos-node",
     "laboratory/paxos-lab-node",
 ];

@@ -72,7 +72,8 @@ fn libraries(root: &Path, revision: &str) -> Result<Vec<String>> {
         "this repository has no commit {revision} with a folder `crates`. In a shallow clone, run `git fetch --unshallow`"
     );
     let folders = String::from_utf8_lossy(&folders.stdout);
-    Ok(folders.lines().filter(|name| !PROGRAMS.contains(name) && *name != INTERNAL).map(str::to_owned).collect())
+    let is_library = |name: &&str| !PROGRAMS.contains(name) && ![INTERNAL, "paxos-tag"].contains(name);
+    Ok(folders.lines().filter(is_library).map(str::to_owned).collect())
 }
 
 /// These crates in `crates/` are programs. No user imports their items.

@@ -43,10 +43,11 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // Many crates read text files with paxos-text. It depends on no other crate.
     (Driver, "paxos-text", ""),
     (Driver, "paxos-codec", ""),
+    (Driver, "paxos-tag", ""),
     (Driver, "paxos-wal", ""),
     // paxos-host is pure too, but it belongs to no protocol. `xtask/no-std` builds it.
     (Driver, "paxos-host", "process messages quorums members"),
-    (Driver, "paxos-node", "process codec host wal text"),
+    (Driver, "paxos-node", "process codec host tag wal text"),
     // The earlier name of paxos-protocols.
     (Both, "paxos", "protocols"),
     // paxos-kv is pure by default. Its feature `client` connects to nodes, whose addresses it reads from a file, `custom`

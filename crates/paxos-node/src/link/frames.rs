@@ -254,14 +254,14 @@ mod tests {
     use super::*;
     use crate::link::{
         key::Key,
-        seal::{Secret, Side},
+        seal::{Secret, Side, nonce},
     };
 
     fn ends() -> (Outbound, Inbound) {
         let secret = Secret::new(&Key::from_bytes([1; 32]), [b"hello", b"node"]);
         let mut inbound = Inbound::new();
-        inbound.admit(secret.seals(Side::Node).1);
-        (Outbound::new(secret.seals(Side::Caller).0), inbound)
+        inbound.admit(secret.seals(Side::Node, &nonce().unwrap()).1);
+        (Outbound::new(secret.seals(Side::Caller, &nonce().unwrap()).0), inbound)
     }
 
     /// Passes `bytes` to `inbound` in pieces that fit, and returns the values.

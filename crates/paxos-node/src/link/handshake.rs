@@ -13,9 +13,9 @@ use super::{
     error::ReadError,
     frames::{Inbound, framed},
     hello::{Admission, Challenge, Fields, Greeting, Hello, Role},
-    key::{Key, random},
+    key::Key,
     own::Own,
-    seal::{Nonce, Proof, Seal, Secret, Side},
+    seal::{Nonce, Proof, Seal, Secret, Side, nonce},
 };
 
 /// One end of a connection.
@@ -98,7 +98,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
         if !secret.proves(Side::Caller, &proof) {
             return Err(ReadError::Wrong("the caller does not have the cluster key".into()));
         }
-        let (outgoing, incoming) = secret.seals(Side::Node);
+        let (outgoing, incoming) = secret.seals(Side::Node, &hello.nonce);
         self.proving = hello.fields.as_ref().is_some_and(Fields::knows_admission_proof).then(|| Box::new(secret));
         let admitted = admit(&hello)?;
         self.write(self.framed_admission(&Ok(()))).await?;
@@ -174,7 +174,7 @@ impl Caller {
         let (key, has_fields) = (key.and_then(Key::if_secret), fields.is_some());
         let knows_admission_proof = fields.as_ref().is_some_and(Fields::knows_admission_proof);
         let peer = if let Role::Peer { to, .. } = role { Some(to) } else { None };
-        let hello = Hello::new(cluster, key.is_some(), random()?, role, fields).framed().map_err(io::Error::other)?;
+        let hello = Hello::new(cluster, key.is_some(), nonce()?, role, fields).framed().map_err(io::Error::other)?;
         Ok(Self { key: key.cloned(), hello, has_fields, knows_admission_proof, peer })
     }
 
@@ -199,7 +199,7 @@ impl Caller {
                     return Err("the node has a different cluster key".into());
                 }
                 let proof = framed(&secret.proof(Side::Caller)).map_err(|error| error.to_string())?;
-                (secret.seals(Side::Caller), Some(proof), Some(secret))
+                (secret.seals(Side::Caller, &nonce), Some(proof), Some(secret))
             }
             (Some(_), None) | (None, Some(_)) => return Err("only one side has a cluster key".into()),
         };
@@ -230,7 +230,7 @@ fn read_admission(payload: &[u8], secret: Option<&Secret>) -> Result<Admission, 
 
 /// The challenge of a node with a key, and the secret that checks the answer to it.
 fn challenge(key: &Key, hello: &[u8], node: NodeId, fields: Option<Fields>) -> io::Result<(Secret, Challenge)> {
-    let nonce = random()?;
+    let nonce = nonce()?;
     let secret = secret(key, hello, node, nonce, fields.as_ref());
     let keyed = Some((nonce, secret.proof(Side::Node)));
     Ok((secret, Challenge { node, keyed, fields }))
@@ -260,6 +260,8 @@ mod tests {
 
     use super::*;
     use crate::link::frames::HANDSHAKE;
+
+    mod offers;
 
     fn key() -> Key {
         Key::from_bytes([1; 32])

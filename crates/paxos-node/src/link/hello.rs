@@ -43,6 +43,8 @@
 //!
 //! If a node has leases, its membership text ends with its shortest election timeout: see `leases.rs`.
 //!
+//! In both versions, the nonces also select the kind of the tags: see `seal.rs`.
+//!
 //! `seal.rs` computes the proofs. Any program can refuse a hello. So a caller with a key only logs such a refusal, and
 //! tries again. It acts on the reason only if the expected peer has proved the key first. An earlier version sends no
 //! proof with this reason, so an attacker who can change the traffic of a running node of that version can replace it.
@@ -73,7 +75,7 @@ pub(crate) struct Hello {
     cluster: String,
     /// Whether the caller has a key. If only one end has a key, the node refuses the caller: see `check_key`.
     keyed: bool,
-    nonce: Nonce,
+    pub(super) nonce: Nonce,
     pub(crate) role: Role,
     /// `None` in version 7.
     #[serde(skip)]

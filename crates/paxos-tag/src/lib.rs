@@ -1,0 +1,59 @@
+//! The tags that authenticate the frames of a connection. This crate is internal, and can change in every release.
+//!
+//! A tag is that of AES-128-GCM-SIV (RFC 8452). The payload is the associated data, and the plaintext is empty, so
+//! nothing is encrypted. The nonce is the number of the frame. `link/seal.rs` in `paxos-node` derives the keys, and
+//! compares this construction with others.
+//!
+//! The code of the library is generic, so the crate that calls it also compiles it. `cargo paxos` does not optimise
+//! `paxos-node`, where a short frame would take 30 times as long. It optimises this crate, whose functions are not generic.
+//!
+//! ```toml
+//! [dependencies]
+//! paxos-tag = { git = "URL", rev = "COMMIT" }
+//! ```
+//!
+//! ```
+//! let key = paxos_tag::TagKey::new([7; 16]);
+//! let tag = key.tag(0, b"a vote");
+//! assert!(key.is_valid(0, b"a vote", tag));
+//! assert!(!key.is_valid(1, b"a vote", tag), "a frame cannot be repeated");
+//! ```
+
+#![no_std]
+
+use aes_gcm_siv::{AeadInOut, Aes128GcmSiv, KeyInit, Nonce};
+
+/// The key for the frames in one direction of one connection.
+pub struct TagKey(Aes128GcmSiv);
+
+impl TagKey {
+    /// Prepares a secret key.
+    #[must_use]
+    pub fn new(key: [u8; 16]) -> Self {
+        Self(Aes128GcmSiv::new(&key.into()))
+    }
+
+    /// The tag of the frame with this number.
+    ///
+    /// # Panics
+    ///
+    /// If `payload` has more than 64 GiB.
+    #[must_use]
+    pub fn tag(&self, number: u64, payload: &[u8]) -> [u8; 16] {
+        let tag = self.0.encrypt_inout_detached(&nonce(number), payload, (&mut [][..]).into());
+        tag.expect("a frame is far shorter than 64 GiB").into()
+    }
+
+    /// Whether `tag` belongs to the frame with this number. The comparison takes constant time.
+    #[must_use]
+    pub fn is_valid(&self, number: u64, payload: &[u8], tag: [u8; 16]) -> bool {
+        self.0.decrypt_inout_detached(&nonce(number), payload, (&mut [][..]).into(), &tag.into()).is_ok()
+    }
+}
+
+/// The number as 12 little-endian bytes.
+fn nonce(number: u64) -> Nonce {
+    let mut nonce = Nonce::default();
+    nonce[..8].copy_from_slice(&number.to_le_bytes());
+    nonce
+}
