@@ -5,7 +5,7 @@
 //! compares this construction with others.
 //!
 //! The code of the library is generic, so the crate that calls it also compiles it. `cargo paxos` does not optimise
-//! `paxos-node`, where a short frame would take 30 times as long. It optimises this crate, whose functions are not generic.
+//! `paxos-node`, where a short frame would take 20 times as long. It optimises this crate, which is not generic.
 //!
 //! ```toml
 //! [dependencies]
