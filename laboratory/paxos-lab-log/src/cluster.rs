@@ -11,8 +11,12 @@ pub const PROTOCOL: &str = "lab";
 
 /// The nodes of a cluster. All of them get each message, but only the answers of a slot's voters count.
 ///
-/// With `nodes 5`, `option members 3` and `option window 2`, the first three nodes vote, and α is 2. The only possible
-/// change makes the last three nodes the voters. A second change would need the command `Settle` of `paxos-members`.
+/// With `nodes 5`, `option members 3` and `option window 2`, the first three nodes vote, and α is 2. The checkers follow
+/// one [change](Self::change), which makes the last three nodes the voters. They would count a second one only after the command
+/// `Settle` of `paxos-members`, and never a change back.
+///
+/// The command `voters n1 n2` names any voters, any number of times. The checkers get no votes for the slots after it, so its
+/// script needs `option acceptors` in place of `option members`. A replay then does not check that a learned value is chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Cluster {
     /// All nodes.
@@ -33,14 +37,19 @@ impl Cluster {
         if header.quorums.rule() != Rule::Majority {
             return Err("the log of the labs waits for majorities: remove the line `quorums`".to_owned());
         }
-        if let Some(name) = header.options.keys().find(|name| !["members", "window"].contains(&name.as_str())) {
-            return Err(format!("invalid option {name:?}: the log of the labs has only `members` and `window`"));
+        if let Some(name) =
+            header.options.keys().find(|name| !["members", "acceptors", "window"].contains(&name.as_str()))
+        {
+            return Err(format!(
+                "invalid option {name:?}: the log of the labs has only `members`, `acceptors` and `window`"
+            ));
         }
         let nodes = header.quorums.members();
-        let [members, window] = ["members", "window"].map(|name| header.options.get(name).copied());
+        let option = |name: &str| header.options.get(name).copied();
+        let (members, window) = (option("members").or(option("acceptors")), option("window"));
         let all = nodes.len() as u64;
         if members.is_some_and(|members| !(1..=all).contains(&members)) {
-            return Err(format!("invalid option `members`: expected 1 to {all}"));
+            return Err(format!("invalid number of first voters: expected 1 to {all}"));
         }
         if window == Some(0) {
             return Err("invalid option `window`: expected at least 1".to_owned());
@@ -49,7 +58,7 @@ impl Cluster {
         Ok(Self { nodes, first, alpha: window.or(members.map(|_| 1)) })
     }
 
-    /// The only change of voters that is possible.
+    /// The only change of voters that the checkers follow.
     #[must_use]
     pub fn change(&self) -> Option<Command> {
         let voters = self.nodes.iter().skip(self.nodes.len() - self.first.len()).collect();

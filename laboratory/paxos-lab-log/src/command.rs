@@ -20,11 +20,11 @@ pub enum Command {
     Letter(char),
     /// `A1:x`: appends a letter once, even if the log contains copies of the command.
     Numbered(Numbered),
-    /// `members 1: n3 n4 n5, window 2`: changes the voters.
+    /// `members 1: n3 n4 n5, window 2` or `voters n3 n4 n5`: changes the voters.
     Members {
         /// The new voters.
         voters: NodeSet,
-        /// The α of the cluster. The checkers read it from the text of the change.
+        /// The α of the cluster. The checkers read it from the text of the change. 0 if they do not follow this change.
         window: u64,
     },
 }
@@ -52,6 +52,7 @@ impl fmt::Display for Command {
         match self {
             Self::Letter(letter) => write!(f, "{letter}"),
             Self::Numbered(command) => write!(f, "{command}"),
+            Self::Members { voters, window: 0 } => write!(f, "voters{}", spaced(*voters)),
             Self::Members { voters, window } => write!(f, "members 1:{}, window {window}", spaced(*voters)),
         }
     }
@@ -74,10 +75,14 @@ impl FromStr for Command {
         let members = || {
             let members: Members = text.parse().ok()?;
             let command = Self::Members { voters: members.voters(), window: members.window };
-            // This log has no learners, no other quorums and no second change.
+            // This log has no learners and no other quorums, and the checkers follow only its first change.
             (command.to_string().parse().ok() == Some(members)).then_some(command)
         };
-        text.parse().ok().map(Self::Letter).or_else(numbered).or_else(members).ok_or(
+        let voters = || {
+            let nodes = text.strip_prefix("voters ").filter(|nodes| !nodes.contains(','))?;
+            Some(Self::Members { voters: format!("members 1: {nodes}").parse::<Members>().ok()?.voters(), window: 0 })
+        };
+        text.parse().ok().map(Self::Letter).or_else(numbered).or_else(members).or_else(voters).ok_or(
             "expected one letter such as `x`, a numbered command such as `A1:x`, or a change such as \
              `members 1: n3 n4 n5, window 2`",
         )

@@ -17,7 +17,8 @@
 //! of `paxos-labs` shows that both have the same effects. Only their layers differ:
 //!
 //! - For a read, this leader asks a quorum, as in `paxos-multi`. It needs no slot.
-//! - The voters can change once, and the old ones must keep running: see [`Cluster`].
+//! - The voters can change, but a new voter gets no snapshot: see [`Cluster`].
+//! - A [`Request`] can skip rounds and slots, so that a short run can have large numbers.
 //!
 //! The folder `labs` has the files that students see, and the wrong versions with their runs. `paxos-labs` has the judge.
 
@@ -34,6 +35,7 @@ mod given;
 mod message;
 mod node;
 mod picks;
+mod request;
 mod rules;
 mod wrong;
 
@@ -42,7 +44,8 @@ pub use board::game;
 pub use cluster::{Cluster, PROTOCOL};
 pub use command::{Command, Entry, Numbered, Vote};
 pub use given::{deliver, members, once, read, slots, takeover};
-pub use message::{Effects, Message, Output, Record, Request};
+pub use message::{Effects, Message, Output, Record};
 pub use node::Node;
+pub use request::Request;
 pub use rules::{Rules, State};
 pub use wrong::{WRONG, Wrong};

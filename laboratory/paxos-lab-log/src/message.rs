@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use paxos_messages::{Ballot, multi};
+use paxos_messages::{Ballot, Slot, multi};
 
 use crate::{Command, Numbered};
 
@@ -34,12 +34,11 @@ pub enum Output {
     Read { read: u64, text: String },
     /// The node has replaced its state with a snapshot of it, which has this text.
     Restored { text: String },
+    /// The log of the node begins at this slot.
+    Begins { slot: Slot },
     /// The node refuses a change of voters, because only this one is possible.
     OtherChange { possible: Option<Command> },
 }
-
-/// What a client asks of a node. With `Compact`, a node goes on from a snapshot of its state, but keeps its log.
-pub type Request = multi::Request<Command>;
 
 /// What a node writes to its disk.
 pub type Record = paxos_small::Record<Command>;
@@ -64,6 +63,7 @@ impl fmt::Display for Output {
             Self::Answer { command, text } => write!(f, "answers {command} with {text:?}"),
             Self::Read { read, text } => write!(f, "answers read {read} with {text:?}"),
             Self::Restored { text } => write!(f, "goes on from a snapshot with {text:?}"),
+            Self::Begins { slot } => write!(f, "has a snapshot of all slots below {slot}"),
             Self::OtherChange { possible: Some(change) } => write!(f, "refuses all changes except `{change}`"),
             Self::OtherChange { possible: None } => f.write_str("refuses the change: it needs `option members`"),
         }

@@ -9,7 +9,10 @@ mod reads;
 use std::{collections::BTreeMap, sync::Arc};
 
 use paxos_members::Function;
-use paxos_messages::{Ballot, Slot, multi::Timer};
+use paxos_messages::{
+    Ballot, Slot,
+    multi::{self, Timer},
+};
 use paxos_process::{Event, EventOf, NodeId, NodeSet, Process};
 
 use crate::{
@@ -18,7 +21,8 @@ use crate::{
 };
 
 type Small = paxos_small::Message<Command>;
-type Told = paxos_messages::multi::Output<Command>;
+type Asked = multi::Request<Command>;
+type Told = multi::Output<Command>;
 
 /// A node of the log, with its application.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -129,12 +133,14 @@ impl Process for Node {
     fn step(&mut self, event: EventOf<Self>, out: &mut Effects) {
         match event {
             Event::Start => out.set_timer(Timer::Election),
-            Event::Timeout(Timer::Election) | Event::Request(Request::Campaign) => self.campaign(out),
+            Event::Timeout(Timer::Election) | Event::Request(Request::Log(Asked::Campaign)) => self.campaign(1, out),
+            Event::Request(Request::CampaignIn(round)) => self.campaign(round, out),
+            Event::Request(Request::BeginAt(slot)) => self.begin_at(slot, out),
             Event::Timeout(Timer::Heartbeat) => self.send_heartbeat(out),
-            Event::Request(Request::Propose(command)) => self.on_command(command, out),
-            Event::Request(Request::Read(read)) => self.on_read(read, out),
-            Event::Request(Request::Compact { .. }) => self.restore(out),
-            Event::Timeout(_) | Event::Request(Request::Transfer(_)) => {}
+            Event::Request(Request::Log(Asked::Propose(command))) => self.on_command(command, out),
+            Event::Request(Request::Log(Asked::Read(read))) => self.on_read(read, out),
+            Event::Request(Request::Log(Asked::Compact { .. })) => self.restore(out),
+            Event::Timeout(_) | Event::Request(Request::Log(Asked::Transfer(_))) => {}
             Event::Receive { from, message } => match message {
                 Message::Log(message) => self.receive(from, message, out),
                 Message::Question { ballot, question } => self.on_question(from, ballot, question, out),

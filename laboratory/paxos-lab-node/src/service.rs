@@ -8,7 +8,7 @@
 //!
 //! The answer `None` tells the client to send its request again, to the next node.
 
-use paxos_lab_log::{Command, Effects, Message, Node, Output, Record, Request};
+use paxos_lab_log::{Command, Message, Node, Output, Record, Request};
 use paxos_messages::multi::{self, Timer};
 use paxos_process::{EffectsOf, Event, EventOf, Process};
 
@@ -34,21 +34,17 @@ impl Process for Service {
             Event::Receive { from, message } => Event::Receive { from, message },
             Event::Request((token, request)) => match (request.as_str(), request.parse()) {
                 ("show", _) => return out.emit((token, Some(self.log.text().to_owned()))),
-                ("read", _) => Event::Request(Request::Read(token)),
+                ("read", _) => Event::Request(Request::Log(multi::Request::Read(token))),
                 (_, Ok(command @ Command::Numbered(_))) => {
                     self.waiting.push((token, command));
-                    Event::Request(Request::Propose(command))
+                    Event::Request(Request::Log(multi::Request::Propose(command)))
                 }
                 _ => return out.emit((token, None)),
             },
         };
-        let mut own = Effects::new();
-        self.log.step(event, &mut own);
-        out.sends.append(&mut own.sends);
-        out.records.append(&mut own.records);
-        out.sends_after_sync.append(&mut own.sends_after_sync);
-        out.timers.append(&mut own.timers);
-        own.outputs.into_iter().for_each(|output| self.answer(output, out));
+        for output in out.inside(|out| self.log.step(event, out)) {
+            self.answer(output, out);
+        }
     }
 
     fn replay(&mut self, record: Record) {

@@ -8,7 +8,7 @@ pub use crate::types::Vote;
 pub use paxos_messages::Ballot;
 
 use crate::{
-    far::{self, Dice},
+    far::{self, Draw},
     notes::{Cases, listed, named, only},
     story::Story,
 };
@@ -50,12 +50,12 @@ pub(crate) fn cases(choose: Choose, cases: &mut Cases) {
         }
     }
     let ballots = [&ballots[..3], &far::BALLOTS].concat();
-    for (length, mut dice) in Dice::for_lengths(60) {
-        let values: Vec<char> = ballots.iter().map(|_| dice.pick(&['a', 'b', 'x', 'y'])).collect();
+    for (length, mut draw) in Draw::for_lengths(60) {
+        let values: Vec<char> = ballots.iter().map(|_| draw.pick(&['a', 'b', 'x', 'y'])).collect();
         // Most votes are low, so that the only highest one can be anywhere in the list.
-        let highest = 1 + dice.below(ballots.len() - 1);
-        let mut list: Vec<usize> = (0..=dice.below(length.min(20))).map(|_| dice.below(highest)).collect();
-        list.insert(dice.below(list.len() + 1), highest);
+        let highest = 1 + draw.below(ballots.len() - 1);
+        let mut list: Vec<usize> = (0..=draw.below(length.min(20))).map(|_| draw.below(highest)).collect();
+        list.insert(draw.below(list.len() + 1), highest);
         ask(
             choose,
             &list.iter().map(|at| Vote { ballot: ballots[*at], value: values[*at] }).collect::<Vec<_>>(),
@@ -71,7 +71,7 @@ fn ask(choose: Choose, reports: &[Vote], cases: &mut Cases) {
         let reported = || listed(reports.iter().map(named), ", ", "none");
         let describe = || format!("the own value is `{own}`, and these votes were reported: {}", reported());
         let faults = |proposed: &char| only(fault(NodeId(1), ballot, reports, own, *proposed));
-        cases.ask(describe, || choose(reports, own), faults, |_| Story::of_proposer(reports, own));
+        cases.ask(describe, || choose(reports, own), faults, |_| Vec::from_iter(Story::of_proposer(reports, own)));
     }
 }
 

@@ -9,7 +9,7 @@ pub use paxos_messages::Ballot;
 pub use paxos_process::NodeId;
 
 use crate::{
-    far::{self, Dice},
+    far::{self, Draw},
     notes::{Cases, listed, named, only},
     story::Story,
 };
@@ -45,9 +45,9 @@ pub(crate) fn fault(node: NodeId, arrived: &[(NodeId, Vote)], nodes: usize, chos
     }
 }
 
-/// `n1`, or `n1 and n2`.
+/// `n1`, `n1 and n2`, or `n1, n2 and n3`.
 fn names(nodes: NodeSet) -> String {
-    listed(nodes.iter(), " and ", "")
+    listed(nodes.iter(), " and ", "").replacen(" and", ",", nodes.len().saturating_sub(2))
 }
 
 /// Calls the rule with every small list of messages, in clusters of several sizes, and with some long lists.
@@ -77,21 +77,21 @@ pub(crate) fn cases(count: Count, cases: &mut Cases) {
             ask(count, list.into_iter().map(|position| messages[position].clone()).collect(), nodes, cases);
         }
     }
-    for (length, mut dice) in Dice::for_lengths(80) {
-        let (nodes, mut arrived) = (3 + dice.below(length.min(13)) as u8, Vec::new());
+    for (length, mut draw) in Draw::for_lengths(80) {
+        let (nodes, mut arrived) = (3 + draw.below(length.min(13)) as u8, Vec::new());
         let rounds =
-            if dice.below(4) == 0 { vec![1, 257, 65_537, (1 << 32) + 1] } else { (1..=length as u64 / 6).collect() };
+            if draw.below(4) == 0 { vec![1, 257, 65_537, (1 << 32) + 1] } else { (1..=length as u64 / 6).collect() };
         // In one ballot, the votes are just enough or just too few. In all others, they are too few.
-        let best = dice.pick(&rounds);
+        let best = draw.pick(&rounds);
         for round in rounds {
             let many = if round == best {
-                nodes / 2 + dice.pick(&[0, 1])
+                nodes / 2 + draw.pick(&[0, 1])
             } else {
-                dice.below(usize::from(nodes / 2 + 1)) as u8
+                draw.below(usize::from(nodes / 2 + 1)) as u8
             };
-            let (first, vote) = (dice.below(nodes.into()) as u8, Vote { ballot: far::ballot(round, 1), value: 'a' });
+            let (first, vote) = (draw.below(nodes.into()) as u8, Vote { ballot: far::ballot(round, 1), value: 'a' });
             for from in (first..first + many).map(|from| NodeId(1 + from % nodes)) {
-                arrived.extend(vec![(from, vote.clone()); dice.pick(&[1, 1, 2, 4])]);
+                arrived.extend(vec![(from, vote.clone()); draw.pick(&[1, 1, 2, 4])]);
             }
         }
         ask(count, arrived, nodes, cases);
@@ -100,7 +100,7 @@ pub(crate) fn cases(count: Count, cases: &mut Cases) {
 
 fn ask(count: Count, mut arrived: Vec<(NodeId, Vote)>, nodes: u8, cases: &mut Cases) {
     arrived.sort();
-    let story = |chosen: &Option<char>| Story::of_learner(&arrived, nodes, chosen.is_some());
+    let story = |chosen: &Option<char>| Vec::from_iter(Story::of_learner(&arrived, nodes, chosen.is_some()));
     let nodes = usize::from(nodes);
     let votes = || listed(arrived.iter().map(|(from, vote)| format!("{from} for {}", named(vote))), ", ", "none");
     let describe = || format!("the cluster has {nodes} nodes, and these votes have arrived: {}", votes());

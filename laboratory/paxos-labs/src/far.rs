@@ -1,4 +1,4 @@
-//! What long cases are made of. An answer can be right in all small states, and still have room for only five reads, or
+//! The lengths, ballots and random numbers of long cases. An answer can be right in all small states, and still have room for only five reads, or
 //! cut off a large number.
 
 use paxos_messages::Ballot;
@@ -25,9 +25,9 @@ pub(crate) const fn ballot(round: u64, node: u8) -> Ballot {
 }
 
 /// Random numbers that depend only on a seed, so that each machine judges the same cases.
-pub(crate) struct Dice(u64);
+pub(crate) struct Draw(u64);
 
-impl Dice {
+impl Draw {
     /// `many` seeds for each of the [`LENGTHS`], and fewer for the longest ones.
     pub(crate) fn for_lengths(many: usize) -> impl Iterator<Item = (usize, Self)> {
         let seeds = move |length: usize| 0..many.min((many * 24).div_ceil(length));

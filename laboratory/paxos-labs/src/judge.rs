@@ -2,7 +2,7 @@
 
 use paxos_sim::{
     Invariant::{self, DurableBeforeVote},
-    Script,
+    Replayed, Script,
 };
 
 #[cfg(feature = "suite")]
@@ -13,7 +13,7 @@ use crate::{
     progress::stuck,
     run::written,
     search::{Broken, Place, replay, search},
-    story::Story,
+    story::{End, Story},
 };
 
 /// The verdict about a rule.
@@ -25,7 +25,7 @@ pub struct Verdict {
     pub consequence: String,
     /// The chapter of the book that explains the mistake, if this is not the chapter of the lab.
     pub chapter: Option<&'static str>,
-    /// A shortest run that shows the mistake. `None` if no small run shows it.
+    /// A short run that shows the mistake. `None` if the judge has found none.
     pub shown: Option<Shown>,
     /// The number of states that were searched.
     pub states: usize,
@@ -48,7 +48,11 @@ pub fn judge(lab: &Lab, rules: &'static Rules, most: usize) -> Verdict {
     }
     let (broken, states) = shortest(lab, rules, most);
     let mut shown = match broken {
-        Some(broken) => Some(explained(lab, rules, &broken)),
+        Some(broken) if broken.invariant == lab.breaks => Some(explained(lab, rules, &broken)),
+        // The search has found only the first sign of the harm.
+        Some(broken) => Played::best(lab, rules, &cases)
+            .filter(|played| played.invariant == Some(lab.breaks))
+            .map_or_else(|| Some(explained(lab, rules, &broken)), |played| played.shown(lab, rules)),
         None => stuck(lab.places[0], rules).map(|stuck| {
             let cause = cause(|| stuck.happens(lab.places[0], rules));
             let shown = Shown::new(lab, rules, (lab.places[0], &stuck.commands), None, cause);
@@ -65,7 +69,7 @@ pub fn judge(lab: &Lab, rules: &'static Rules, most: usize) -> Verdict {
             None => {}
         }
     }
-    shown = shown.or_else(|| from_cases(lab, rules, &cases.stories));
+    shown = shown.or_else(|| Played::best(lab, rules, &cases)?.shown(lab, rules));
     // The first mistake in the cases can be another one than that of the run.
     let Some(Fault { text, chapter }) = shown.as_ref().map(|shown| shown.fault.clone()).or(cases.fault) else {
         return Verdict { states, ..Verdict::default() };
@@ -102,26 +106,54 @@ pub(crate) fn happens(state: &str) -> String {
     format!("This happens when {}.", shortened(state, 2))
 }
 
-/// The best run that is made from a failed case. A wrong value says more than another invariant, or than the wrong call alone.
-fn from_cases(lab: &Lab, rules: &'static Rules, stories: &[Story]) -> Option<Shown> {
-    let played = stories.iter().filter_map(|story| {
-        let place = Place::of_story(story.nodes);
+/// A run that is made from a failed case.
+struct Played {
+    place: Place,
+    commands: String,
+    invariant: Option<Invariant>,
+    /// The last wrong call.
+    fault: Fault,
+    end: End,
+}
+
+impl Played {
+    /// The best one. A wrong value says more than another invariant, a stall or the wrong call alone.
+    fn best(lab: &Lab, rules: &'static Rules, cases: &Cases) -> Option<Self> {
+        let played = cases.stories.iter().flatten().filter_map(|story| Self::play(lab, rules, story));
+        played.min_by_key(|it| {
+            let harm = (it.invariant != Some(lab.breaks), it.invariant.is_none(), !matches!(it.end, End::Stall(_)));
+            (harm, !it.place.options.rounds.is_empty(), it.place.nodes, it.commands.len())
+        })
+    }
+
+    /// Plays the possible commands of a story, up to the first wrong value.
+    fn play(lab: &Lab, rules: &'static Rules, story: &Story) -> Option<Self> {
+        let place = Place::of_story(story.nodes, story.options());
         let read = |commands: &str| Script::parse(&written(&place.header(), "", commands)).ok();
         let possible = read(&story.commands)?.corrected(place.world(rules));
-        let commands = possible.texts().1.split_last()?.1.join("\n") + "\n"; // without the final `stabilize`
-        let script = read(&commands)?;
-        let (replayed, faults) = record(None, || script.replay(place.world(rules), &mut ()));
-        let violated = replayed.ok()?.violated.into_iter().map(|(invariant, _)| invariant);
-        Some((story, commands, violated.min_by_key(|it| *it != lab.breaks), faults.last()?.clone()))
-    });
-    let (story, commands, invariant, fault) =
-        played.min_by_key(|(_, commands, it, _)| (*it != Some(lab.breaks), it.is_none(), commands.len()))?;
-    let place = Place::of_story(story.nodes);
-    if let Some(invariant) = invariant {
-        return Some(explained(lab, rules, &Broken { place, invariant, commands }));
+        let mut script = read(&possible.texts().1.split_last()?.1.join("\n"))?; // without the final `stabilize`
+        let (replayed, mut faults) = record(None, || script.replay(place.world(rules), &mut ()));
+        let Replayed { world, violated, .. } = replayed.ok()?;
+        let worst = violated.into_iter().min_by_key(|(invariant, _)| *invariant != lab.breaks);
+        match (worst, story.end) {
+            (Some((_, line)), _) => script = script.before(line + 1),
+            (None, End::Stall(_)) if world.history().learned().is_empty() => {}
+            (None, End::Call(_)) => {}
+            (None, End::Stall(_) | End::Violation) => return None,
+        }
+        let (commands, invariant) = (script.texts().1.join("\n") + "\n", worst.map(|(invariant, _)| invariant));
+        Some(Self { place, commands, invariant, fault: faults.pop()?, end: story.end })
     }
-    let shown = Shown::new(lab, rules, (place, &commands), None, Some(fault));
-    Some(Shown { consequence: story.consequence.to_owned(), ..shown })
+
+    fn shown(self, lab: &Lab, rules: &'static Rules) -> Option<Shown> {
+        let Self { place, commands, invariant, fault, end } = self;
+        if let Some(invariant) = invariant {
+            return Some(explained(lab, rules, &Broken { place, invariant, commands }));
+        }
+        let (End::Stall(consequence) | End::Call(consequence)) = end else { return None };
+        let shown = Shown::new(lab, rules, (place, &commands), None, Some(fault));
+        Some(Shown { consequence: consequence.to_owned(), ..shown })
+    }
 }
 
 /// The run that violates an invariant, with the mistake that it shows.

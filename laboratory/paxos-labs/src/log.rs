@@ -5,7 +5,8 @@
 //!
 //! 1. `remarks.rs` collects the mistakes in the cases or in a run.
 //! 2. `play.rs` plays one run, and finds its harm: a wrong value, or a client that never gets an answer.
-//! 3. `hunt.rs` tries stored runs, searches and random runs, and shortens what it finds. `long.rs` makes long runs.
+//! 3. `hunt.rs` tries stored runs, searches and random runs, and shortens what it finds. `long.rs` makes long runs,
+//!    and runs with large numbers.
 //! 4. `verdict.rs` writes the run for the student.
 //!
 //! No search looks at a clock, and the student's other answers take no part. So `lab check` and `lab grade` agree.

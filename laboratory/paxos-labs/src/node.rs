@@ -8,7 +8,7 @@ use crate::{
     decide::{Done, Effects, Event, Message, Output, Parts, Record, Request, Timer, faults, happening},
     notes::{IfPanics, calls, is_recorded, judged, on_call, unrecorded},
     roles::{Acceptor, Learner, Proposer},
-    site::{Rule, Site},
+    site::{Options, Rule, Site},
 };
 
 /// A node of Basic Paxos.
@@ -21,8 +21,8 @@ pub(crate) struct Node {
 
 impl Node {
     /// Creates node `id` of a cluster with these rules. The quorums are majorities.
-    pub(crate) fn new(rules: &'static Rules, id: NodeId, nodes: u8) -> Self {
-        let site = Site { id, members: NodeSet::first(nodes) };
+    pub(crate) fn new(rules: &'static Rules, id: NodeId, nodes: u8, options: Options) -> Self {
+        let site = Site { id, members: NodeSet::first(nodes), options: Rule(options) };
         let parts = Parts {
             proposer: Proposer::new(site, rules.choose),
             acceptor: Acceptor::new(site, rules.prepare, rules.accept),

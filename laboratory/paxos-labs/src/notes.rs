@@ -210,22 +210,22 @@ pub(crate) struct Cases {
     pub(crate) is_random: bool,
     /// A hash of each answer. Two rules with the same hashes behave in the same way.
     pub(crate) answers: Vec<u64>,
-    /// Runs that lead to the first failed cases.
-    pub(crate) stories: Vec<Story>,
+    /// For each of the first failed cases, runs that lead to it.
+    pub(crate) stories: Vec<Vec<Story>>,
 }
 
 impl Cases {
-    /// The number of runs that are made from failed cases.
-    const STORIES: usize = 12;
+    /// The number of failed cases from which runs are made.
+    const STORIES: usize = 24;
 
     /// Calls the rule twice in the same state. `describe` describes the state, and `faults` finds the mistakes in an
-    /// answer. `story` makes a run that leads to a wrong answer in this state.
+    /// answer. `story` makes runs that lead to a wrong answer in this state.
     pub(crate) fn ask<A: Hash + PartialEq>(
         &mut self,
         describe: impl FnOnce() -> String,
         answer: impl Fn() -> A,
         faults: impl FnOnce(&A) -> Faults<A>,
-        story: impl FnOnce(&A) -> Option<Story>,
+        story: impl FnOnce(&A) -> Vec<Story>,
     ) {
         on_case(describe);
         let first = answer();
@@ -238,7 +238,7 @@ impl Cases {
             && let Some((fault, _)) = faults(&first).into_iter().next()
         {
             self.fault.get_or_insert(fault);
-            self.stories.extend(story(&first));
+            self.stories.extend(Some(story(&first)).filter(|stories| !stories.is_empty()));
         }
         if self.fault.is_some() != is_known || self.is_random != was_random {
             self.state = Case::of_this_thread().text();

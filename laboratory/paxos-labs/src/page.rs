@@ -15,7 +15,7 @@ use paxos_board::{Board, Decides, Engine, Game, Kind, Offer};
 use paxos_quorums::Rule;
 use paxos_sim::{Script, World};
 
-use crate::{Rules, node::Node, notes::Case, panics::panicked};
+use crate::{Rules, node::Node, notes::Case, panics::panicked, site::Options};
 
 /// The cluster with which the page begins. Every write is on the disk at once, so that the student only decides when
 /// messages arrive.
@@ -81,8 +81,15 @@ fn board(head: &str) -> Result<Box<dyn Board>, String> {
         return Err("your nodes wait for a majority: remove the line `quorums`".to_owned());
     }
     let (rules, setting) = (RULES.get().copied().unwrap_or(&Rules::CORRECT), header.setting());
-    let many = setting.quorums.members().len() as u8;
-    Ok(Box::new(Game::new(header, KIND, World::new(setting, |id| Node::new(rules, id, many)), |_| None, None, None)))
+    let (many, options) = (setting.quorums.members().len() as u8, Options::of(&header));
+    Ok(Box::new(Game::new(
+        header,
+        KIND,
+        World::new(setting, |id| Node::new(rules, id, many, options)),
+        |_| None,
+        None,
+        None,
+    )))
 }
 
 #[cfg(test)]

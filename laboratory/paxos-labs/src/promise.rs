@@ -8,7 +8,7 @@ pub use paxos_messages::Ballot;
 use crate::{
     far,
     notes::{Cases, Faults, named, part, whole},
-    story::Story,
+    story::of_acceptor,
 };
 
 /// Everything that an acceptor remembers. It is on its disk too, so a restart does not change it.
@@ -130,7 +130,7 @@ pub(crate) fn cases(prepare: Prepare, cases: &mut Cases) {
             let describe = || format!("`Prepare {ballot}` arrives, and {}", before.describe());
             let answer = || answer(prepare, &before, ballot);
             let story = |done: &Done| {
-                Story::of_acceptor(
+                of_acceptor(
                     (before.promised, before.accepted.as_ref()),
                     ballot,
                     None,

@@ -13,6 +13,7 @@ use crate::{
     node::Node,
     notes::{self, Fault, listed, named},
     search::{Place, without_header},
+    site::Options,
 };
 
 /// A run that shows a mistake.
@@ -74,7 +75,8 @@ impl Shown {
         let stored = same_as.and_then(|version| Script::parse(version.mistake.script).ok());
         let is_stored = stored.is_some_and(|stored| choices(&stored) == choices(&script));
         let consequence = breaks.map_or_else(String::new, |invariant| consequence(invariant, &replayed.world));
-        let (playable, plays) = playable(&script, commands, place, same_as);
+        let (playable, plays) =
+            playable(&place.options.without_skips(commands), place.without_options(), breaks, same_as);
         Self {
             title: "This run shows it".to_owned(),
             own: written(&place.header(), "", commands),
@@ -130,14 +132,21 @@ fn drawn(script: &Script, world: World<Node>) -> (Replayed<Node>, Shown) {
 }
 
 /// A script for the page, and what it shows. The page knows the mutants, but not the rule of the student.
-fn playable(script: &Script, commands: &str, place: Place, same_as: Option<&'static Version>) -> (String, String) {
+fn playable(
+    commands: &str,
+    place: Place,
+    expect: Option<Invariant>,
+    same_as: Option<&'static Version>,
+) -> (String, String) {
+    let header = Header { expect, ..place.header() };
     let Some(version) = same_as else {
         let plays = "the same choices with the correct protocol, because your mistake is not one of the known ones";
-        return (corrected(script, || place.world(&Rules::CORRECT)), plays.to_owned());
+        let script = Script::parse(&written(&header, "", commands)).expect("the written script can be read");
+        return (corrected(&script, || place.world(&Rules::CORRECT)), plays.to_owned());
     };
     let mistake = version.mistake;
     let (rule, _) = mistake.explanation();
-    let header = Header { mutant: Some(mistake.name.to_owned()), ..script.header.clone() };
+    let header = Header { mutant: Some(mistake.name.to_owned()), ..header };
     let same = Script::parse(&written(&header, &format!("{}: {rule}.", mistake.name), commands));
     let same = same.ok().filter(|_| version.is_same && header.expect.is_some());
     // If this run needs another mistake too, the replay fails.
@@ -153,8 +162,11 @@ fn playable(script: &Script, commands: &str, place: Place, same_as: Option<&'sta
 
 /// A script with these commands.
 pub(crate) fn written(header: &Header, about: &str, commands: &str) -> String {
-    let fresh =
-        || World::new(header.setting(), |id| Node::new(&Rules::CORRECT, id, header.quorums.members().len() as u8));
+    let fresh = || {
+        World::new(header.setting(), |id| {
+            Node::new(&Rules::CORRECT, id, header.quorums.members().len() as u8, Options::NONE)
+        })
+    };
     write_path(header, about, fresh(), &[]) + commands
 }
 

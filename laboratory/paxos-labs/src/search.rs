@@ -6,12 +6,12 @@ use paxos_check::{Limits, Report, Verdict, check};
 use paxos_process::{NodeId, NodeSet};
 use paxos_sim::{Bounds, ChoiceOf, Disk, Header, Invariant, Loopback, Script, World, write_path};
 
-use crate::{Rules, decide::Request, node::Node};
+use crate::{Rules, decide::Request, node::Node, site::Options};
 
 /// A small cluster, and the events that can happen in it. `laboratory/paxos-mutants` searches the same ones.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Place {
-    nodes: u8,
+    pub(crate) nodes: u8,
     /// The number of timers of node 1 that fire.
     fires: u32,
     /// The number of messages that arrive twice.
@@ -24,12 +24,21 @@ pub(crate) struct Place {
     depth: usize,
     /// Whether a message from a node to itself arrives at once.
     is_local: bool,
+    pub(crate) options: Options,
 }
 
 impl Place {
     /// Three nodes, of which two propose a value. There are no faults, but messages arrive in any order.
-    pub(crate) const TWO: Self =
-        Self { nodes: 3, fires: 0, duplicates: 0, crashes: 0, other: 2, depth: usize::MAX, is_local: true };
+    pub(crate) const TWO: Self = Self {
+        nodes: 3,
+        fires: 0,
+        duplicates: 0,
+        crashes: 0,
+        other: 2,
+        depth: usize::MAX,
+        is_local: true,
+        options: Options::NONE,
+    };
     /// Node 1 can also open a second ballot.
     pub(crate) const RETRY: Self = Self { fires: 1, depth: 15, ..Self::TWO };
     /// One message can arrive twice.
@@ -44,20 +53,26 @@ impl Place {
     pub(crate) const FIVE: Self = Self { nodes: 5, ..Self::RETRY };
 
     /// The cluster of a run that is made from a case. A proposer need not vote for its own value there.
-    pub(crate) const fn of_story(nodes: u8) -> Self {
-        Self { nodes, is_local: false, ..Self::TWO }
+    pub(crate) const fn of_story(nodes: u8, options: Options) -> Self {
+        Self { nodes, is_local: false, options, ..Self::TWO }
+    }
+
+    /// The same cluster, as `paxos play` knows it.
+    pub(crate) const fn without_options(self) -> Self {
+        Self { options: Options::NONE, ..self }
     }
 
     /// The description of this cluster for a script.
     pub(crate) fn header(&self) -> Header {
-        let header = Header::new("basic", self.nodes).expect("a cluster has nodes");
+        let mut header = Header::new("basic", self.nodes).expect("a cluster has nodes");
+        self.options.write(&mut header);
         let disk = if self.crashes == 0 { Disk::AtOnce } else { Disk::Manual };
         Header { disk, loopback: if self.is_local { Loopback::AtOnce } else { header.loopback }, ..header }
     }
 
     /// Creates the cluster.
     pub(crate) fn world(&self, rules: &'static Rules) -> World<Node> {
-        World::new(self.header().setting(), |id| Node::new(rules, id, self.nodes))
+        World::new(self.header().setting(), |id| Node::new(rules, id, self.nodes, self.options))
     }
 
     /// The requests and the faults that are possible.

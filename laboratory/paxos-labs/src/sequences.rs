@@ -9,6 +9,7 @@ use crate::{
     far,
     node::Node,
     notes::{Cases, only},
+    site::Options,
     story::Story,
 };
 
@@ -37,12 +38,12 @@ pub(crate) fn cases(rules: &'static Rules, cases: &mut Cases) {
     }
     for (record, list) in records.iter().flat_map(|record| lists.iter().map(move |list| (record.as_ref(), list))) {
         let run = || {
-            let (mut node, mut out) = (Node::new(rules, NodeId(1), 3), Effects::new());
+            let (mut node, mut out) = (Node::new(rules, NodeId(1), 3, Options::NONE), Effects::new());
             record.into_iter().for_each(|record| node.replay(record.clone()));
             list.iter().for_each(|event| node.step((*event).clone(), &mut out));
             format!("{node:?} {out:?}")
         };
-        cases.ask(|| describe(record, list), run, |_| Vec::new(), |_| None);
+        cases.ask(|| describe(record, list), run, |_| Vec::new(), |_| Vec::new());
     }
     let late = (2..=12).map(|round| far::ballot(round, 1)).chain(far::BALLOTS[5..].iter().copied());
     late.flat_map(|ballot| ['a', 'c', 'z'].map(|value| vote(ballot, value)))
@@ -59,13 +60,13 @@ fn duties(rules: &'static Rules, vote: &Vote, cases: &mut Cases) {
                    is_done: &dyn Fn(&[&Message], &Effects) -> bool,
                    [did, harm]: [&'static str; 2]| {
         let run = || {
-            let (mut node, mut out) = (Node::new(rules, NodeId(1), 3), Effects::new());
+            let (mut node, mut out) = (Node::new(rules, NodeId(1), 3, Options::NONE), Effects::new());
             record.iter().for_each(|record| node.replay(record.clone()));
             node.step(event.clone(), &mut out);
             is_done(&out.sends.iter().chain(&out.sends_after_sync).map(|sent| &sent.message).collect::<Vec<_>>(), &out)
         };
         let faults = |is_done: &bool| only((!is_done).then(|| format!("n1 {did}")));
-        let story = |_: &bool| Story::of_node(ballot, value, !matches!(record, Some(Record::Round(_))), harm);
+        let story = |_: &bool| vec![Story::of_node(ballot, value, !matches!(record, Some(Record::Round(_))), harm)];
         cases.ask(|| describe(record.as_ref(), &[&event]), run, faults, story);
     };
     let (propose, accepted) = (Event::Request(Request::Propose(value)), Some(vote.clone()));

@@ -22,6 +22,7 @@ use crate::{
     node::Node,
     notes::{Fault, cause},
     search::{Broken, Place, commands},
+    site::Options,
 };
 
 /// What the suite has found.
@@ -89,7 +90,7 @@ impl System for Cluster {
     }
 
     fn make(&self, id: NodeId) -> Node {
-        Node::new(self.0, id, 3)
+        Node::new(self.0, id, 3, Options::NONE)
     }
 
     fn clock(&self, _: Timer) -> RangeInclusive<Duration> {

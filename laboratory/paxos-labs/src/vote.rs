@@ -8,7 +8,7 @@ pub use paxos_messages::Ballot;
 use crate::{
     notes::{Cases, Faults, part, whole},
     promise::{ballots, changed, states},
-    story::Story,
+    story::of_acceptor,
 };
 
 /// The answer of an acceptor to an `Accept`.
@@ -131,14 +131,8 @@ pub(crate) fn cases(accept: Accept, cases: &mut Cases) {
             for vote in votes {
                 let describe = || format!("`Accept {ballot} {}` arrives, and {}", vote.value, before.describe());
                 let refuses = |done: &Done| done.0 == Answer::Refuse && done.2 == before && done.1.written.is_empty();
-                let story = |done: &Done| {
-                    Story::of_acceptor(
-                        (before.promised, before.accepted.as_ref()),
-                        ballot,
-                        Some(vote.value),
-                        refuses(done),
-                    )
-                };
+                let state = (before.promised, before.accepted.as_ref());
+                let story = |done: &Done| of_acceptor(state, ballot, Some(vote.value), refuses(done));
                 cases.ask(
                     describe,
                     || answer(accept, &before, &vote),

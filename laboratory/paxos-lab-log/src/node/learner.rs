@@ -64,6 +64,13 @@ impl Node {
         }
     }
 
+    pub(super) fn begin_at(&mut self, slot: Slot, out: &mut Effects) {
+        if self.promised.is_none() && self.delivered < slot {
+            (self.delivered, self.log.next) = (slot, slot);
+            out.emit(Output::Begins { slot });
+        }
+    }
+
     pub(super) fn restore(&mut self, out: &mut Effects) {
         (self.rules.0.restore)(&mut self.table, &mut self.text);
         out.emit(Output::Restored { text: self.text.clone() });

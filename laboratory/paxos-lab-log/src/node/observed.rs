@@ -3,7 +3,7 @@
 use paxos_messages::{Fact, Memory, Observed, Phase, Slot};
 
 use super::{Lead, Node, Small};
-use crate::{Entry, Message, Output, Request, command::spaced, members::new_voters};
+use crate::{Command, Entry, Message, Output, Request, command::spaced, members::new_voters};
 
 impl Observed for Node {
     type Decree = Entry;
@@ -17,7 +17,7 @@ impl Observed for Node {
                 let quorum = self.lead.as_ref().map(Lead::promised)?;
                 Some(Fact::Proposed { slot, ballot, value: value.clone(), quorum })
             }
-            Small::Accepted { ballot, slot } => {
+            Small::Accepted { ballot, slot } if self.is_checked(slot) => {
                 let vote =
                     self.log.votes.get(&slot).filter(|vote| vote.ballot == ballot).or(self.late_vote.as_ref())?;
                 Some(Fact::Voted { slot, vote: vote.clone() })
@@ -30,16 +30,17 @@ impl Observed for Node {
         match output {
             Output::Log(output) => output.fact(),
             Output::Read { read, .. } => Some(Fact::Answered { read: *read }),
+            Output::Begins { slot } => Some(Fact::Installed { upto: *slot }),
             Output::Answer { .. } | Output::Restored { .. } | Output::OtherChange { .. } => None,
         }
     }
 
     fn wanted(request: &Request) -> Option<Entry> {
-        request.wanted()
+        if let Request::Log(request) = request { request.wanted() } else { None }
     }
 
     fn read(request: &Request) -> Option<u64> {
-        request.read()
+        if let Request::Log(request) = request { request.read() } else { None }
     }
 
     fn unasked() -> Vec<Entry> {
@@ -69,5 +70,15 @@ impl Observed for Node {
             Message::Log(message) => paxos_small::Replica::phase(message),
             Message::Question { .. } | Message::Confirm { .. } => Phase::Learn,
         }
+    }
+}
+
+impl Node {
+    /// Whether the checkers know the voters of `slot`, as far as this node can tell.
+    fn is_checked(&self, slot: Slot) -> bool {
+        let is_unknown = |value: &Entry| matches!(value, Entry::Command(Command::Members { window: 0, .. }));
+        let voted = self.log.votes.range(..slot).map(|(_, vote)| &vote.value);
+        self.cluster.alpha.is_none()
+            || !voted.chain(self.log.chosen.range(..slot).map(|(_, value)| value)).any(is_unknown)
     }
 }

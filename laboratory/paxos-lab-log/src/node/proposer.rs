@@ -12,8 +12,10 @@ use super::{Lead, Node, Small, Told};
 use crate::{Command, Effects, Entry, Message, Output, given::is_majority, members, takeover::Promise};
 
 impl Node {
-    pub(super) fn campaign(&mut self, out: &mut Effects) {
+    /// Opens a ballot in this round or in a higher one.
+    pub(super) fn campaign(&mut self, round: u64, out: &mut Effects) {
         let Some(ballot) = Ballot::above(self.promised, self.id) else { return };
+        let ballot = ballot.max(Ballot { round, node: self.id });
         self.hear_of(ballot, out);
         self.lead = Some(Lead {
             ballot,
@@ -94,7 +96,11 @@ impl Node {
 
     pub(super) fn on_command(&mut self, command: Command, out: &mut Effects) {
         let possible = self.cluster.change();
-        if matches!(command, Command::Members { .. }) && Some(command) != possible {
+        if let Command::Members { voters, window } = command
+            && possible.is_none_or(
+                |change| if window == 0 { !voters.is_subset(self.cluster.nodes) } else { change != command },
+            )
+        {
             return out.emit(Output::OtherChange { possible });
         }
         let refused = |why| Output::Log(Told::Refused { value: command, why });

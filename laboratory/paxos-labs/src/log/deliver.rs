@@ -10,7 +10,7 @@ use super::remarks::{
     Lab, Remarks, named, nth_ballot, quoted, sequences, vote,
 };
 use crate::{
-    far::{Dice, LENGTHS},
+    far::{Draw, LENGTHS},
     notes::listed,
 };
 
@@ -21,6 +21,7 @@ pub(super) const LAB: Lab = Lab {
     requests: &["propose x", "propose y", "propose z"],
     scripts: &[],
     long,
+    begins: &[],
     danger: "Other nodes can execute another command in this slot, so their texts differ.",
 };
 
@@ -111,15 +112,15 @@ fn cases(rules: &Rules, cases: &mut Cases) {
         let leaders = (0..BALLOTS.len()).filter(|leader| slots.iter().all(|(voted, _)| *voted <= Some(*leader)));
         leaders.for_each(|leader| (0..=slots.len()).for_each(|below| ask(rules, cases, &slots, leader, below)));
     }
-    for (length, mut dice) in Dice::for_lengths(40) {
+    for (length, mut draw) in Draw::for_lengths(40) {
         // Most slots are alike, so that the node gets far before it meets another kind.
-        let leader = 1 + dice.below(ALL_BALLOTS - 1);
-        let (own, lower) = (Some(leader), Some(dice.below(leader)));
+        let leader = 1 + draw.below(ALL_BALLOTS - 1);
+        let (own, lower) = (Some(leader), Some(draw.below(leader)));
         let kinds = [(own, None), (lower, own), (None, None), (lower, None), (None, lower)];
-        let (usual, rare) = (dice.pick(&kinds), dice.pick(&[3, length, 2 * length]));
+        let (usual, rare) = (draw.pick(&kinds), draw.pick(&[3, length, 2 * length]));
         let slots: Vec<_> =
-            (0..length).map(|_| if dice.below(rare) == 0 { dice.pick(&kinds) } else { usual }).collect();
-        ask(rules, cases, &slots, leader, length - dice.pick(&[0, 1, length / 2]));
+            (0..length).map(|_| if draw.below(rare) == 0 { draw.pick(&kinds) } else { usual }).collect();
+        ask(rules, cases, &slots, leader, length - draw.pick(&[0, 1, length / 2]));
     }
     for length in LENGTHS {
         for kind in slots {

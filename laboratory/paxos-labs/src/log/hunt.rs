@@ -14,7 +14,7 @@ use paxos_process::NodeId;
 use paxos_sim::{Bounds, Header, Script, write_path};
 
 use super::{
-    long::{SIZES, later},
+    long::{BEGIN, SIZES, begun_at, later, rivals, with_large_reads},
     play::{Play, REQUIRED, command},
     remarks::{Kind, Lab, Remark, Remarks},
 };
@@ -31,6 +31,8 @@ const COMMANDS_TO_SHORTEN: usize = 8_000;
 /// The longest run that a search tries to shorten, and the most slots or rounds that are put before a stored run.
 const SEARCHED: usize = 30;
 const EARLIER: usize = 128;
+/// After the long runs of this size, a run that skips rounds or slots is easier to read.
+const SKIPS_AFTER: usize = 16;
 
 /// The commands of a run, and its cluster.
 type Run = (Header, Vec<String>);
@@ -42,16 +44,18 @@ pub(super) struct Hunt<'a> {
     pub(super) states: usize,
     /// The first mistake in any run, also without harm.
     pub(super) remark: Option<Remark>,
+    /// The first run in which a mistake only costs time.
+    delayed: Option<Play>,
 }
 
 impl<'a> Hunt<'a> {
     pub(super) const fn new(lab: &'a Lab, rules: &'a Rules) -> Self {
-        Self { lab, rules, states: 0, remark: None }
+        Self { lab, rules, states: 0, remark: None, delayed: None }
     }
 
     /// The best run that the judge can find. A wrong value says more than a client that waits. Of several equally good runs,
-    /// that of `favourite` wins. `of_case` is a script that leads to a failed case.
-    pub(super) fn find(&mut self, favourite: Option<&str>, of_case: Option<&str>) -> Option<Play> {
+    /// that of `favourite` wins. `of_cases` are scripts that lead to failed cases.
+    pub(super) fn find(&mut self, favourite: Option<&str>, of_cases: &[String]) -> Option<Play> {
         let known = WRONG.iter().filter(|wrong| wrong.lab == self.lab.name).map(|wrong| wrong.script);
         let stored: Vec<Run> =
             favourite.into_iter().chain(known).chain(self.lab.scripts.iter().copied()).map(read).collect();
@@ -60,16 +64,19 @@ impl<'a> Hunt<'a> {
             found.extend(stored.iter().filter_map(|run| self.search(run, run.1.len() / 2, usize::MAX, STATES)));
         }
         if found.is_empty() && self.remark.is_some() {
-            found.extend(of_case.map(whole).and_then(|(header, lines)| self.harmful(&header, &lines)));
-            found = found.pop().or_else(|| self.long(&stored)).into_iter().collect();
+            let of_case = self.first_harmful(of_cases.iter().map(|script| whole(script)));
+            found.extend(of_case.or_else(|| self.long(&stored)));
         }
         if found.is_empty() {
             // If the cases have found a mistake, it is worth more runs.
             let runs = if self.remark.is_some() { 8 * RANDOM_RUNS } else { RANDOM_RUNS };
             found.extend((0..runs).zip(stored.iter().cycle()).filter_map(|(seed, run)| self.random(run, seed)).take(3));
         }
-        let best = found.into_iter().map(|play| self.shrink(play)).min_by_key(rank)?;
-        if best.harm.as_ref()?.invariant.is_none() || SEARCHED < best.commands.len() {
+        let Some(best) = found.into_iter().map(|play| self.shrink(play)).min_by_key(rank) else {
+            return self.delayed.take();
+        };
+        let skips_slots = best.commands.iter().any(|line| line.contains(BEGIN));
+        if best.harm.as_ref()?.invariant.is_none() || SEARCHED < best.commands.len() || skips_slots {
             return Some(best);
         }
         let run = (best.header.clone(), best.commands.clone());
@@ -84,25 +91,58 @@ impl<'a> Hunt<'a> {
                 [later(lines, 1, size, reads), later(lines, size + 1, 0, reads)].map(|lines| (header.clone(), lines))
             });
             let own = (self.lab.long)(size);
-            own.iter()
-                .map(|script| whole(script))
-                .chain(moved)
-                .find_map(|(header, lines)| self.harmful(&header, &lines))
+            let found = self.first_harmful(own.iter().map(|script| whole(script)).chain(moved));
+            found.or_else(|| (size == SKIPS_AFTER).then(|| self.far(stored))?)
         })
     }
 
+    /// Tries short runs with the large numbers of the cases: ballots, slots and names of reads.
+    fn far(&mut self, stored: &[Run]) -> Option<Play> {
+        let own = [1, 4].into_iter().flat_map(self.lab.long).map(|script| whole(&script));
+        let short: Vec<Run> = stored.iter().cloned().chain(own).collect();
+        let begun = self.lab.begins.iter().flat_map(|slot| {
+            short.iter().map(|(header, lines)| (header.clone(), begun_at(lines, header.quorums.members().len(), *slot)))
+        });
+        let reads = short.iter().filter(|_| self.lab.name == "read");
+        let reads = reads.map(|(header, lines)| (header.clone(), with_large_reads(lines)));
+        self.first_harmful(rivals().map(|script| whole(&script)).chain(reads).chain(begun))
+    }
+
+    fn first_harmful(&mut self, mut runs: impl Iterator<Item = Run>) -> Option<Play> {
+        runs.find_map(|(header, lines)| self.harmful(&header, &lines))
+    }
+
     fn begin(&self, header: &Header, lines: &[String], remarks: Remarks) -> Play {
-        let mut play = Play::new(self.lab, self.rules, header, remarks);
-        lines.iter().for_each(|line| play.apply(line));
-        play
+        Play::new(self.lab, self.rules, header, remarks).after(lines)
+    }
+
+    /// The same commands with the solution.
+    fn correct(&self, play: &Play) -> Play {
+        Play::new(self.lab, &Rules::correct(), &play.header, Remarks::IGNORED).after(&play.commands)
     }
 
     fn finish(&mut self, play: Play) -> Option<Play> {
-        let play = play.finish();
+        let commands = play.commands.len();
+        let mut play = play.finish();
         if self.remark.is_none() {
             self.remark = play.remarks.iter().find(|remark| remark.kind != Kind::Late).cloned();
         }
-        play.harm.is_some().then_some(play)
+        if play.harm.is_some() {
+            return Some(play);
+        }
+        if self.delayed.is_none() && play.remarks.iter().any(|remark| remark.kind == Kind::Idle) {
+            play.commands.truncate(commands);
+            self.delayed = self.slower(&play);
+        }
+        None
+    }
+
+    /// The run of a play up to the moment at which the solution has finished, if a client still waits then.
+    fn slower(&self, play: &Play) -> Option<Play> {
+        let heartbeats = (0..=1).find(|many| self.correct(play).finish_within(*many).harm.is_none())?;
+        let mut own = self.begin(&play.header, &play.commands, Remarks::new()).finish_within(heartbeats);
+        DELAY.clone_into(&mut own.harm.as_mut()?.sentence);
+        own.remarks.iter().any(|remark| remark.kind == Kind::Idle).then_some(own)
     }
 
     /// Plays these commands, and returns the run if it does harm.
@@ -171,8 +211,11 @@ impl<'a> Hunt<'a> {
             played += best.commands.len() * best.commands.len().div_ceil(SEARCHED); // a long log makes each command slower
             let mut lines = best.commands.clone();
             position %= lines.len();
-            lines.remove(lines.len() - 1 - position);
-            match self.harmful(&best.header, &lines).filter(|shorter| rank(shorter) < rank(&best)) {
+            let is_needed = lines.remove(lines.len() - 1 - position).contains(BEGIN);
+            let shorter = if is_needed { None } else { self.harmful(&best.header, &lines) };
+            // Without a change of voters, for example, a client of the solution can wait too.
+            let is_fair = |play: &Play| !rank(play).0 || self.correct(play).finish().harm.is_none();
+            match shorter.filter(|shorter| rank(shorter) < rank(&best) && is_fair(shorter)) {
                 Some(shorter) => (best, tried) = (shorter, 0),
                 None => (position, tried) = (position + 1, tried + 1),
             }
@@ -180,6 +223,9 @@ impl<'a> Hunt<'a> {
         best
     }
 }
+
+const DELAY: &str = "This gives no wrong value, but it costs time. At the end of this run, the solution has executed each \
+                     command at each node, and answered each read. Your rule needs more heartbeats.";
 
 fn rank(play: &Play) -> (bool, usize) {
     (play.harm.as_ref().is_none_or(|harm| harm.is_waiting), play.commands.len())

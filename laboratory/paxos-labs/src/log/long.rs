@@ -1,6 +1,8 @@
-//! Runs of any length, for a mistake that the cases have found, but that no stored run shows.
+//! Runs of any length and with large numbers, for a mistake that the cases have found, but that no stored run shows.
 
 use paxos_messages::Ballot;
+
+use super::remarks::{ALL_BALLOTS, nth_ballot};
 
 /// The sizes that are tried, in this order.
 pub(super) const SIZES: [usize; 9] = [1, 2, 4, 8, 16, 32, 64, 128, 260];
@@ -57,8 +59,61 @@ pub(super) fn later(lines: &[String], round: usize, slots: usize, reads: bool) -
         let ballot = ballot.map(|old| Ballot { round: old.round + (round - goes_on) as u64, ..old }.to_string());
         let slot = number('s').map(|slot| format!("s{}", slot + slots));
         let question = number('q').filter(|_| reads).map(|question| format!("q{}", question + slots));
-        ballot.or(slot).or(question).unwrap_or_else(|| word.to_owned())
+        ballot.or(slot).or(question)
     };
-    let lines = lines[goes_on..].iter().map(|line| line.split(' ').map(moved).collect::<Vec<_>>().join(" "));
+    let lines = lines[goes_on..].iter().map(|line| replaced(line, moved));
     before.lines().map(str::to_owned).chain(lines).collect()
+}
+
+/// The same run in a log that begins at `slot`.
+pub(super) fn begun_at(lines: &[String], nodes: usize, slot: usize) -> Vec<String> {
+    let moved = |word: &str| Some(format!("s{}", word.strip_prefix('s')?.parse::<usize>().ok()? + slot));
+    let begins = (1..=nodes).map(|node| format!("request n{node} {BEGIN} s{slot}"));
+    begins.chain(lines.iter().map(|line| replaced(line, moved))).collect()
+}
+
+/// The request with which a node skips slots. All nodes of a run have it, or none.
+pub(super) const BEGIN: &str = "begin at";
+
+/// The same run, in which the names of the reads differ only in their high bits.
+pub(super) fn with_large_reads(lines: &[String]) -> Vec<String> {
+    let large = |line: &String| {
+        let (request, read) = line.split_once(" read ")?;
+        Some(format!("{request} read {}", read.parse::<u64>().ok()? << 32))
+    };
+    lines.iter().map(|line| large(line).unwrap_or_else(|| line.clone())).collect()
+}
+
+fn replaced(line: &str, other: impl Fn(&str) -> Option<String>) -> String {
+    line.split(' ').map(|word| other(word).unwrap_or_else(|| word.to_owned())).collect::<Vec<_>>().join(" ")
+}
+
+/// For each two ballots of the cases, the runs in which a node must know their order.
+pub(super) fn rivals() -> impl Iterator<Item = String> {
+    (1..ALL_BALLOTS).flat_map(|high| (0..high).flat_map(move |low| duels(nth_ballot(low), nth_ballot(high))))
+}
+
+/// Two leaders propose different values in one slot, and that of the `high` ballot must win.
+fn duels(low: Ballot, high: Ballot) -> [String; 4] {
+    let (old, new) = (usize::from(low.node.0), usize::from(high.node.0));
+    let new = if new == old { old % 3 + 1 } else { new };
+    let nodes = old.max(new).max(3) | 1;
+    let others: Vec<usize> = (1..=nodes).filter(|node| ![old, new].contains(node)).collect();
+    let [(opens, elects), (opens_new, elects_new)] =
+        [(old, low, &others[..nodes / 2]), (new, high, &others[nodes / 2 - 1..])].map(|(leader, ballot, voters)| {
+            let opens = format!("request n{leader} campaign in round {}\n", ballot.round);
+            (opens, exchange(leader, voters, ["Prepare", "Promise"]))
+        });
+    let proposes = format!("request n{old} propose x\n");
+    let chooses = format!("request n{new} propose y\n{}", exchange(new, &others[nodes / 2 - 1..], VOTE));
+    let replaced = format!("{opens}{elects}{proposes}{opens_new}{elects_new}{chooses}");
+    [
+        // The old leader gets a mark, or takes over again.
+        format!("{replaced}fire n{new} Heartbeat\ndeliver n{new} n{old} Heartbeat\n"),
+        format!("{replaced}deliver n{new} n{old} Prepare\nrequest n{old} campaign\n"),
+        // Its `Prepare` is late, or only its `Accept`.
+        format!("{opens}{opens_new}{elects_new}{elects}{proposes}{}{chooses}", exchange(old, &others, VOTE)),
+        replaced,
+    ]
+    .map(|commands| script(&nodes.to_string(), &commands))
 }

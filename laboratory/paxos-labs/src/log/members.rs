@@ -11,14 +11,14 @@ use paxos_lab_log::{
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 
-use super::long::{VOTE, exchange, script};
+use super::long::{VOTE, each, elect, exchange, script};
 use super::remarks::{
     BALLOTS, Cases, Finding,
     Kind::{Idle, Unsafe},
     Lab, Remarks, sequences,
 };
 use crate::{
-    far::{Dice, LENGTHS},
+    far::{Draw, LENGTHS},
     notes::{listed, shortened},
 };
 
@@ -29,6 +29,7 @@ pub(super) const LAB: Lab = Lab {
     requests: &["propose x", "propose y", "propose z"],
     scripts: &[],
     long,
+    begins: &[],
     danger: "A majority of these nodes need not meet a majority of the real voters. So two leaders can get different values chosen in one slot.",
 };
 
@@ -40,7 +41,40 @@ fn long(many: usize) -> Vec<String> {
         let commands = format!("request n1 campaign\nstabilize\n{change}{}", command.repeat(many + window));
         script(&format!("6\noption members 3\noption window {window}"), &commands)
     };
-    [(1, [2, 3]), (many, [2, 3]), (many, [4, 5])].into_iter().filter(|(window, _)| *window <= 32).map(run).collect()
+    let changes = [(1, [2, 3]), (many, [2, 3]), (many, [4, 5])].into_iter().filter(|(window, _)| *window <= 32);
+    changes.map(run).chain((1..=12).filter(|_| many == 1).flat_map(elections)).collect()
+}
+
+/// A node that is no voter campaigns. Only the voters that lack a chosen value answer it, or only the smallest majority runs.
+fn elections(voters: usize) -> [String; 2] {
+    let (all, outsider): (Vec<usize>, _) = ((1..=voters).collect(), voters + 1);
+    let (majority, minority) = all.split_at(voters / 2 + 1);
+    let chosen = format!("{}request n1 propose x\n{}", elect(1, &majority[1..]), exchange(1, &majority[1..], VOTE));
+    let crashes = each(minority.len(), |at| format!("crash n{}\n", minority[at]));
+    [chosen + &elect(outsider, minority), crashes + &elect(outsider, majority)].map(|commands| {
+        script(&format!("{outsider}\noption members {voters}"), &format!("{commands}request n{outsider} propose y\n"))
+    })
+}
+
+/// A run that chooses the values of `log` below `slot`. Then only a majority of the right voters runs, so a leader that has
+/// `named` other voters gets too few votes. `None` if each such majority is enough for it.
+fn stall(slot: Slot, log: &Log<'_>, alpha: u64, named: Option<NodeSet>) -> Option<String> {
+    let (named, right) = (named?, (Rules::correct().voters)(slot, log, alpha)?);
+    let by_need = right.difference(named).iter().chain(right.intersection(named));
+    let running: NodeSet = by_need.take(right.len() / 2 + 1).collect();
+    let leader = running.iter().next().filter(|_| 2 * running.intersection(named).len() <= named.len())?;
+    let change = |at: usize| log.chosen.get(&Slot(at as u64)).and_then(new_voters);
+    let nodes = (0..slot.0 as usize).filter_map(change).flat_map(NodeSet::iter).map(|node| node.0).fold(4, u8::max);
+    let commands = each(slot.0 as usize, |at| {
+        let command = change(at).map_or(Command::Letter('x'), |voters| Command::Members { voters, window: 0 });
+        format!("request {leader} propose {command}\nstabilize\n")
+    });
+    let crashes =
+        listed(NodeSet::first(nodes).difference(running).iter().map(|node| format!("crash {node}\n")), "", "");
+    Some(script(
+        &format!("{nodes}\noption acceptors {}\noption window {alpha}", log.first_voters.len()),
+        &format!("request {leader} campaign\nstabilize\n{commands}{crashes}request {leader} propose y\n"),
+    ))
 }
 
 fn watch(rules: Rules, remarks: Remarks) -> Rules {
@@ -100,9 +134,9 @@ fn cases(rules: &Rules, cases: &mut Cases) {
             cases.ask(describe, || _ = (rules.may_propose)(voters, promised));
         }
     }
-    for (_, mut dice) in Dice::for_lengths(200) {
+    for (_, mut draw) in Draw::for_lengths(200) {
         let [voters, promised] =
-            [(); 2].map(|()| (1..=12).filter(|_| dice.below(2) == 0).map(NodeId).collect::<NodeSet>());
+            [(); 2].map(|()| (1..=12).filter(|_| draw.below(2) == 0).map(NodeId).collect::<NodeSet>());
         let describe = || format!("the voters are {voters}, and {promised} have promised");
         cases.ask(describe, || _ = voters.is_empty() || (rules.may_propose)(voters, promised));
     }
@@ -127,18 +161,18 @@ fn cases(rules: &Rules, cases: &mut Cases) {
         ask_all_slots(rules, cases, &old_change, 2, false);
         ask_all_slots(rules, cases, &only_changes, 2, false);
     }
-    for (length, mut dice) in Dice::for_lengths(12) {
-        let (rare, holes) = (dice.pick(&[2, 8, 10 * length]), dice.pick(&[4, length, 10 * length]));
+    for (length, mut draw) in Draw::for_lengths(12) {
+        let (rare, holes) = (draw.pick(&[2, 8, 10 * length]), draw.pick(&[4, length, 10 * length]));
         let slot = |slot| {
-            let change = (slot == 0 || dice.below(rare) == 0).then(|| dice.pick(&changes));
-            if length / 2 < slot && dice.below(holes) == 0 {
-                dice.pick(&[None, Some((false, change))])
+            let change = (slot == 0 || draw.below(rare) == 0).then(|| draw.pick(&changes));
+            if length / 2 < slot && draw.below(holes) == 0 {
+                draw.pick(&[None, Some((false, change))])
             } else {
                 Some((true, change))
             }
         };
         let slots: Vec<_> = (0..length).map(slot).collect();
-        ask_all_slots(rules, cases, &slots, dice.pick(&[1, 2, 4, 9, length as u64]), false);
+        ask_all_slots(rules, cases, &slots, draw.pick(&[1, 2, 4, 9, length as u64]), false);
     }
 }
 
@@ -173,6 +207,6 @@ fn ask_all_slots(
     let knows = shortened(&listed(texts.iter(), ", ", "has an empty log"), 2);
     for slot in (0..=slots.len() as u64 + alpha).map(Slot) {
         let describe = || format!("α is {alpha}, and the node {knows}, and needs the voters of {slot}");
-        cases.ask(describe, || _ = (rules.voters)(slot, &log, alpha));
+        cases.ask_with_script(describe, || (rules.voters)(slot, &log, alpha), |named| stall(slot, &log, alpha, named));
     }
 }

@@ -5,7 +5,7 @@ use paxos_lab_log::{Numbered, Rules};
 use super::long::script;
 use super::remarks::{Cases, Finding, Kind::Harmful, Lab, Remarks, sequences};
 use crate::{
-    far::{Dice, LENGTHS},
+    far::{Draw, LENGTHS},
     notes::listed,
 };
 
@@ -16,6 +16,7 @@ pub(super) const LAB: Lab = Lab {
     requests: &["propose A1:x", "propose A2:y", "propose A3:y", "propose B1:z", "propose B2:x", "compact s0"],
     scripts: &[],
     long: |_| Vec::new(),
+    begins: &[],
     danger: "", // each mistake of this lab does its harm at once
 };
 
@@ -141,16 +142,16 @@ fn next(events: &[Event]) -> Vec<Event> {
 }
 
 /// `length` commands of up to 26 clients, with copies of old ones, elections and snapshots among them.
-fn history(length: usize, mut dice: Dice) -> Vec<Event> {
-    let clients: Vec<char> = ('A'..='Z').take(dice.pick(&[1, 2, 5, 26])).collect();
-    let (mut events, mut sent, leads) = (Vec::new(), [0; 26], dice.below(length));
+fn history(length: usize, mut draw: Draw) -> Vec<Event> {
+    let clients: Vec<char> = ('A'..='Z').take(draw.pick(&[1, 2, 5, 26])).collect();
+    let (mut events, mut sent, leads) = (Vec::new(), [0; 26], draw.below(length));
     for step in 0..length {
-        let at = dice.below(clients.len());
+        let at = draw.below(clients.len());
         sent[at] += 1;
         events.push(deliver(clients[at], sent[at]));
         events.extend((step == leads).then_some(Event::Lead));
-        let old = events[dice.below(events.len())];
-        match dice.below(8) {
+        let old = events[draw.below(events.len())];
+        match draw.below(8) {
             0 => events.push(Event::Snapshot),
             1..4 if old != Event::Lead => events.push(old),
             _ => {}
@@ -172,7 +173,7 @@ fn late_copies(length: usize) -> [Vec<Event>; 3] {
 
 fn cases(rules: &Rules, cases: &mut Cases) {
     let mut long: Vec<Vec<Event>> = LENGTHS.into_iter().flat_map(late_copies).collect();
-    long.extend(Dice::for_lengths(20).map(|(length, dice)| history(length, dice)));
+    long.extend(Draw::for_lengths(20).map(|(length, draw)| history(length, draw)));
     long.sort_by_key(Vec::len);
     for events in sequences(8, next).into_iter().chain(long) {
         let text = |event: &Event| match event {
@@ -181,7 +182,7 @@ fn cases(rules: &Rules, cases: &mut Cases) {
             Event::Snapshot => "goes on from a snapshot".to_owned(),
         };
         let describe = || format!("a follower {}", listed(events.iter().map(text), ", ", "begins"));
-        cases.ask(describe, || {
+        let calls = || {
             let (mut table, mut text, mut leads) = (rules.table.clone(), String::new(), false);
             for event in &events {
                 match event {
@@ -190,10 +191,8 @@ fn cases(rules: &Rules, cases: &mut Cases) {
                     Event::Snapshot => (rules.restore)(&mut table, &mut text),
                 }
             }
-        });
-        if cases.script.is_none() && !cases.failed.is_empty() {
-            cases.script = Some(run(&events));
-        }
+        };
+        cases.ask_with_script(describe, calls, |()| Some(run(&events)));
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use paxos_lab_log::{Cluster, Command, Entry, Node, Numbered, Output, Request, Rules};
 use paxos_messages::{
     Observed as _, Slot,
-    multi::{Output as Told, Refusal},
+    multi::{Output as Told, Refusal, Request as Asked},
 };
 use paxos_process::NodeId;
 use paxos_sim::{
@@ -84,6 +84,12 @@ impl Play {
         })
     }
 
+    /// [Applies](Self::apply) each of these commands.
+    pub(super) fn after(mut self, lines: &[String]) -> Self {
+        lines.iter().for_each(|line| self.apply(line));
+        self
+    }
+
     /// Carries out a command, unless it is not possible or the harm is done. The run may be that of another answer, so a
     /// message may have other values than the command names.
     pub(super) fn apply(&mut self, line: &str) {
@@ -97,20 +103,21 @@ impl Play {
     fn try_apply(&mut self, line: &str) -> bool {
         on_call();
         let nodes = self.header.quorums.members().len();
-        let Ok(script) = Script::parse(&format!("protocol lab\nnodes {nodes}\n{line}")) else { return false };
+        let Ok(mut script) = Script::parse(&format!("protocol lab\nnodes {nodes}\n{line}")) else { return false };
+        script.header.options.clone_from(&self.header.options); // they say which invariants can be checked
         let (mut told, mut asked, mut message) = (Vec::new(), None, None);
         let mut watch = |happening: Happening<'_, Node>| match happening {
             Happening::Told(node, output) => told.push((node, output.clone())),
-            Happening::Asked(node, request) => asked = Some((node, request.clone())),
+            Happening::Asked(node, Request::Log(request)) => asked = Some((node, request.clone())),
             Happening::Delivered(packet) | Happening::Dropped(packet) => _ = message.get_or_insert(packet.clone()),
             _ => {}
         };
         let Ok(replayed) = script.replay_judged(self.world.clone(), &REQUIRED, &mut watch) else { return false };
         let remarks = self.new_remarks.take();
         match asked {
-            Some((_, Request::Propose(Command::Numbered(command)))) if !self.may_send(command) => return false,
-            Some((_, Request::Read(_))) if self.commands.iter().any(|earlier| earlier == line) => return false,
-            Some((node, Request::Read(read))) => {
+            Some((_, Asked::Propose(Command::Numbered(command)))) if !self.may_send(command) => return false,
+            Some((_, Asked::Read(_))) if self.commands.iter().any(|earlier| earlier == line) => return false,
+            Some((node, Asked::Read(read))) => {
                 self.reads.insert((node, read), self.world.history().learned().to_vec());
             }
             _ => {}
@@ -200,14 +207,26 @@ impl Play {
     }
 
     /// Lets all messages arrive and the leaders send heartbeats, but sends no further request: it could hide a hole.
-    pub(super) fn finish(mut self) -> Self {
+    pub(super) fn finish(self) -> Self {
+        self.finish_within(HEARTBEATS)
+    }
+
+    /// The same with at most this many heartbeats.
+    pub(super) fn finish_within(mut self, heartbeats: usize) -> Self {
         let (before, mut ending) = (self.commands.len(), vec!["stabilize".to_owned()]);
-        for round in 0..=HEARTBEATS {
+        let mut last = None;
+        for round in 0..=heartbeats {
             while let Some(line) = self.arriving().filter(|_| self.harm.is_none()) {
                 assert!(self.try_apply(&line), "a message in flight can arrive");
             }
             let Some(sentence) = self.complaint().filter(|_| self.harm.is_none()) else { break };
-            if round == HEARTBEATS {
+            let executed: u64 = self.running().map(|node| self.world.process(node).delivered().0).sum();
+            let is_slow =
+                last.replace((executed, self.reads.len())).is_some_and(|last| last != (executed, self.reads.len()));
+            if round == heartbeats {
+                // "Never" is true only if the last heartbeat has changed nothing.
+                let slow = || format!("So the nodes are slow: a client still waits after {heartbeats} heartbeats.");
+                let sentence = if is_slow { slow() } else { sentence };
                 self.commands.truncate(before);
                 self.harm = Some(Harm { sentence, invariant: None, is_waiting: true, ending });
                 break;

@@ -16,7 +16,7 @@ use super::remarks::{
     Kind::{Idle, Late, Unsafe},
     Lab, Remarks, sequences,
 };
-use crate::{far::Dice, notes::listed};
+use crate::{far::Draw, notes::listed};
 
 pub(super) const LAB: Lab = Lab {
     name: "read",
@@ -25,6 +25,7 @@ pub(super) const LAB: Lab = Lab {
     requests: &["propose x", "read 1", "read 2", "read 3"],
     scripts: &[include_str!("scripts/two_nodes_down.script"), include_str!("scripts/leader_down.script")],
     long,
+    begins: &[254, 65_534],
     danger: "Another leader can have answered a write that this one has not executed. The read then misses this write.",
 };
 
@@ -173,20 +174,20 @@ fn cases(rules: &Rules, cases: &mut Cases) {
             });
         }
     }
-    for (length, dice) in Dice::for_lengths(30) {
+    for (length, draw) in Draw::for_lengths(30) {
         // An answer that loses reads makes these cases slow, and one failure is enough.
         if cases.failed.is_empty() {
-            ask_long(rules, cases, length, dice);
+            ask_long(rules, cases, length, draw);
         }
     }
 }
 
 /// `length` reads arrive among late and repeated confirmations, while the leader executes slots. In the end, all nodes
 /// confirm the question of each waiting read again and again. So no read may be left.
-fn ask_long(rules: &Rules, cases: &mut Cases, length: usize, mut dice: Dice) {
-    let (nodes, executed) = (dice.pick(&[3, 3, 4, 5, 7, 9]), Slot(dice.pick(&[0, 1, 7, 254, 65_534, (1 << 32) - 2])));
-    let (taken_over, voters) = (Slot(executed.0 + dice.pick(&[0, 0, 1, 3, 20])), NodeSet::first(nodes));
-    let (confirms, step) = (dice.pick(&[0, 2, 8]), dice.pick(&[1, 1 << 8, 1 << 32]));
+fn ask_long(rules: &Rules, cases: &mut Cases, length: usize, mut draw: Draw) {
+    let (nodes, executed) = (draw.pick(&[3, 3, 4, 5, 7, 9]), Slot(draw.pick(&[0, 1, 7, 254, 65_534, (1 << 32) - 2])));
+    let (taken_over, voters) = (Slot(executed.0 + draw.pick(&[0, 0, 1, 3, 20])), NodeSet::first(nodes));
+    let (confirms, step) = (draw.pick(&[0, 2, 8]), draw.pick(&[1, 1 << 8, 1 << 32]));
     let describe = || {
         let state = format!("`executed` is {executed} at first, `taken_over` is {taken_over}");
         format!("n1 leads {nodes} nodes, {state}, and {length} reads arrive among late and repeated confirmations")
@@ -200,12 +201,12 @@ fn ask_long(rules: &Rules, cases: &mut Cases, length: usize, mut dice: Dice) {
                 leader.next_question += 1;
             }
             for _ in (0..confirms).filter(|_| 1 < leader.next_question) {
-                let (from, asked) = (NodeId(1 + dice.below(nodes.into()) as u8), leader.next_question - 1);
-                let age = dice.pick(&[1, 3, usize::MAX]).min(asked as usize);
-                let answered = (rules.on_confirm)(&mut reads, &leader, from, asked - dice.below(age) as u64);
+                let (from, asked) = (NodeId(1 + draw.below(nodes.into()) as u8), leader.next_question - 1);
+                let age = draw.pick(&[1, 3, usize::MAX]).min(asked as usize);
+                let answered = (rules.on_confirm)(&mut reads, &leader, from, asked - draw.below(age) as u64);
                 waiting.retain(|read, _| !answered.contains(read));
             }
-            leader.executed.0 += dice.pick(&[0, 1]);
+            leader.executed.0 += draw.pick(&[0, 1]);
         }
         leader.executed = leader.executed.max(taken_over);
         for _ in 0..REPETITIONS {

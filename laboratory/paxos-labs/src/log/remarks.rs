@@ -27,6 +27,8 @@ pub(super) struct Lab {
     pub(super) scripts: &'static [&'static str],
     /// Scripts with this many slots or reads. They are tried only after a case has failed.
     pub(super) long: fn(usize) -> Vec<String>,
+    /// Distant slots that the cases have, and at which a run can begin. Empty if a rule may need the whole log.
+    pub(super) begins: &'static [usize],
     /// How an unsafe call of this lab leads to a wrong value, for a case that no run reaches.
     pub(super) danger: &'static str,
 }
@@ -94,16 +96,18 @@ pub(super) struct Cases {
     pub(super) count: usize,
     /// Each case that has failed, with its first mistake.
     pub(super) failed: Vec<(String, Remark)>,
-    /// A script that leads to the first failed case.
-    pub(super) script: Option<String>,
+    /// Scripts that lead to the first failed cases.
+    pub(super) scripts: Vec<String>,
 }
 
 impl Cases {
     /// Two answers that fail in the same way in this many cases count as the same mistake.
     const ENOUGH: usize = 2_000;
 
+    const SCRIPTS: usize = 4;
+
     pub(super) fn of(lab: &Lab, rules: &Rules) -> Self {
-        let mut cases = Self { remarks: Remarks::new(), count: 0, failed: Vec::new(), script: None };
+        let mut cases = Self { remarks: Remarks::new(), count: 0, failed: Vec::new(), scripts: Vec::new() };
         (lab.cases)(&(lab.watch)(rules.clone(), cases.remarks.clone()), &mut cases);
         on_case(String::new);
         cases
@@ -117,7 +121,21 @@ impl Cases {
         });
     }
 
-    /// The same for a case that can also find a mistake when all calls are over.
+    /// The same for a case to which `script` can lead. It gets the result of the calls.
+    pub(super) fn ask_with_script<T>(
+        &mut self,
+        describe: impl Fn() -> String,
+        calls: impl FnOnce() -> T,
+        script: impl FnOnce(T) -> Option<String>,
+    ) {
+        let (before, mut result) = (self.failed.len(), None);
+        self.ask(describe, || result = Some(calls()));
+        if before < self.failed.len() && self.scripts.len() < Self::SCRIPTS {
+            self.scripts.extend(result.and_then(script));
+        }
+    }
+
+    /// The same as [`ask`](Self::ask), for a case that can also find a mistake when all calls are over.
     pub(super) fn ask_with_end(&mut self, describe: impl Fn() -> String, calls: impl FnOnce() -> Finding) {
         if self.failed.len() < Self::ENOUGH {
             self.count += 1;

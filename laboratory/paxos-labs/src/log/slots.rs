@@ -13,7 +13,7 @@ use super::remarks::{
     Kind::{Idle, Unsafe},
     Lab, Remarks, named, nth_ballot, sequences, vote,
 };
-use crate::{far::Dice, notes::listed};
+use crate::{far::Draw, notes::listed};
 
 pub(super) const LAB: Lab = Lab {
     name: "slots",
@@ -22,6 +22,7 @@ pub(super) const LAB: Lab = Lab {
     requests: &["propose x", "propose y", "propose z"],
     scripts: &[],
     long: takeovers,
+    begins: &[70_000],
     danger: "A leader relies on each promise, and on the votes that it reports. So it can replace a chosen value.",
 };
 
@@ -139,7 +140,7 @@ fn cases(rules: &Rules, cases: &mut Cases) {
         (0..BALLOTS.len()).flat_map(both).collect()
     };
     // The far slot catches an answer that has room for only some slots.
-    let long = Dice::for_lengths(12).map(|(length, dice)| history(length, dice)).collect();
+    let long = Draw::for_lengths(12).map(|(length, draw)| history(length, draw)).collect();
     for calls in [sequences(4, |_| calls([0, 1])), sequences(2, |_| calls([0, 70_000])), long].concat() {
         let text = |call: &Call| match *call {
             Call::Prepare(from, ballot) => format!("`Prepare {} from s{from}`", nth_ballot(ballot)),
@@ -161,19 +162,19 @@ fn cases(rules: &Rules, cases: &mut Cases) {
 }
 
 /// Votes in `length` slots, among many elections and late messages. The last election asks for all votes.
-fn history(length: usize, mut dice: Dice) -> Vec<Call> {
-    let (mut calls, mut ballot, is_calm) = (Vec::new(), 0, dice.below(3) == 0);
+fn history(length: usize, mut draw: Draw) -> Vec<Call> {
+    let (mut calls, mut ballot, is_calm) = (Vec::new(), 0, draw.below(3) == 0);
     for slot in 0..length {
         calls.push(Call::Accept(slot as u64, ballot));
-        let (earlier, lower) = (dice.below(slot + 1) as u64, dice.below(ballot + 1));
-        match dice.below(length.min(40)) {
+        let (earlier, lower) = (draw.below(slot + 1) as u64, draw.below(ballot + 1));
+        match draw.below(length.min(40)) {
             _ if is_calm => {}
             0..3 if ballot + 2 < ALL_BALLOTS => {
                 ballot += 1;
                 calls.extend([Call::Prepare(earlier, ballot), Call::Accept(slot as u64 + 1, lower)]);
             }
             3 => calls.push(Call::Prepare(earlier, lower)),
-            4..10 => calls.push(Call::Accept(earlier, dice.pick(&[lower, ballot]))),
+            4..10 => calls.push(Call::Accept(earlier, draw.pick(&[lower, ballot]))),
             _ => {}
         }
     }

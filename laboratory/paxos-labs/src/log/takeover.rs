@@ -13,7 +13,7 @@ use super::remarks::{
     Lab, Remarks, named, quoted, sequences, vote,
 };
 use crate::{
-    far::Dice,
+    far::Draw,
     notes::{listed, on_call},
 };
 
@@ -24,6 +24,7 @@ pub(super) const LAB: Lab = Lab {
     requests: &["propose x", "propose y", "propose z"],
     scripts: &[],
     long,
+    begins: &[250, 70_000],
     danger: "A reported vote can be the only sign of a chosen value. So this leader can replace a chosen value.",
 };
 
@@ -130,14 +131,14 @@ fn elections() -> Vec<(Slot, Vec<Promise>)> {
 }
 
 /// Up to seven promises, with votes in up to `length` slots and in many ballots.
-fn long_election(length: usize, mut dice: Dice) -> (Slot, Vec<Promise>) {
-    let (from, ballots) = (dice.pick(&[0, 1, 9, 250, 70_000]), dice.pick(&[2, 3, ALL_BALLOTS]));
+fn long_election(length: usize, mut draw: Draw) -> (Slot, Vec<Promise>) {
+    let (from, ballots) = (draw.pick(&[0, 1, 9, 250, 70_000]), draw.pick(&[2, 3, ALL_BALLOTS]));
     let promise = |node| {
-        let (end, gaps) = (from + dice.pick(&[length, length / 2]) as u64, dice.pick(&[2, 4, 50]));
-        let voted = |slot| (dice.below(gaps) != 0).then(|| (Slot(slot), vote(slot, dice.below(ballots))));
+        let (end, gaps) = (from + draw.pick(&[length, length / 2]) as u64, draw.pick(&[2, 4, 50]));
+        let voted = |slot| (draw.below(gaps) != 0).then(|| (Slot(slot), vote(slot, draw.below(ballots))));
         Promise { node: NodeId(node), votes: (from..end).filter_map(voted).collect() }
     };
-    (Slot(from), (1..=7).rev().map(promise).collect::<Vec<_>>().split_off(dice.below(7)))
+    (Slot(from), (1..=7).rev().map(promise).collect::<Vec<_>>().split_off(draw.below(7)))
 }
 
 fn cases(rules: &Rules, cases: &mut Cases) {
@@ -146,7 +147,7 @@ fn cases(rules: &Rules, cases: &mut Cases) {
         format!("{node} reports {}", listed(votes, " and ", "no vote"))
     };
     for (from, promises) in
-        elections().into_iter().chain(Dice::for_lengths(20).map(|(length, dice)| long_election(length, dice)))
+        elections().into_iter().chain(Draw::for_lengths(20).map(|(length, draw)| long_election(length, draw)))
     {
         let describe = || format!("`from` is {from}, {}", listed(promises.iter().map(text), ", ", ""));
         cases.ask(describe, || _ = (rules.take_over)(from, &promises));

@@ -42,7 +42,7 @@ pub fn judge_log(name: &str, rules: &Rules) -> Verdict {
 
     let mut hunt = Hunt::new(lab, rules);
     hunt.remark = cases.failed.first().map(|(_, remark)| remark.clone());
-    let play = hunt.find(twin.map(|twin| twin.script), cases.script.as_deref());
+    let play = hunt.find(twin.map(|twin| twin.script), &cases.scripts);
     let states = cases.count + hunt.states;
     let Some((play, harm)) = play.as_ref().and_then(|play| Some((play, play.harm.as_ref()?))) else {
         let case = cases.failed.first().map(|(case, _)| happens(case) + " ").unwrap_or_default();

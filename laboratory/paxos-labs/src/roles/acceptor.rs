@@ -29,7 +29,7 @@ impl Acceptor {
     /// Answers a `Prepare` with a promise or a refusal.
     pub fn prepare(&mut self, from: NodeId, ballot: Ballot, out: &mut Effects) {
         on_part(|| format!("acceptor.prepare({from}, {ballot})"));
-        if self.state.promised == Some(ballot) && self.has_voted_in(ballot) {
+        if self.state.promised == Some(ballot) && self.is_repeated(ballot) {
             return; // the proposer already has its quorum of promises
         }
         let before = self.state.clone();
@@ -57,13 +57,14 @@ impl Acceptor {
         on_part(|| format!("acceptor.accept({from}, {} in {})", vote.value, vote.ballot));
         let ballot = vote.ballot;
         let accepted = Message::Accepted { ballot, value: vote.value };
+        let learners = if self.site.options.0.broadcasts { self.site.members } else { NodeSet::only(from) };
         let refused = |promised| Message::Refused { ballot, promised, phase: Phase::Decide };
-        if self.has_voted_in(ballot) {
+        if self.is_repeated(ballot) {
             // The `Accept` has arrived twice. A correct rule can repeat the vote or refuse it, so it is not asked again.
             if let Some(promised) = self.state.promised.filter(|promised| ballot < *promised) {
                 out.send(NodeSet::only(from), refused(promised));
             } else if self.state.accepted == Some(vote) {
-                out.send_after_sync(NodeSet::only(from), accepted);
+                out.send_after_sync(learners, accepted);
             }
             return;
         }
@@ -75,8 +76,8 @@ impl Acceptor {
         self.state = after;
         disk.written.into_iter().for_each(|vote| out.persist(Record::Accepted(vote)));
         match answer {
-            vote::Answer::Vote => out.send(NodeSet::only(from), accepted),
-            vote::Answer::VoteAfterSync => out.send_after_sync(NodeSet::only(from), accepted),
+            vote::Answer::Vote => out.send(learners, accepted),
+            vote::Answer::VoteAfterSync => out.send_after_sync(learners, accepted),
             vote::Answer::Refuse => {
                 if let Some(promised) = before.promised {
                     out.send(NodeSet::only(from), refused(promised));
@@ -108,7 +109,8 @@ impl Acceptor {
         Memory { promised: self.state.promised, promises: Vec::new(), from: Slot::ONLY, votes }
     }
 
-    fn has_voted_in(&self, ballot: Ballot) -> bool {
-        self.state.accepted.as_ref().is_some_and(|vote| vote.ballot == ballot)
+    /// Whether the acceptor has voted in `ballot`, and answers its messages without the rules.
+    fn is_repeated(&self, ballot: Ballot) -> bool {
+        !self.site.options.0.asks_again && self.state.accepted.as_ref().is_some_and(|vote| vote.ballot == ballot)
     }
 }

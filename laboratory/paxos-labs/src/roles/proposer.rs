@@ -54,6 +54,8 @@ impl Proposer {
 
     fn open(&mut self, out: &mut Effects) {
         let Some(ballot) = Ballot::above(self.opened.max(self.refused_for), self.site.id) else { return };
+        let round = self.site.options.0.rounds.iter().find(|round| ballot.round <= **round);
+        let ballot = round.map_or(ballot, |round| Ballot { round: *round, ..ballot });
         (self.opened, self.refused_for) = (Some(ballot), None);
         self.phase = Phase::Electing(NodeSet::EMPTY, Vec::new());
         out.persist(Record::Round(ballot));

@@ -16,7 +16,7 @@ fn bounds(nodes: [u8; 3], requests: &[&str]) -> Bounds<Request> {
     let turn = |node| ["campaign"].iter().chain(requests).map(move |text| (NodeId(node), text.parse().unwrap()));
     let mut requests: Vec<(NodeId, Request)> = nodes.repeat(2).into_iter().flat_map(turn).collect();
     for (number, (_, request)) in (0..).zip(&mut requests) {
-        if let Request::Read(read) = request {
+        if let Request::Log(paxos_messages::multi::Request::Read(read)) = request {
             *read = number;
         }
     }
@@ -89,4 +89,22 @@ fn correct_answers_are_safe_together_with_crashes_reads_and_new_voters() {
         reads_after_a_change += later.filter(|(_, output)| matches!(output, Output::Read { .. })).count();
     }
     assert!(20 < reads_after_a_change, "{reads_after_a_change}");
+}
+
+#[test]
+fn a_script_can_skip_rounds_and_slots_and_change_the_voters_again() {
+    let run = |commands: &str| {
+        let script = Script::parse(&format!("protocol lab\nnodes 4\noption acceptors 3\n{commands}")).unwrap();
+        script.replay(world(&script.header, &Rules::correct()), &mut ())
+    };
+    let leader = |request| format!("request n1 {request}\nstabilize\n");
+    let begins = "request n1 begin at s9\nrequest n2 begin at s9\n".to_owned() + &leader("campaign in round 256");
+    let changes = ["propose voters n2 n4", "propose voters n1"].map(leader).concat();
+    let alone = format!("crash n2\ncrash n3\ncrash n4\n{}", leader("propose x"));
+    let replayed = run(&format!("{begins}{changes}{alone}")).unwrap();
+    for output in ["n1 leads in b256.1", "n1 s9 is voters n2 n4", "n1 s11 is x"] {
+        assert!(replayed.text.contains(output), "{output}: {}", replayed.text);
+    }
+    assert_eq!(replayed.violated, []);
+    assert!(run("request n1 begin at s100001").is_err() && run("request n1 campaign in round x").is_err());
 }

@@ -9,10 +9,11 @@ use paxos_lab_log::{
     takeover::Promise,
 };
 use paxos_labs::judge_log;
-use paxos_messages::Slot;
+use paxos_messages::{Ballot, Slot};
 use paxos_process::NodeSet;
+use paxos_sim::Script;
 
-use crate::golden;
+use crate::{golden, node::world};
 
 fn right() -> Rules {
     Rules::correct()
@@ -166,24 +167,79 @@ fn late() -> Vec<(&'static str, Rules)> {
     ]
 }
 
-/// The cluster of the labs can change its voters only once, so no run shows this.
-#[test]
-fn a_change_back_counts_too() {
-    let rules = changed!(voters: move |slot, log, alpha| {
-        let mut chosen = log.chosen.clone();
-        chosen.retain(|_, value| new_voters(value) != Some(log.first_voters));
-        voters(slot, &Log { chosen: &chosen, ..*log }, alpha)
-    });
-    let text = judge_log("members", &rules).text();
-    assert!(text.contains("names {n1,n2,n3} from s2 on") && text.contains("two leaders can get different"), "{text}");
+/// Answers that are right unless a number is large, or the voters are unusual.
+fn far() -> Vec<(&'static str, Rules)> {
+    let ignoring = |is_ignored: fn(&Log<'_>, NodeSet) -> bool| {
+        changed!(voters: move |slot, log, alpha| {
+            let mut chosen = log.chosen.clone();
+            chosen.retain(|_, value| !new_voters(value).is_some_and(|voters| is_ignored(log, voters)));
+            voters(slot, &Log { chosen: &chosen, ..*log }, alpha)
+        })
+    };
+    let narrow = |Promise { node, votes }: &Promise| {
+        let mut votes = votes.clone();
+        votes.values_mut().for_each(|vote| vote.ballot.round %= 1 << 32);
+        Promise { node: *node, votes }
+    };
+    vec![
+        (
+            "slots: has room for eight nodes in a round",
+            right().slots(
+                (0, BTreeMap::new()),
+                |(promised, votes), ballot, _| raises(promised, ballot).then(|| votes.clone().into_iter().collect()),
+                |(promised, votes), slot, vote| {
+                    raises(promised, vote.ballot).then(|| votes.insert(slot, vote)).is_some()
+                },
+            ),
+        ),
+        (
+            "slots: keeps 16 bits of a slot",
+            changed!(accept: move |state, slot, vote| accept(state, Slot(slot.0 % (1 << 16)), vote)),
+        ),
+        (
+            "takeover: keeps 32 bits of a round",
+            changed!(take_over: move |from, promises| take_over(from, &promises.iter().map(narrow).collect::<Vec<_>>())),
+        ),
+        (
+            "deliver: looks at ten slots for each mark",
+            changed!(on_mark: move |log, leader, below| on_mark(log, leader, below.min(Slot(log.next.0 + 10)))),
+        ),
+        (
+            "deliver: looks at 40 slots for each mark",
+            changed!(on_mark: move |log, leader, below| on_mark(log, leader, below.min(Slot(log.next.0 + 40)))),
+        ),
+        (
+            "read: keeps 32 bits of a name",
+            changed!(on_read: move |reads, leader, read| on_read(reads, leader, read % (1 << 32))),
+        ),
+        ("members: never changes back", ignoring(|log, voters| voters == log.first_voters)),
+        ("members: keeps the number of voters", ignoring(|log, voters| voters.len() != log.first_voters.len())),
+        (
+            "members: takes three promises as enough",
+            changed!(may_propose: move |voters, promised| {
+                may_propose(voters, promised) || 3 <= voters.intersection(promised).len()
+            }),
+        ),
+    ]
+}
+
+/// Promises a ballot unless it is too low. Both are packed into one number.
+fn raises(promised: &mut u64, ballot: Ballot) -> bool {
+    let packed = 8 * ballot.round + u64::from(ballot.node.0);
+    *promised = packed.max(*promised);
+    *promised == packed
 }
 
 #[test]
 fn each_fails_with_a_run() {
     let mut text = String::new();
-    for (name, rules) in [idle(), mistaken(), late()].concat() {
+    for (name, rules) in [idle(), mistaken(), late(), far()].concat() {
         let verdict = judge_log(name.split(':').next().unwrap(), &rules);
-        assert!(verdict.shown.is_some(), "{name}: {verdict:?}");
+        let shown = verdict.shown.as_ref().unwrap_or_else(|| panic!("{name}: {verdict:?}"));
+        // The saved run is a script for any node of the labs, and the solutions do no harm in it.
+        let own = Script::parse(&shown.own).expect(name);
+        let correct = own.corrected(world(&own.header, &right())).replay(world(&own.header, &right()), &mut ());
+        assert_eq!(correct.expect(name).violated, [], "{name}");
         assert!(verdict.text().lines().count() <= 48, "{name}: {}", verdict.text());
         _ = writeln!(text, "{name}\n    {}.\n    {}", verdict.mistake.expect(name), verdict.consequence);
     }

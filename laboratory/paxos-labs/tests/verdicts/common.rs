@@ -134,3 +134,28 @@ pub(crate) fn early_rounds(node: &mut Parts, record: Record) {
         (Rules::CORRECT.replay)(node, record);
     }
 }
+
+/// Right for up to eight nodes.
+pub(crate) fn packs(acceptor: &mut Acceptor, ballot: Ballot) -> promise::Answer {
+    let packed = |ballot: Ballot| 8 * ballot.round + u64::from(ballot.node.0);
+    if Some(packed(ballot)) < acceptor.promised.map(packed) {
+        return promise::Answer::Refuse;
+    }
+    acceptor.promised = Some(ballot);
+    promise::Answer::Promise(acceptor.accepted.clone())
+}
+
+pub(crate) fn keeps_old_vote(acceptor: &mut Acceptor, vote: Vote, disk: &mut Disk) -> Answer {
+    let old = acceptor.accepted.clone().filter(|old| old.value == vote.value && 2 < vote.ballot.round);
+    let answer = (Rules::CORRECT.accept)(acceptor, vote, disk);
+    acceptor.accepted = old.or_else(|| acceptor.accepted.take());
+    answer
+}
+
+pub(crate) fn tires(acceptor: &mut Acceptor, vote: Vote, disk: &mut Disk) -> Answer {
+    if 200 < vote.ballot.round { Answer::Refuse } else { (Rules::CORRECT.accept)(acceptor, vote, disk) }
+}
+
+pub(crate) fn narrow(reports: &[Vote], own: char) -> char {
+    reports.iter().max_by_key(|vote| (vote.ballot.round as u32, vote.ballot.node)).map_or(own, |vote| vote.value)
+}

@@ -114,6 +114,11 @@ fn a_common_mistake_gets_its_reason() {
         ),
         ("takes four votes as enough", SHORT, count(|arrived, nodes| (CORRECT.count)(arrived, nodes.min(7)))),
         ("compares ballots as texts", SHORT, prepare(common::compares_texts)),
+        ("packs a ballot into one number", SHORT, prepare(common::packs)),
+        ("keeps an old vote for the same value in later rounds", SHORT, accept(common::keeps_old_vote)),
+        ("never votes after round 200", SHORT, accept(common::tires)),
+        ("keeps 32 bits of a round", SHORT, choose(common::narrow)),
+        ("compares only rounds", SHORT, count(made_up::rounds)),
         ("restores only its first rounds", SHORT, ("decide", Rules { replay: common::early_rounds, ..CORRECT })),
         ("waits for all nodes", SHORT, count(common::all_nodes)),
         ("keeps only the last vote of each node", SHORT, count(common::last_votes)),
@@ -169,7 +174,9 @@ fn answers_that_are_made_for_examples_fail() {
     ];
     for (name, of, rules) in MADE_UP {
         // The cases alone must find most of them.
-        assert!(judged(of, rules, SHORT).mistake.is_some(), "{name} has passed");
+        let verdict = judged(of, rules, SHORT);
+        assert!(verdict.mistake.is_some(), "{name} has passed");
+        assert!(verdict.shown.is_some() || name == "promise sometimes", "no run shows {name}");
     }
 }
 
