@@ -1,16 +1,17 @@
-//! The most important lines of a story as a space-time diagram of `paxos-trace`.
+//! The most important lines of a story as a space-time diagram in SVG.
+//!
+//! The messages of a student can have any length. So their texts stand in a column of their own, and cover no arrow.
 
-use std::{collections::BTreeSet, marker::PhantomData};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write as _,
+};
 
-use paxos_messages::{Fact, Memory, Observed, Phase, Slot};
-use paxos_process::{EffectsOf, EventOf, NodeSet, Process};
-use paxos_sim::{Happening, Packet, Watch};
-use paxos_trace::SpaceTime;
+use paxos_process::{NodeId, NodeSet};
 
 use crate::{
     ledger::Failure,
-    run::without_facts,
-    story::{Line, Story, What, cut},
+    story::{Line, Story, What, cut, gap},
 };
 
 /// Returns the SVG file.
@@ -18,67 +19,116 @@ pub(crate) fn draw(story: &Story, nodes: NodeSet, failure: &Failure) -> String {
     let mut drawn: BTreeSet<usize> = story.by_importance(failure).into_iter().take(ROWS).collect();
     // An arrow begins at the event that has sent it.
     drawn.extend(drawn.clone().into_iter().filter_map(|position| story.lines[position].cause));
-    // The arrow of a lost message ends halfway, so its text names the receiver.
-    let shown = |line: &Line, packet: &Packet<_>| {
-        let receiver = if matches!(line.what, What::Lost(..)) { format!("to {}, ", packet.to) } else { String::new() };
-        Packet { from: packet.from, to: packet.to, message: receiver + &cut(&story.message(packet), 160) }
-    };
-    let (mut diagram, memory) = (SpaceTime::new(nodes), Texts(PhantomData).memory());
-    for position in &drawn {
-        let (line, node) = (&story.lines[*position], story.lines[*position].node);
-        if let What::Fault(fault) = &line.what {
-            diagram.violates(&format!("! {} ms: {fault}", line.at));
+    let mut sheet = Sheet { left: column(NodeId(nodes.len() as u8)) + MARGIN, bottom: ROW, ..Sheet::default() };
+    sheet.row("note", "…7 stands for 7 events that are left out. Times are in ms. ↺ is a message of a node to itself.");
+    let (mut rows, mut down, mut next) = (BTreeMap::new(), NodeSet::EMPTY, 0);
+    for position in drawn {
+        let (line, top) = (&story.lines[position], sheet.bottom);
+        let class = if line.what.is_fault() { "bad" } else { "" };
+        let middle = sheet.row(class, &(gap(position - next) + &story.text(position, NodeSet::only(line.node))));
+        sheet.event(line, line.cause.and_then(|cause| rows.get(&cause).copied()).unwrap_or(top), middle);
+        match line.what {
+            What::Crashed(_) => down = down.with(line.node),
+            What::Lost(..) | What::Fault(_) => {}
+            _ => down = down.without(line.node),
         }
-        let mut see = |happening: Happening<'_, Texts<'_>>| diagram.see(happening);
-        let step = |text: String| Packet { from: node, to: node, message: text };
-        match &line.what {
-            What::Started(true) => see(Happening::Restarted(node, &memory)),
-            What::Started(false) => see(Happening::Delivered(&step("start".to_owned()))),
-            What::Asked(command) => see(Happening::Asked(node, &format!("{command:?}"))),
-            What::Fired(timer) => see(Happening::Fired(node, timer.as_str())),
-            What::Arrived(packet, _) => see(Happening::Delivered(&shown(line, packet))),
-            What::Lost(packet, _) => see(Happening::Dropped(&shown(line, packet))),
-            What::Synced => see(Happening::Synced(node)),
-            What::Delivered(command) => see(Happening::Told(node, &format!("delivers {command:?} at {} ms", line.at))),
-            What::Leads(leads) => {
-                see(Happening::Told(node, &if *leads { "leads" } else { "no longer leads" }.to_owned()));
+        for node in nodes {
+            let class = if down.contains(node) { "down" } else { "up" };
+            _ = writeln!(sheet.lines, "<path class=\"{class}\" d=\"M{},{top} V{}\"/>", column(node), sheet.bottom);
+        }
+        rows.insert(position, middle);
+        next = position + 1;
+    }
+    sheet.row("bad", &format!("{}✗ {}", gap(story.lines.len() - next), failure.mistake));
+    nodes.iter().for_each(|node| sheet.mark(column(node), ROW + ROW / 2, &node.to_string()));
+    let Sheet { left, bottom, stripes, lines, words } = sheet;
+    let (width, height) = (left + LETTERS * LETTER + MARGIN, bottom + ROW);
+    format!(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\" \
+         role=\"img\">\n<style>{STYLE}</style>\n<rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n{}{lines}{words}</svg>\n",
+        stripes.into_iter().step_by(2).collect::<String>()
+    )
+}
+
+/// A drawing so far. Positions are pixels.
+#[derive(Default)]
+struct Sheet {
+    /// Where the texts begin, and where the next row begins.
+    left: usize,
+    bottom: usize,
+    /// A background for each row. Every second one is drawn, to lead the eye from an event to its text.
+    stripes: Vec<String>,
+    lines: String,
+    words: String,
+}
+
+impl Sheet {
+    /// Adds a row with this text, and returns the middle of its first line.
+    fn row(&mut self, class: &str, text: &str) -> usize {
+        let (top, letters) = (self.bottom, cut(text, 2 * LETTERS - INDENT).chars().collect::<Vec<_>>());
+        let (first, rest) = letters.split_at(letters.len().min(LETTERS));
+        for (indent, part) in [(0, first), (INDENT, rest)].into_iter().filter(|(_, part)| !part.is_empty()) {
+            let (x, y, text) = (self.left + indent * LETTER, self.bottom + ROW / 2, escaped(&String::from_iter(part)));
+            _ = writeln!(self.words, "<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{text}</text>");
+            self.bottom += ROW;
+        }
+        self.stripes
+            .push(format!("<rect y=\"{top}\" width=\"100%\" height=\"{}\" fill=\"#f3f5f7\"/>\n", self.bottom - top));
+        top + ROW / 2
+    }
+
+    /// Draws an event at the height `y`. A message has left at the height `sent`.
+    fn event(&mut self, line: &Line, sent: usize, y: usize) {
+        let x = column(line.node);
+        let symbol = match &line.what {
+            What::Arrived(packet, _) if packet.from != packet.to => {
+                let from = column(packet.from);
+                _ = writeln!(self.lines, "<path class=\"arrow\" d=\"M{from},{sent} L{x},{y}\"/>");
+                if from < x { "▸" } else { "◂" }
             }
-            What::Crashed(lost) => see(Happening::Crashed(node, *lost)),
-            What::Fault(_) | What::Wrote(_) => {}
-        }
-        let effects = drawn.iter().map(|later| &story.lines[*later]).filter(|later| later.cause == Some(*position));
-        effects.filter_map(|later| Some(shown(later, later.packet()?))).for_each(|sent| see(Happening::Sent(&sent)));
+            What::Lost(packet, _) => {
+                let (from, halfway) = (column(packet.from), column(packet.from).midpoint(x));
+                _ = writeln!(self.lines, "<path class=\"lost\" d=\"M{from},{sent} L{halfway},{y}\"/>");
+                return self.mark(halfway, y, "×");
+            }
+            What::Fault(_) => return,
+            What::Arrived(..) => "↺",
+            What::Started(_) => "○",
+            What::Asked(_) => "●",
+            What::Fired(_) => "◷",
+            What::Wrote(_) | What::Synced => "▣",
+            What::Delivered(_) | What::Leads(_) => "★",
+            What::Crashed(_) => "✗",
+        };
+        self.mark(x, y, symbol);
     }
-    diagram.violates(&format!("✗ {}", failure.mistake));
-    // Faults and the verdict are red rows that belong to no node. The judge knows no invariants, and no phases for a legend.
-    let svg = diagram
-        .finish()
-        .replace("✗ violates ", "")
-        .replace(">phases:<", ">Only some events. ↺ is a message to itself.<");
-    let is_legend = |line: &str| Phase::ALL.iter().any(|phase| line.ends_with(&format!(">{phase}</text>\n")));
-    svg.split_inclusive('\n').filter(|line| !is_legend(line)).collect()
-}
 
-/// A process whose events are texts. It never runs.
-struct Texts<'a>(PhantomData<&'a str>);
-
-impl<'a> Process for Texts<'a> {
-    type Message = String;
-    type Record = ();
-    type Timer = &'a str;
-    type Request = String;
-    type Output = String;
-
-    fn step(&mut self, _: EventOf<Self>, _: &mut EffectsOf<Self>) {}
-
-    fn replay(&mut self, (): ()) {}
-
-    fn checkpoint(&self) -> Vec<()> {
-        Vec::new()
+    fn mark(&mut self, x: usize, y: usize, symbol: &str) {
+        _ = writeln!(self.words, "<text class=\"mark\" x=\"{x}\" y=\"{y}\">{symbol}</text>");
     }
 }
 
-without_facts!(Texts<'_>);
+/// The position of the line of a node.
+fn column(node: NodeId) -> usize {
+    MARGIN + 70 * usize::from(node.0 - 1)
+}
 
+/// XML allows neither control characters nor these two.
+fn escaped(text: &str) -> String {
+    let is_forbidden = |letter: char| letter.is_control() || ['\u{fffe}', '\u{ffff}'].contains(&letter);
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace(is_forbidden, " ")
+}
+
+const STYLE: &str = "text { font: 11px monospace; fill: #1b1f24; white-space: pre; dominant-baseline: central } \
+                     .mark { font-size: 15px; text-anchor: middle } .bad { fill: #b3261e } .note { fill: #57606a } \
+                     path { stroke: #afb8c1; stroke-width: 1.4px } .down { stroke-dasharray: 2 4 } \
+                     .arrow { stroke: #00707c } .lost { stroke: #b3261e; stroke-dasharray: 4 3 }";
 /// The number of lines that are drawn, without their causes.
 const ROWS: usize = 40;
+/// The letters in a line of text, and those before its second line.
+const LETTERS: usize = 120;
+const INDENT: usize = 16;
+/// The width of a letter, the height of a line, and the margin around the nodes.
+const LETTER: usize = 7;
+const ROW: usize = 20;
+const MARGIN: usize = 30;

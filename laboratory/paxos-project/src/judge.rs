@@ -180,7 +180,7 @@ impl Judge {
         let (nodes, story) = (plan.unfold().0, run.story);
         Failed {
             story: format!(
-                "{}\n\nSome events of a run with {} nodes, in ms. Messages are shown when they arrive, often only the last of a majority:\n{}",
+                "{}\n\nA run with {} nodes, in ms. …7 stands for 7 events that are left out. Messages are shown when they arrive:\n{}",
                 failure.promise,
                 nodes.len(),
                 story.short(&failure)

@@ -20,7 +20,7 @@
 //! # What it does not do
 //!
 //! - The runs are samples, so "passed" is not a proof.
-//! - It has no reads, no snapshots and no changes of members. A crash loses all unsynced records, never only some.
+//! - It has no reads, no snapshots and no changes of members. A crash never damages a record.
 
 mod node;
 

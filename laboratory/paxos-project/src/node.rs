@@ -62,7 +62,7 @@ impl<N: Node> Out<N> {
         self.counted().effects.send(to, message);
     }
 
-    /// Appends `record` to the disk. A crash before the next sync loses it.
+    /// Appends `record` to the disk. A crash before the next sync can lose it, and then loses all later records too.
     #[track_caller]
     pub fn persist(&mut self, record: N::Record) {
         self.counted().effects.persist(record);

@@ -27,7 +27,6 @@ use paxos_quorums::Quorums;
 use paxos_sim::{Choice, ChoiceOf, Happening, Packet, Setting, World};
 
 use self::simulated::Simulated;
-pub(crate) use self::simulated::without_facts;
 use crate::{
     Adapter, Design, Stage,
     adapter::UNENCODED,

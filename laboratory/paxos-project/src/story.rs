@@ -45,7 +45,7 @@ pub(crate) enum What {
     Delivered(Command),
     /// The node begins or ceases to lead.
     Leads(bool),
-    /// With the number of records that were not synced.
+    /// With the number of unsynced records that are lost.
     Crashed(usize),
     Fault(String),
 }
@@ -88,20 +88,33 @@ impl Story {
         self.lines.iter().enumerate().filter_map(text).collect()
     }
 
-    /// The lines that explain the failure, for one screen. The arrivals of a broadcast share a line.
+    /// The lines that explain the failure, for one screen. The arrivals of a broadcast share a line. A [`gap`] marks each
+    /// place where lines are left out.
     pub(crate) fn short(&self, failure: &Failure) -> String {
-        let mut rows: Vec<(usize, NodeSet)> = Vec::new();
+        let (mut rows, mut told) = (Vec::<(usize, NodeSet)>::new(), BTreeSet::new());
+        // Only a stalled run can go on after its last row, which needs a row for this gap.
+        let room = SCREEN - usize::from(failure.kind == Kind::Stalled);
         for position in self.by_importance(failure) {
             let line = &self.lines[position];
             if let Some((row, nodes)) = rows.iter_mut().find(|(row, _)| self.is_same_row(*row, position)) {
                 nodes.insert(line.node);
                 *row = position.min(*row);
-            } else if rows.len() < SCREEN {
+            } else if rows.len() < room {
                 rows.push((position, NodeSet::only(line.node)));
+            } else {
+                continue;
             }
+            told.insert(position);
         }
         rows.sort_by_key(|(position, _)| *position);
-        rows.into_iter().map(|(position, nodes)| cut(&self.text(position, nodes), WIDTH) + "\n").collect()
+        let (mut text, mut last) = (String::new(), 0);
+        let left_out = |since, end| gap((since..end).filter(|position| !told.contains(position)).count());
+        for (position, nodes) in rows {
+            text += &(cut(&(left_out(last, position) + &self.text(position, nodes)), WIDTH) + "\n");
+            last = position;
+        }
+        text.extend(left_out(last, self.lines.len()).split_whitespace().flat_map(|gap| [gap, "\n"]));
+        text
     }
 
     /// The positions of the lines that may explain the failure, each once. The most important one is first.
@@ -168,7 +181,7 @@ impl Story {
     }
 
     /// A message as the student's `Debug` prints it.
-    pub(crate) fn message(&self, packet: &Packet<Bytes>) -> String {
+    fn message(&self, packet: &Packet<Bytes>) -> String {
         self.design.map(|design| compact(&(design.show_message)(&packet.message))).unwrap_or_default()
     }
 
@@ -214,7 +227,7 @@ impl Story {
     }
 
     /// The text of a line that happens at all of `nodes`. A fault has a mark.
-    fn text(&self, position: usize, nodes: NodeSet) -> String {
+    pub(crate) fn text(&self, position: usize, nodes: NodeSet) -> String {
         let Line { at, cause, what, .. } = &self.lines[position];
         let nodes = nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>().join(" ");
         let shown = |record: &Bytes| self.design.map(|it| compact(&(it.show_record)(record))).unwrap_or_default();
@@ -244,13 +257,13 @@ impl Story {
 }
 
 impl Line {
-    pub(crate) const fn packet(&self) -> Option<&Packet<Bytes>> {
+    const fn packet(&self) -> Option<&Packet<Bytes>> {
         if let What::Arrived(packet, _) | What::Lost(packet, _) = &self.what { Some(packet) } else { None }
     }
 }
 
 impl What {
-    const fn is_fault(&self) -> bool {
+    pub(crate) const fn is_fault(&self) -> bool {
         matches!(
             self,
             Self::Fault(_) | Self::Crashed(_) | Self::Started(true) | Self::Lost(_, true) | Self::Arrived(_, Some(_))
@@ -283,6 +296,11 @@ fn compact(text: &str) -> String {
         });
     }
     text
+}
+
+/// The beginning of a row before which this many lines are left out.
+pub(crate) fn gap(lines: usize) -> String {
+    format!("{:<6}", if lines == 0 { String::new() } else { format!("…{lines}") })
 }
 
 pub(crate) fn cut(text: &str, width: usize) -> String {

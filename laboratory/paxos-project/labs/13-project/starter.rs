@@ -40,7 +40,7 @@ impl Node for Replica {
         Self { id, nodes }
     }
 
-    /// After a crash, a new node gets each synced record, in order, and then `Event::Start`.
+    /// After a crash, a new node gets each record on the disk, in order, and then `Event::Start`.
     fn replay(&mut self, record: Record) {
         match record {}
     }
@@ -48,7 +48,7 @@ impl Node for Replica {
     /// A step can have these effects:
     ///
     /// - `out.send(nodes, message)` sends at once. A node can also send to itself.
-    /// - `out.persist(record)` writes to the disk. A crash before the next sync loses the record.
+    /// - `out.persist(record)` writes to the disk. A crash before the next sync can lose it and all later records.
     /// - `out.send_after_sync(nodes, message)` sends when all records so far are synced.
     /// - `out.set_timer(timer, 200..=400)` sets or restarts a timer. It fires once, after a random number of milliseconds.
     /// - `out.cancel_timer(timer)` stops a timer.

@@ -51,34 +51,27 @@ impl Process for Simulated {
     }
 }
 
-/// Implements `Observed` for a process whose messages mean nothing to the invariants of the world.
-macro_rules! without_facts {
-    ($process:ty) => {
-        impl Observed for $process {
-            type Decree = u8;
+/// The messages of a student mean nothing to the invariants of the world.
+impl Observed for Simulated {
+    type Decree = u8;
 
-            fn said(&self, _: &Self::Message) -> Option<Fact<u8>> {
-                None
-            }
+    fn said(&self, _: &Bytes) -> Option<Fact<u8>> {
+        None
+    }
 
-            fn told(&self, _: &Self::Output) -> Option<Fact<u8>> {
-                None
-            }
+    fn told(&self, _: &Self::Output) -> Option<Fact<u8>> {
+        None
+    }
 
-            fn wanted(_: &Self::Request) -> Option<u8> {
-                None
-            }
+    fn wanted(_: &Self::Request) -> Option<u8> {
+        None
+    }
 
-            fn memory(&self) -> Memory<u8> {
-                Memory { promised: None, promises: Vec::new(), from: Slot(0), votes: Vec::new() }
-            }
+    fn memory(&self) -> Memory<u8> {
+        Memory { promised: None, promises: Vec::new(), from: Slot(0), votes: Vec::new() }
+    }
 
-            fn phase(_: &Self::Message) -> Phase {
-                Phase::Propose
-            }
-        }
-    };
+    fn phase(_: &Bytes) -> Phase {
+        Phase::Propose
+    }
 }
-pub(crate) use without_facts;
-
-without_facts!(Simulated);

@@ -8,7 +8,7 @@ use crate::{
     Stage,
     bounds::{PROGRESS, SYNC},
     ledger::{Failure, Kind, command},
-    step::{Lost, Moment, Role, Roles, Step},
+    step::{Lost, Moment, Role, Roles, Step, random},
     story::What,
 };
 
@@ -161,8 +161,11 @@ impl Run<'_> {
         if !self.world.is_up(node) {
             return;
         }
-        self.story.add(self.now, node, None, || What::Crashed(self.world.unsynced(node)));
-        self.world.apply(&Choice::Crash(node), &mut ());
+        // A write can reach the disk before its sync. The draw does not depend on the time, so a shorter run has it too.
+        let (unsynced, draw) = (self.world.unsynced(node), random(&[self.plan.seed, node.0.into(), 0, 0]));
+        let kept = if draw.is_multiple_of(4) && 0 < unsynced { 1 + (draw / 4 % unsynced as u64) as usize } else { 0 };
+        self.story.add(self.now, node, None, || What::Crashed(unsynced - kept));
+        self.world.apply(&Choice::CrashKeeping(node, kept), &mut ());
         self.ledger.crash(node);
         self.leaders.retain(|leader| *leader != node);
         let machine = self.machine(node);

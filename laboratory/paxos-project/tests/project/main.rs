@@ -60,10 +60,30 @@ fn verdict<N: Node>(stage: Stage) -> Failed {
     let judge = Judge::new(Design::of::<N>(), 0);
     let failed = judge.stage(stage, true, Duration::MAX).expect_err("the stage fails");
     assert!(failed.story.lines().count() <= 24 && failed.drawing.starts_with("<svg"), "{}", failed.story);
-    let has = |text| failed.drawing.contains(text);
-    assert!(has(">✗ ") && !has("violates") && !has("phases") && !has(">elect<"), "{}", failed.drawing);
+    texts_are_beside_the_arrows(&failed.drawing);
+    every_event_is_told_or_counted(&failed);
     assert_eq!(judge.repeat(&failed.saved, |_| {}), Ok(Some(failed.mistake.clone())));
     failed
+}
+
+fn texts_are_beside_the_arrows(drawing: &str) {
+    let after = |start: &'static str| drawing.split(start).skip(1);
+    let number = |text: &str| text.split([',', '"']).next().unwrap().parse::<usize>().unwrap();
+    let rightmost = after(" d=\"M").map(number).max().expect("the lines of the nodes");
+    let texts: Vec<&str> = after("<text class=\"").filter(|text| !text.starts_with("mark")).collect();
+    assert!(texts.iter().all(|text| rightmost < number(text.split_once("x=\"").unwrap().1)), "{drawing}");
+    assert!(texts.iter().any(|text| text.starts_with("bad") && text.contains("✗ ")), "{drawing}");
+}
+
+/// A row tells one event at each of its nodes, and its mark counts the events before it.
+fn every_event_is_told_or_counted(failed: &Failed) {
+    let rows = || failed.story.lines().skip_while(|line| !line.ends_with("when they arrive:")).skip(1);
+    let counted =
+        rows().filter_map(|row| row.strip_prefix('…')?.split(' ').next()?.parse::<usize>().ok()).sum::<usize>();
+    let events: Vec<&str> = failed.saved.rsplit("\n\n").next().unwrap().lines().collect();
+    let is_whole = !events.contains(&"     …");
+    let told = rows().count() - 1..=5 * rows().count();
+    assert!(!is_whole || told.contains(&(events.len() - counted)), "{} events: {}", events.len(), failed.story);
 }
 
 /// Compares a verdict with its stored text. `UPDATE_GOLDEN=1` writes this text again.

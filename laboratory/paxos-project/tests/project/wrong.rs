@@ -185,6 +185,17 @@ mistake!(forgets_its_promise, Restart, (), |_, log, event, _| {
     effects
 });
 
+// One record marks a slot as chosen, and the next one adds its value. A crash between them leaves a no-op.
+mistake!(needs_two_records_together, Restart, (), |_, log, event, _| {
+    let mut effects = log.step(event);
+    let mark = |record: &Record<Command>| match record {
+        Record::Learned(slot, _) => Some(Record::Learned(*slot, Entry::Noop)),
+        _ => None,
+    };
+    effects.records = effects.records.drain(..).flat_map(|record| mark(&record).into_iter().chain([record])).collect();
+    effects
+});
+
 mistake!(prepares_for_each_command, Economy, BTreeSet<Command>, |waiting, log, event, _| {
     let mut effects = Effects::new();
     match event {
