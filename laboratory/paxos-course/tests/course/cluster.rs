@@ -1,6 +1,6 @@
 //! `paxos lab cluster` with real processes.
 //!
-//! Most tests save the time to build the node. Cargo only resolves its package, and a script then names this test program as
+//! These tests save the time to build the node, which `labs.rs` does. Cargo only resolves its package, and a script then names this test program as
 //! the built node. The variable `RULES` selects its rules.
 
 #[allow(unreachable_pub, reason = "students write `pub`")]
@@ -12,7 +12,7 @@ use std::{env, fs, path::Path, process::Command, thread};
 use paxos_lab_log::{Rules, Wrong};
 
 use crate::{
-    support::{Guard, ends_with, eventually, paxos, processes_of, succeeds},
+    support::{Guard, eventually, paxos, processes_of, succeeds},
     transcript::follow_in,
 };
 
@@ -39,18 +39,6 @@ fn no_node_outlives_the_command() {
         assert_eq!(cluster.exit_code(), code);
         eventually("the nodes end", || nodes() == 0);
     }
-}
-
-#[test]
-fn cargo_builds_the_node_with_the_answers() {
-    if env::var_os("PAXOS_FULL").is_none() {
-        return; // the build takes a minute
-    }
-    let place = tempfile::tempdir().expect("a folder");
-    let lab = |task, code| ends_with(paxos(task).current_dir(&place).env("CARGO", env!("CARGO")), code, &[]);
-    lab("lab cluster --solutions --patience 120", 0);
-    lab("lab next once", 0);
-    assert!(lab("lab cluster --solutions --patience 120", 1).contains("was executed more than once"));
 }
 
 #[test]

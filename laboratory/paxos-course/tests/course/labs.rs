@@ -2,7 +2,8 @@
 //! this also tests that they are complete.
 
 use std::{
-    fs::File,
+    env,
+    fs::{self, File},
     io::{Read as _, Write as _},
     net::TcpStream,
     path::Path,
@@ -13,7 +14,11 @@ use std::{
 use paxos_testbed::Guard;
 use serde_json::{Value, json};
 
-use crate::{PROGRAM, support::ends_with, transcript::follow_in};
+use crate::{
+    PROGRAM,
+    support::{ends_with, paxos},
+    transcript::follow_in,
+};
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
@@ -30,6 +35,21 @@ fn a_student_passes_a_lab_and_a_teacher_grades_it() {
     let used = used.expect("the folder has a mark");
     used.lock().expect("the folder can be locked");
     follow("lab_locked");
+    drop(used);
+    if env::var_os("PAXOS_FULL").is_some() {
+        cargo_builds_the_node_with_the_answers(place.path());
+    }
+}
+
+/// The node of lab 13 was built in this folder, so most crates of this node are compiled already.
+fn cargo_builds_the_node_with_the_answers(here: &Path) {
+    for answer in fs::read_dir(here.join("paxos-labs/src")).expect("the answers") {
+        fs::remove_file(answer.expect("an answer").path()).expect("a file");
+    }
+    let lab = |task, code| ends_with(paxos(task).current_dir(here).env("CARGO", env!("CARGO")), code, &[]);
+    lab("lab cluster --solutions --patience 120", 0);
+    lab("lab next once", 0);
+    assert!(lab("lab cluster --solutions --patience 120", 1).contains("was executed more than once"));
 }
 
 /// The rule of the starter breaks the run that the page shows first.
