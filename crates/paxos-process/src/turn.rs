@@ -1,4 +1,4 @@
-//! One turn of a driver: some events, and their effects in the right order.
+//! One turn of a driver: some events, and their effects in the right order. The process waits for each sync.
 
 use alloc::vec::Vec;
 
@@ -35,7 +35,7 @@ pub trait Environment<P: Process> {
 
 // ANCHOR: turn
 /// Lets `process` handle `events`, and carries out the effects in the right order. A driver that calls this function
-/// cannot send a vote before its record is stable. Its process waits for each sync.
+/// cannot send a vote before its record is stable.
 ///
 /// `out` can contain effects of earlier steps. It is empty afterwards, and can be used for the next turn.
 ///

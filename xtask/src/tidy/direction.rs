@@ -82,7 +82,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // paxos-labs contains its own compact node of Basic Paxos, so that a student waits for few crates.
     (Both, "paxos-labs", "process messages quorums sim check trace mistakes board lab-log"),
     // paxos-project contains no protocol: the student writes it.
-    (Both, "paxos-project", "process messages quorums codec sim trace"),
+    (Both, "paxos-project", "process messages quorums codec sim"),
     // paxos-bench compares everything that can replicate the store.
     (Both, "paxos-bench", ANYTHING),
     // paxos-compare is built before the first comparison, so it needs no other part of the laboratory.

@@ -13,7 +13,6 @@ use super::{
     Aim, Counts, Kind, System,
     agenda::Time,
     store::{Store, encoded},
-    syncing::Background,
 };
 use crate::{Happening, Packet};
 
@@ -125,6 +124,17 @@ pub(super) struct Machine<P: Observed> {
     /// The time at which the first of these records was written.
     pub(super) unsynced_since: Time,
     pub(super) work: Work,
+}
+
+/// A sync during which its node goes on.
+#[derive(Clone, Copy)]
+pub(super) struct Background {
+    pub(super) begin: Time,
+    pub(super) time: Time,
+    /// The size of its records.
+    pub(super) bytes: u64,
+    /// Whether the disk is done. The node notices this between two batches.
+    pub(super) has_ended: bool,
 }
 
 /// A node that is away.

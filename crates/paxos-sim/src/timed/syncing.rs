@@ -11,21 +11,10 @@ use super::{
     Kind, System,
     agenda::{Time, nanoseconds},
     engine::Engine,
-    machine::{Due, Machine},
+    machine::{Background, Due, Machine},
     store::{Store, encoded},
 };
 use crate::{Choice, Step};
-
-/// A sync during which its node goes on.
-#[derive(Clone, Copy)]
-pub(super) struct Background {
-    begin: Time,
-    time: Time,
-    /// The size of its records.
-    bytes: u64,
-    /// Whether the disk is done. The node notices this between two batches.
-    pub(super) has_ended: bool,
-}
 
 impl<P: Observed> Machine<P> {
     fn measure_sync(&mut self, time: Time) {
