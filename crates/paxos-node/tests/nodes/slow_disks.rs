@@ -14,7 +14,7 @@ use paxos_messages::{
 };
 use paxos_multi::{Options, Replica};
 use paxos_node::{Disk, Matching, Node, Observer};
-use paxos_process::{NodeId, NodeSet};
+use paxos_process::{Event, EventOf, NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_testbed::eventually;
 
@@ -38,8 +38,9 @@ struct Seen {
     reported: Vec<Slot>,
     stable: BTreeSet<Slot>,
     is_syncing: bool,
-    /// The votes that have left, and those of them that were not stable.
-    votes: usize,
+    /// The proposals that the node has handled during a sync.
+    late_proposals: usize,
+    /// The votes that have left before they were stable.
     early_votes: usize,
     /// The commands that the node has delivered during a sync, and that its own disk lacked.
     unstable_commands: usize,
@@ -78,11 +79,16 @@ impl Disk<Record<String>> for Slow {
 }
 
 impl Observer<Log> for Slow {
+    fn stepping(&mut self, event: &EventOf<Log>) {
+        let seen = &mut *self.seen.lock().unwrap();
+        let is_proposal = matches!(event, Event::Receive { message: Message::Accept { .. }, .. });
+        seen.late_proposals += usize::from(is_proposal && seen.is_syncing);
+    }
+
     fn sending(&mut self, _: NodeSet, message: &Message<String>) {
         let seen = &mut *self.seen.lock().unwrap();
         for message in message.parts().map_or_else(|| vec![message.clone()], Iterator::collect) {
             if let Message::Accepted { slot, .. } = message {
-                seen.votes += 1;
                 seen.early_votes += usize::from(!seen.stable.contains(&slot));
             }
         }
@@ -96,7 +102,7 @@ impl Observer<Log> for Slow {
     }
 }
 
-/// Proposes commands until the nodes have voted often, also during their syncs. Returns the number of early votes.
+/// Proposes commands until the nodes have often voted during their syncs. Returns the number of early votes.
 fn early_votes(is_one_sync_ahead: bool) -> usize {
     let (places, members) = (Places::new(), NodeSet::first(3));
     let start = |id: NodeId| {
@@ -109,10 +115,11 @@ fn early_votes(is_one_sync_ahead: bool) -> usize {
     let (nodes, seen): (Vec<_>, Vec<_>) = members.iter().map(start).unzip();
     let sum = |count: fn(&Seen) -> usize| seen.iter().map(|seen| count(&seen.lock().unwrap())).sum::<usize>();
     eventually("nodes deliver commands that their disks lack", || {
-        for node in &nodes {
+        for node in nodes.iter().cycle().take(30) {
             drop(node.handle().ask(Request::Propose("blue".into())));
+            thread::sleep(Duration::from_millis(1)); // spreads the commands over a sync
         }
-        100 < sum(|seen| seen.votes) && 0 < sum(|seen| seen.unstable_commands)
+        30 < sum(|seen| seen.late_proposals) && 0 < sum(|seen| seen.unstable_commands)
     });
     nodes.iter().for_each(|node| node.handle().stop());
     nodes.into_iter().for_each(|node| node.join().unwrap());

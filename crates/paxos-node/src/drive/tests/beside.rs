@@ -8,6 +8,7 @@ use std::{
 use paxos_process::Syncs;
 
 use super::*;
+use crate::clients::Input;
 
 /// No other node waits for this vote, so the second thread makes the sync.
 const LEAD: &[Do] = &[Do::Record(1), Do::Vote(NodeSet::only(ME), 1)];
@@ -24,8 +25,8 @@ struct Outside {
     is_long: Mutex<bool>,
     /// The number of pieces of a new log that are missing. With `None`, the disk writes it at once.
     pieces: Option<Mutex<u8>>,
-    /// Whether the process is stopped only when the second thread wakes it. Otherwise it is stopped after its requests.
-    stops_when_woken: bool,
+    /// Whether the process is stopped only when it has sent vote 2. Otherwise it is stopped after its requests.
+    stops_after_vote: bool,
 }
 
 impl Outside {
@@ -34,19 +35,30 @@ impl Outside {
         self.has_called.notify_all();
     }
 
+    fn wait_for(&self, call: &str) {
+        let is_missing = |calls: &mut Vec<String>| calls.iter().all(|made| made != call);
+        drop(self.has_called.wait_timeout_while(self.calls.lock().unwrap(), 2 * Syncs::LONG, is_missing));
+    }
+
     /// Returns the result of the loop, and its calls. A run is repeated if the machine was so slow that the disk seemed to hang.
     fn run(make: impl Fn() -> Self, requests: &[&[Do]]) -> (Result<(), &'static str>, Vec<String>) {
         let run = |_| {
             let ((postbox, inbox), outside, start) = (mailbox(MAILBOX), make(), Instant::now());
             let _answers: Vec<_> = requests.iter().map(|request| postbox.ask(request.to_vec(), 0).unwrap()).collect();
-            if !outside.stops_when_woken {
+            if !outside.stops_after_vote {
                 postbox.stop();
             }
             let clock = Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO));
             let (mut local, mut disk) = (Local::new(inbox, clock, HandsOver, 1), &outside);
             let desk = Desk::new(&mut disk);
-            let (work, wake) = (|| desk.work(), || postbox.stop());
+            let (work, wake) = (|| desk.work(), || postbox.put_always(Input::DiskIsDone));
             let result = thread::scope(|scope| {
+                if outside.stops_after_vote {
+                    scope.spawn(|| {
+                        outside.wait_for("send 2 to {n2}");
+                        postbox.stop();
+                    });
+                }
                 let thread = DiskThread::start(ME, scope, &work, &wake).unwrap();
                 run(&mut Scripted::default(), &desk, Some(&thread), Around::new(ME, &mut &outside, &mut local, &mut ()))
             });
@@ -69,8 +81,7 @@ impl Disk<u8> for &Outside {
     }
 
     fn sync(&mut self) -> Result<(), &'static str> {
-        let goes_on = |calls: &mut Vec<String>| !calls.contains(&"send 8 to {n2}".to_owned());
-        drop(self.has_called.wait_timeout_while(self.calls.lock().unwrap(), 2 * Syncs::LONG, goes_on));
+        self.wait_for("send 8 to {n2}");
         thread::sleep(Duration::from_millis(50)); // a loop that does not wait for this sync shows it in this time
         assert!(!self.sync_panics, "the disk has a bug");
         self.note("sync".into());
@@ -169,7 +180,7 @@ fn a_new_log_replaces_the_old_one_only_when_both_have_all_appended_records() {
 
 #[test]
 fn the_end_of_a_sync_wakes_an_idle_loop() {
-    let make = || Outside { stops_when_woken: true, ..Outside::default() };
+    let make = || Outside { stops_after_vote: true, ..Outside::default() };
     let (_, calls) = Outside::run(make, &[LEAD, &[Do::Vote(PEER, 2), END_SYNC]]);
     assert_eq!(calls, ["append 1", "send 8 to {n2}", "sync", "send 2 to {n2}"]);
 }

@@ -73,7 +73,7 @@ impl Visitor<String> for HandOver {
             // On a slow machine, n1 can miss the time in which it may hand over. Then its disk hangs again.
             let hang = |nonce| {
                 let _hangs = disk.0.write();
-                drop(first[0].ask(Ask::Execute(Command::Open { nonce }).into()));
+                let _answer = first[0].ask(Ask::Execute(Command::Open { nonce }).into());
                 one_leads(others, 3 * Syncs::LONG)
             };
             assert!((0..10).any(hang));
