@@ -19,7 +19,7 @@ const CHANGES: &[(&str, &str)] = &[
     ("", "network=9ms network.one_way=[[9000000]] network.jitter=1ms disk=5ms costs.sync=5ms..5ms"),
     ("", "costs.step=1ms costs.send=1ms costs.kilobyte=5ms costs.wire=9ms costs.written=9ms costs.client=5ms"),
     ("", "slow-node=1:15 workload.ask=2 read=logged"),
-    ("slow-node=2:30", "slow-disk=1:15"), // a leader needs its own disk only if a follower is slower
+    ("slow-node=2:30 length=15s", "slow-disk=1:60"), // a leader needs its own disk only if a follower is slower
     ("costs.step=1ms", "cores=1"),
     ("cores=1 nodes=5", "costs.flush=2ms"),
     ("workload.keys=1", "workload.keys=9 workload.private=true workload.local=true workload.zipf=1.5"),
