@@ -15,7 +15,9 @@ use crate::{NO_LIMIT, Node, PROGRAM, get, until};
 fn without_a_leader_only_a_node_with_data_saves_them() {
     let [empty, alone] = [(); 2].map(|()| Node::start("", 2, ""));
     let _call = empty.begin(SNAPSHOT, NO_LIMIT, &Empty {});
-    drop(alone.peer("--new-cluster"));
+    let peer = alone.peer("--new-cluster");
+    alone.ask("/etcdserverpb.KV/Put", &PutRequest { key: "key".into(), ..PutRequest::default() });
+    drop(peer);
     until("RAFT NO LEADER", || get(alone.clients, "/health"));
     let _call = alone.begin(SNAPSHOT, NO_LIMIT, &Empty {});
     empty.has_metric(r#""FailedPrecondition",grpc_method="Snapshot""#);
