@@ -52,7 +52,7 @@ impl Visitor<String> for HandOver {
         let start = |id: NodeId| {
             let identity = crate::identity(self.protocol.words(), id, "three", &quorums);
             let (election, disk) = match id {
-                NodeId(1) => (Duration::from_millis(100), disk.clone()),
+                NodeId(1) => (Duration::from_millis(500), disk.clone()),
                 _ => (LONG_ELECTION, Hanging::default()),
             };
             let config = config(identity, &addresses, election);
@@ -70,8 +70,10 @@ impl Visitor<String> for HandOver {
         };
         assert!(one_leads(first, LONG_ELECTION / 2));
         if self.hangs {
-            // On a slow machine, n1 can miss the time in which it may hand over. Then its disk hangs again.
+            // On a slow machine, n1 can lose its quorum, or miss the time in which it may hand over. Then its disk hangs
+            // again, but only after it has synced and a node leads. Otherwise the first sync would never end.
             let hang = |nonce| {
+                assert!(one_leads(&handles, LONG_ELECTION / 2));
                 let _hangs = disk.0.write();
                 let _answer = first[0].ask(Ask::Execute(Command::Open { nonce }).into());
                 one_leads(others, 3 * Syncs::LONG)
