@@ -34,13 +34,13 @@ mod status;
 
 mod load;
 
-pub(crate) use paxos_server::tools::target::{Named, Target};
+pub(crate) use paxos_server::tools::target::{Named, Target, client};
 
 /// Read and write a replicated key-value store
 ///
 /// Without options, this is the store that `paxos cluster` runs in the current directory. For another store, give its
 /// directory with --cluster, or the addresses of its nodes with --to. With
-/// --to, name several nodes: one of them must run, and tells the client the others.
+/// --to, one running node is enough: it names the others.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Kv {
@@ -201,14 +201,14 @@ impl Kv {
 
 /// Lets a client send requests, and prints the answer.
 fn ask(target: &Target, asking: impl AsyncFnOnce(Client) -> Result<Told, Error>) -> anyhow::Result<ExitCode> {
-    let client = Client::new(target.unbound_config()?);
+    let client = client(target.unbound_config()?);
     let told = crate::load::runtime()?.block_on(asking(client)).map_err(|error| target.unanswered(&error))?;
     Ok(told.print(target.json()))
 }
 
 fn read_stale(key: &str, raw: bool, target: &Target) -> anyhow::Result<ExitCode> {
     let (config, knows) = stale::one_node(target)?;
-    let found = crate::load::runtime()?.block_on(Client::new(config).read_stale(Query::Get { key: bytes(key) }));
+    let found = crate::load::runtime()?.block_on(client(config).read_stale(Query::Get { key: bytes(key) }));
     let value = if let Found::Value(value) = found.map_err(|error| target.unanswered(&error))? { value } else { None };
     let mut told = Told { raw, ..Told::value(key, value) };
     told.json["knows"] = knowledge::to_json(&knows);

@@ -20,6 +20,7 @@ use anyhow::Context;
 use hdrhistogram::Histogram;
 use paxos_judge::{Action, Call};
 use paxos_kv::client::{Client, Config, Error};
+use paxos_server::tools::target;
 use tokio::sync::{Notify, futures::Notified};
 
 mod work;
@@ -114,7 +115,8 @@ impl Load {
             runtime()?.block_on(async {
                 let started = Instant::now();
                 let plan = &clients.plan;
-                let shared: Vec<_> = (0..plan.connections.max(1)).map(|_| Client::new(plan.config.clone())).collect();
+                let shared: Vec<_> =
+                    (0..plan.connections.max(1)).map(|_| target::client(plan.config.clone())).collect();
                 let handles = shared.iter().cycle().take(usize::try_from(plan.clients)?).cloned();
                 let all: Vec<_> = handles.map(|client| tokio::spawn(Arc::clone(&clients).run(client))).collect();
                 for client in all {

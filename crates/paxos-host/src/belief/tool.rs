@@ -3,8 +3,8 @@
 //! 1. Run a [`Survey`], and keep its [`belief`](Survey::belief). If the user has given addresses without the numbers of their nodes,
 //!    pass the answers to a [`Roll`].
 //! 2. Each later handshake must pass [`Belief::check_for_operator`], or [`Belief::check`] for the requests of a client.
-//! 3. Ask all known nodes for the members, and take the [`newest`]. If these [have changed](has_changed), ask the members that have
-//!    not answered at their reported addresses, and offer each result to [`adopt`]. Forget the nodes that may stop.
+//! 3. Ask all known nodes for the members, and take the [`newest`]. Ask the members that have not answered at their reported
+//!    addresses, and offer each result to [`adopt`]. Forget the nodes that may stop. Repeat this while a node knows newer members.
 
 use alloc::{collections::BTreeMap, format, string::String};
 use core::fmt::Display;
@@ -56,11 +56,6 @@ impl<A: Clone + Display> Roll<A> {
 /// The newest of the members that the nodes report. The end of a change has the same number as its beginning.
 pub fn newest(reported: impl IntoIterator<Item = Configuration>) -> Option<Configuration> {
     reported.into_iter().max_by_key(|now| (now.members.number, now.old.is_none()))
-}
-
-/// Whether these are no longer the first members. Until then, a tool keeps to the nodes and addresses of its user.
-pub const fn has_changed(now: &Configuration) -> bool {
-    0 < now.members.number
 }
 
 /// Adds the `reported` address of `node` to the `known` ones, and returns whether it has done so. A known address is replaced only

@@ -1,7 +1,7 @@
 //! Connects to all addresses that the caller has given, to find out which cluster answers there. `Survey` in `paxos-host`
 //! says how long to wait.
 
-use std::{boxed::Box, collections::BTreeMap, format, string::String, time::Duration};
+use std::{boxed::Box, collections::BTreeMap, string::String, time::Duration};
 
 use paxos_host::belief::Survey;
 use paxos_node::{Address, ClientError, Connection, Key};
@@ -53,11 +53,7 @@ impl Limits {
 impl Caller {
     pub(super) async fn connect(&self, node: NodeId, at: &Address, deadline: Instant) -> Result<Shared, ClientError> {
         // Without the box, the future of every request would have room for a handshake.
-        let reach = Box::pin(Shared::reach(at, &self.cluster, self.key.as_ref(), deadline.into_std()));
-        match reach.await? {
-            connection if connection.node() == node => Ok(connection),
-            other => Err(ClientError::Unsent(format!("expected {node} at {at}, but found {}", other.node()))),
-        }
+        Box::pin(Shared::reach_node(Some(node), at, &self.cluster, self.key.as_ref(), deadline.into_std())).await
     }
 
     /// Connects to all nodes at the same time. Waits until their cluster is decided, and the `wanted` node has a result.

@@ -154,13 +154,30 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
+        Self::reach_node(None, address, cluster, key, deadline).await
+    }
+
+    /// The same as [`reach`](Self::reach), but an address works only if the `wanted` node answers there. So one name can
+    /// have the addresses of several nodes.
+    #[doc(hidden)]
+    pub async fn reach_node(
+        wanted: Option<NodeId>,
+        address: &Address,
+        cluster: &str,
+        key: Option<&Key>,
+        deadline: Instant,
+    ) -> Result<Self, ClientError> {
         let (mut failed, text) = (None, address.to_string());
         let host = text.parse().map_or_else(|_| host(&text), host_at);
         for (address, until) in shares(address.resolved(deadline).await.map_err(ClientError::Unreachable)?, deadline) {
-            match Self::connect_to(address, &host, cluster, key, until).await {
-                Ok(connection) => return Ok(connection),
-                Err(error) => failed = Some(more_telling(failed, error)),
-            }
+            let error = match (Self::connect_to(address, &host, cluster, key, until).await, wanted) {
+                (Ok(other), Some(wanted)) if other.node() != wanted => {
+                    ClientError::Unsent(format!("expected {wanted} at {text}, but found {}", other.node()))
+                }
+                (Ok(connection), _) => return Ok(connection),
+                (Err(error), _) => error,
+            };
+            failed = Some(more_telling(failed, error));
         }
         Err(failed.expect("a host has at least one address"))
     }

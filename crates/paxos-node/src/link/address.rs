@@ -10,7 +10,7 @@ use std::{
     str::FromStr,
     sync::{Arc, Mutex, mpsc},
     thread,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use paxos_host::routes;
@@ -35,6 +35,27 @@ pub struct Address {
 type Done = Box<dyn FnOnce(io::Result<Vec<SocketAddr>>) + Send>;
 
 impl Address {
+    /// For tools: the host name under which this program has [found](Self::resolve) `address`, or else the address itself.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn behind(address: SocketAddr) -> Self {
+        Self {
+            text: hosts::name_of(address).into(),
+            known: Arc::new(Mutex::new(vec![address])),
+            waiting: Arc::default(),
+        }
+    }
+
+    /// For tools: the addresses to try for a node that was found at `address`. This is the same address, unless the name
+    /// [behind](Self::behind) it has moved. A name server that is slow or down delays the caller only for a moment.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn follow(address: SocketAddr, deadline: Instant) -> Vec<SocketAddr> {
+        let name = Self::behind(address);
+        let now = name.find(deadline.min(Instant::now() + MOMENT)).ok().filter(|now| !now.contains(&address));
+        now.inspect(|now| hosts::note(&name.text, now)).unwrap_or_else(|| vec![address])
+    }
+
     /// Whether the host is `0.0.0.0` or `[::]`. A node can listen at such an address, but other machines cannot use it.
     #[must_use]
     pub fn is_unspecified(&self) -> bool {
@@ -163,6 +184,9 @@ pub(crate) fn more_telling(before: Option<ClientError>, now: ClientError) -> Cli
     }
 }
 
+/// A lookup for a known name waits for half of this time.
+const MOMENT: Duration = Duration::from_millis(200);
+
 fn port(text: &str) -> Option<u16> {
     let (host, port) = text.rsplit_once(':')?;
     if host.is_empty() { None } else { port.parse().ok() }
@@ -230,8 +254,6 @@ impl Address {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     fn soon() -> Instant {
@@ -257,6 +279,19 @@ mod tests {
         assert_eq!(address.resolve(soon()).unwrap(), before);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
         assert_eq!(runtime.block_on(address.resolved(soon())).unwrap(), before);
+    }
+
+    #[test]
+    fn a_tool_follows_the_name_under_which_it_has_found_a_node() {
+        let [old, new, other] = [9, 1, 8].map(|host| SocketAddr::from(([127, 0, 0, host], 7009)));
+        hosts::note("localhost:7009", &[old]);
+        assert_eq!(Address::behind(old).to_string(), "localhost:7009");
+        // A lookup that takes too long gives the old address.
+        assert!((0..200).any(|_| Address::follow(old, soon()).contains(&new)));
+        assert_eq!(Address::follow(new, soon()), [new]);
+        assert_eq!(Address::follow(other, soon()), [other]);
+        hosts::note("no..such..host:7009", &[other]);
+        assert_eq!(Address::follow(other, soon()), [other]);
     }
 
     #[test]

@@ -16,7 +16,7 @@ use paxos_kv::{
 use paxos_messages::Bytes;
 use serde_json::json;
 
-use super::{Target, bytes, insert, stale};
+use super::{Target, bytes, client, insert, stale};
 use crate::{knowledge, load::runtime, output::on_stderr};
 
 /// Print keys and their values, in the order of the keys
@@ -53,7 +53,7 @@ pub(super) struct RangeCommand {
 impl RangeCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let (config, knows) = self.stale.then(|| stale::one_node(&self.target)).transpose()?.unzip();
-        let (client, runtime) = (Client::new(config.map_or_else(|| self.target.config(), Ok)?).stay(), runtime()?);
+        let (client, runtime) = (client(config.map_or_else(|| self.target.config(), Ok)?).stay(), runtime()?);
         // A store has fewer keys than `u32::MAX`: see `MAX_STORE`.
         let (mut next, mut left, mut is_first) = (Some(bytes(&self.start)), self.limit.unwrap_or(u32::MAX), true);
         while let Some(start) = next {

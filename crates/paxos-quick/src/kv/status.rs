@@ -3,7 +3,7 @@
 use std::{process::ExitCode, time::Duration};
 
 use paxos_kv::{Inspection, client::Config, members::Configuration};
-use paxos_node::ClientError;
+use paxos_node::{Address, ClientError};
 use paxos_process::NodeId;
 use paxos_server::{
     args,
@@ -68,7 +68,7 @@ pub(super) struct StatusCommand {
 #[command(after_help = "Examples:
   cargo paxos kv transfer 2
 
-A node that cannot vote now, for example because it is catching up, does not become the leader.
+A node that cannot lead is refused at once: a learner, or a node that is down or catching up.
 
 Exit code: 0 the node is the leader; 2 invalid arguments; 4 the command failed: another node is the leader, or none.")]
 pub(super) struct Transfer {
@@ -83,8 +83,8 @@ impl StatusCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let (mut named, deadline) = (self.target.find()?, self.target.deadline());
         let (mut inspected, members) = inspect_members(&mut named.config, deadline);
+        name_silent_nodes(&mut named, &mut inspected);
         let config = &named.config;
-        named.silent.retain(|silent, _| config.nodes.values().all(|known| known.to_string() != *silent));
         let running = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
         // A silent node can use up a deadline. The others would then seem silent too, so each round gets its own.
         let deadline = self.target.deadline();
@@ -126,6 +126,19 @@ impl StatusCommand {
     }
 }
 
+/// An address of the user that turns out to be that of a member needs no line of its own. The first look at it has the better
+/// words for a refusal.
+fn name_silent_nodes(named: &mut Named, inspected: &mut Inspected) {
+    for (node, found) in inspected {
+        let address = named.config.nodes[node];
+        for name in [address.to_string(), Address::behind(address).to_string()] {
+            if let (Some(first), Err(ClientError::Refused(why))) = (named.silent.remove(&name), &mut *found) {
+                *why = first;
+            }
+        }
+    }
+}
+
 fn show(named: &Named, inspected: &Inspected, states: &Comparison, leader: Option<NodeId>, warnings: &[Warning]) {
     table(named, inspected, states, leader).into_iter().for_each(say);
     match leader {
@@ -137,10 +150,8 @@ fn show(named: &Named, inspected: &Inspected, states: &Comparison, leader: Optio
             );
         }
         None if let Some(silent) = silent_leader(inspected) => say(format_args!("{silent}.")),
-        None => say(
-            "None of these nodes leads. Check that more than half of all nodes are running, and that you have named \
-             all of them. If a leader has just failed, try again in a moment.",
-        ),
+        None => say("None of these nodes leads. Check that more than half of all nodes are running, and that you can \
+             reach them. If a leader has just failed, try again in a moment."),
     }
     not_compared(inspected, states).into_iter().for_each(say);
     warnings.iter().for_each(|warning| say(format_args!("{}.", warning.text)));
@@ -196,23 +207,27 @@ fn to_json(node: NodeId, config: &Config, found: &Result<Inspection, ClientError
 impl Transfer {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let (mut named, deadline) = (self.target.find()?, self.target.deadline());
-        inspect_members(&mut named.config, deadline); // the node or the leader may have joined, or moved
+        let (_, members) = inspect_members(&mut named.config, deadline);
         let config = &named.config;
         if !config.nodes.contains_key(&self.node) {
-            return Err(self.no_such_node(&named).into());
+            return Err(self.no_such_node(&named, members.as_ref()).into());
         }
         let from = transfer(config, self.node, deadline).map_err(|error| match error {
             TransferError::Leaderless => invalid(error),
-            TransferError::Failed(_) => self.target.failed(error, false),
+            TransferError::Failed(_) => self.target.failed(self.target.advice(error), false),
         })?;
         let fields = json!({ "leader": self.node.to_string(), "from": from.map(|from| from.to_string()) });
         tell(self.target.json(), &fields, format_args!("{} leads", self.node));
         Ok(ExitCode::SUCCESS)
     }
 
-    fn no_such_node(&self, named: &Named) -> Reported {
+    fn no_such_node(&self, named: &Named, members: Option<&Configuration>) -> Reported {
         let node = self.node;
-        if !named.by_address {
+        if let Some(address) =
+            members.filter(|now| now.nodes().contains(node)).and_then(|now| now.members.addresses.get(&node))
+        {
+            return self.target.failed(format_args!("cannot resolve {address}, the address of {node}"), false);
+        } else if members.is_some() || !named.by_address {
             return invalid(format_args!("{node} is not a node of this cluster"));
         }
         let missing = format!("none of the nodes at --to is {node}");

@@ -8,7 +8,7 @@ use std::{
 };
 
 use paxos_kv::{
-    client::{ChangeError, Client, Config, Error},
+    client::{ChangeError, Config, Error},
     members::{Configuration, Goal, Objection, Report},
 };
 use paxos_node::{Address, ClientError, free_addresses};
@@ -29,7 +29,7 @@ use super::{
     show::{NO_LEADER, REFUSES},
 };
 use crate::{
-    kv::Target,
+    kv::{Target, client},
     output::{self, Reported, invalid, on_stderr, quoted, say},
     voters::{after_change, names, slots, summary, to_json},
 };
@@ -37,7 +37,7 @@ use crate::{
 /// Reaches `goal`, with the node `new` as a member. With `is_member`, this node must be a member already.
 pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> anyhow::Result<ExitCode> {
     let (target, config, runtime) = (&how.target, how.target.config()?, crate::load::runtime()?);
-    let client = Client::new(config.clone()).stay();
+    let client = client(config.clone()).stay();
     let asked = runtime.block_on(async { Ok((client.founding().await?, client.members().await?.configuration)) });
     let ((first, protocol), before) = asked.map_err(|error| failed(&error, target))?;
     if let (Some(old), Some((node, _))) = (goal.leaves, &new)

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, process::ExitCode};
 
 use paxos_kv::{
-    client::{ChangeError, Client},
+    client::ChangeError,
     members::{Goal, Objection},
 };
 use paxos_server::{args::Member, update_addresses, update_members};
@@ -14,6 +14,7 @@ use super::{
     change::{FIRST_CHANGE, failed, failed_at, refused},
 };
 use crate::{
+    kv::client,
     output::{invalid, on_stderr, say},
     voters::find,
 };
@@ -26,7 +27,7 @@ pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
     let (target, runtime) = (&how.target, crate::load::runtime()?);
     let mut config = target.config()?;
     find(&mut config); // the leader can be one of the nodes that have moved
-    let client = Client::new(config).stay();
+    let client = client(config).stay();
     let asked = runtime.block_on(async { Ok((client.founding().await?.0, client.members().await?.configuration)) });
     let (first, before) = asked.map_err(|error| failed(&error, target))?;
     let moved = runtime.block_on(client.move_members(&addresses, how.wait));

@@ -251,6 +251,7 @@ pub(crate) mod tests {
     use paxos_process::NodeId;
 
     use super::*;
+    use crate::inspect::silent_leader;
 
     /// The settings of a node in a cluster with these `addresses`.
     pub(crate) fn config<R: StoreNode>(
@@ -317,6 +318,15 @@ pub(crate) mod tests {
             Reply::Recovery { goes_on: true },
             Reply::Progress { received: 1, total: 2 },
         ]);
+    }
+
+    #[test]
+    fn a_tool_that_cannot_reach_the_leader_does_not_say_that_there_is_none() {
+        let answer = |status| Ok(inspection(status, &Counts::default()));
+        let mut inspected = BTreeMap::from([(NodeId(2), answer(Status { leads: false, ..STATUS }))]);
+        assert!(silent_leader(&inspected).unwrap().starts_with("n2 follows the leader n1, which does not answer"));
+        inspected.insert(NodeId(1), answer(STATUS));
+        assert_eq!(silent_leader(&inspected), None);
     }
 
     #[test]

@@ -1,8 +1,9 @@
-//! Requests of an operator to the nodes of a running cluster: to report their state, and to change the leader.
+//! Finds the nodes of a running cluster, asks them for their state, and changes the leader.
+
+mod transfer;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt,
     net::SocketAddr,
     thread,
     time::{Duration, Instant},
@@ -15,7 +16,7 @@ use paxos_node::{Address, ClientError};
 use paxos_process::{NodeId, NodeSet};
 use serde::de::DeserializeOwned;
 
-pub use crate::operator::transfers::Transfers;
+pub use self::transfer::{TransferError, Transfers, transfer};
 use crate::{
     Inspection,
     operator::{
@@ -52,12 +53,15 @@ fn connect(
     node: NodeId,
     deadline: Instant,
 ) -> Result<paxos_node::Client<WireAsk, Reply>, ClientError> {
-    let address = config.nodes[&node];
-    let operator = paxos_node::Client::operate(address, &config.cluster, config.key.as_ref(), deadline)?;
-    if operator.node() != node {
-        return Err(ClientError::Unsent(format!("expected {node} at {address}, but found {}", operator.node())));
-    }
-    Ok(operator)
+    let at = |address| {
+        let operator = paxos_node::Client::operate(address, &config.cluster, config.key.as_ref(), deadline)?;
+        if operator.node() != node {
+            return Err(ClientError::Unsent(format!("expected {node} at {address}, but found {}", operator.node())));
+        }
+        Ok(operator)
+    };
+    let addresses = Address::follow(config.nodes[&node], deadline);
+    addresses[1..].iter().fold(at(addresses[0]), |found, address| found.or_else(|_| at(*address)))
 }
 
 /// Asks one node a question, like [`ask`]. `T` is the type of its answer. If the program of the node is too old for the
@@ -89,7 +93,7 @@ pub(crate) fn measure(
         if open.is_empty() {
             return Ok(answer);
         }
-        thread::sleep(BETWEEN_LOOKS / 10);
+        thread::sleep(BETWEEN_LOOKS);
         ago = begin.elapsed();
         match ask() {
             Ok(next) => answer = next,
@@ -158,8 +162,9 @@ fn unanswered(errors: BTreeMap<NodeId, ClientError>) -> Inspected {
     errors.into_iter().map(|(node, error)| (node, Err(error))).collect()
 }
 
-/// Asks all nodes for their state like [`inspect`], and for the members. Returns the newest members that a node knows, or
-/// `None` if none can tell. If they have changed, `config` and the result have the new nodes, and not the removed ones.
+/// Finds all nodes of a cluster, and asks them for their state like [`inspect`]. One running node in `config` is enough: it
+/// names the members, and these name newer ones if it has missed changes. Afterwards, `config` and the result have all
+/// members, and not the removed nodes. Returns the newest members that a node knows, or `None` if none can tell.
 ///
 /// If nodes of several clusters answer, only the cluster with more than half of the answers counts. Afterwards, all
 /// connections with `config` refuse the nodes of other clusters.
@@ -171,49 +176,57 @@ pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Op
         let members = scope.spawn(|| ask_all(config, config.nodes.keys().copied(), &Ask::Members, deadline));
         (inspect_patiently(config, deadline), members.join().expect("asking does not panic"))
     });
-    let is_slow =
-        |node: &NodeId| inspected[node].is_ok() && !matches!(answers[node], Ok(_) | Err(ClientError::Dismissed(_)));
-    let slow: NodeSet = inspected.keys().copied().filter(is_slow).collect();
-    answers.extend(ask_until(config, slow, &Ask::Members, deadline.min(Instant::now() + SLOW_NODE)));
-    let all = answers
-        .into_values()
-        .filter_map(|answer| if let Ok(Reply::Members(report)) = answer { Some(report.configuration) } else { None });
-    let newest = tool::newest(all);
-    if let Some(now) = newest.as_ref().filter(|now| tool::has_changed(now)) {
-        inspect_others(config, &mut inspected, now, deadline);
+    answers.retain(|_, answer| matches!(answer, Ok(_) | Err(ClientError::Dismissed(_))));
+    let mut newest = None;
+    loop {
+        let unasked = running(&inspected).difference(answers.keys().copied().collect());
+        answers.extend(ask_until(config, unasked, &Ask::Members, deadline.min(Instant::now() + SLOW_NODE)));
+        let reported = answers.values().filter_map(|answer| match answer {
+            Ok(Reply::Members(report)) => Some(report.configuration.clone()),
+            _ => None,
+        });
+        // Of equal ones, the last counts. So the search ends when no node knows a later change.
+        let now = tool::newest(reported.chain(newest.clone()));
+        let Some(now) = now.filter(|now| newest.as_ref() != Some(now)) else { return (inspected, newest) };
+        inspect_others(config, &mut inspected, &now, deadline);
         config.nodes.retain(|node, _| !now.may_stop().contains(*node));
         inspected.retain(|node, _| config.nodes.contains_key(node));
+        newest = Some(now);
     }
-    (inspected, newest)
 }
 
 /// Asks the members that have not answered yet at their addresses in `now`, and adds them to `config` and `inspected`. A node
 /// of another cluster counts as one that refuses the connection.
 pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, now: &Configuration, deadline: Instant) {
-    let running: NodeSet = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
-    let mut others = resolved(now, running, deadline);
+    let mut others = resolved(now, running(inspected), deadline);
     others.retain(|node, address| config.nodes.get(node) != Some(address));
     if others.is_empty() || bind(config, deadline).is_err() {
         return;
     }
     let new = Config { nodes: others, ..config.clone() };
-    for (node, found) in inspect(&new, deadline) {
+    // The leader can be farther away than the nodes that have answered.
+    let has_leader = leader(inspected).is_some();
+    for (node, found) in if has_leader { inspect(&new, deadline) } else { inspect_patiently(&new, deadline) } {
         if tool::adopt(&mut config.nodes, node, new.nodes[&node], found.is_ok()) {
             inspected.insert(node, found);
         }
     }
 }
 
+/// The nodes that have answered.
+fn running(inspected: &Inspected) -> NodeSet {
+    inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect()
+}
+
 /// The members that do not answer at their address, each with the address at which an inspected node has found it.
 pub fn strays(config: &Config, inspected: &Inspected, deadline: Instant) -> BTreeMap<NodeId, String> {
-    let running = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
     let until = deadline.min(Instant::now() + patience(config));
     let of = |node| {
         // An earlier version has no run, and would log the question as an error.
         let mut operator = connect(config, node, until).ok().filter(|it| it.fingerprint().run().is_some())?;
         unpack::<Strays>(&operator.ask(&Question::Strays.into(), until).ok()?).ok()
     };
-    each(running, of).into_values().flatten().flatten().collect()
+    each(running(inspected), of).into_values().flatten().flatten().collect()
 }
 
 /// The addresses of the nodes of `now`, except those of the `known` ones. A name that cannot be resolved within a second is
@@ -267,100 +280,10 @@ pub fn same_state(inspected: &Inspected) -> Option<(u64, u64)> {
     if states.len() == 1 { states.pop_first() } else { None }
 }
 
-/// Makes `node` the leader. Returns the leader that was asked to hand over, or `None` if the node already led.
-///
-/// # Errors
-///
-/// If the protocol of the store has no leader, if the node does not become the leader before the deadline, or if other
-/// nodes are [elected instead](Transfers).
-///
-/// # Panics
-///
-/// If `config` does not contain the node.
-pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Option<NodeId>, TransferError> {
-    let mut asked = None;
-    let mut inspected = Inspected::new();
-    let mut unable = None;
-    let mut transfers = Transfers::default();
-    let config = &mut config.clone();
-    let mut is_late = deadline <= Instant::now();
-    while !is_late {
-        // The last look comes after the last request, and has time of its own. Otherwise, no node would seem to lead.
-        is_late = deadline <= Instant::now();
-        let until = deadline.max(Instant::now() + patience(config));
-        inspected = bind(config, until).map_or_else(unanswered, |()| inspect_patiently(config, until));
-        if is_leaderless(&inspected) {
-            return Err(TransferError::Leaderless);
-        }
-        let found = leader(&inspected);
-        if found == Some(node) {
-            return Ok(asked);
-        } else if is_late {
-            break;
-        }
-        // A leader with an older program has no verdict.
-        let verdict =
-            found.and_then(|from| measure(config, from, |it| it == node, deadline).ok()?.followers.remove(&node));
-        unable = verdict.map_or(unable, Result::err);
-        if let Some(from) = found.filter(|_| verdict.map_or(inspected[&node].is_ok(), |verdict| verdict.is_ok())) {
-            if !transfers.may_ask(inspected[&from].as_ref().ok().and_then(|leader| leader.status.ballot)) {
-                let why = "Another caller may be moving the leader. Otherwise, repeat the request";
-                return Err(TransferError::Failed(format!("{node} does not lead: {from} was elected instead. {why}")));
-            }
-            asked = Some(from);
-            // A node does not answer this request. The second deadline only leaves time for the request to arrive.
-            let _ = connect(config, from, deadline)
-                .and_then(|mut leader| leader.ask(&Ask::Transfer(node).into(), Instant::now() + BETWEEN_LOOKS));
-        } else {
-            thread::sleep(BETWEEN_LOOKS);
-        }
-    }
-    let unable = unable.map(|why| format!(". {node} cannot vote now: it {why}")).unwrap_or_default();
-    let open = asked
-        .map(|from| format!(". {from} was asked to hand over, so {node} may still be elected"))
-        .unwrap_or_default();
-    Err(TransferError::Failed(format!("{node} does not lead: {}{unable}{open}", obstacle(config, node, &inspected))))
-}
-
-/// Why a node does not lead, as far as this is known.
-fn obstacle(config: &Config, node: NodeId, inspected: &Inspected) -> String {
-    let leader = leader(inspected).and_then(|leader| Some((leader, inspected[&leader].as_ref().ok()?)));
-    match (inspected.get(&node), leader) {
-        (None, _) => "there was no time to ask the nodes".into(),
-        (Some(Err(error)), _) => format!("no answer from {}: {error}", config.nodes[&node]),
-        (Some(Ok(_)), None) => silent_leader(inspected)
-            .unwrap_or_else(|| "there is no leader. Check that more than half of the nodes are running".into()),
-        (Some(Ok(own)), Some((leader, its))) => {
-            let [own, its] = [own, its].map(|inspection| inspection.status.applied.0);
-            format!("{leader} leads. It has applied {its} slots, and {node} has applied {own}")
-        }
-    }
-}
-
-/// The reason why a node did not become the leader.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum TransferError {
-    /// The protocol of the store has no leader.
-    Leaderless,
-    /// The node did not become the leader in time. The text says why, as far as this is known.
-    Failed(String),
-}
-
-impl fmt::Display for TransferError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Leaderless => f.write_str("this store has no leader: every node answers"),
-            Self::Failed(why) => f.write_str(why),
-        }
-    }
-}
-
-impl std::error::Error for TransferError {}
-
 /// How long to wait for the answer of one node. The tools raise `attempt` if the nodes are far.
 pub(crate) fn patience(config: &Config) -> Duration {
     config.attempt.clamp(NEAR_NODE, SLOW_NODE)
 }
 
-/// The pause between a request to change the leader and the next check which node leads.
-const BETWEEN_LOOKS: Duration = Duration::from_millis(200);
+/// The pause between two questions about the same followers.
+const BETWEEN_LOOKS: Duration = Duration::from_millis(20);

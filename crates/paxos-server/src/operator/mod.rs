@@ -7,6 +7,5 @@ pub(crate) mod samples;
 pub mod states;
 #[doc(hidden)]
 pub mod survey;
-pub(crate) mod transfers;
 pub mod versions;
 pub(crate) mod wire;

@@ -26,10 +26,7 @@ fn a_silent_address_is_named_and_delays_no_other_node() {
     let unknown = json!({ "node": null, "address": address, "error": "it does not answer" });
     assert!(status["nodes"].as_array().unwrap().contains(&unknown), "{status}");
 
-    let silent = format!("{address}: it does not answer");
-    ends_with(&mut kv("transfer 2", &target), 4, &["none of the nodes at --to is n2; ", &silent]);
-    let others = local.by_address(|node| node != "n2", None);
-    eventually("both other nodes answer", || run(&mut kv("transfer 2", &others)).0 == 2);
+    eventually("the other nodes name n2", || run(&mut kv("transfer 2", &target)).0 == 0);
 
     answered(&mut kv("put colour blue", &local.by_address(|_| true, Some(&address))));
     let alone = local.by_address(|_| false, Some(&address));
@@ -40,12 +37,37 @@ fn a_silent_address_is_named_and_delays_no_other_node() {
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
+fn one_follower_is_enough_for_each_tool() {
+    let mut local = Local::start();
+    let leader = local.leader();
+    let (follower, third) = [("n1", "n2"), ("n2", "n3"), ("n3", "n1")]
+        .into_iter()
+        .find(|(follower, third)| ![*follower, *third].contains(&leader.as_str()))
+        .unwrap();
+    let target = local.by_address(|node| node == follower, None);
+    let tool = |words: &str| paxos(&format!("{words} {target}"));
+    eventually("the status has all nodes", || {
+        let (code, stdout, _) = run(&mut tool("kv status --json"));
+        let status: Value = serde_json::from_str(&stdout).unwrap();
+        code == 0 && (0..3).all(|position| status["nodes"][position]["can_vote"] == true)
+    });
+    eventually("the third node leads", || run(&mut tool(&format!("kv transfer {third}"))).0 == 0);
+    ends_with(&mut tool("kv transfer 9 --deadline 20s"), 2, &["n9 is not a node of this cluster"]);
+    eventually("n4 is a learner", || run(&mut tool("members add 4=127.0.0.1:1 --learner")).0 == 0);
+    // The test would not wait for this deadline.
+    ends_with(&mut tool("kv transfer 4 --deadline 30m"), 4, &["n4 is a learner", "members promote 4 --to"]);
+    local.stop();
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn leadership_is_not_handed_over_to_a_node_that_does_not_answer() {
     let mut local = Local::start();
     let leader = local.leader();
     let other = if leader == "n1" { "n2" } else { "n1" };
     local.stop_node(other);
-    let mut transfer = local.kv_command(&format!("transfer {} --json --deadline 1s", &other[1..]));
+    // The test would not wait for this deadline.
+    let mut transfer = local.kv_command(&format!("transfer {} --json --deadline 30m", &other[1..]));
     let failure: Value = serde_json::from_str(&ends_with(&mut transfer, 4, &[])).unwrap();
     let why = failure["error"].as_str().unwrap();
     assert!(why.starts_with(&format!("{other} does not lead: no answer from 127.0.0.1:")), "{why}");

@@ -188,8 +188,4 @@ fn a_tool_does_not_take_its_own_trouble_for_that_of_the_cluster() {
     let mut put = all.tool("kv put unprinted 1", 1);
     eventually("the put", || run(put.stdout(fs::File::create("/dev/full").unwrap())).0 == 3);
     ends_with(all.tool("kv get first", 1).stdout(fs::File::create("/dev/full").unwrap()), 4, &["standard output"]);
-    // The command has only the address of a follower.
-    eventually("a follower names its leader", || {
-        (1..=3).any(|machine| run(&mut all.tool("kv status", machine)).1.contains("which does not answer this command"))
-    });
 }

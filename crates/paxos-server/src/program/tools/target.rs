@@ -14,7 +14,7 @@ use paxos_host::belief::{
 };
 use paxos_kv::{
     Ask, Reply,
-    client::{Config, Error},
+    client::{Client, Config, Error},
 };
 use paxos_node::{Address, ClientError, Key};
 use paxos_process::NodeSet;
@@ -125,6 +125,15 @@ impl clap::Args for Target {
     fn augment_args_for_update(command: clap::Command) -> clap::Command {
         Options::augment_args_for_update(command)
     }
+}
+
+/// A client of the nodes that a tool has found. It resolves their host names again for each connection.
+///
+/// # Panics
+///
+/// If `config` contains no nodes.
+pub fn client(config: Config) -> Client {
+    Client::at(config.nodes.iter().map(|(node, found)| (*node, Address::behind(*found))).collect(), config)
 }
 
 /// A text such as `n1 n2 n3`.
@@ -315,7 +324,7 @@ impl Target {
     pub fn unanswered(&self, error: &Error) -> Reported {
         let reported = self.failed(error, matches!(error, Error::Unknown(_)));
         if matches!(error, Error::NotDone(why) if !why.contains("TLS: ") && !why.contains(OTHER_NAME)) {
-            on_stderr("Check that more than half of the nodes are running, and that you have named all of them.");
+            on_stderr("Check that more than half of the nodes are running, and that you can reach them.");
             on_stderr(self.advice(
                 "`paxos members` shows what to do if a store has lost its leader. `kv get --stale` needs no quorum, but its \
                  value can be old.",
