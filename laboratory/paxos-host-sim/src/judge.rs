@@ -52,7 +52,7 @@ pub const BEYOND_A_LIMIT: &str = "runs beyond a limit of the manual";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Cluster(pub(crate) usize);
 
-/// A limit that `running-a-store.md` or `changing-members.md` states.
+/// A limit that `running-a-store.md` or `lost-disk.md` states.
 #[derive(Clone, Copy)]
 pub(crate) enum Limit {
     /// A node without data reaches another cluster before its own.

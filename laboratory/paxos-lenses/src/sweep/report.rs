@@ -173,14 +173,14 @@ impl Report {
             None if self.is_complete() && self.is_undecided() => {
                 say("no violation found, but some client histories were too hard to check");
             }
-            None if self.is_complete() && self.has_no_whole_run() => say(
-                "undecided: each run has ended early, beyond a limit of docs/src/running-a-store.md. Use more seeds",
-            ),
+            None if self.is_complete() && self.has_no_whole_run() => {
+                say("undecided: each run has ended early, beyond a limit of docs/src/lost-disk.md. Use more seeds")
+            }
             None if self.is_complete() => {
                 say("held: every invariant, after every choice, and every cluster recovered");
                 if let Some(count @ 1..) = self.counts.get(paxos_sweep::BEYOND_A_LIMIT) {
                     say(format_args!(
-                        "except: {count} of {runs} runs ended early, beyond a limit of docs/src/running-a-store.md"
+                        "except: {count} of {runs} runs ended early, beyond a limit of docs/src/lost-disk.md"
                     ));
                 }
             }
