@@ -106,7 +106,9 @@ impl Call {
         }
     }
 
-    pub(crate) fn is_read(&self) -> bool {
+    /// Whether this is a read or a renewal, which the leader confirms without a slot of the log.
+    #[must_use]
+    pub fn is_read(&self) -> bool {
         match self {
             Self::Txn(txn) => txn.only_reads(|_| true),
             _ => matches!(self, Self::Range(_) | Self::KeepAlive(_) | Self::TimeToLive(_)),

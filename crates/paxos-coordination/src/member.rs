@@ -128,6 +128,12 @@ impl<S: Hosted> Member<S> {
         self.watches.counts()
     }
 
+    /// Whether this node has had no leader for so long that it refuses the requests that need one.
+    #[must_use]
+    pub const fn lacks_leader(&self) -> bool {
+        self.leaderless == LEADERLESS
+    }
+
     /// The voters and learners that cannot read the newest commands: see [`Store::outdated`].
     #[must_use]
     pub fn outdated(&self) -> NodeSet {

@@ -4,7 +4,7 @@
 use std::{
     future::{pending, poll_fn},
     pin::pin,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
     task::{Context, Poll, Waker, ready},
     time::Duration,
 };
@@ -23,10 +23,10 @@ use crate::{
     methods::{self, METHODS, Shape},
     metrics::Monitor,
     node::Node,
-    requests::Requests,
+    requests::{Encoding, Requests},
     responses::{Responses, Unsent},
     routes,
-    status::Status,
+    status::{Code, Status},
 };
 
 struct Call {
@@ -54,7 +54,9 @@ pub(crate) fn begin(
     let (http::request::Parts { uri, headers, .. }, frames) = request.into_parts();
     let needs_leader = headers.get(const { HeaderName::from_static("hasleader") }).is_some_and(|value| value == "true");
     let (node, method) = (Node::new(Arc::clone(&monitor.shared), needs_leader), methods::find(uri.path()));
-    let (requests, shape) = (Requests::new(frames, account.charge(CALL + uri.path().len())), METHODS[method].1);
+    let encoding = Encoding::of(headers.get(const { HeaderName::from_static("grpc-encoding") }));
+    let (requests, shape) =
+        (Requests::new(frames, encoding, account.charge(CALL + uri.path().len())), METHODS[method].1);
     let deadline = time_limit(&headers).and_then(|limit| Instant::now().checked_add(limit));
     let call = Call { monitor: Arc::clone(monitor), account: Arc::clone(account), node, uri, requests, deadline };
     monitor.started(method);
@@ -66,6 +68,7 @@ pub(crate) fn begin(
                 out.check()?;
                 match shape {
                     Shape::Short => call.short(&mut out).await,
+                    _ if routes::is_endless(call.uri.path()) => Box::pin(call.endless(shape, &mut out)).await,
                     _ => Box::pin(call.long(shape, &mut out)).await,
                 }
             });
@@ -93,7 +96,11 @@ impl Call {
             let request = self.requests.only().await?;
             let places = (1 + request.len() / PLACE).min(PLACES) as u32;
             let places = self.account.places.acquire_many(places).await.expect("it is never closed");
-            self.caught_up().await.map(|()| (request, places))
+            let is_early_range = !self.node.has_caught_up() && self.uri.path() == routes::RANGE;
+            if !(is_early_range && Box::pin(self.node.reads_alone(&request)).await) {
+                self.caught_up().await?;
+            }
+            Ok::<_, Status>((request, places))
         };
         let (request, _places) = select! {
             biased;
@@ -105,17 +112,30 @@ impl Call {
             biased;
             status = out.cancelled() => Err(status),
             status = self.expired() => Err(status),
-            response = Box::pin(routes::unary(&self.node, self.uri.path(), request, self.deadline)) => Ok(response),
+            response = Box::pin(routes::unary(&self.node, self.uri.path(), request.clone(), self.deadline)) => Ok(response),
         };
         if answered.is_err() {
             self.node.flush().await;
         }
-        let response = answered??;
+        let response = answered.flatten().inspect_err(|status| {
+            let is_unanswered = matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Canceled);
+            if is_unanswered && routes::is_write(self.uri.path(), request) {
+                self.monitor.failed_writes.fetch_add(1, Relaxed);
+            }
+        })?;
         // The client of a write must learn its outcome. A read can still be refused.
-        if CALL < response.len() && self.uri.path().ends_with("/Range") {
+        if CALL < response.len() && self.uri.path() == routes::RANGE {
             self.account.check()?;
         }
         Ok(out.send(Unsent::message(&self.account, &response))?)
+    }
+
+    async fn endless(&self, shape: Shape, out: &mut Out) -> Result<(), Status> {
+        select! {
+            biased;
+            status = self.node.interruption() => Err(status),
+            ended = self.long(shape, out) => ended,
+        }
     }
 
     async fn long(&self, shape: Shape, out: &mut Out) -> Result<(), Status> {

@@ -4,7 +4,8 @@
 //! `paxos-coordination` has all rules, and `paxos-server` runs them as a node. This crate only translates. To read it,
 //! take the files in this order:
 //!
-//! 1. `server.rs` accepts connections, within the `limits.rs`. `wire.rs` and `authority.rs` pass their bytes to the crate h2.
+//! 1. `server.rs` accepts connections, within the `limits.rs`, and `stages.rs` decides when it takes calls.
+//!    `wire.rs`, `frames.rs` and `headers.rs` pass the bytes of a connection to the crate h2.
 //!    `grpc.rs`, `requests.rs`, `responses.rs` and `status.rs` run one call. `methods.rs` and `routes.rs` list all calls.
 //! 2. `node.rs` passes a request to the process of the node, and `clock.rs` the time.
 //! 3. `streams.rs` has the streams of watches and of renewals, and `events.rs` the responses of watches.
@@ -19,12 +20,13 @@ use paxos_coordination::Member;
 use paxos_multi::Replica;
 use paxos_server::{ending, etcd::Commands, tools::command_line};
 
-mod authority;
 mod backup;
 mod candidates;
 mod clock;
 mod events;
+mod frames;
 mod grpc;
+mod headers;
 mod health;
 mod limits;
 mod members;
@@ -38,6 +40,7 @@ mod responses;
 mod restore;
 mod routes;
 mod server;
+mod stages;
 mod status;
 mod streams;
 mod wire;

@@ -17,7 +17,7 @@ use crate::status::Status;
 
 /// Sets all limits that h2 has a setting for. The brackets have its defaults, and those of hyper where they differ.
 ///
-/// h2 also allows only 100 empty frames: see `authority.rs`. It answers any number of pings and settings.
+/// h2 also allows only 100 empty frames: see `frames.rs`. It answers any number of pings and settings.
 pub(crate) fn http2() -> h2::server::Builder {
     let mut limits = h2::server::Builder::new();
     limits
@@ -37,11 +37,11 @@ pub(crate) fn http2() -> h2::server::Builder {
         // [Up to 8,192, for 5 s] Ended streams whose late frames are ignored. Other late frames only cost an answer.
         .max_concurrent_reset_streams(1 << 10)
         .reset_stream_duration(Duration::from_secs(1))
-        // [16 MiB; 16 KiB] Enough for tokens and traces. Longer headers cost the call, and much longer ones the connection.
-        .max_header_list_size(HEADERS as u32)
+        // [16 MiB; 16 KiB] This only informs the client. `frames.rs` holds the limit.
+        .max_header_list_size(HEADER_BLOCK as u32)
         // [The same] Each connection has buffers of these sizes, and clients of gRPC use no more.
         .max_frame_size(16 << 10)
-        .header_table_size(4 << 10)
+        .header_table_size(HEADER_TABLE)
         // [400 KiB] A stream gets its next response when less than this waits. The system has a buffer too.
         .max_send_buffer_size(64 << 10);
     limits
@@ -148,8 +148,14 @@ pub(crate) const TURN: usize = 16 << 10;
 pub(crate) const UNANSWERED: usize = 4 << 20;
 /// Longer messages are not read. Up to this length, the node refuses a long request with the error of etcd.
 pub(crate) const MESSAGE: usize = 8 << 20;
-/// The bytes in the headers of a request.
+/// The bytes in the headers of a request with HTTP/1.1.
 pub(crate) const HEADERS: usize = 64 << 10;
+/// The same with HTTP/2, as they are sent. This is enough for tokens and traces. Longer headers cost the connection.
+pub(crate) const HEADER_BLOCK: usize = 256 << 10;
+/// A longer value of a header is ignored. So all headers that the server reads fit into one frame.
+pub(crate) const HEADER_VALUE: usize = 2 << 10;
+/// The bytes of the earlier headers that a client can refer to. This is the default of HTTP/2.
+pub(crate) const HEADER_TABLE: u32 = 4 << 10;
 /// The time for each handshake, and for a request of HTTP/1.1. A connection with HTTP/2 may then be idle for any time.
 pub(crate) const HANDSHAKE: Duration = Duration::from_secs(10);
 /// The connections that wait to be accepted. After a fail-over, all clients of a node arrive together.

@@ -1,4 +1,5 @@
-//! The metrics of calls, watches, leases and revisions. They have the names of etcd where it has some, for its dashboards.
+//! The metrics of calls, watches, leases, revisions and syncs. They have the names of etcd where it has some, for its
+//! dashboards and alerts.
 
 use std::{
     fmt::Write as _,
@@ -11,7 +12,7 @@ use std::{
 };
 
 use paxos_coordination::Member;
-use paxos_node::HttpTls;
+use paxos_node::{Counts, HttpTls};
 use paxos_server::etcd::Port;
 use tokio::{runtime::Handle, time::timeout};
 
@@ -29,6 +30,9 @@ pub(crate) struct Monitor {
     pub(crate) usage: Arc<Usage>,
     pub(crate) closed: AtomicU64,
     pub(crate) renewals: AtomicU64,
+    pub(crate) failed_writes: AtomicU64,
+    /// The calls that have begun, and have not ended.
+    open: AtomicU64,
     /// For each method: the calls that have begun, and those that have ended with each code.
     calls: Vec<(AtomicU64, [AtomicU64; Code::ALL.len()])>,
 }
@@ -36,9 +40,9 @@ pub(crate) struct Monitor {
 impl Monitor {
     /// Also adds the metrics to those of `--metrics`.
     pub(crate) fn new(shared: Arc<Shared>, port: Port, runtime: Handle) -> Arc<Self> {
-        let (usage, closed, renewals) = Default::default();
+        let (usage, closed, renewals, failed_writes, open) = Default::default();
         let calls = METHODS.iter().map(|_| Default::default()).collect();
-        let this = Arc::new(Self { shared, port, usage, closed, renewals, calls });
+        let this = Arc::new(Self { shared, port, usage, closed, renewals, failed_writes, open, calls });
         let weak = Arc::downgrade(&this);
         this.port.add_metrics(move || {
             let (weak, (sender, text)) = (weak.clone(), mpsc::channel());
@@ -50,18 +54,28 @@ impl Monitor {
 
     pub(crate) fn started(&self, method: usize) {
         self.calls[method].0.fetch_add(1, Relaxed);
+        self.open.fetch_add(1, Relaxed);
     }
 
     pub(crate) fn handled(&self, method: usize, code: Code) {
         self.calls[method].1[code as usize].fetch_add(1, Relaxed);
+        self.open.fetch_sub(1, Relaxed);
+    }
+
+    pub(crate) fn open_calls(&self) -> u64 {
+        self.open.load(Relaxed)
     }
 
     /// All metrics, in the text format of Prometheus. Those of the store are missing while its disk hangs.
     pub(crate) async fn text(&self) -> String {
         let of_member = timeout(MOMENT, self.port.look(of_member)).await.ok().flatten().unwrap_or_default();
         let [connections, bytes] = [&self.usage.connections, &self.usage.bytes].map(|sum| sum.load(Relaxed) as u64);
-        let [closed, renewals] = [&self.closed, &self.renewals].map(|count| count.load(Relaxed));
+        let [closed, renewals, failed] =
+            [&self.closed, &self.renewals, &self.failed_writes].map(|count| count.load(Relaxed));
+        let changes = self.port.leader_changes();
         let of_server = [
+            (COUNTER, "etcd_server_leader_changes_seen_total", "How often this node has got a leader.", changes),
+            (COUNTER, "etcd_server_proposals_failed_total", "Writes of clients that got no outcome.", failed),
             (COUNTER, "etcd_debugging_lease_renewed_total", "Renewals for the clients of this node.", renewals),
             (GAUGE, "paxos_etcd_connections", "Connections of clients.", connections),
             (COUNTER, "paxos_etcd_connections_closed_total", "Connections refused, or closed after an error.", closed),
@@ -92,7 +106,7 @@ impl Monitor {
                 let _ = writeln!(handled, r#"grpc_server_handled_total{{grpc_code="{code}",{labels}}} {count}"#);
             }
         }
-        text + &started + &handled
+        text + &syncs(&self.port.counts()) + &started + &handled
     }
 }
 
@@ -116,6 +130,17 @@ fn of_member(member: &Member) -> Vec<(&'static str, &'static str, &'static str, 
         (COUNTER, "etcd_debugging_lease_granted_total", "Leases granted.", store.grants()),
         (COUNTER, "etcd_debugging_lease_revoked_total", "Leases ended.", store.grants().saturating_sub(leases)),
     ]
+}
+
+fn syncs(counts: &Counts) -> String {
+    let name = "etcd_disk_wal_fsync_duration_seconds";
+    let mut text = head("histogram", name, "The time of the syncs of the log.");
+    for (limit, count) in counts.syncs_within() {
+        let _ = writeln!(text, r#"{name}_bucket{{le="{}"}} {count}"#, limit.as_millis() as f64 / 1e3);
+    }
+    let (all, seconds) = (counts.syncs, counts.sync_time.as_secs_f64());
+    let _ = writeln!(text, "{name}_bucket{{le=\"+Inf\"}} {all}\n{name}_sum {seconds}\n{name}_count {all}");
+    text
 }
 
 fn head(kind: &str, name: &str, what: &str) -> String {

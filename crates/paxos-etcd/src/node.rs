@@ -25,7 +25,8 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_server::etcd::Running;
 use prost::{Message, bytes::Bytes};
 use tokio::{
-    sync::{Mutex, watch},
+    select,
+    sync::{Mutex, Notify, watch},
     time::{Instant, sleep, sleep_until},
 };
 
@@ -34,6 +35,20 @@ use crate::{
     status::{Code, Status},
 };
 
+/// What the port does with calls. `stages.rs` moves it through these stages, in their order.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Stage {
+    /// It holds back the connections of gRPC.
+    #[default]
+    Starting,
+    Serving,
+    /// It has sent GOAWAY and ended the streams, but takes the calls that were on their way.
+    Leaving,
+    /// It only finishes the open calls.
+    Refusing,
+    Closed,
+}
+
 /// What all calls share.
 pub(crate) struct Shared {
     pub(crate) running: Running,
@@ -41,6 +56,9 @@ pub(crate) struct Shared {
     /// The ID of the next request or stream. It begins at a random number, so no other node or start uses the same.
     next: AtomicU64,
     has_caught_up: AtomicBool,
+    stage: watch::Sender<Stage>,
+    /// Wakes its waiters at each tick at which the node lacks a leader.
+    pub(crate) no_leader: Notify,
     /// Long ranges take turns for their further pages, so that the server handles other calls between any two of them.
     paging: Mutex<()>,
     /// Whether the node stops. A call keeps a receiver while it has something to take back.
@@ -52,8 +70,22 @@ impl Shared {
     pub(crate) fn new(running: Running) -> Self {
         let cluster_id = Fold::new().bytes(running.cluster.as_bytes()).finish();
         let next = AtomicU64::new(RandomState::new().hash_one(running.id));
-        let (has_caught_up, paging, stopping, candidates) = Default::default();
-        Self { running, cluster_id, next, has_caught_up, paging, stopping, candidates }
+        let (has_caught_up, stage, no_leader, paging, stopping, candidates) = Default::default();
+        Self { running, cluster_id, next, has_caught_up, stage, no_leader, paging, stopping, candidates }
+    }
+
+    pub(crate) fn stage(&self) -> Stage {
+        *self.stage.borrow()
+    }
+
+    /// Moves to `stage`, unless the port is past it.
+    pub(crate) fn enter(&self, stage: Stage) {
+        self.stage.send_modify(|now| *now = stage.max(*now));
+    }
+
+    /// Waits until the port is at `stage`, or past it.
+    pub(crate) async fn reaches(&self, stage: Stage) {
+        let _ = self.stage.subscribe().wait_for(|now| stage <= *now).await; // the sender lives longer
     }
 
     /// The calls for locks and elections at this node.
@@ -227,6 +259,21 @@ impl Node {
     /// A node that has just started can be far behind. A new watch would then report old changes.
     pub(crate) async fn caught_up_once(&self) -> Result<(), Status> {
         if self.has_caught_up() { Ok(()) } else { Box::pin(self.catch_up()).await }
+    }
+
+    /// Whether the node answers this request for a range from the data that it has, although it has not caught up.
+    pub(crate) async fn reads_alone(&self, range: &Bytes) -> bool {
+        Stage::Starting < self.shared.stage()
+            && read::<RangeRequest>(range.clone()).is_ok_and(|range| range.serializable)
+            && self.status().await.is_ok_and(|now| 0 < now.raft_applied_index)
+    }
+
+    /// Waits until a stream must end: when the node stops, or lacks a leader that the client needs.
+    pub(crate) async fn interruption(&self) -> Status {
+        select! {
+            () = self.shared.reaches(Stage::Leaving) => Status::unavailable(STOPPED),
+            () = self.shared.no_leader.notified(), if self.needs_leader => status(Error::NoLeader),
+        }
     }
 
     /// Reads all pages of a range. They are from one revision. If it was the current one, and is compacted between two

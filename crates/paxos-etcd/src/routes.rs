@@ -32,7 +32,7 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes, deadline: Optio
         }};
     }
     let response = match path {
-        "/etcdserverpb.KV/Range" => signed!(node.pass_range(bytes)),
+        RANGE => signed!(node.pass_range(bytes)),
         "/etcdserverpb.KV/Put" => signed!(node.pass::<PutResponse>(Kind::Put, &bytes)),
         "/etcdserverpb.KV/DeleteRange" => signed!(node.pass::<DeleteRangeResponse>(Kind::Delete, &bytes)),
         "/etcdserverpb.KV/Txn" => signed!(node.pass::<TxnResponse>(Kind::Txn, &bytes)),
@@ -105,6 +105,23 @@ async fn auth_status(node: &Node) -> Result<AuthStatusResponse, Status> {
 pub(crate) const WITHOUT_LEADER: [&str; 6] =
     [HEALTH, HEALTH_WATCH, SNAPSHOT, ALARM, "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Cluster/MemberList"];
 
+/// Whether a call is a stream without an end of its own. A backup has one, and decides itself whether it needs a leader.
+pub(crate) fn is_endless(path: &str) -> bool {
+    [WATCH, KEEP_ALIVE, OBSERVE, HEALTH_WATCH].contains(&path)
+}
+
+/// Whether a short call with this request is a write of keys or leases.
+pub(crate) fn is_write(path: &str, request: Bytes) -> bool {
+    match path.rsplit('/').next() {
+        Some("Txn") => read(request).is_ok_and(|txn| !Call::Txn(txn).is_read()),
+        Some("Put" | "DeleteRange" | "Compact" | "LeaseGrant" | "LeaseRevoke" | "Unlock" | "Proclaim" | "Resign") => {
+            true
+        }
+        _ => false,
+    }
+}
+
+pub(crate) const RANGE: &str = "/etcdserverpb.KV/Range";
 const HEALTH: &str = "/grpc.health.v1.Health/Check";
 const HEALTH_WATCH: &str = "/grpc.health.v1.Health/Watch";
 const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";

@@ -14,6 +14,7 @@ use std::{
 };
 
 use anyhow::Context as _;
+use h2::Reason;
 use paxos_node::HttpTls;
 use paxos_server::etcd::{Port, Running, Stop};
 use socket2::{SockRef, TcpKeepalive};
@@ -33,9 +34,8 @@ use crate::{
     limits::{self, Account, BACKLOG, HANDSHAKE, PROBES},
     members,
     metrics::Monitor,
-    node::{Node, PAUSE, Shared},
-    pages,
-    queue::LEFT_KEYS,
+    node::{Node, PAUSE, Shared, Stage},
+    pages, stages,
     wire::{HTTP2, Io, Wire},
 };
 
@@ -83,6 +83,7 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
     info!(target: "paxos::node", node = %id, %address, connections, tls = tls.is_some(), "serves the clients of etcd");
     let before_stop = port.before_stop();
     let monitor = Monitor::new(shared, port, runtime.handle().clone());
+    runtime.spawn(stages::open(Arc::clone(&monitor)));
     let server = Arc::new(Server { monitor, tls, stopped, logged: Mutex::new((Instant::now(), 0)) });
     let run = move || runtime.block_on(server.run(listener, connections, before_stop));
     serving.1.push(thread::Builder::new().name(format!("{id} grpc")).spawn(run)?);
@@ -92,23 +93,18 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
 impl Server {
     async fn run(self: Arc<Self>, listener: TcpListener, limit: usize, before_stop: oneshot::Receiver<Stop>) {
         let accepting = tokio::spawn(Arc::clone(&self).accept(listener, limit));
-        let (shared, mut stopped) = (&self.monitor.shared, self.stopped.clone());
+        let mut stopped = self.stopped.clone();
         let stop = select! {
             _ = stopped.changed() => None, // an error also means that the node has stopped
             Ok(stop) = before_stop => Some(stop),
         };
-        shared.stopping.send_replace(true);
-        if timeout(LAST_WRITES, shared.stopping.closed()).await.is_err() {
-            let calls = shared.stopping.receiver_count();
-            warn!(target: "paxos::node", node = %shared.running.id, calls, "{LEFT_KEYS}");
-        }
+        // The port is closed first, so that a client that is sent away cannot connect again.
+        accepting.abort();
+        let _ = accepting.await;
+        stages::leave(&self.monitor, || *self.stopped.borrow()).await;
         drop(stop);
         let _ = stopped.wait_for(|stopped| *stopped).await;
-        accepting.abort();
-        let end = Instant::now() + LAST_ANSWERS;
-        while 0 < self.monitor.usage.connections.load(Relaxed) && Instant::now() < end {
-            sleep(PAUSE).await;
-        }
+        stages::close(&self.monitor).await;
     }
 
     async fn accept(self: Arc<Self>, listener: TcpListener, limit: usize) {
@@ -135,7 +131,7 @@ impl Server {
         use ErrorKind::{BrokenPipe, ConnectionReset, NotConnected, UnexpectedEof};
         if let Err(error) = self.connection(socket, &account).await
             && !matches!(error.kind(), BrokenPipe | ConnectionReset | NotConnected | UnexpectedEof)
-            && !*self.stopped.borrow()
+            && self.monitor.shared.stage() < Stage::Leaving
         {
             self.log(from, error);
         }
@@ -152,7 +148,13 @@ impl Server {
         in_time(io.read_exact(&mut first)).await?;
         match &first {
             HTTP2 => {
-                let wire = Wire::new(io);
+                let (wire, shared) = (Wire::new(io, account.charge(0)), &self.monitor.shared);
+                // A probe sends its request without waiting for the settings of the server. To hold it back helps no client.
+                select! {
+                    biased;
+                    () = shared.reaches(Stage::Serving) => {}
+                    sent = wire.first_request() => sent?,
+                }
                 let mut calls = Box::pin(self.calls(wire.clone(), account));
                 let ended = poll_fn(|cx| {
                     let ended = calls.as_mut().poll(cx);
@@ -162,6 +164,9 @@ impl Server {
                     ended
                 })
                 .await;
+                if ended.is_ok() && (Stage::Leaving..Stage::Closed).contains(&shared.stage()) {
+                    wire.linger().await;
+                }
                 limits::turn_to_end().await;
                 ended
             }
@@ -171,21 +176,32 @@ impl Server {
     }
 
     async fn calls(&self, wire: Wire, account: &Arc<Account>) -> io::Result<()> {
+        let shared = &self.monitor.shared;
+        if Stage::Leaving <= shared.stage() {
+            return Err(ErrorKind::NotConnected.into()); // without settings, the client takes another node
+        }
         let mut connection = in_time(async { limits::http2().handshake(wire).await.map_err(cause) }).await?;
-        let (mut stopped, mut runs) = (self.stopped.clone(), true);
-        let mut stopped = pin!(stopped.changed());
+        let (mut next_stage, mut stage) = (pin!(shared.reaches(Stage::Leaving)), Stage::Serving);
         loop {
             select! {
                 biased;
                 next = connection.accept() => match next.transpose().map_err(cause)? {
+                    Some((_, mut out)) if stage != Stage::Serving && Stage::Refusing <= shared.stage() => {
+                        out.send_reset(Reason::REFUSED_STREAM);
+                    }
                     Some((request, out)) if grpc::is_call(&request) => grpc::begin(&self.monitor, account, request, out),
                     Some((request, out)) => pages::http2(&self.monitor, account, &request, out),
                     None => return Ok(()),
                 },
-                _ = &mut stopped, if runs => {
-                    runs = false;
+                () = &mut next_stage, if stage != Stage::Closed => if stage == Stage::Serving {
+                    stage = Stage::Leaving;
+                    next_stage.set(shared.reaches(Stage::Closed));
                     connection.graceful_shutdown();
-                }
+                } else {
+                    // An idle client may read nothing before its next call. This GOAWAY tells it that the call was not taken.
+                    stage = Stage::Closed;
+                    connection.abrupt_shutdown(Reason::NO_ERROR);
+                },
             }
         }
     }
@@ -218,7 +234,3 @@ fn cause(error: h2::Error) -> io::Error {
 /// After this many new connections, the open ones get their turn.
 const ACCEPTED_AT_ONCE: usize = 32;
 const LINES_PER_SECOND: usize = 10;
-/// How long a node that stops may take to remove the keys of the calls that wait for a lock.
-const LAST_WRITES: Duration = Duration::from_secs(3);
-/// How long the open calls may still take when the node has stopped. A node that is removed answers that request then.
-const LAST_ANSWERS: Duration = Duration::from_millis(500);

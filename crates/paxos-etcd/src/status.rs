@@ -72,6 +72,9 @@ impl Status {
         let mut trailers = HeaderMap::new();
         let code = if self.0 == Code::Ok { const { HeaderValue::from_static("0") } } else { (self.0 as u16).into() };
         trailers.insert(const { HeaderName::from_static("grpc-status") }, code);
+        if self.0 == Code::Unimplemented {
+            trailers.insert("grpc-accept-encoding", const { HeaderValue::from_static("gzip") });
+        }
         if !self.1.is_empty() {
             let escaped = self.1.bytes().map(|byte| match byte {
                 b' '..=b'~' if byte != b'%' => char::from(byte).to_string(),

@@ -5,12 +5,13 @@ use std::{
     sync::atomic::{AtomicU64, Ordering::Relaxed},
 };
 
-use paxos_coordination::api::WatchRequest;
+use paxos_coordination::{Error, api::WatchRequest};
 use tokio::{select, sync::mpsc, try_join};
 
 use crate::{
     events::{Encoded, Fragments},
-    node::{Node, read},
+    limits::CALL,
+    node::{Node, read, status},
     requests::Requests,
     responses::Responses,
     status::Status,
@@ -49,6 +50,9 @@ pub(crate) async fn keep_alive(
     let (sender, mut renewals) = mpsc::channel(RENEWALS);
     let ask = async move {
         while let Some(bytes) = requests.message().await? {
+            if CALL < bytes.len() {
+                return Err(status(Error::TooLarge)); // each renewal in progress keeps its request
+            }
             let _ = sender.send(node.renew(&bytes)).await; // both end together
         }
         Ok::<_, Status>(())

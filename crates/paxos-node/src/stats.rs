@@ -38,6 +38,8 @@ pub struct Counts {
     pub sync_time: Duration,
     /// The duration of the longest of these syncs.
     pub longest_sync: Duration,
+    /// See [`syncs_within`](Self::syncs_within).
+    quick_syncs: [u64; 14],
     /// The number of checkpoints: each replaces the log by a shorter one.
     pub checkpoints: u64,
     /// The total time of these checkpoints, including their syncs.
@@ -74,6 +76,17 @@ pub struct PeerCounts {
     pub connections: u64,
     /// Whether it used TLS when it was last opened.
     pub encrypted: bool,
+}
+
+impl Counts {
+    /// A histogram of the syncs: how many took at most 1 ms, at most 2 ms, at most 4 ms, and so on up to 8,192 ms.
+    pub fn syncs_within(&self) -> impl Iterator<Item = (Duration, u64)> {
+        sync_limits().zip(self.quick_syncs)
+    }
+}
+
+fn sync_limits() -> impl Iterator<Item = Duration> {
+    (0..u64::BITS).map(|power| Duration::from_millis(1 << power))
 }
 
 impl Stats {
@@ -160,6 +173,7 @@ impl<R, D: Disk<R>> Disk<R> for Measured<D> {
         counts.syncs += 1;
         counts.sync_time += time;
         counts.longest_sync = counts.longest_sync.max(time);
+        counts.quick_syncs.iter_mut().zip(sync_limits()).for_each(|(count, limit)| *count += u64::from(time <= limit));
         Ok(())
     }
 

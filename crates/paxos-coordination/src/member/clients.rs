@@ -7,7 +7,7 @@ use paxos_messages::{Bytes, Slot};
 use paxos_process::{EffectsOf, Event};
 use prost::Message as _;
 
-use super::{Hosted, LEADERLESS, Member, answer};
+use super::{Hosted, Member, answer};
 use crate::{
     Answer, Call, Error, Request,
     api::{LeaseResponse, LeaseTimeToLiveResponse, StatusResponse},
@@ -62,7 +62,7 @@ impl<S: Hosted> Member<S> {
                 return Ok(Some(Vec::new()));
             }
         };
-        if request.needs_leader && self.leaderless == LEADERLESS {
+        if request.needs_leader && self.lacks_leader() {
             return Err(Error::NoLeader);
         }
         // A follower may not know yet that a restore has ended. The store checks a relayed call when it executes it.

@@ -6,8 +6,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use paxos_kv::{Ask, Query, Reply, client::Client};
-use paxos_node::{AskError, HttpTls};
+use paxos_kv::{Ask, Output, Query, Reply, client::Client};
+use paxos_node::{AskError, Counts, HttpTls};
 use paxos_process::NodeId;
 use tokio::sync::oneshot;
 
@@ -39,6 +39,7 @@ pub struct Port {
     node: Arc<dyn Access>,
     metrics: Metrics,
     warning: Warning,
+    leaders: Leaders,
 }
 
 /// A request of the user to stop the node. The node continues to run until this is dropped.
@@ -56,7 +57,22 @@ type Warning = Arc<Mutex<Option<oneshot::Sender<Stop>>>>;
 /// Returns the metrics of the server that runs now.
 type Metrics = Arc<Mutex<Option<Box<dyn Fn() -> String + Send>>>>;
 
+/// The leader that the node knows, and how often it has got one.
+type Leaders = Arc<Mutex<(Option<NodeId>, u64)>>;
+
 impl Port {
+    /// The counters of the node. They are also available while its disk hangs.
+    #[must_use]
+    pub fn counts(&self) -> Counts {
+        self.node.stats().counts()
+    }
+
+    /// How often the node has got a leader: the first one, another one, or the same after a time without one.
+    #[must_use]
+    pub fn leader_changes(&self) -> u64 {
+        self.leaders.lock().expect("a panic ends the node").1
+    }
+
     /// Calls `look` on the thread of the node. Returns `None` if its state is not an `S`, or if it is busy or has stopped.
     pub async fn look<S: 'static, T: Send + 'static>(&self, look: fn(&S) -> T) -> Option<T> {
         let (sender, seen) = oneshot::channel();
@@ -88,11 +104,24 @@ pub(crate) struct Serve {
     pub(crate) tls: Option<HttpTls>,
     pub(crate) metrics: Metrics,
     pub(crate) warning: Warning,
+    pub(crate) leaders: Leaders,
     pub(crate) listen: SocketAddr,
     pub(crate) advertised: String,
 }
 
 impl Serve {
+    /// Counts the changes of the leader.
+    pub(crate) fn told(&self, output: &Output) {
+        let leader = match output {
+            Output::Leads { ballot } => Some(ballot.node),
+            Output::Follows { leader } => *leader,
+            Output::Applied { .. } | Output::Restored { .. } | Output::Answer { .. } => return,
+        };
+        let (last, changes) = &mut *self.leaders.lock().expect("a panic ends the node");
+        *changes += u64::from(leader.is_some() && leader != *last);
+        *last = leader;
+    }
+
     /// Calls `stop` when the server allows it, or at once if the server does not wait for it.
     pub(crate) fn before_stop(&self, stop: Box<dyn FnOnce() + Send>) {
         let stop = Stop(Some(stop));
@@ -107,7 +136,8 @@ impl Serve {
         let (nodes, config) = settings.for_own_cluster();
         let metrics = Arc::clone(&self.metrics);
         let warning = Arc::clone(&self.warning);
-        let port = Port { tls: self.tls.clone(), node: Arc::clone(&node), metrics, warning };
+        let leaders = Arc::clone(&self.leaders);
+        let port = Port { tls: self.tls.clone(), node: Arc::clone(&node), metrics, warning, leaders };
         let running = Running {
             id: settings.id,
             cluster: settings.cluster.clone(),

@@ -180,6 +180,7 @@ impl Node {
                 tls,
                 metrics: Arc::default(),
                 warning: Arc::default(),
+                leaders: Arc::default(),
                 listen,
                 advertised,
             }))

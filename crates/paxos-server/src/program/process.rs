@@ -2,7 +2,7 @@
 
 use std::{any::Any, io::Write as _, process::ExitCode, sync::Arc};
 
-use paxos_kv::members::Configuration;
+use paxos_kv::{Output, members::Configuration};
 use paxos_process::NodeId;
 use serde_json::json;
 
@@ -107,6 +107,10 @@ impl Owner for Program {
 
     fn metrics(&self) -> Option<String> {
         self.serve.as_ref()?.metrics.lock().ok()?.as_ref().map(|text| text())
+    }
+
+    fn told(&self, output: &Output) {
+        self.serve.iter().for_each(|serve| serve.told(output));
     }
 
     fn members(&self, now: &Configuration) {

@@ -1,0 +1,118 @@
+//! When a node takes calls. It does so only while it can answer them, so that a client that knows all nodes uses the others
+//! meanwhile.
+//!
+//! A client of gRPC sends no call on a connection before it has the settings of the server. So a node that starts holds back
+//! its settings. A node that stops sends GOAWAY, after which a client opens no new call on the connection (RFC 9113, §6.8).
+
+use std::{
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
+
+use paxos_coordination::{Member, Restore, TICK};
+use tokio::{
+    select,
+    time::{Instant, sleep},
+};
+use tracing::{info, warn};
+
+use crate::{
+    metrics::Monitor,
+    node::{Node, PAUSE, Stage},
+    queue::LEFT_KEYS,
+};
+
+/// Opens the port when the node has caught up, or has found no leader for too long. From then on, ends the streams that need
+/// a leader when there is none.
+pub(crate) async fn open(monitor: Arc<Monitor>) {
+    let (shared, node) = (&monitor.shared, monitor.shared.running.id);
+    let gives_up = async {
+        for _ in 0..LEADERLESS.as_millis() / TICK.as_millis() {
+            without_leader(&monitor).await;
+        }
+    };
+    select! {
+        () = catch_up(Node::new(Arc::clone(shared), false)) => info!(target: "paxos::node", %node, "takes calls"),
+        () = gives_up => warn!(target: "paxos::node", %node, "takes calls, although it has found no leader"),
+    }
+    shared.enter(Stage::Serving);
+    loop {
+        without_leader(&monitor).await;
+    }
+}
+
+/// Also returns while a backup is being loaded: no node catches up then, but `alarm disarm` must reach it.
+async fn catch_up(node: Node) {
+    // After a slow round, the node still lacks what was written during that round.
+    for _ in 0..ROUNDS {
+        let begin = Instant::now();
+        while node.catch_up().await.is_err_and(|refusal| refusal.message() != Restore::LOADING) {
+            sleep(PAUSE).await;
+        }
+        if begin.elapsed() < TICK {
+            return;
+        }
+    }
+}
+
+/// Waits for the next tick at which the node lacks a leader, and reports it to the streams.
+async fn without_leader(monitor: &Monitor) {
+    loop {
+        sleep(TICK).await;
+        if monitor.port.look(|member: &Member| member.lacks_leader()).await == Some(true) {
+            return monitor.shared.no_leader.notify_waiters();
+        }
+    }
+}
+
+/// Sends the clients away, and waits for their calls. The node still runs, unless it has failed, was removed, or got a second
+/// request to stop: `has_ended` tells this.
+pub(crate) async fn leave(monitor: &Monitor, has_ended: impl Fn() -> bool) {
+    let (shared, usage, begin) = (&monitor.shared, &monitor.usage, Instant::now());
+    shared.enter(Stage::Leaving);
+    shared.stopping.send_replace(true);
+    while 0 < usage.connections.load(Relaxed) && begin.elapsed() < NOTICE && !has_ended() {
+        sleep(BETWEEN_LOOKS).await;
+    }
+    shared.enter(Stage::Refusing);
+    while 0 < monitor.open_calls() && begin.elapsed() < NOTICE + LAST_CALLS && !has_ended() {
+        sleep(BETWEEN_LOOKS).await;
+    }
+    while !shared.stopping.is_closed() && begin.elapsed() < LAST_WRITES {
+        sleep(BETWEEN_LOOKS).await;
+    }
+    let node = shared.running.id;
+    if let calls @ 1.. = shared.stopping.receiver_count() {
+        warn!(target: "paxos::node", %node, calls, "{LEFT_KEYS}");
+    }
+    if let calls @ 1.. = monitor.open_calls()
+        && !has_ended()
+    {
+        warn!(target: "paxos::node", %node, calls, "stops before it has answered all calls");
+    }
+}
+
+/// After the node has ended: sends the last answers, and closes the connections that their clients have kept.
+pub(crate) async fn close(monitor: &Monitor) {
+    for (stage, limit) in [(Stage::Refusing, LAST_ANSWERS), (Stage::Closed, PAUSE)] {
+        monitor.shared.enter(stage);
+        let end = Instant::now() + limit;
+        while 0 < monitor.usage.connections.load(Relaxed) && Instant::now() < end {
+            sleep(BETWEEN_LOOKS).await;
+        }
+    }
+}
+
+/// How long a node that starts may lack a leader in total. It then takes calls, so that an operator can ask it.
+const LEADERLESS: Duration = Duration::from_secs(10);
+/// How often a node that starts catches up at most. Over a slow link, no round is quick.
+const ROUNDS: usize = 3;
+/// How long after GOAWAY a node still takes the calls that were on their way.
+const NOTICE: Duration = Duration::from_secs(1);
+/// How long the last of these calls may take. A call waits as long for the leader.
+const LAST_CALLS: Duration = Duration::from_secs(5);
+/// How long a node that stops may take to remove the keys of the calls that wait for a lock.
+const LAST_WRITES: Duration = Duration::from_secs(3);
+/// How long the open calls may still take when the node has stopped. A node that is removed answers that request then.
+const LAST_ANSWERS: Duration = Duration::from_millis(500);
+const BETWEEN_LOOKS: Duration = Duration::from_millis(5);
