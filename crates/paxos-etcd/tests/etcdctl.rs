@@ -18,6 +18,8 @@ use paxos_server::{
 use paxos_testbed::{Deadline, WAIT_LIMIT, reserve_addresses};
 use tempfile::TempDir;
 
+#[path = "etcdctl/clients.rs"]
+mod clients;
 #[path = "etcdctl/members.rs"]
 mod members;
 

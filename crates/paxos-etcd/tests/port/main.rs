@@ -1,14 +1,16 @@
-//! The port for clients, on one real node: bursts, too many connections, probes and TLS. The modules have failed calls and
-//! backups.
+//! The port for clients, on one real node: bursts, too many connections, probes and TLS. The modules have failed calls,
+//! backups, starts and stops.
 #![cfg(unix)]
 
 mod backups;
 mod failures;
+mod stages;
 
 use std::{
     env, fs,
-    io::{BufReader, Read as _, Write as _},
+    io::{BufReader, Read, Write as _},
     net::{SocketAddr, TcpStream},
+    path::Path,
     process::{Command, Stdio},
     thread,
 };
@@ -32,15 +34,18 @@ impl Node {
         let (clients, metrics, directory) = (addresses[0], addresses[1], tempfile::tempdir().unwrap());
         let peers: String = (1..=nodes).map(|id| format!("peers.{id} = '{}'\n", addresses[1 + id])).collect();
         fs::write(directory.path().join("cluster.toml"), format!("machine = 'etcd/1'\n{peers}")).unwrap();
-        let script = format!(
-            "exec >log 2>&1; {before}\nexec \"$0\" node --config cluster.toml --id 1 --new-cluster --stop-with-stdin \
-             --clients {clients} --metrics {metrics} {options}"
-        );
-        let mut shell = Command::new("sh");
-        shell.args(["-c", &script, PROGRAM]).current_dir(&directory).stdin(Stdio::piped());
-        let node = Self { process: Guard::spawn(&mut shell), clients, metrics, directory };
+        let options = format!("--new-cluster --clients {clients} --metrics {metrics} {options}");
+        let node = Self { process: first_node(directory.path(), before, &options), clients, metrics, directory };
         node.logs("is ready");
         node
+    }
+
+    fn restart(&mut self) {
+        self.process.signal("TERM");
+        self.process.wait();
+        fs::remove_file(self.directory.path().join("log")).unwrap();
+        self.process = first_node(self.directory.path(), "", &format!("--clients {}", self.clients));
+        self.logs("is ready");
     }
 
     /// Starts the second node.
@@ -82,6 +87,12 @@ impl Node {
         shell.args(["-c", &format!("{command} 2>&1")]).current_dir(&self.directory);
         String::from_utf8_lossy(&shell.output().unwrap().stdout).into()
     }
+}
+
+fn first_node(directory: &Path, before: &str, options: &str) -> Guard {
+    let script =
+        format!("exec >log 2>&1; {before}\nexec \"$0\" node --config cluster.toml --id 1 --stop-with-stdin {options}");
+    Guard::spawn(Command::new("sh").args(["-c", &script, PROGRAM]).current_dir(directory).stdin(Stdio::piped()))
 }
 
 fn until(words: &str, text: impl Fn() -> String) {
@@ -128,16 +139,23 @@ fn exchange(socket: &TcpStream, bytes: Vec<u8>, stream: u32, mut responses: usiz
     let (mut writer, mut reader) = (socket.try_clone().unwrap(), BufReader::new(socket));
     thread::spawn(move || writer.write_all(&bytes));
     loop {
-        let mut head = [0; 9];
-        reader.read_exact(&mut head).unwrap();
-        let mut payload = vec![0; u16::from_be_bytes([head[1], head[2]]).into()];
-        reader.read_exact(&mut payload).unwrap();
-        assert_ne!(head[3], GO_AWAY, "{}", payload.escape_ascii());
-        responses -= usize::from(head[3] == DATA && head[5..] == stream.to_be_bytes());
+        let (kind, _, id, mut payload) = next_frame(&mut reader);
+        assert_ne!(kind, GO_AWAY, "{}", payload.escape_ascii());
+        responses -= usize::from(kind == DATA && id == stream);
         if responses == 0 {
             return payload.split_off(5);
         }
     }
+}
+
+/// The kind, the flags, the stream and the payload of the next frame.
+fn next_frame(mut reader: impl Read) -> (u8, u8, u32, Vec<u8>) {
+    let mut head = [0; 9];
+    reader.read_exact(&mut head).unwrap();
+    let [_, a, b, kind, flags, stream @ ..] = head;
+    let mut payload = vec![0; u16::from_be_bytes([a, b]).into()];
+    reader.read_exact(&mut payload).unwrap();
+    (kind, flags, u32::from_be_bytes(stream), payload)
 }
 
 #[test]
