@@ -82,7 +82,7 @@ impl Frames {
             }
             (None, _) => out.extend_from_slice(&head),
             (Some(block), CONTINUATION) if block.stream == stream => {
-                (block.current, block.is_continued) = (flags, true)
+                (block.current, block.is_continued) = (flags, true);
             }
             (Some(_), _) => return Err(invalid("another frame interrupts the headers of a request")),
         }
