@@ -37,6 +37,11 @@
 //!   client sends it again in the new session. Otherwise the outcome of the write is unknown, because the store no
 //!   longer has its answer.
 //!
+//! # Overload
+//!
+//! A session has room for 1,024 writes in progress, with 8 MiB of commands and 1 MiB of answers. Further callers wait, in the
+//! order of their arrival. One that gets no room before its deadline ends with [`Error::NotDone`], never with [`Error::Failed`].
+//!
 //! # Unknown outcomes
 //!
 //! Four parts can report that the outcome of a write is unknown. The first three report it to the client, and the
@@ -294,27 +299,33 @@ impl Client {
     async fn execute_at_leader(&self, operation: Operation) -> Result<(Outcome, NodeId, Link), Error> {
         let Shared { deadline, leader, session } = &*self.0;
         let deadline = Instant::now() + *deadline;
+        let caller = session.join(&operation);
         loop {
-            let place = session.place(leader, deadline).await?;
+            let place = caller.place(leader, deadline).await?;
             let ask = Ask::Execute(place.command(operation.clone()));
             let Some(FinalReply { reply, may_be_done, node, link }) =
                 leader.ask_in(Some(place.era()), &ask, deadline).await?
             else {
-                place.has_expired();
+                caller.has_expired();
                 continue;
             };
             match reply {
                 // This client has not acknowledged the operation. So the session has expired, or belongs to another client.
                 Reply::Done(Outcome::Failed(failure)) if failure.is_unknown() => {
-                    place.has_expired();
+                    caller.has_expired();
                     if may_be_done {
                         return Err(Error::Unknown(failure.to_string()));
                     }
                 }
+                // The store keeps this refusal as the answer to all copies. So none is executed, and a new number is safe.
+                Reply::Done(Outcome::Failed(Failure::TooManyUnderWay)) => caller.was_refused(),
                 // An earlier attempt may have reached a node that knows this command.
                 Reply::Failed(failure) if may_be_done => return Err(Error::Unknown(failure.to_string())),
                 Reply::Done(Outcome::Failed(failure)) | Reply::Failed(failure) => return Err(Error::Failed(failure)),
-                Reply::Done(outcome) => return Ok((outcome, node, link)),
+                Reply::Done(outcome) => {
+                    caller.has_outcome(&outcome);
+                    return Ok((outcome, node, link));
+                }
                 _ => return Err(Error::mismatch()),
             }
         }

@@ -307,7 +307,7 @@ pub enum Failure {
     /// longer stored.
     Acknowledged,
     /// The client has sent too many operations without acknowledging their answers. The store cannot keep more answers
-    /// for one session. Nothing was changed.
+    /// for one session. Nothing was changed. The client of this crate waits for room, and never returns this failure.
     TooManyUnderWay,
     /// The bytes are not a valid command, or a query has panicked. Nothing was changed.
     Unreadable,

@@ -64,7 +64,7 @@ pub(crate) struct Session {
 }
 
 /// If the stored answers of a session have more bytes than this, its next write is refused.
-const MAX_ANSWERS: usize = 1 << 20;
+pub(crate) const MAX_ANSWERS: usize = 1 << 20;
 /// If the stored answers of all sessions have more bytes than this, the session with the oldest last command expires.
 const MAX_ALL_ANSWERS: usize = 128 << 20;
 

@@ -48,7 +48,7 @@ use super::erased::Upgrade;
 ///   overflows. For the same reason, use no collection whose elements take no bytes, such as `Vec<()>`.
 /// - The state must be the same after it was saved and restored. So do not skip fields.
 /// - A command, a query and an answer have at most 256 KiB each. The nodes keep the answer to a command until the client
-///   has received it. If a client has more than 1 MiB of such answers, its next command is refused.
+///   has received it. If a client has more than 1 MiB of such answers, its next command waits.
 /// - The whole state is encoded at once for a snapshot, and the node does nothing else meanwhile. For a large state,
 ///   implement [`part`](Self::part). Snapshots have at most 1 GiB. The log before a longer one stays on disk.
 ///

@@ -6,6 +6,7 @@ mod guards;
 mod machine;
 mod members;
 mod nodes;
+mod overload;
 mod scripted;
 mod service;
 mod slow;
