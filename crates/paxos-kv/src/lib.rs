@@ -90,7 +90,7 @@ mod session;
 mod state;
 mod store;
 
-mod map;
+pub mod map;
 
 mod snapshot;
 

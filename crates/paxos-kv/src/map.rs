@@ -3,9 +3,10 @@
 //! A node continues to work while it writes a snapshot. The snapshot needs the entries as they were at its beginning, and
 //! a copy of all entries would block the node. So the entries are in chunks, which clones share. A write copies only the
 //! chunk that contains its key, and only if a clone still shares this chunk.
-//!
-//! To check the snapshot, the node divides the map into parts, joins them, and compares the result with the map. Unchanged
-//! parts join to the very chunks from which they were cut. So the result needs little memory, and is compared and freed fast.
+
+mod entry;
+mod iter;
+mod parts;
 
 use alloc::{
     collections::BTreeMap,
@@ -14,14 +15,30 @@ use alloc::{
 use core::{
     borrow::Borrow,
     cmp::Ordering,
+    fmt,
     hash::{Hash, Hasher},
-    ops::Bound,
+    ops::{Bound, Index},
+};
+
+pub use self::{
+    entry::{Entry, OccupiedEntry, VacantEntry},
+    iter::{IntoIter, Iter, IterMut},
 };
 
 /// Entries in the order of their keys, like a `BTreeMap`. To clone a map with a million entries takes microseconds, so a
 /// [`StateMachine`](crate::StateMachine) can use it for a large state that is [saved in
 /// parts](crate::StateMachine::part).
-#[derive(Clone, Debug)]
+///
+/// ```
+/// let mut stock: paxos_kv::Map<_, _> = [("apples", 3), ("pears", 0)].into();
+/// *stock.entry("plums").or_default() += 5;
+/// stock.retain(|_, count| 0 < *count);
+/// assert!(stock.keys().eq(&["apples", "plums"]));
+/// ```
+///
+/// Clones share their entries until these change. So [`retain`](Self::retain) and the iterators that can change values copy
+/// all shared entries that they visit.
+#[derive(Clone)]
 pub struct Map<K, V> {
     /// The chunks, by their first possible key. A chunk ends where the next one begins. No chunk is empty.
     chunks: BTreeMap<K, Arc<BTreeMap<K, V>>>,
@@ -51,9 +68,21 @@ impl<K, V> Map<K, V> {
         self.len == 0
     }
 
-    /// All entries, in the order of their keys.
-    pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
-        self.chunks.values().flat_map(|chunk| chunk.iter())
+    /// Removes all entries.
+    pub fn clear(&mut self) {
+        *self = Self::new();
+    }
+
+    /// The entry with the lowest key.
+    #[must_use]
+    pub fn first_key_value(&self) -> Option<(&K, &V)> {
+        self.iter().next()
+    }
+
+    /// The entry with the highest key.
+    #[must_use]
+    pub fn last_key_value(&self) -> Option<(&K, &V)> {
+        self.iter().next_back()
     }
 }
 
@@ -63,7 +92,23 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.chunks.range::<Q, _>(to(key)).next_back()?.1.get(key)
+        self.get_key_value(key).map(|(_, value)| value)
+    }
+
+    /// The stored key and its value.
+    pub fn get_key_value<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
+    where
+        K: Borrow<Q>,
+    {
+        self.chunks.range::<Q, _>(to(key)).next_back()?.1.get_key_value(key)
+    }
+
+    /// Whether a key has a value.
+    pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
+    where
+        K: Borrow<Q>,
+    {
+        self.get(key).is_some()
     }
 
     /// The value of a key, to change it.
@@ -99,8 +144,16 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     where
         K: Borrow<Q>,
     {
+        self.remove_entry(key).map(|(_, value)| value)
+    }
+
+    /// Removes a key, and returns it with its value.
+    pub fn remove_entry<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<(K, V)>
+    where
+        K: Borrow<Q>,
+    {
         let (begin, chunk) = self.chunk(key)?;
-        let removed = chunk.contains_key(key).then(|| Arc::make_mut(chunk).remove(key))??;
+        let removed = chunk.contains_key(key).then(|| Arc::make_mut(chunk).remove_entry(key))??;
         if chunk.is_empty() {
             let begin = begin.clone();
             self.chunks.remove(begin.borrow());
@@ -109,65 +162,41 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         Some(removed)
     }
 
-    /// The entries from `key` on.
-    pub fn from<'a, Q: Ord + ?Sized>(&'a self, key: &Q) -> impl Iterator<Item = (&'a K, &'a V)> + use<'a, K, V, Q>
+    /// Removes the entry with the lowest key, and returns it.
+    pub fn pop_first(&mut self) -> Option<(K, V)> {
+        self.first_entry().map(OccupiedEntry::remove_entry)
+    }
+
+    /// Removes the entry with the highest key, and returns it.
+    pub fn pop_last(&mut self) -> Option<(K, V)> {
+        self.last_entry().map(OccupiedEntry::remove_entry)
+    }
+
+    /// Keeps only the entries for which `keep` returns true. It gets them in the order of their keys.
+    pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
+        self.chunks_mut().retain(|_, chunk| {
+            Arc::make_mut(chunk).retain(&mut keep);
+            !chunk.is_empty()
+        });
+        self.len = self.chunks.values().map(|chunk| chunk.len()).sum();
+    }
+
+    /// Removes the entries from `key` on, and returns them.
+    #[must_use]
+    pub fn split_off<Q: Ord + ?Sized>(&mut self, key: &Q) -> Self
     where
         K: Borrow<Q>,
     {
-        self.range(Bound::Included(key))
-    }
-
-    /// The next `entries` entries after those of the part `after`, or the first ones. `None` after the last entry. With
-    /// [`append`](Self::append), all parts together give this map again.
-    #[must_use]
-    pub fn part(&self, after: Option<&Self>, entries: usize) -> Option<Self> {
-        let last = after.and_then(|after| after.chunks.last_key_value()?.1.last_key_value());
-        let start = last.map_or(Bound::Unbounded, |(last, _)| Bound::Excluded(last));
-        let begin = last.and_then(|(last, _)| self.chunks.range(..=last).next_back());
-        let begin = begin.map_or(Bound::Unbounded, |(begin, _)| Bound::Included(begin));
-        let mut part = Self::new();
-        for (_, chunk) in self.chunks.range::<K, _>((begin, Bound::Unbounded)) {
-            let room = entries - part.len;
-            if room == 0 {
-                break;
-            }
-            if part.is_empty() {
-                part.first_cut_from = Arc::downgrade(chunk);
-            }
-            part.last_cut_from = Arc::downgrade(chunk);
-            if chunk.len() <= room && last.map(|(last, _)| last) < chunk.keys().next() {
-                part.push(Arc::clone(chunk));
-            } else {
-                let cut = chunk.range::<K, _>((start, Bound::Unbounded)).take(room);
-                part.push(Arc::new(cut.map(|(key, value)| (key.clone(), value.clone())).collect()));
+        let (later, mut upper) = (self.chunks_mut().split_off(key), Self::new());
+        if let Some(mut last) = self.chunks.last_entry() {
+            upper.push(Arc::new(Arc::make_mut(last.get_mut()).split_off(key)));
+            if last.get().is_empty() {
+                last.remove();
             }
         }
-        (!part.is_empty()).then_some(part)
-    }
-
-    /// Adds all entries of another map.
-    pub fn append(&mut self, mut other: Self) {
-        let Some((first, _)) = other.iter().next() else { return };
-        if self.chunks.values().next_back().and_then(|last| last.keys().next_back()).is_some_and(|last| first <= last) {
-            return other.chunks.into_values().for_each(|chunk| self.extend(Arc::unwrap_or_clone(chunk)));
-        }
-        // Two pieces of one chunk are joined. So are short chunks of unknown origin, because many chunks make a clone slow.
-        let origin = other.first_cut_from.upgrade();
-        if let Some((last, first)) = self.chunks.values_mut().next_back().zip(other.chunks.first_entry())
-            && (origin.is_none() || self.last_cut_from.ptr_eq(&other.first_cut_from))
-            && last.len() + first.get().len() <= LARGEST
-        {
-            let first = first.remove();
-            self.len += first.len();
-            match origin.filter(|origin| origin.len() == last.len() + first.len()) {
-                Some(origin) => *last = origin,
-                None => Arc::make_mut(last).extend(Arc::unwrap_or_clone(first)),
-            }
-        }
-        let is_mixed = other.chunks.is_empty() && !self.last_cut_from.ptr_eq(&other.last_cut_from);
-        other.chunks.into_values().for_each(|chunk| self.push(chunk));
-        self.first_cut_from = Weak::new();
-        self.last_cut_from = if is_mixed { Weak::new() } else { other.last_cut_from };
+        later.into_values().for_each(|chunk| upper.push(chunk));
+        self.len -= upper.len;
+        upper
     }
 
     /// Adds a chunk whose keys are above all others.
@@ -178,27 +207,18 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         }
     }
 
-    fn range<'a, Q: Ord + ?Sized>(&'a self, start: Bound<&Q>) -> impl Iterator<Item = (&'a K, &'a V)> + use<'a, K, V, Q>
-    where
-        K: Borrow<Q>,
-    {
-        let begin = match start {
-            Bound::Included(key) | Bound::Excluded(key) => self.chunks.range::<Q, _>(to(key)).next_back(),
-            Bound::Unbounded => None,
-        };
-        let first = begin.map(|(_, chunk)| chunk.range::<Q, _>((start, Bound::Unbounded)));
-        let after = begin.map_or(Bound::Unbounded, |(begin, _)| Bound::Excluded(begin));
-        let later = self.chunks.range::<K, _>((after, Bound::Unbounded));
-        first.into_iter().flatten().chain(later.flat_map(|(_, chunk)| chunk.iter()))
-    }
-
     /// The chunk for this key, to change it, and its first possible key. `None` if all keys are higher.
     fn chunk<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<(&K, &mut Arc<BTreeMap<K, V>>)>
     where
         K: Borrow<Q>,
     {
+        self.chunks_mut().range_mut::<Q, _>(to(key)).next_back()
+    }
+
+    /// The chunks, to change them. The map is then no unchanged part any more.
+    fn chunks_mut(&mut self) -> &mut BTreeMap<K, Arc<BTreeMap<K, V>>> {
         (self.first_cut_from, self.last_cut_from) = (Weak::new(), Weak::new());
-        self.chunks.range_mut::<Q, _>(to(key)).next_back()
+        &mut self.chunks
     }
 }
 
@@ -210,6 +230,40 @@ const fn to<Q: ?Sized>(key: &Q) -> (Bound<&Q>, Bound<&Q>) {
 impl<K, V> Default for Map<K, V> {
     fn default() -> Self {
         Self::new()
+    }
+}
+
+impl<K: fmt::Debug, V: fmt::Debug> fmt::Debug for Map<K, V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self).finish()
+    }
+}
+
+impl<K: Ord + Clone + Borrow<Q>, V: Clone, Q: Ord + ?Sized> Index<&Q> for Map<K, V> {
+    type Output = V;
+
+    /// # Panics
+    ///
+    /// If the key has no value.
+    fn index(&self, key: &Q) -> &V {
+        self.get(key).expect("the key is not in the map")
+    }
+}
+
+/// Write `pairs.into()`, because `Map::from` is the method for the entries from a key on.
+impl<K: Ord + Clone, V: Clone, const N: usize> From<[(K, V); N]> for Map<K, V> {
+    fn from(pairs: [(K, V); N]) -> Self {
+        pairs.into_iter().collect()
+    }
+}
+
+impl<K: Ord + Clone, V: Clone> From<BTreeMap<K, V>> for Map<K, V> {
+    fn from(entries: BTreeMap<K, V>) -> Self {
+        let (mut entries, mut map) = (entries.into_iter(), Self::new());
+        while 0 < entries.len() {
+            map.push(Arc::new(entries.by_ref().take(LARGEST).collect()));
+        }
+        map
     }
 }
 
@@ -276,76 +330,9 @@ where
     V: serde::Deserialize<'de> + Clone,
 {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let (mut entries, mut map) = (BTreeMap::<K, V>::deserialize(deserializer)?.into_iter(), Self::new());
-        while 0 < entries.len() {
-            map.push(Arc::new(entries.by_ref().take(LARGEST).collect()));
-        }
-        Ok(map)
+        BTreeMap::<K, V>::deserialize(deserializer).map(Into::into)
     }
 }
 
 /// The maximum number of entries in a chunk. While a clone exists, a write copies one chunk at most.
 const LARGEST: usize = 256;
-
-#[cfg(test)]
-mod tests {
-    use alloc::{format, string::String, vec::Vec};
-
-    use super::*;
-
-    #[test]
-    fn unchanged_parts_join_to_the_chunks_of_their_map() {
-        let map: Map<u32, u32> = (0..2_000).map(|key| (key * 7 % 2_000, key)).collect();
-        for entries in [1, 100, 128, 200, 1_000, usize::MAX] {
-            let parts = || core::iter::successors(map.part(None, entries), |last| map.part(Some(last), entries));
-            assert!(parts().map(|part| part.len()).eq([(); 2_000].chunks(entries).map(<[()]>::len)));
-            let mut whole = Map::new();
-            parts().for_each(|part| whole.append(part));
-            assert!(whole.chunks.values().map(Arc::as_ptr).eq(map.chunks.values().map(Arc::as_ptr)), "{entries}");
-
-            for key in [0, 199, 200, 1_999] {
-                let mut changed = Map::new();
-                for mut part in parts() {
-                    if part.get(&key).is_some() {
-                        part.insert(key, u32::MAX);
-                    }
-                    changed.append(part);
-                }
-                assert!(changed != map && changed.get(&key) == Some(&u32::MAX) && changed.iter().count() == 2_000);
-            }
-        }
-    }
-
-    /// After random changes, the map must have the same entries as a `BTreeMap`, and its clones must not have changed.
-    #[test]
-    fn it_is_a_sorted_map_and_clones_do_not_change() {
-        let (mut map, mut plain, mut clones) = (Map::new(), BTreeMap::new(), Vec::new());
-        let mut random = 1_u64;
-        for turn in 0..20_000_u64 {
-            random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-            let name = random >> 33;
-            let key = if name.is_multiple_of(997) { String::new() } else { format!("{}", name % 3_000) };
-            let [former, expected] = if turn / 5_000 % 2 == 0 || name.is_multiple_of(3) {
-                [map.insert(key.clone(), turn), plain.insert(key.clone(), turn)]
-            } else if name.is_multiple_of(7) {
-                [map.get_mut(&*key), plain.get_mut(&key)].map(|value| value.map(core::mem::take))
-            } else {
-                [map.remove(&*key), plain.remove(&key)]
-            };
-            assert_eq!(former, expected);
-            assert_eq!((map.len(), map.get(&*key)), (plain.len(), plain.get(&key)));
-            if turn.is_multiple_of(1_000) {
-                assert!(map.iter().eq(plain.iter()) && map.from(&*key).eq(plain.range(key.clone()..)));
-                let (mut whole, mut part) = (Map::new(), map.part(None, 100));
-                while let Some(next) = part {
-                    part = map.part(Some(&next), 100);
-                    whole.append(next);
-                }
-                assert_eq!(whole, map);
-                clones.push((map.clone(), plain.clone()));
-            }
-        }
-        assert!(clones.iter().all(|(map, plain)| map.iter().eq(plain.iter())));
-        assert!(1_000 < map.chunks.len() * LARGEST && map.chunks.values().all(|chunk| chunk.len() <= LARGEST));
-    }
-}

@@ -48,7 +48,7 @@ use std::process::ExitCode;
 
 pub use paxos_catalogue::Protocol;
 pub use paxos_kv::{
-    Failure, Found, Map, NodePart, Outdated, PartEffects, Query, StateMachine, Status, Upgrade, client,
+    Failure, Found, Map, NodePart, Outdated, PartEffects, Query, StateMachine, Status, Upgrade, client, map,
     members::{self, Goal},
 };
 pub use paxos_messages::{Ballot, Slot};

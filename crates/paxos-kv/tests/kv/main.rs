@@ -4,6 +4,7 @@ mod cluster;
 mod custom;
 mod guards;
 mod machine;
+mod map;
 mod members;
 mod nodes;
 mod overload;
