@@ -22,7 +22,7 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::{cluster::Cluster, operator::Operator, random_node};
 
-type Node<M, P> = Service<Replica<Batch>, Custom<M, P>>;
+pub(crate) type Node<M, P> = Service<Replica<Batch>, Custom<M, P>>;
 
 /// A simulated node with a state machine of your own.
 pub trait OwnNode: Observed<Request = Request, Output = Output> + Clone + Hash {

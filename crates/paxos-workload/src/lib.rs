@@ -24,45 +24,72 @@
 //! ```
 //!
 //! `cluster.rs` describes a simulated cluster, `custom.rs` has its clients, and `operator.rs` changes its members.
+//! `application.rs` updates the program, and checks the answers and the invariants.
 
+mod application;
 mod cluster;
 mod custom;
 mod operator;
 
-use std::{ops::Range, panic::RefUnwindSafe, sync::Arc};
+use std::{iter::successors, ops::Range, panic::RefUnwindSafe, sync::Arc};
 
-use paxos_kv::{Custom, NodePart, Service, StateMachine};
+use paxos_kv::{Custom, NodePart, Program, Service, StateMachine};
 use paxos_multi::Replica;
 use paxos_sim::timed::simulate;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
 
+use application::{Application, Invariant, readable};
 use custom::Draw;
-use parts::{OPTIONS, STORE, own_cluster, random_node};
+use parts::{Cluster, OPTIONS, STORE, own_cluster, random_node};
 
 /// A simulated cluster of three nodes with Multi-Paxos and the state machine `M`. Its clients send random commands, some of
 /// them twice. Its nodes crash, lose messages, and install snapshots.
+///
+/// If `M` has an [`upgrade`](StateMachine::upgrade), each seed also runs a cluster that begins with the oldest version, and
+/// changes to each later one during the faults. The old states come from those commands that their versions know.
 #[must_use]
 pub struct Simulation<M: StateMachine> {
     command: Draw<M::Command>,
     query: Draw<Option<M::Query>>,
+    invariants: Vec<Invariant<M>>,
 }
 
 impl<M: StateMachine> Simulation<M> {
     /// `command` turns a random number into a command. Equal numbers must give equal commands.
     pub fn new(command: impl Fn(u64) -> M::Command + Send + Sync + RefUnwindSafe + 'static) -> Self {
-        Self { command: Arc::new(command), query: Arc::new(|_| None) }
+        let command = Arc::new(move |number| readable(command(number), "command", number));
+        Self { command, query: Arc::new(|_| None), invariants: Vec::new() }
     }
 
     /// Lets the clients send queries too. `query` turns a random number into one.
     pub fn queries(self, query: impl Fn(u64) -> M::Query + Send + Sync + RefUnwindSafe + 'static) -> Self {
-        Self { query: Arc::new(move |number| Some(query(number))), ..self }
+        Self { query: Arc::new(move |number| Some(readable(query(number), "query", number))), ..self }
     }
 
-    /// Runs one simulation for each seed. The same seed gives the same run.
+    /// Adds a condition that must hold after every command and every upgrade. A failure reports `name` and the state.
+    pub fn invariant(
+        mut self,
+        name: impl Into<String>,
+        holds: impl Fn(&M) -> bool + Send + Sync + RefUnwindSafe + 'static,
+    ) -> Self {
+        self.invariants.push((name.into(), Arc::new(holds)));
+        self
+    }
+
+    /// Simulates each seed. The same seed gives the same runs.
     ///
     /// # Panics
     ///
-    /// If two nodes have different states after the same slots, if `apply` panics, or if a snapshot does not restore the
-    /// state. The message names the seed.
+    /// With a message that names the seed, if:
+    ///
+    /// - two nodes have different states after the same slots, or `upgrade` has two results for one state,
+    /// - `apply`, `read` or `upgrade` panics,
+    /// - a snapshot does not restore the state,
+    /// - a command, a query or an answer is too long, or cannot be encoded and decoded,
+    /// - an [invariant](Self::invariant) does not hold.
+    ///
+    /// It also panics if a version does not keep the commands, queries and answers of the previous one.
     #[track_caller]
     pub fn run(&self, seeds: Range<u64>) {
         self.run_with_part::<()>(seeds);
@@ -71,13 +98,38 @@ impl<M: StateMachine> Simulation<M> {
     /// The same as [`run`](Self::run), for nodes that have the [`NodePart`] `P`. Its timers fire, too.
     #[track_caller]
     pub fn run_with_part<P: NodePart<M>>(&self, seeds: Range<u64>) {
-        let make = |id, quorums| Service::<_, Custom<M, P>>::of(Replica::new(id, quorums, OPTIONS), STORE);
-        let cluster = own_cluster::<M, _>(3, make, Arc::clone(&self.command), Arc::clone(&self.query));
+        let programs: Vec<_> = successors(Some(Program::of::<M>()), Program::earlier).collect();
+        if let Some(mistake) = programs[0].mistake() {
+            panic!("{mistake}");
+        }
         for seed in seeds {
-            if let Some(violation) = simulate(&cluster, seed, &mut ()).violation {
-                panic!("seed {seed}: {violation}");
+            if let Some(problem) = self.problem::<P>(seed, &programs[..1]) {
+                panic!("seed {seed}: {problem}");
+            }
+            if let [_, .., oldest] = &programs[..]
+                && let Some(problem) = self.problem::<P>(seed, &programs)
+            {
+                panic!("seed {seed}, with `upgrade` from version {}: {problem}", oldest.version());
             }
         }
+    }
+
+    /// Runs a cluster that begins with the last of these programs, and ends with the first.
+    fn problem<P: NodePart<M>>(&self, seed: u64, programs: &[Program]) -> Option<String> {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        // The clients have the same numbers for their commands in all runs.
+        let (command, offset) = (Arc::clone(&self.command), rng.random::<u64>() >> 16);
+        let command = Arc::new(move |number| command(number ^ offset));
+        let make = |id, quorums| Service::<_, Custom<M, P>>::of(Replica::new(id, quorums, OPTIONS), STORE);
+        let plain = own_cluster::<M, _>(3, make, command, Arc::clone(&self.query));
+
+        let (programs, commands, invariants) = (programs.to_vec(), rng.random_range(1..=60), self.invariants.clone());
+        let load = move |rng, members| {
+            Application::new((plain.load)(rng, members), programs.clone(), commands, invariants.clone())
+        };
+        let cluster = Cluster { invariants: plain.invariants, ..Cluster::new(plain.quorums, make, load) };
+        let run = simulate(&cluster, seed, &mut ());
+        run.load.wrong.or(run.violation.map(|violation| violation.to_string()))
     }
 }
 

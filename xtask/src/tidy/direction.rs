@@ -62,7 +62,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // paxos-judge checks client histories. It does not depend on the stores that produced them.
     (Both, "paxos-judge", "text"),
     // paxos-workload simulates the state machine of a user, so it is in `crates/`.
-    (Both, "paxos-workload", "process messages quorums members multi kv sim"),
+    (Both, "paxos-workload", "process messages quorums members multi kv codec sim"),
     // paxos-mistakes contains only texts.
     (Both, "paxos-mistakes", ""),
     // paxos-plot draws numbers and does not know what they measure.

@@ -29,6 +29,14 @@ impl Program {
         self.types.last_key_value().map_or(1, |(version, _)| *version)
     }
 
+    /// This program without its newest version. `None` if it has no other one.
+    #[must_use]
+    pub fn earlier(&self) -> Option<Self> {
+        let mut types = self.types.clone();
+        types.pop_last();
+        (!types.is_empty()).then_some(Self { types })
+    }
+
     /// If a version would misread the clients of the version before it: the reason, and what to do.
     #[must_use]
     pub fn mistake(&self) -> Option<String> {
