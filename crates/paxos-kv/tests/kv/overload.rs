@@ -13,7 +13,7 @@ use std::{
 };
 
 use paxos_kv::{
-    Ask, Command, Custom, Failure, MAX_SESSIONS, Machine, Outcome, Reply, StateMachine, WINDOW,
+    Ask, Command, Custom, Failure, Found, MAX_SESSIONS, Machine, Outcome, Reply, StateMachine, WINDOW,
     client::{AskOwn, Client, Config, Error},
 };
 use paxos_process::NodeId;
@@ -84,13 +84,14 @@ impl Bench {
     fn call(&self, caller: usize, answer: usize, padding: usize) -> Call {
         let (client, polls) = (self.client.clone(), Arc::clone(&self.polls));
         tokio::spawn(async move {
-            let command = (caller, answer, "x".repeat(padding));
-            let mut call = pin!(client.apply::<Order>(&command));
+            let operation = Custom::<Order>::operation(&(caller, answer, "x".repeat(padding))).unwrap();
+            let mut call = pin!(client.execute(operation));
             let counted = poll_fn(|context| {
                 polls.fetch_add(1, Relaxed);
                 call.as_mut().poll(context)
             });
-            counted.await.map(|answer| answer.len())
+            let Outcome::Found(Found::Value(Some(answer))) = counted.await? else { panic!("expected an answer") };
+            Ok(paxos_codec::decode::<String>(answer.as_slice()).unwrap().len())
         })
     }
 
