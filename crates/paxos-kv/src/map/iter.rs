@@ -117,7 +117,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
 #[derive(Debug)]
 #[must_use]
 pub struct Iter<'a, K, V> {
-    entries: Flat<btree_map::Values<'a, K, Chunk<K, V>>, &'a Chunk<K, V>, btree_map::Iter<'a, K, V>>,
+    entries: Flat<btree_map::Values<'a, K, Chunk<K, V>>, btree_map::Iter<'a, K, V>>,
     len: usize,
 }
 
@@ -125,7 +125,7 @@ pub struct Iter<'a, K, V> {
 #[derive(Debug)]
 #[must_use]
 pub struct IterMut<'a, K, V> {
-    entries: Flat<btree_map::ValuesMut<'a, K, Chunk<K, V>>, &'a mut Chunk<K, V>, btree_map::IterMut<'a, K, V>>,
+    entries: Flat<btree_map::ValuesMut<'a, K, Chunk<K, V>>, btree_map::IterMut<'a, K, V>>,
     len: usize,
 }
 
@@ -133,12 +133,12 @@ pub struct IterMut<'a, K, V> {
 #[derive(Debug)]
 #[must_use]
 pub struct IntoIter<K, V> {
-    entries: Flat<btree_map::IntoValues<K, Chunk<K, V>>, Chunk<K, V>, BTreeMap<K, V>>,
+    entries: Flat<btree_map::IntoValues<K, Chunk<K, V>>, BTreeMap<K, V>>,
     len: usize,
 }
 
 type Chunk<K, V> = Arc<BTreeMap<K, V>>;
-type Flat<Chunks, Chunk, Entries> = FlatMap<Chunks, Entries, fn(Chunk) -> Entries>;
+type Flat<Chunks, Entries> = FlatMap<Chunks, Entries, fn(<Chunks as Iterator>::Item) -> Entries>;
 
 /// Implements the traits of an iterator that counts its remaining entries.
 macro_rules! iterator {
