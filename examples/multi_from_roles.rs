@@ -39,38 +39,45 @@ fn main() {
     run(&mut nodes, n1, propose("blue"), &[n1, n2]);
     assert_eq!(nodes[&n1].learner.learned(), Slot(1));
 
-    println!("n1 crashes, and n3 takes over. It recovers blue from a promise, and fills the hole in s1 with a no-op.");
-    nodes.remove(&n1);
+    println!(
+        "n1 is cut off, and n3 takes over. It recovers blue from a promise, and fills the hole in s1 with a no-op."
+    );
     run(&mut nodes, n3, Event::Request(Request::Campaign), &[n2, n3]);
 
     println!("Green was never chosen, so its client sends it again. The new leader needs no further Prepare.");
     run(&mut nodes, n3, propose("green"), &[n2, n3]);
     run(&mut nodes, n3, Event::Timeout(Timer::Heartbeat), &[n2, n3]);
 
+    println!(
+        "n1 returns and is elected. The promises have no votes for the chosen slots, so n1 must fetch their values."
+    );
+    run(&mut nodes, n1, Event::Request(Request::Campaign), &all);
+    run(&mut nodes, n1, Event::Timeout(Timer::Heartbeat), &all);
+
     for node in nodes.values() {
         let log: Vec<_> = (0..).map_while(|slot| node.learner.chosen(Slot(slot)).cloned()).collect();
         assert_eq!(log, [Entry::Command("red"), Entry::Noop, Entry::Command("blue"), Entry::Command("green")]);
     }
-    println!("n2 and n3 have the same log: red, no-op, blue, green.");
+    println!("All nodes have the same log: red, no-op, blue, green.");
 }
 
 // ANCHOR: node
 /// The three roles of a log.
-struct Node {
+pub(crate) struct Node {
     proposer: Proposer<Colour>,
     acceptor: Acceptor<Colour>,
     learner: Learner<Colour>,
 }
 
 impl Node {
-    fn new(id: NodeId) -> Self {
+    pub(crate) fn new(id: NodeId) -> Self {
         let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
         let (window, retain) = (8, 0); // the slots in progress at a time, and those that are kept after a snapshot
         let proposer = Proposer::new(id, quorums, window);
         Self { proposer, acceptor: Acceptor::new(), learner: Learner::new(quorums, retain) }
     }
 
-    fn step(&mut self, event: Event<Colour>, out: &mut Effects<Colour>) {
+    pub(crate) fn step(&mut self, event: Event<Colour>, out: &mut Effects<Colour>) {
         // Each role ignores the events that are not meant for it.
         self.proposer.step(event.clone(), out); // requests, the timer, Promise, Refused
         self.acceptor.step(event.clone(), out); // Prepare, Accept
@@ -79,19 +86,35 @@ impl Node {
         // The proposer counts no votes. This call makes room in its window, or stops it if another value was chosen.
         self.proposer.learned(self.learner.learned(), |slot| self.learner.chosen(slot), out);
 
-        if event == Event::Timeout(Timer::Heartbeat) {
-            self.send_heartbeat(out);
-        } else if let Event::Receive { from, message: Message::Heartbeat { .. } } = event {
-            self.learner.fetch_again(NodeSet::only(from), out); // does nothing unless values are missing
+        // Without this call, the acceptor would keep all its votes.
+        self.acceptor.forget_below(self.learner.learned());
+
+        match event {
+            Event::Timeout(Timer::Heartbeat) => self.lead(out),
+            Event::Receive { from, message: Message::Heartbeat { .. } } => {
+                self.learner.fetch_again(NodeSet::only(from), out); // does nothing unless values are missing
+            }
+            // After `forget_below`, the acceptor does not vote in a learned slot. So the leader gets the value instead.
+            Event::Receive { from, message: Message::Accept { slot, .. } } => {
+                if let Some(value) = self.learner.chosen(slot) {
+                    out.send(NodeSet::only(from), Message::Learn { slot, value: value.clone() });
+                }
+            }
+            _ => {}
         }
     }
 
-    /// No role sends this message. Without it, the followers would never learn the last command.
-    fn send_heartbeat(&self, out: &mut Effects<Colour>) {
-        if let Some(ballot) = self.proposer.leads() {
-            let (followers, chosen) = (self.proposer.nodes().without(ballot.node), self.learner.learned());
-            out.send(followers, Message::Heartbeat { ballot, chosen, round: 0, everywhere: Slot(0) });
-        }
+    /// What a leader does at regular intervals.
+    fn lead(&mut self, out: &mut Effects<Colour>) {
+        let Some(ballot) = self.proposer.leads() else { return };
+        let (followers, chosen) = (NodeSet::first(3).without(ballot.node), self.learner.learned());
+
+        // No role sends this message. Without it, the followers would never learn the last command.
+        out.send(followers, Message::Heartbeat { ballot, chosen, round: 0, everywhere: Slot(0) });
+
+        // After `forget_below`, a promise only reports that a slot is chosen. A new leader stalls until it has the value.
+        self.learner.note_chosen_below(self.proposer.known_chosen());
+        self.learner.fetch_again(followers, out);
     }
 }
 // ANCHOR_END: node

@@ -23,8 +23,28 @@ use paxos_process::{NodeId, NodeSet, Process, Value};
 
 pub use self::pages::PAGE;
 
-// ANCHOR: acceptor
 /// The durable state of an acceptor of a log.
+///
+/// # The methods that a node needs
+///
+/// Besides `step`, `replay` and `checkpoint` of [`Process`], a node needs two methods:
+///
+/// - [`new`](Self::new) creates the acceptor.
+/// - [`forget_below`](Self::forget_below) removes the votes in the slots that the learner has learned.
+///
+/// `examples/multi_from_roles.rs` shows a whole node.
+///
+/// # The other methods
+///
+/// They are for the extensions in `paxos-multi`, and for tools.
+///
+/// - **Votes without `step`**, with their result: [`accept`](Self::accept), [`accept_all`](Self::accept_all).
+/// - **Recovery from a lost disk**: [`without_memory`](Self::without_memory), [`is_recovering`](Self::is_recovering),
+///   [`recall`](Self::recall).
+/// - **Detection of old copies of a disk**: [`own_past`](Self::own_past), [`past_of`](Self::past_of).
+/// - **Inspection**: [`promised`](Self::promised), [`accepted`](Self::accepted), [`memory`](Self::memory),
+///   [`memory_of`](Self::memory_of).
+// ANCHOR: acceptor
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Acceptor<V> {
@@ -82,6 +102,12 @@ impl<V: Value> Acceptor<V> {
     /// Removes the votes in all slots below `slot`. These slots must be known to be chosen. The answer to a `Prepare`
     /// then reports them as chosen, and the proposer must get their values from another source. So store the values on
     /// disk before a checkpoint replaces the records of the votes.
+    ///
+    /// **This call adds two duties to your node**, and the log stalls without them:
+    ///
+    /// - A new leader passes `Proposer::known_chosen` to `Learner::note_chosen_below`, and calls `Learner::fetch_again` at
+    ///   regular intervals. If all nodes with these values are down, start another election.
+    /// - The acceptor no longer answers an `Accept` for these slots. So answer it with a `Learn`.
     ///
     /// This call needs no record. A log that still has the removed votes restores them, and the acceptor reports them
     /// again, which is safe. A [`checkpoint`](Process::checkpoint) has `slot` instead of the votes.

@@ -31,6 +31,32 @@ use self::{
 };
 
 /// The learner of a log: the chosen values in slot order, and the votes for the slots after them.
+///
+/// # The methods that a node needs
+///
+/// Besides `step`, `replay` and `checkpoint` of [`Process`], a node needs six methods:
+///
+/// - [`new`](Self::new) creates the learner.
+/// - [`learned`](Self::learned) and [`chosen`](Self::chosen) return the log, for the proposer and for heartbeats.
+/// - [`fetch_again`](Self::fetch_again) asks for missing values. Call it at regular intervals.
+/// - [`note_chosen_below`](Self::note_chosen_below) tells the learner of a new leader which values are missing.
+/// - [`tell`](Self::tell) delivers the log to the application again, after a restart.
+///
+/// `examples/multi_from_roles.rs` shows a whole node.
+///
+/// # The other methods
+///
+/// They are for the extensions in `paxos-multi`, and for tools.
+///
+/// - **Messages without `step`**: [`proposal`](Self::proposal), [`proposals`](Self::proposals), [`vote`](Self::vote),
+///   [`votes`](Self::votes), [`mark_chosen_below`](Self::mark_chosen_below), [`learn_chosen`](Self::learn_chosen).
+/// - **Faster catching up**: [`is_behind`](Self::is_behind), [`fetch`](Self::fetch), [`is_fetching`](Self::is_fetching),
+///   [`turn_page`](Self::turn_page), [`page_end`](Self::page_end), [`progress`](Self::progress).
+/// - **A shorter log**: [`first`](Self::first), [`learned_by_all`](Self::learned_by_all).
+/// - **Less work for a leader**: [`voters`](Self::voters), [`is_chosen_in`](Self::is_chosen_in).
+/// - **Changes of members**: [`set_voters`](Self::set_voters), [`receive`](Self::receive),
+///   [`answer_fetch`](Self::answer_fetch), [`receive_snapshot`](Self::receive_snapshot).
+/// - **Inspection**: [`learned_in`](Self::learned_in).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Learner<V> {

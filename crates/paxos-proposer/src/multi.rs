@@ -28,6 +28,31 @@ use paxos_quorums::Quorums;
 use self::{election::Election, lead::Lead, voters::Voters};
 
 /// The proposer of a log: its current ballot, and the highest ballot that it has used.
+///
+/// # The methods that a node needs
+///
+/// Besides `step`, `replay` and `checkpoint` of [`Process`], a node needs four methods:
+///
+/// - [`new`](Self::new) creates the proposer.
+/// - [`learned`](Self::learned) passes on what the learner has learned. Call it after each step.
+/// - [`leads`](Self::leads) says whether the node must send [heartbeats](crate#heartbeats).
+/// - [`known_chosen`](Self::known_chosen) says up to which slot a new leader must fetch values.
+///
+/// `examples/multi_from_roles.rs` shows a whole node.
+///
+/// # The other methods
+///
+/// They are for the extensions in `paxos-multi`, and for tools.
+///
+/// - **Elections by a failure detector**: [`open`](Self::open), [`ask_again`](Self::ask_again),
+///   [`heard_of`](Self::heard_of), [`stop`](Self::stop), [`is_electing`](Self::is_electing).
+/// - **Batches and speed**: [`has_room`](Self::has_room), [`propose_all`](Self::propose_all),
+///   [`learned_own`](Self::learned_own), [`again`](Self::again).
+/// - **Reads**: [`serves_from`](Self::serves_from).
+/// - **Thrifty leaders**: [`spare`](Self::spare), [`selected`](Self::selected).
+/// - **Changes of members**: [`set_voters`](Self::set_voters), [`voters`](Self::voters),
+///   [`known_voters`](Self::known_voters), [`nodes`](Self::nodes), [`may_propose`](Self::may_propose).
+/// - **Inspection**: [`opened`](Self::opened), [`promised_by`](Self::promised_by), [`proposed`](Self::proposed).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Proposer<V> {

@@ -1,0 +1,93 @@
+//! Users copy the node of `multi_from_roles`. So it must also work with faults that the example does not show.
+
+#[path = "../multi_from_roles.rs"]
+#[expect(dead_code, reason = "only the node is tested here")]
+mod example;
+
+use std::collections::BTreeMap;
+
+use example::Node;
+use paxos::{
+    messages::multi::{Effects, Entry, Event, Output, Refusal, Request, Timer},
+    process::{NodeId, Outgoing},
+};
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+
+type Colour = &'static str;
+
+struct Cluster {
+    rng: ChaCha8Rng,
+    /// The nodes that run, and the values that they have delivered.
+    nodes: BTreeMap<NodeId, (Node, Vec<Entry<Colour>>)>,
+    in_flight: Vec<(NodeId, Event<Colour>)>,
+}
+
+impl Cluster {
+    /// Returns whether the node has refused a command because it does not lead.
+    fn step(&mut self, id: NodeId, event: Event<Colour>) -> bool {
+        let Some((node, log)) = self.nodes.get_mut(&id) else { return false };
+        let mut out = Effects::new();
+        node.step(event, &mut out);
+        for Outgoing { to, message } in out.sends.into_iter().chain(out.sends_after_sync) {
+            self.in_flight.extend(to.iter().map(|to| (to, Event::Receive { from: id, message: message.clone() })));
+        }
+        let mut follows = false;
+        for output in out.outputs {
+            match output {
+                Output::Chosen { value, .. } => log.push(value),
+                Output::Refused { why: Refusal::NotLeader(_), .. } => follows = true,
+                _ => {}
+            }
+        }
+        follows
+    }
+
+    /// Delivers or loses a random message. Returns false if there is none.
+    fn deliver(&mut self, loss: f64) -> bool {
+        if self.in_flight.is_empty() {
+            return false;
+        }
+        let (to, event) = self.in_flight.swap_remove(self.rng.random_range(0..self.in_flight.len()));
+        if !self.rng.random_bool(loss) {
+            self.step(to, event);
+        }
+        true
+    }
+}
+
+/// After lost and late messages, n1 stops, and n2 is elected. Returns whether n2 and n3 then deliver a new command.
+fn recovers(seed: u64) -> bool {
+    let nodes = [1, 2, 3].map(|id| (NodeId(id), (Node::new(NodeId(id)), Vec::new()))).into();
+    let mut cluster = Cluster { rng: ChaCha8Rng::seed_from_u64(seed), nodes, in_flight: Vec::new() };
+    for _ in 0..200 {
+        let id = NodeId(cluster.rng.random_range(1..=3));
+        match cluster.rng.random_range(0..60) {
+            0 => cluster.step(id, Event::Request(Request::Campaign)),
+            number @ 1..15 => cluster.step(id, Event::Request(Request::Propose(["red", "green"][number % 2]))),
+            15..22 => cluster.step(id, Event::Timeout(Timer::Heartbeat)),
+            _ => cluster.deliver(0.1),
+        };
+    }
+    let (_, stopped) = cluster.nodes.remove(&NodeId(1)).unwrap();
+    let (leader, mut follows) = (NodeId(2), true);
+    (0..100).any(|_| {
+        if follows {
+            cluster.step(leader, Event::Request(Request::Campaign));
+        }
+        cluster.step(leader, Event::Timeout(Timer::Heartbeat));
+        while cluster.deliver(0.0) {}
+        follows = cluster.step(leader, Event::Request(Request::Propose("last")));
+        let [second, third] = [2, 3].map(|id| &cluster.nodes[&NodeId(id)].1);
+        for (one, other) in [(&stopped, second), (&stopped, third), (second, third)] {
+            assert!(one.iter().zip(other).all(|(one, other)| one == other), "seed {seed}: {one:?} and {other:?}");
+        }
+        [second, third].iter().all(|log| log.contains(&Entry::Command("last")))
+    })
+}
+
+#[test]
+fn the_node_of_three_roles_never_stalls() {
+    let stalled: Vec<_> = (0..1_000).filter(|seed| !recovers(*seed)).collect();
+    assert!(stalled.is_empty(), "{} runs stall: {stalled:?}", stalled.len());
+}
