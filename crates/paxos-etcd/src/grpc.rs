@@ -89,25 +89,34 @@ pub(crate) fn begin(
 }
 
 impl Call {
+    async fn short(&self, out: &mut Out) -> Result<(), Status> {
+        let request = self.in_time(out, self.requests.only()).await?;
+        let response = self.answer(&request, out).await.inspect_err(|status| {
+            let is_unanswered = matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Canceled);
+            if is_unanswered && routes::is_write(self.uri.path(), request.clone()) {
+                self.monitor.failed_writes.fetch_add(1, Relaxed);
+            }
+        })?;
+        // The client of a write must learn its outcome. A read can still be refused.
+        if CALL < response.len() && self.uri.path() == routes::RANGE {
+            self.account.check()?;
+        }
+        Ok(out.send(Unsent::message(&self.account, &response))?)
+    }
+
     /// A call keeps its places until the process has answered or has taken the withdrawal. Otherwise, a client that cancels
     /// its calls could fill the process.
-    async fn short(&self, out: &mut Out) -> Result<(), Status> {
+    async fn answer(&self, request: &Bytes, out: &mut Out) -> Result<Bytes, Status> {
         let admitted = async {
-            let request = self.requests.only().await?;
             let places = (1 + request.len() / PLACE).min(PLACES) as u32;
             let places = self.account.places.acquire_many(places).await.expect("it is never closed");
             let is_early_range = !self.node.has_caught_up() && self.uri.path() == routes::RANGE;
-            if !(is_early_range && Box::pin(self.node.reads_alone(&request)).await) {
+            if !(is_early_range && Box::pin(self.node.reads_alone(request)).await) {
                 self.caught_up().await?;
             }
-            Ok::<_, Status>((request, places))
+            Ok(places)
         };
-        let (request, _places) = select! {
-            biased;
-            admitted = admitted => admitted?,
-            status = out.cancelled() => return Err(status),
-            status = self.expired() => return Err(status),
-        };
+        let _places = self.in_time(out, admitted).await?;
         let answered = select! {
             biased;
             status = out.cancelled() => Err(status),
@@ -117,17 +126,17 @@ impl Call {
         if answered.is_err() {
             self.node.flush().await;
         }
-        let response = answered.flatten().inspect_err(|status| {
-            let is_unanswered = matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Canceled);
-            if is_unanswered && routes::is_write(self.uri.path(), request) {
-                self.monitor.failed_writes.fetch_add(1, Relaxed);
-            }
-        })?;
-        // The client of a write must learn its outcome. A read can still be refused.
-        if CALL < response.len() && self.uri.path() == routes::RANGE {
-            self.account.check()?;
+        answered.flatten()
+    }
+
+    /// Waits for `work`, unless the client cancels the call or its deadline passes.
+    async fn in_time<T>(&self, out: &mut Out, work: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
+        select! {
+            biased;
+            done = work => done,
+            status = out.cancelled() => Err(status),
+            status = self.expired() => Err(status),
         }
-        Ok(out.send(Unsent::message(&self.account, &response))?)
     }
 
     async fn endless(&self, shape: Shape, out: &mut Out) -> Result<(), Status> {
@@ -139,12 +148,7 @@ impl Call {
     }
 
     async fn long(&self, shape: Shape, out: &mut Out) -> Result<(), Status> {
-        select! {
-            biased;
-            caught_up = self.caught_up() => caught_up?,
-            status = self.expired() => return Err(status),
-            status = out.cancelled() => return Err(status),
-        }
+        self.in_time(out, self.caught_up()).await?;
         if shape != Shape::Long {
             out.body()?; // some clients send their first request only after the headers
         }

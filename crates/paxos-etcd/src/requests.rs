@@ -137,6 +137,8 @@ impl Encoding {
     /// Stops at the length of the longest request, because a short message can stand for gigabytes.
     fn inflate(self, message: &[u8]) -> Result<Bytes, Status> {
         let decoder = match self {
+            // Gzip lengthens no request by this much. Empty blocks have no output, but take time.
+            Self::Gzip if MAX_CALL + MAX_CALL / 8 < message.len() => return Err(status(Error::TooLarge)),
             Self::Gzip => MultiGzDecoder::new(message),
             Self::None => return Err(Status::internal("the request is compressed, but has no header grpc-encoding")),
             Self::Other => return Err(Status::unimplemented("this node reads only gzip: use it, or no compression")),
@@ -169,7 +171,8 @@ mod tests {
         let (longest, short) = (gzip(MAX_CALL), gzip(1));
         assert_eq!(length(Encoding::Gzip, &longest), Ok(MAX_CALL));
         assert_eq!(length(Encoding::Gzip, &[&longest[..], &short].concat()), Err(Code::InvalidArgument));
-        assert_eq!(length(Encoding::Gzip, &longest.repeat(1_000)), Err(Code::InvalidArgument));
+        assert_eq!(length(Encoding::Gzip, &longest.repeat(100)), Err(Code::InvalidArgument));
+        assert_eq!(length(Encoding::Gzip, &gzip(0).repeat(MAX_CALL / 8)), Err(Code::InvalidArgument));
         assert_eq!(length(Encoding::Gzip, &short[..short.len() - 1]), Err(Code::Internal));
         assert_eq!(length(Encoding::None, &short), Err(Code::Internal));
         assert_eq!(length(Encoding::Other, &short), Err(Code::Unimplemented));

@@ -39,8 +39,8 @@ pub(crate) use paxos_server::tools::target::{Named, Target, client};
 /// Read and write a replicated key-value store
 ///
 /// Without options, this is the store that `paxos cluster` runs in the current directory. For another store, give its
-/// directory with --cluster, or the addresses of its nodes with --to. With
-/// --to, one running node is enough: it names the others.
+/// directory with --cluster, or the addresses of its nodes with --to. One
+/// running node is enough. With Multi-Paxos and Raft, it names the others.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Kv {

@@ -46,14 +46,28 @@ impl Address {
         }
     }
 
-    /// For tools: the addresses to try for a node that was found at `address`. This is the same address, unless the name
-    /// [behind](Self::behind) it has moved. A name server that is slow or down delays the caller only for a moment.
+    /// For tools: calls `connect` with the addresses of a node that was found at `address`, until one call succeeds. These are
+    /// `address` and those that the name [behind](Self::behind) it has now. A name server that is slow or down delays the
+    /// caller only for a moment.
+    ///
+    /// # Errors
+    ///
+    /// The error of the first call, if none succeeds.
     #[doc(hidden)]
-    #[must_use]
-    pub fn follow(address: SocketAddr, deadline: Instant) -> Vec<SocketAddr> {
+    pub fn follow<T, E>(
+        address: SocketAddr,
+        deadline: Instant,
+        mut connect: impl FnMut(SocketAddr) -> Result<T, E>,
+    ) -> Result<T, E> {
         let name = Self::behind(address);
-        let now = name.find(deadline.min(Instant::now() + MOMENT)).ok().filter(|now| !now.contains(&address));
-        now.inspect(|now| hosts::note(&name.text, now)).unwrap_or_else(|| vec![address])
+        let mut all = name.resolve(deadline.min(Instant::now() + MOMENT)).unwrap_or_default();
+        // A silent address takes all the time. So the old one comes first only if the name still has it.
+        match all.iter().position(|it| *it == address) {
+            Some(position) => all[..=position].rotate_right(1),
+            None => all.push(address),
+        }
+        let first = connect(all[0]);
+        first.or_else(|error| all[1..].iter().find_map(|address| connect(*address).ok()).ok_or(error))
     }
 
     /// Whether the host is `0.0.0.0` or `[::]`. A node can listen at such an address, but other machines cannot use it.
@@ -286,12 +300,20 @@ mod tests {
         let [old, new, other] = [9, 1, 8].map(|host| SocketAddr::from(([127, 0, 0, host], 7009)));
         hosts::note("localhost:7009", &[old]);
         assert_eq!(Address::behind(old).to_string(), "localhost:7009");
-        // A lookup that takes too long gives the old address.
-        assert!((0..200).any(|_| Address::follow(old, soon()).contains(&new)));
-        assert_eq!(Address::follow(new, soon()), [new]);
-        assert_eq!(Address::follow(other, soon()), [other]);
+        let tried = |address| {
+            let mut tried = Vec::new();
+            let refuse = |at| {
+                tried.push(at);
+                Err::<(), _>(at)
+            };
+            assert_eq!(Address::follow(address, soon(), refuse), Err(tried[0]));
+            tried
+        };
+        // After a lookup that takes too long, only the old address is tried.
+        assert!((0..200).any(|_| tried(old).contains(&new)));
+        assert_eq!((tried(old).last(), tried(new)[0], tried(other)), (Some(&old), new, vec![other]));
         hosts::note("no..such..host:7009", &[other]);
-        assert_eq!(Address::follow(other, soon()), [other]);
+        assert_eq!(tried(other), [other]);
     }
 
     #[test]

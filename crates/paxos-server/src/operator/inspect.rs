@@ -48,7 +48,7 @@ pub fn ask(config: &Config, node: NodeId, asked: &Ask, deadline: Instant) -> Res
     connect(config, node, deadline)?.ask(&asked.clone().into(), deadline)
 }
 
-fn connect(
+pub(crate) fn connect(
     config: &Config,
     node: NodeId,
     deadline: Instant,
@@ -60,8 +60,7 @@ fn connect(
         }
         Ok(operator)
     };
-    let addresses = Address::follow(config.nodes[&node], deadline);
-    addresses[1..].iter().fold(at(addresses[0]), |found, address| found.or_else(|_| at(*address)))
+    Address::follow(config.nodes[&node], deadline, at)
 }
 
 /// Asks one node a question, like [`ask`]. `T` is the type of its answer. If the program of the node is too old for the

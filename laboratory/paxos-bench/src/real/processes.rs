@@ -166,7 +166,14 @@ impl Cluster for Running {
         if !self.leads {
             return Ok(());
         }
-        transfer(&self.config, node, Instant::now() + STEP_TIMEOUT).map(drop).map_err(|error| error.to_string())
+        // A node that has just restarted is refused until it has caught up.
+        let deadline = Instant::now() + STEP_TIMEOUT;
+        loop {
+            match transfer(&self.config, node, deadline) {
+                Err(_) if Instant::now() < deadline => std::thread::sleep(Duration::from_millis(100)),
+                result => return result.map(drop).map_err(|error| error.to_string()),
+            }
+        }
     }
 
     /// Kills the nodes, and waits until they have ended.

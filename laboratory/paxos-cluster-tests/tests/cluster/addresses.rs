@@ -137,7 +137,7 @@ fn a_node_moves_while_the_others_keep_their_options() {
         all.copy(3, 6);
         all.start("3=6", "1 2 3=6", "");
         all.follow("members", 1, &format!("members move 3={}", all.at(6)));
-        eventually("n3 leads", || run(&mut all.tool("kv transfer 3", 1)).0 == 0);
+        all.done("kv transfer 3", 1);
         eventually("a client with the old address writes", || client.put("second", "2").is_ok());
         all.follow(&format!("members move 2={} --wait 500ms", all.at(9)), 1, &format!("members move 2={}", all.at(2)));
 
@@ -146,7 +146,7 @@ fn a_node_moves_while_the_others_keep_their_options() {
         all.copy(2, 5);
         all.start("2=5 3=6", "1 2=5 3=6", "");
         all.done(&format!("members move 2={}", all.at(5)), 6);
-        eventually("n2 leads", || run(&mut all.tool("kv transfer 2", 6)).0 == 0);
+        all.done("kv transfer 2", 6);
         all.stop(6);
         all.start("1", "1 2 3", "");
         all.done("kv put third 3", 5);

@@ -144,7 +144,7 @@ impl Local {
 
     /// Runs a `paxos kv` command that must succeed. Returns its output.
     pub(crate) fn ok(&self, arguments: &str) -> String {
-        let (code, stdout, stderr) = self.kv(arguments);
+        let (code, stdout, stderr) = executed(&mut self.kv_command(arguments));
         assert_eq!(code, 0, "{arguments}: {stdout}{stderr}");
         stdout.trim_end().to_owned()
     }
