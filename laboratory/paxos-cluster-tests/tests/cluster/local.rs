@@ -15,7 +15,7 @@ use paxos_testbed::{Deadline, Logs, WAIT_LIMIT, poll, reserve_addresses, signal}
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{Guard, eventually, paxos, run};
+use crate::support::{Guard, eventually, executed, paxos, run};
 
 /// A cluster of three nodes with its supervisor, in a temporary directory.
 pub(crate) struct Local {
