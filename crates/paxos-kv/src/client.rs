@@ -63,6 +63,7 @@ mod link;
 mod members;
 mod patience;
 mod refusals;
+mod runtime;
 mod session;
 mod slots;
 mod survey;
@@ -87,7 +88,7 @@ use self::{
     link::{Link, Own},
     session::Session,
 };
-pub use self::{link::AskOwn, members::ChangeError};
+pub use self::{link::AskOwn, members::ChangeError, runtime::Runtime};
 use crate::{Ask, Failure, Found, Operation, Outcome, Page, Query, Reply, Status, Written};
 
 /// The nodes, the name and the key of a cluster, and the time limits for requests.
@@ -151,15 +152,16 @@ impl Client {
     }
 
     /// For `paxos-server`: a client that reaches the node `own` without a connection. `find` returns `None` while this node
-    /// does not run.
+    /// does not run. The connections are on `runtime`, so they work while the runtimes of the callers are idle.
     #[doc(hidden)]
     pub fn beside(
         nodes: BTreeMap<NodeId, Address>,
         config: &Config,
         own: NodeId,
+        runtime: Runtime,
         find: impl Fn() -> Option<AskOwn> + Send + Sync + 'static,
     ) -> Self {
-        Self::with(nodes, config, Some((own, Box::new(find)))).stay()
+        Self::with(nodes, config, Some(Own { node: own, find: Box::new(find), runtime })).stay()
     }
 
     fn with(nodes: BTreeMap<NodeId, Address>, config: &Config, own: Option<Own>) -> Self {

@@ -3,7 +3,7 @@
 //! States are comparable only after the same slots, but one step of a node can apply many slots. So the service shows its
 //! state to the program after each slot. The program has a clock, and decides when a digest is worth its cost.
 
-use alloc::{boxed::Box, sync::Arc};
+use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use core::{
     cmp::Ordering,
     fmt,
@@ -13,7 +13,7 @@ use core::{
 
 use paxos_messages::Slot;
 
-use crate::{Machine, State};
+use crate::{Machine, State, Witness};
 
 /// A [`Machine`] with any state.
 pub trait Comparable {
@@ -47,14 +47,24 @@ impl<S: State> Comparable for Machine<S> {
 
 /// A function that sees the state after each slot. It has no effect on the service, so all such functions are equal.
 #[derive(Clone)]
-pub struct AfterSlot(pub(crate) Arc<See>);
+pub struct AfterSlot {
+    pub(crate) see: Arc<See>,
+    pub(crate) witnesses: Vec<Arc<dyn Witness>>,
+}
 
 type See = dyn Fn(&dyn Comparable) + Send + Sync + RefUnwindSafe;
 
 impl AfterSlot {
     /// Wraps a function for [`Service::after_slot`](crate::Service::after_slot).
     pub fn new(see: impl Fn(&dyn Comparable) + Send + Sync + RefUnwindSafe + 'static) -> Self {
-        Self(Arc::new(see))
+        Self { see: Arc::new(see), witnesses: Vec::new() }
+    }
+
+    /// Adds a witness, which also sees what happens inside each slot.
+    #[must_use]
+    pub fn with(mut self, witness: Arc<dyn Witness>) -> Self {
+        self.witnesses.push(witness);
+        self
     }
 }
 

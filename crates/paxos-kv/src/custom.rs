@@ -25,7 +25,10 @@ use core::{any::TypeId, marker::PhantomData, ops::Range};
 use paxos_codec::decode;
 use paxos_messages::{Ballot, Bytes};
 
+#[cfg(feature = "client")]
+pub(crate) use encoding::NO_NAMES;
 pub(crate) use encoding::Refused;
+pub use encoding::encoding_mistake;
 use encoding::{Switch, asked, chosen, decoded, encoded, name};
 use erased::AnySaving;
 pub use erased::Upgrade;

@@ -27,7 +27,7 @@
 //! - `state` is the interface to the state below the sessions. `store` has the keys and values, in the sorted map of
 //!   `map`. `custom` has a state machine of your own.
 //! - `ask` has the requests of clients and the answers, and `status` the state of a node. `comparable` lets a
-//!   program compare the states of its nodes.
+//!   program compare the states of its nodes, and `witness` shows it each executed operation.
 //! - `service` is the node. `queue` makes batches of commands, `reads` confirms reads, and `part` has what the state needs
 //!   on one node besides the log.
 //!
@@ -97,6 +97,7 @@ mod snapshot;
 mod ask;
 mod comparable;
 mod status;
+mod witness;
 
 mod text;
 
@@ -128,7 +129,8 @@ pub use command::{
 pub use comparable::{AfterSlot, Comparable};
 #[cfg(feature = "custom")]
 pub use custom::{
-    Custom, NodePart, Outdated, PartEffects, Program, StateMachine, Survey, Upgrade, catch_panic, is_panic_caught,
+    Custom, NodePart, Outdated, PartEffects, Program, StateMachine, Survey, Upgrade, catch_panic, encoding_mistake,
+    is_panic_caught,
 };
 pub use hash::Fold;
 pub use machine::Machine;
@@ -145,3 +147,4 @@ pub use snapshot::RestoreError;
 pub use state::State;
 pub use status::{Inspection, PeerConnection, Status};
 pub use store::Store;
+pub use witness::{Execution, Witness};

@@ -3,11 +3,13 @@
 //! The entries, in slot order, are its only input. It uses no clock, no random numbers and no node ID. So two machines
 //! that have applied the same slots are equal, and so are their [digests](Machine::digest).
 
+use alloc::sync::Arc;
+
 use paxos_messages::{Bytes, Slot, multi::Entry};
 
 use crate::{
-    Actions, Batch, Command, Failure, Found, Operation, Outcome, Query, SessionId, State, Store, hash::Fold,
-    session::Sessions,
+    Actions, Batch, Command, Execution, Failure, Found, Operation, Outcome, Query, SessionId, State, Store, Witness,
+    hash::Fold, session::Sessions,
 };
 
 /// The state after some slots of the log: that of the store, or another [`State`].
@@ -62,7 +64,7 @@ impl<S: State> Machine<S> {
     ///
     /// If `slot` is not the next one. With a gap in the log, the state would differ from that of all other nodes.
     pub fn apply(&mut self, slot: Slot, entry: &Entry<Batch>, answer: impl FnMut(Outcome)) {
-        self.apply_on_node(slot, entry, &mut S::Part::default(), &mut Actions::default(), answer);
+        self.apply_on_node(slot, entry, &mut S::Part::default(), &mut Actions::default(), &[], answer);
     }
 
     /// Applies an entry on a node with this part.
@@ -72,14 +74,25 @@ impl<S: State> Machine<S> {
         entry: &Entry<Batch>,
         part: &mut S::Part,
         out: &mut Actions<S::Timer>,
+        witnesses: &[Arc<dyn Witness>],
         mut answer: impl FnMut(Outcome),
     ) {
         assert!(slot == self.applied, "slot {slot} is applied, but the next slot is {}", self.applied);
         self.applied = slot.next();
+        let mut execute = |state: &mut S, operation: &Operation<&[u8]>| {
+            let version = state.version();
+            let outcome = state.run_on_node(operation, part, out);
+            for witness in witnesses {
+                witness.executed(&Execution::of(slot, operation, &outcome, version, state));
+            }
+            outcome
+        };
+        witnesses.iter().for_each(|witness| witness.before_slot());
         match entry {
             Entry::Noop => {}
-            Entry::Command(batch) => batch.commands().for_each(|command| answer(self.run(command, part, out))),
+            Entry::Command(batch) => batch.commands().for_each(|command| answer(self.run(command, &mut execute))),
         }
+        witnesses.iter().for_each(|witness| witness.after_slot(slot));
     }
 
     /// Executes one command, and returns its outcome. If the command is too long or cannot be read, the outcome is an
@@ -87,8 +100,7 @@ impl<S: State> Machine<S> {
     fn run(
         &mut self,
         command: Result<Command<&[u8]>, Failure>,
-        part: &mut S::Part,
-        out: &mut Actions<S::Timer>,
+        execute: impl FnOnce(&mut S, &Operation<&[u8]>) -> Outcome,
     ) -> Outcome {
         self.commands += 1;
         let check = |command: &Command<&[u8]>| match command {
@@ -102,14 +114,12 @@ impl<S: State> Machine<S> {
         match command {
             Command::Open { .. } => Outcome::Opened(self.sessions.open(self.commands)),
             Command::Do { session: SessionId::NONE, operation: operation @ Operation::Custom { .. }, .. } => {
-                self.state.run_on_node(&operation, part, out)
+                execute(&mut self.state, &operation)
             }
             Command::Do { session, sequence, acknowledged, operation } => {
                 let Self { commands, sessions, state, .. } = self;
                 let is_read = matches!(operation, Operation::Read(_));
-                sessions.once((session, sequence, acknowledged), *commands, is_read, || {
-                    state.run_on_node(&operation, part, out)
-                })
+                sessions.once((session, sequence, acknowledged), *commands, is_read, || execute(state, &operation))
             }
         }
     }

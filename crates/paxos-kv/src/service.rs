@@ -258,7 +258,8 @@ impl<R: Log, S: State> Service<R, S> {
         }
         .into_iter();
         let mut actions = Actions::default();
-        self.machine.apply_on_node(slot, &entry, &mut self.part, &mut actions, |outcome| {
+        let witnesses = self.after_slot.as_ref().map_or(&[][..], |after| &after.witnesses);
+        self.machine.apply_on_node(slot, &entry, &mut self.part, &mut actions, witnesses, |outcome| {
             if let Some(token) = tokens.next().filter(|token| *token != OWN) {
                 out.emit(Output::Answer { token, reply: Reply::Done(outcome) });
             }
@@ -266,7 +267,7 @@ impl<R: Log, S: State> Service<R, S> {
         // A change of members has a token, but no command.
         tokens.for_each(|token| out.emit(Output::Answer { token, reply: self.members() }));
         self.act(actions, out);
-        self.after_slot.iter().for_each(|see| see.0(&self.machine));
+        self.after_slot.iter().for_each(|after| (after.see)(&self.machine));
         out.emit(Output::Applied { slot, entry });
     }
 

@@ -72,7 +72,7 @@ mod start;
 pub use data::members_file::{update_addresses, update_members};
 pub use embedded::{
     float::Float,
-    replicated::{Error, Replicated},
+    replicated::{Commands, Error, Executed, FollowError, Replicated},
 };
 #[doc(hidden)]
 pub use operator::survey;

@@ -1,16 +1,12 @@
 //! The same client for programs without an async runtime.
 
-use std::{collections::BTreeMap, future::Future, io, path::Path, string::String, thread, time::Duration};
+use std::{collections::BTreeMap, future::Future, io, path::Path, string::String, time::Duration};
 
 use paxos_members::{Goal, Objection, Report};
 use paxos_messages::{Bytes, Slot};
 use paxos_process::NodeId;
-use tokio::{
-    runtime::{Builder, Handle},
-    sync::oneshot,
-};
 
-use super::{ChangeError, Config, Error};
+use super::{ChangeError, Config, Error, Runtime};
 use crate::{Found, Page, Query, StateMachine, Status};
 
 /// A client whose methods wait for the answer. Several threads can use it at the same time.
@@ -19,9 +15,8 @@ use crate::{Found, Page, Query, StateMachine, Status};
 /// methods.
 pub struct Client {
     client: super::Client,
-    runtime: Handle,
-    /// The thread of the runtime ends when this is dropped.
-    _running: oneshot::Sender<()>,
+    /// Connections need it also between two requests.
+    runtime: Runtime,
 }
 
 impl Client {
@@ -48,17 +43,12 @@ impl Client {
     }
 
     fn of(client: super::Client) -> io::Result<Self> {
-        let runtime = Builder::new_current_thread().enable_all().build()?;
-        let handle = runtime.handle().clone();
-        let (running, stopped) = oneshot::channel();
-        // Connections need the runtime also between two requests, so it has a thread of its own.
-        thread::Builder::new().name("paxos client".into()).spawn(move || drop(runtime.block_on(stopped)))?;
-        Ok(Self { client, runtime: handle, _running: running })
+        Ok(Self { client, runtime: Runtime::start("paxos client".into())? })
     }
 
     /// Waits for any request of the async client, such as `client.wait(|client| client.founding())`.
     pub fn wait<'a, F: Future>(&'a self, request: impl FnOnce(&'a super::Client) -> F) -> F::Output {
-        self.runtime.block_on(async { request(&self.client).await })
+        self.runtime.handle.block_on(async { request(&self.client).await })
     }
 
     /// See [`get`](super::Client::get).

@@ -1,13 +1,17 @@
 //! Requests to a state machine of your own.
 
-use std::{format, string::ToString};
+use std::{boxed::Box, format, string::ToString};
 
 use paxos_codec::decode;
 use paxos_process::NodeId;
-use serde::de::DeserializeOwned;
+use serde::{Serialize, de::DeserializeOwned};
 
 use super::{Client, Error, Slot, link::Link};
-use crate::{Ask, Custom, Failure, Found, Operation, Outcome, Outdated, Reply, StateMachine, custom::Refused};
+use crate::{
+    Ask, Custom, Failure, Found, Operation, Outcome, Outdated, Reply, StateMachine,
+    custom::{NO_NAMES, Refused},
+    encoding_mistake,
+};
 
 impl Client {
     /// Lets the state machine `M` execute a command once, and returns its answer.
@@ -15,7 +19,8 @@ impl Client {
     /// # Errors
     ///
     /// The same as for [`execute`](Self::execute). If the command was executed and its answer is longer than 256 KiB, the
-    /// error is [`Error::Unknown`]. If nodes need an update first, [`Error::NotDone`] names them.
+    /// error is [`Error::Unknown`]. If nodes need an update first, [`Error::NotDone`] names them. It also explains
+    /// a command that its own type cannot decode.
     pub async fn apply<M: StateMachine>(&self, command: &M::Command) -> Result<M::Answer, Error> {
         self.try_apply::<M>(command).await?.map_err(not_done)
     }
@@ -64,11 +69,29 @@ impl Client {
         &self,
         command: &M::Command,
     ) -> Result<Result<(Found, NodeId, Link), Outdated>, Error> {
-        let operation = Custom::<M>::operation(command).map_err(Error::Failed)?;
-        match self.explained::<M, _, _>(&operation, || self.execute_at_leader(operation.clone())).await? {
+        let result = match Custom::<M>::operation(command) {
+            Ok(operation) => self.execute_custom::<M>(operation).await,
+            Err(failure) => Err(Error::Failed(failure)),
+        };
+        match unless_unreadable(result, command)? {
             Ok((Outcome::Found(found), node, link)) => Ok(Ok((found, node, link))),
             Ok(_) => Err(Error::mismatch()),
             Err(outdated) => Ok(Err(outdated)),
+        }
+    }
+
+    /// An operation holds a place in the session. So it runs on the runtime of this client, if there is one.
+    async fn execute_custom<M: StateMachine>(
+        &self,
+        operation: Operation,
+    ) -> Result<Result<(Outcome, NodeId, Link), Outdated>, Error> {
+        let client = self.clone();
+        let request = Box::pin(async move {
+            client.explained::<M, _, _>(&operation, || client.execute_at_leader(operation.clone())).await
+        });
+        match self.0.leader.runtime() {
+            Some(runtime) => runtime.run(request).await,
+            None => request.await,
         }
     }
 
@@ -100,10 +123,10 @@ impl Client {
     ///
     /// If there is no answer in time, or if the query or its answer is longer than 256 KiB.
     pub async fn ask<M: StateMachine>(&self, query: &M::Query) -> Result<M::Answer, Error> {
-        let query = Custom::<M>::query(query).map_err(Error::Failed)?;
-        let operation = Operation::Read(query.clone());
-        let send = || self.read(Ask::Read(query.clone()));
-        decoded(self.explained::<M, _, _>(&operation, send).await?.map_err(not_done)?)
+        let encoded = Custom::<M>::query(query).map_err(|failure| refusal(failure, query))?;
+        let operation = Operation::Read(encoded.clone());
+        let send = || self.read(Ask::Read(encoded.clone()));
+        decoded(unless_unreadable(self.explained::<M, _, _>(&operation, send).await, query)?.map_err(not_done)?)
     }
 
     /// Asks the state machine `M` on this node. Its state can be old.
@@ -126,13 +149,30 @@ impl Client {
         slot: Slot,
         query: &M::Query,
     ) -> Result<M::Answer, Error> {
-        let ask = Ask::ReadStale(Custom::<M>::query(query).map_err(Error::Failed)?);
+        let ask = Ask::ReadStale(Custom::<M>::query(query).map_err(|failure| refusal(failure, query))?);
         match self.ask_after(node, slot, &ask).await? {
             Reply::Found(found) => decoded(found),
-            Reply::Failed(failure) => Err(Error::Failed(failure)),
+            Reply::Failed(failure) => Err(refusal(failure, query)),
             _ => Err(Error::mismatch()),
         }
     }
+}
+
+/// The nodes only see that they cannot read a request, and suspect their programs. The client can find the true cause.
+fn unless_unreadable<T>(
+    result: Result<Result<T, Outdated>, Error>,
+    request: &(impl Serialize + DeserializeOwned),
+) -> Result<Result<T, Outdated>, Error> {
+    match result {
+        Ok(Err(outdated)) => encoding_mistake(request).map_or(Ok(Err(outdated)), |why| Err(Error::NotDone(why))),
+        Err(Error::Failed(failure)) => Err(refusal(failure, request)),
+        result => result,
+    }
+}
+
+fn refusal(failure: Failure, request: &(impl Serialize + DeserializeOwned)) -> Error {
+    let mistake = if failure == Failure::Unreadable { encoding_mistake(request) } else { None };
+    mistake.map_or(Error::Failed(failure), Error::NotDone)
 }
 
 fn not_done(outdated: Outdated) -> Error {
@@ -141,8 +181,10 @@ fn not_done(outdated: Outdated) -> Error {
 
 fn decoded<A: DeserializeOwned>(found: Found) -> Result<A, Error> {
     match found {
-        Found::Value(Some(answer)) => decode(answer.as_slice()).map_err(|error| Error::Unknown(error.to_string())),
-        Found::Value(None) => Err(Error::Unknown("the answer is longer than 256 KiB".into())),
+        Found::Value(Some(answer)) => decode(answer.as_slice()).map_err(|error| {
+            Error::Unknown(format!("the request was executed, but its answer cannot be decoded: {error}. {NO_NAMES}"))
+        }),
+        Found::Value(None) => Err(Error::Unknown("the answer is longer than 256 KiB, or cannot be encoded".into())),
         Found::Page(_) => Err(Error::mismatch()),
     }
 }

@@ -27,6 +27,7 @@ use super::{
     link::{Link, Own},
     patience::Patience,
     refusals::{Cause, Refusals},
+    runtime::Runtime,
     survey::Limits,
 };
 use crate::{Ask, Reply};
@@ -38,7 +39,7 @@ pub(super) struct Leader {
     own: Option<Own>,
     patience: Mutex<Patience>,
     search: Mutex<Search>,
-    /// The task that asks for the members. It ends with this value, or with the runtime of the caller that has started it.
+    /// The task that asks for the members. It ends with this value, or with the runtime on which it was started.
     following: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -65,7 +66,7 @@ struct FailedAttempt {
 
 impl Leader {
     pub(super) fn new(config: &Config, addresses: BTreeMap<NodeId, Address>, own: Option<Own>) -> Self {
-        let first = own.as_ref().map(|(node, _)| node).or(addresses.keys().next());
+        let first = own.as_ref().map(|own| &own.node).or(addresses.keys().next());
         let search = Mutex::new(Search::at(*first.expect("a cluster has a node")));
         let following = Mutex::default();
         Self {
@@ -97,6 +98,11 @@ impl Leader {
         self.connections.era()
     }
 
+    /// The runtime of this client, if it does not use those of its callers.
+    pub(super) fn runtime(&self) -> Option<&Runtime> {
+        self.own.as_ref().map(|own| &own.runtime)
+    }
+
     pub(super) fn stay(&self) {
         self.connections.stay();
     }
@@ -121,6 +127,7 @@ impl Leader {
         if let Ok(mut task) = self.following.lock()
             && task.as_ref().is_none_or(JoinHandle::is_finished)
         {
+            let _entered = self.runtime().map(|runtime| runtime.handle.enter());
             *task = Some(tokio::spawn(Self::follow(Arc::downgrade(self))));
         }
         let mut may_be_done = false;
@@ -201,12 +208,14 @@ impl Leader {
         let limit = self.patience().to_connect(node);
         let limits = Limits { node: limit, operation: deadline };
         let deadline = limits.deadline();
+        let remote = |(connection, era)| Link::Remote(connection, era);
         let link = match &self.own {
-            Some((own, find)) if *own == node => {
-                let link = find().map(|send| Link::Own(send, self.era()));
+            Some(own) if own.node == node => {
+                let link = (own.find)().map(|send| Link::Own(send, self.era()));
                 link.ok_or_else(|| ClientError::Unsent("the node does not run".into()).into())
             }
-            _ => self.connections.get(node, limits).await.map(|(connection, era)| Link::Remote(connection, era)),
+            Some(own) => own.runtime.enter(self.connections.get(node, limits)).await.map(remote),
+            None => self.connections.get(node, limits).await.map(remote),
         };
         if link.is_err() && deadline <= Instant::now() {
             self.patience().missed_connection(node, limit);

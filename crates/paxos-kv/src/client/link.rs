@@ -7,14 +7,21 @@ use paxos_node::{AskError, ClientError, Connection};
 use paxos_process::NodeId;
 use tokio::sync::oneshot;
 
+use super::runtime::Runtime;
 use crate::{Ask, Reply};
 
 /// Sends a request to a node of this process.
 #[doc(hidden)]
 pub type AskOwn = Arc<dyn Fn(Ask) -> Result<oneshot::Receiver<Reply>, AskError> + Send + Sync>;
 
-/// A node of this process, and a function that returns the way to it while it runs.
-pub(super) type Own = (NodeId, Box<dyn Fn() -> Option<AskOwn> + Send + Sync>);
+/// A node of this process.
+pub(super) struct Own {
+    pub(super) node: NodeId,
+    /// Returns the way to the node while it runs.
+    pub(super) find: Box<dyn Fn() -> Option<AskOwn> + Send + Sync>,
+    /// Has the connections to the other nodes.
+    pub(super) runtime: Runtime,
+}
 
 /// A link ends when its node stops. So the state behind it only becomes newer, while a node that has restarted can have
 /// an older state than before.

@@ -1,14 +1,49 @@
 //! Commands, queries and answers as bytes.
 
-use alloc::vec::Vec;
+use alloc::{
+    format,
+    string::{String, ToString},
+    vec::Vec,
+};
 use core::any::type_name;
 
 use paxos_codec::{DecodeError, EncodeError, decode, encode};
 use paxos_messages::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::StateMachine;
-use crate::{Failure, MAX_VALUE, Operation, Query, hash::Fold};
+use super::{StateMachine, catch_panic};
+use crate::{Execution, Failure, Found, MAX_VALUE, Operation, Outcome, Query, hash::Fold};
+
+/// If no node can read this command or query, because its own type cannot: the reason, and what to do.
+pub fn encoding_mistake<T: Serialize + DeserializeOwned>(value: &T) -> Option<String> {
+    let mut bytes = Vec::new();
+    let why = match encode(value, &mut bytes) {
+        Ok(()) => catch_panic(|| decode::<T>(&bytes).err()).ok()??.to_string(),
+        Err(EncodeError::TooLong) => return None,
+        Err(error) => error.to_string(),
+    };
+    Some(format!("this value of `{}` cannot be encoded and decoded again: {why}. {NO_NAMES}", type_name::<T>()))
+}
+
+/// The usual reason why a value cannot be decoded.
+pub(crate) const NO_NAMES: &str = "The encoding has no names of fields, so use no `skip_serializing_if`, `flatten`, `tag`, \
+    `untagged` or `serde_json::Value`. JSON can be sent in a `String`";
+
+impl<'a> Execution<'a> {
+    /// If a [`StateMachine`] has executed a command: this command and its answer, in the format of `paxos-codec`. An answer
+    /// that is too long or cannot be encoded is `None`.
+    #[must_use]
+    pub fn command_and_answer(&self) -> Option<(&'a [u8], Option<&'a [u8]>)> {
+        match (self.operation, self.outcome) {
+            (Operation::Custom { command }, Outcome::Found(Found::Value(answer)))
+                if Switch::read(command).is_none() =>
+            {
+                Some((without_name(command), answer.as_ref().map(Bytes::as_slice)))
+            }
+            _ => None,
+        }
+    }
+}
 
 pub(super) fn asked<M: StateMachine>(query: &Query<&[u8]>) -> Result<M::Query, Failure> {
     let Query::Custom { query } = query else { return Err(Failure::Unreadable) };

@@ -79,7 +79,8 @@ impl<'a, M: StateMachine> PartEffects<'a, M> {
         }
     }
 
-    /// Calls [`NodePart::timeout`] after this time. If a timer of the same length is set, it starts again.
+    /// Calls [`NodePart::timeout`] after this time. If a timer of the same length is set, it starts again. So if each
+    /// waiting request sets the timer, a steady flow of requests keeps it from firing: set it only for the first one.
     pub fn wake_after(&mut self, length: Duration) {
         self.0.timers.push(Timer::Own(length));
     }

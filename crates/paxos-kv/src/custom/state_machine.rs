@@ -44,6 +44,8 @@ use super::erased::Upgrade;
 ///
 /// - A command is in the log. If `apply` panics, every node stops, and again after each restart. So answer with an error
 ///   instead.
+/// - `apply` must be quick, because the node sends no heartbeat and no vote meanwhile. If it takes as long as the election
+///   timeout, the other nodes elect another leader.
 /// - No type may contain itself, as a tree does. A client could send one that is so deep that the stack of each node
 ///   overflows. For the same reason, use no collection whose elements take no bytes, such as `Vec<()>`.
 /// - The state must be the same after it was saved and restored. So do not skip fields.

@@ -17,6 +17,7 @@ impl<R: Log, S: State> Service<R, S> {
         self.machine = machine;
         (self.since_snapshot, self.writing, self.sharing) = (0, None, None);
         self.compact_after = self.next_after(state);
+        self.after_slot.iter().flat_map(|after| &after.witnesses).for_each(|witness| witness.restored());
         out.emit(Output::Restored { upto });
         self.with_part(out, S::restored);
     }

@@ -1,23 +1,31 @@
 //! [`Replicated`], the handle with which your own program starts and uses a node.
 
+mod backlog;
 mod backup;
+mod commands;
 mod error;
+mod feed;
 mod node;
 mod reports;
+mod wording;
 
 use std::{any::Any, borrow::Cow, fmt, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
 use paxos_kv::{
     Ask, Custom, NodePart, Reply, StateMachine, Status,
     client::Client,
+    encoding_mistake,
     members::{Goal, Objection, Report},
 };
 use paxos_messages::Slot;
 use paxos_process::NodeId;
 use tokio::sync::watch;
 
-pub use self::error::Error;
-use self::{node::EmbeddedNode, reports::Phase};
+pub use self::{
+    commands::{Commands, Executed, FollowError},
+    error::Error,
+};
+use self::{node::EmbeddedNode, reports::Phase, wording::node_error};
 use crate::{
     Config, NodeError,
     backup::{BackupError, Summary},
@@ -32,9 +40,9 @@ use crate::{
 
 /// A running node with the state machine `M`. Clones are handles of the same node.
 ///
-/// The node has threads of its own, so a busy runtime does not delay its votes. The handle needs a tokio runtime of any
-/// kind, with I/O and time. Neither changes anything that belongs to the whole process, such as signal handlers, the panic
-/// hook or the limit of open files. The node logs with `tracing`, to your global subscriber.
+/// The node has threads of its own, so a busy runtime does not delay its votes. So has the handle: you can use it from any
+/// number of runtimes, and an idle one delays no other. Neither changes anything that belongs to the whole process, such as
+/// signal handlers, the panic hook or the limit of open files. The node logs with `tracing`, to your global subscriber.
 ///
 /// ```no_run
 /// # use paxos_server::{Config, Replicated, StateMachine};
@@ -90,7 +98,8 @@ impl<M: StateMachine> Replicated<M> {
     /// The same as [`start`](Self::start), with a part that is not replicated: see [`NodePart`]. Send its queries with the
     /// [`client`](Self::client).
     pub async fn start_with_part<P: NodePart<M>>(config: Config) -> Result<Self, NodeError> {
-        let node = EmbeddedNode::start(Settings::of(config, Some(M::NAME))?, Host::run_custom::<M, P>).await?;
+        let settings = Settings::of(config, Some(M::NAME)).map_err(node_error)?;
+        let node = EmbeddedNode::start(settings, Host::run_custom::<M, P>).await?;
         Ok(Self { node: Arc::new(node), machine: |state| Some(state.downcast_ref::<Custom<M, P>>()?.view()) })
     }
 
@@ -101,13 +110,23 @@ impl<M: StateMachine> Replicated<M> {
     ///
     /// After [`Error::Unknown`], the command may have been executed, or may still be. After any other error, it never is.
     pub async fn apply(&self, command: M::Command) -> Result<M::Answer, Error> {
-        self.node.writing(self.client().try_apply::<M>(&command)).await?.map_err(Error::Outdated)
+        let result = self.node.writing(self.client().try_apply::<M>(&command)).await;
+        result.map_err(|error| Self::cause(error, &command))?.map_err(Error::Outdated)
     }
 
     /// The same as [`apply`](Self::apply), but also returns a slot that comes after the command, for
     /// [`read_after`](Self::read_after).
     pub async fn apply_with_slot(&self, command: M::Command) -> Result<(M::Answer, Slot), Error> {
-        self.node.writing(self.client().try_apply_with_slot::<M>(&command)).await?.map_err(Error::Outdated)
+        let result = self.node.writing(self.client().try_apply_with_slot::<M>(&command)).await;
+        result.map_err(|error| Self::cause(error, &command))?.map_err(Error::Outdated)
+    }
+
+    /// `NotDone` invites the caller to try again, but that is useless if the command cannot be decoded.
+    fn cause(error: Error, command: &M::Command) -> Error {
+        match error {
+            Error::NotDone(_) => encoding_mistake(command).map_or(error, Error::Encoding),
+            error => error,
+        }
     }
 
     /// Reads linearizably: the state includes every command that was answered before this call, at any node.
@@ -135,6 +154,54 @@ impl<M: StateMachine> Replicated<M> {
         read: impl FnOnce(&M) -> T + Send + 'static,
     ) -> Result<T, Error> {
         self.node.reading(self.visit(slot, read)).await
+    }
+
+    /// Reads like [`read`](Self::read), and also returns the stream of all commands that this node executes after this state.
+    /// No command is in both, and none is between them.
+    ///
+    /// ```no_run
+    /// # use paxos_server::{Error, Replicated, StateMachine};
+    /// /// Keeps a copy of the state outside the node.
+    /// async fn mirror<M: StateMachine>(node: Replicated<M>) -> Result<(), Error> {
+    ///     loop {
+    ///         let (mut copy, mut commands) = node.follow(M::clone).await?;
+    ///         // After an error, begin again with the state.
+    ///         while let Ok(executed) = commands.next().await
+    ///             && executed.version == M::VERSION
+    ///         {
+    ///             copy.apply(executed.command);
+    ///         }
+    ///     }
+    /// }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`read`](Self::read).
+    pub async fn follow<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&M) -> T + Send + 'static,
+    ) -> Result<(T, Commands<M>), Error> {
+        self.node.reading(async { self.subscribe(self.node.current_slot().await?, read).await }).await
+    }
+
+    /// The same as [`follow`](Self::follow), but reads like [`read_local`](Self::read_local), so it needs no quorum. After a
+    /// restart, the stream can repeat commands that an earlier one has delivered: compare their slots and positions.
+    pub async fn follow_local<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&M) -> T + Send + 'static,
+    ) -> Result<(T, Commands<M>), Error> {
+        self.node.reading(self.subscribe(Slot(0), read)).await
+    }
+
+    async fn subscribe<T: Send + 'static>(
+        &self,
+        slot: Slot,
+        read: impl FnOnce(&M) -> T + Send + 'static,
+    ) -> Result<(T, Commands<M>), Error> {
+        let subscribe = self.node.subscription();
+        let (value, (reader, first_slot)) = self.visit(slot, move |machine| (read(machine), subscribe())).await?;
+        Ok((value, Commands::new(reader, self.node.phase.clone(), first_slot)))
     }
 
     async fn visit<T: Send + 'static>(
@@ -183,7 +250,8 @@ impl<M: StateMachine> Replicated<M> {
 
     /// The members and their progress, as the leader knows them.
     pub async fn members(&self) -> Result<Report, Error> {
-        self.node.reading(async { Ok(self.client().members().await?) }).await
+        let client = self.client().clone();
+        self.node.reading(self.node.runtime.run(async move { Ok(client.members().await?) })).await
     }
 
     /// Adds the node `id` at `HOST:PORT`, and returns when it has caught up and votes. Start it with
@@ -210,16 +278,18 @@ impl<M: StateMachine> Replicated<M> {
     /// Stores another address for a member. Start the node there first, or stop it. The errors are those of
     /// [`add_member`](Self::add_member).
     pub async fn move_member(&self, id: NodeId, address: impl fmt::Display) -> Result<(), Error> {
-        let addresses = [(id, address.to_string())].into();
-        self.node.writing(self.client().move_members(&addresses, CHANGE)).await.map(drop)
+        let (client, addresses) = (self.client().clone(), [(valid(id)?, address.to_string())].into());
+        let change = async move { client.move_members(&addresses, CHANGE).await };
+        self.node.writing(self.node.runtime.run(change)).await.map(drop)
     }
 
     async fn change(&self, goal: Goal) -> Result<(), Error> {
-        let mut named = goal.joins.iter().map(|(id, _)| *id).chain(goal.leaves);
-        if let Some(id) = named.find(|id| NodeId::LIMIT <= id.0) {
-            return Err(Error::Refused(Objection::Unknown(id)));
+        for id in goal.joins.iter().map(|(id, _)| *id).chain(goal.leaves) {
+            valid(id)?;
         }
-        self.node.writing(self.client().change_members(&goal, CHANGE, |_, _| {})).await.map(drop)
+        let client = self.client().clone();
+        let change = async move { client.change_members(&goal, CHANGE, |_, _| {}).await };
+        self.node.writing(self.node.runtime.run(change)).await.map(drop)
     }
 
     /// Saves a [backup](crate::backup) in a new file, while the node goes on working. It has every command that was answered
@@ -230,10 +300,11 @@ impl<M: StateMachine> Replicated<M> {
     ///
     /// If the file exists or cannot be written, if the node has ended, or if its protocol is not Multi-Paxos or Raft.
     pub async fn backup(&self, path: impl AsRef<Path>) -> Result<Summary, BackupError> {
-        self.node.backup(path.as_ref().to_owned()).await
+        self.node.runtime.enter(self.node.backup(path.as_ref().to_owned())).await
     }
 
-    /// The client behind this handle, for all else: queries, the status of other nodes, learners and other quorums.
+    /// The client behind this handle, for all else: queries, the status of other nodes, learners and other quorums. Its calls
+    /// need a tokio runtime with time.
     #[must_use]
     pub fn client(&self) -> &Client {
         &self.node.client
@@ -264,6 +335,10 @@ impl<M: StateMachine> fmt::Debug for Replicated<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Replicated").field("machine", &M::NAME).field("id", &self.id()).finish_non_exhaustive()
     }
+}
+
+const fn valid(id: NodeId) -> Result<NodeId, Error> {
+    if id.0 < NodeId::LIMIT { Ok(id) } else { Err(Error::Refused(Objection::Unknown(id))) }
 }
 
 /// The time limit for a change of the members, in which a new node must receive the whole state.

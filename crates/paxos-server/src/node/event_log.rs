@@ -5,6 +5,7 @@
 //! | target | level | what |
 //! |---|---|---|
 //! | `paxos::timer` | warn | the timers are too short for the measured round trips and syncs |
+//! | `paxos::apply` | warn | a state machine of your own is too slow: see `slow_slots.rs` |
 //! | `paxos::output` | info | the node leads, follows, has installed a snapshot, or votes again after losing its data |
 //! | `paxos::request` | info | a client asks the node to hand over leadership, or to try to lead |
 //! | `paxos::message` | debug | a message is sent |

@@ -15,4 +15,5 @@ pub(crate) mod reactions;
 pub(crate) mod record;
 pub(crate) mod recovery;
 pub(crate) mod settings;
+pub(crate) mod slow_slots;
 pub(crate) mod target;

@@ -3,11 +3,15 @@
 
 use std::{any::Any, net::SocketAddr, path::Path, sync::Arc};
 
-use paxos_kv::{Output, Reply, members::Configuration};
+use paxos_kv::{Output, Reply, Witness, members::Configuration};
 use paxos_node::{AskError, Stats};
 use tokio::sync::oneshot;
 
-use crate::{NodeError, node::settings::Settings, operator::wire::WireAsk};
+use crate::{
+    NodeError,
+    node::{recovery::Recovery, settings::Settings},
+    operator::wire::WireAsk,
+};
 
 /// The code that has started a node.
 pub(crate) trait Owner: Send + Sync {
@@ -16,6 +20,11 @@ pub(crate) trait Owner: Send + Sync {
 
     /// The node cannot start before a leader or a name server answers.
     fn waits(&self) {}
+
+    /// A store will now start with this `recovery`. Returns what must see its commands.
+    fn prepare(&self, _recovery: &Recovery) -> Option<Arc<dyn Witness>> {
+        None
+    }
 
     /// The store runs. The result is dropped when it has ended. A node that finds out that it has lost its data starts
     /// again, and calls this a second time.

@@ -18,7 +18,7 @@ use crate::Protocol;
 
 /// The options of a node. [`Replicated::start`](crate::Replicated::start) checks them.
 ///
-/// Each option has the name and the default of a flag of `paxos node`, and messages use the names of these flags.
+/// Each option has the name and the default of a flag of `paxos node`, and the log uses the names of these flags.
 ///
 /// ```
 /// use paxos_server::{Config, NodeId, Protocol, Start};

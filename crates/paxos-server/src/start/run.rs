@@ -11,7 +11,7 @@ use std::{
 
 use paxos_catalogue::StoreNode;
 use paxos_host::start::{End, Run};
-use paxos_kv::members::Configuration;
+use paxos_kv::{AfterSlot, members::Configuration};
 use paxos_messages::{Timed as _, Timeouts};
 use paxos_node::{Durations, KnownNodes, Leases, NodeData, known_nodes};
 use paxos_process::NodeId;
@@ -22,7 +22,7 @@ use crate::{
     data::bookmark::BookmarkFile,
     node::{
         answers::Responder, event_log::EventLog, membership::Membership, monitor::Monitor, programs::ProgramSurvey,
-        reactions::Reactions, record::Recording, recovery::Recovery, settings::Settings,
+        reactions::Reactions, record::Recording, recovery::Recovery, settings::Settings, slow_slots::SlowSlots,
     },
     start::{
         companions::Companions,
@@ -65,7 +65,8 @@ impl Host {
             bookmark,
         };
         let answers = answers(settings, &reactions);
-        process.after_slot(answers.sampler.after_slot());
+        let witnesses = [SlowSlots::of(settings), self.owner.prepare(&reactions.recovery)].into_iter().flatten();
+        process.after_slot(witnesses.fold(answers.sampler.after_slot(), AfterSlot::with));
         let hosted = Hosted {
             identity: settings.identity(),
             roster: reactions.members.as_ref().map(|members| members.roster.clone()),

@@ -1,16 +1,18 @@
-//! Nodes with different states, and queries that panic.
+//! Nodes with different states, queries that panic, commands that cannot be decoded, and slow ones.
 
 use std::{
-    fs,
+    collections::BTreeMap,
+    fs::{self, File},
     io::{Read, Write},
     net::TcpStream,
     sync::atomic::{AtomicU64, Ordering::Relaxed},
-    time::Instant,
+    thread,
+    time::{Duration, Instant},
 };
 
 use paxos_kv::{Custom, Failure, Operation};
 use paxos_server::{
-    Config, NodeError, Protocol, Replicated, Start, StateMachine, client,
+    Config, Error, NodeError, Protocol, Replicated, Start, StateMachine, client,
     inspect::inspect,
     states::{Comparison, compare},
 };
@@ -31,6 +33,17 @@ enum Command {
     Pad(String),
     /// Each node gets another number.
     Draw,
+    Sleep,
+    /// These types need the names of fields.
+    Optional {
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        delay: Option<u8>,
+    },
+    Json(serde_json::Value),
+    Flat {
+        #[serde(flatten)]
+        rest: BTreeMap<String, u8>,
+    },
 }
 
 impl StateMachine for Faulty {
@@ -44,7 +57,11 @@ impl StateMachine for Faulty {
         self.0 = match command {
             Command::Set(number) => number,
             Command::Increase => self.0 + 1,
-            Command::Pad(_) => self.0,
+            Command::Pad(_) | Command::Optional { .. } | Command::Json(_) | Command::Flat { .. } => self.0,
+            Command::Sleep => {
+                thread::sleep(Duration::from_millis(100));
+                self.0
+            }
             Command::Draw => NEXT.fetch_add(1, Relaxed),
         };
     }
@@ -175,6 +192,35 @@ async fn each_kind_of_read_fails_alone_if_it_panics() {
             assert_eq!(node.read(|state| state.0).await.unwrap(), 7);
         }
     }
+}
+
+#[tokio::test]
+async fn a_command_that_cannot_be_decoded_is_refused_with_this_cause() {
+    let (_place, configs) = crate::configs(1, Protocol::Multi);
+    let node = start_all::<Faulty>(&configs).await.remove(0);
+    let commands: [fn() -> Command; 3] =
+        [|| Command::Optional { delay: None }, || Command::Json(7.into()), || Command::Flat { rest: [].into() }];
+    for command in commands {
+        let Err(Error::Encoding(why)) = node.apply(command()).await else { panic!("another result") };
+        assert!(why.contains("guards::Command") && why.contains("skip_serializing_if"), "{why}");
+        assert_eq!(node.apply_with_slot(command()).await, Err(Error::Encoding(why.clone())));
+        assert_eq!(node.client().apply::<Faulty>(&command()).await, Err(client::Error::NotDone(why)));
+    }
+    assert_eq!(node.apply(Command::Optional { delay: Some(1) }).await, Ok(()));
+}
+
+#[tokio::test]
+async fn a_slow_command_causes_a_warning() {
+    // All tests of this program share the subscriber, but only this one has a node n7.
+    let (dir, (_other, spare)) = (tempfile::tempdir().unwrap(), crate::configs(1, Protocol::Multi));
+    let (log, id) = (dir.path().join("log"), paxos_server::NodeId(7));
+    let subscriber = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_ansi(false);
+    subscriber.with_writer(File::create(&log).unwrap()).init();
+    let config = Config::new(id, dir.path().join("n7"), spare[0].peers().map(|(_, address)| (id, address)));
+    let node = start_all::<Faulty>(&[config.start(Start::NewCluster)]).await.remove(0);
+    node.apply(Command::Sleep).await.unwrap();
+    let log = fs::read_to_string(log).unwrap();
+    assert!(log.lines().any(|line| line.contains("`apply` is slow") && line.contains("node=n7")), "{log}");
 }
 
 const DIFFERENT: &str = "paxos_peers_with_different_state";

@@ -4,25 +4,21 @@ use std::{
     fs,
     io::{ErrorKind, Read as _, Write as _},
     net::{TcpListener, TcpStream},
+    pin::pin,
     sync::mpsc,
     time::Duration,
 };
 
 use paxos_server::{Config, Error, Goal, NodeError, NodeId, Protocol, Replicated, Slot, Start, client};
 use paxos_testbed::WAIT_LIMIT;
-use tempfile::{TempDir, tempdir};
+use tempfile::tempdir;
 use tokio::{
+    runtime::Builder,
     select,
     task::{JoinSet, spawn_blocking, yield_now},
 };
 
-use crate::{Sum, leader_of, soon, start_all, until};
-
-fn configs(nodes: u8, protocol: Protocol) -> (TempDir, Vec<Config>) {
-    let place = tempdir().unwrap();
-    let configs = Config::on_loopback(&place, nodes).unwrap().into_iter();
-    (place, configs.map(|config| config.protocol(protocol).deadline(WAIT_LIMIT)).collect())
-}
+use crate::{Sum, configs, leader_of, soon, start_all, until};
 
 async fn start(config: Config) -> Result<Replicated<Sum>, NodeError> {
     soon(Replicated::start(config)).await
@@ -167,7 +163,19 @@ async fn each_mistake_at_the_start_has_its_type() {
         Config::new(NodeId(64), place.path(), [(NodeId(64), taken)]),
         Config::new(NodeId(1), place.path(), [(NodeId(1), "no port")]),
     ] {
-        assert!(matches!(error(invalid.clone()).await, NodeError::Config(_)), "{invalid:?}");
+        let error = error(invalid.clone()).await;
+        assert!(matches!(&error, NodeError::Config(text) if !text.contains("--")), "{invalid:?}: {error}");
+    }
+    for (invalid, methods) in [
+        (config().expect_data(true), ["`Start::NewCluster`", "`Config::expect_data`"]),
+        (others[0].clone().thrifty(true), ["`Config::thrifty`", "`Config::protocol`"]),
+        (others[0].clone().start(Start::Member), ["`Start::NewCluster`", "`Replicated::replace_member`"]),
+    ] {
+        let text = error(invalid).await.to_string();
+        assert!(
+            methods.iter().all(|it| text.contains(it)) && !text.contains("--") && !text.contains("PAXOS"),
+            "{text}"
+        );
     }
     assert!(matches!(error(config().listen(taken)).await, NodeError::Listen(ErrorKind::AddrInUse, _)));
     assert!(matches!(error(config().start(Start::Member).expect_data(true)).await, NodeError::LostData(_)));
@@ -178,6 +186,78 @@ async fn each_mistake_at_the_start_has_its_type() {
     assert!(matches!(error(config()).await, NodeError::Locked(_)));
     drop(node);
     assert!(matches!(error(config().cluster("other")).await, NodeError::ForeignData(_)));
+}
+
+#[tokio::test]
+async fn errors_name_a_forgotten_new_cluster_and_their_advice_works() {
+    // In the last case, the cause is at the other nodes.
+    let cases = [(1, 1, Start::Member), (3, 3, Start::Member), (3, 1, Start::NewCluster)];
+    for (count, running, how) in cases {
+        let ((_place, configs), mut nodes) = (configs(count, Protocol::Multi), Vec::new());
+        for config in &configs[..running] {
+            nodes.push(start(config.clone().start(how.clone()).deadline(Duration::from_millis(50))).await.unwrap());
+        }
+        let cause = if how == Start::Member { "has found no data" } else { "knows no leader yet" };
+        let names_it =
+            |error| matches!(error, Error::NotDone(why) if why.contains(cause) && why.contains("`Start::NewCluster`"));
+        until(async || names_it(nodes[0].apply(1).await.unwrap_err())).await;
+        until(async || names_it(nodes[0].read(|_| ()).await.unwrap_err())).await;
+        drop(nodes);
+        assert_eq!(start_all::<Sum>(&configs).await[0].apply(1).await, Ok(1));
+    }
+}
+
+#[test]
+fn an_idle_runtime_with_unfinished_calls_delays_no_other() {
+    let idle = Builder::new_current_thread().enable_all().build().unwrap();
+    let (_place, configs) = configs(3, Protocol::Multi);
+    let nodes = idle.block_on(start_all::<Sum>(&configs));
+    for node in &nodes {
+        idle.block_on(node.client().current_slot()).unwrap();
+        idle.block_on(node.apply(0)).unwrap();
+    }
+    assert_eq!(idle.metrics().num_alive_tasks(), 0, "the connections are elsewhere");
+    // These calls begin, and are never polled again.
+    let node = &nodes[(idle.block_on(leader_of(&nodes)) + 1) % 3];
+    let mut both = pin!(async { tokio::join!(node.apply(0), node.read(|_| ())) });
+    idle.block_on(async {
+        select! { biased; _ = &mut both => {}, () = yield_now() => {} }
+    });
+
+    let without_io_or_time = Builder::new_current_thread().build().unwrap();
+    without_io_or_time.block_on(async {
+        let callers: JoinSet<_> = (0..=paxos_kv::WINDOW)
+            .map(|_| node.clone())
+            .map(|node| async move { node.apply(1).await.unwrap() })
+            .collect();
+        callers.join_all().await;
+        assert_eq!(node.read(|sum| sum.0).await, Ok(paxos_kv::WINDOW + 1));
+        node.shutdown().await.unwrap();
+    });
+}
+
+#[tokio::test]
+async fn a_moved_member_votes_at_its_new_address() {
+    for protocol in [Protocol::Multi, Protocol::Raft] {
+        let ((_place, configs), (_other, spare)) = (configs(3, protocol), configs(1, protocol));
+        let (mut nodes, id, address) =
+            (start_all::<Sum>(&configs).await, NodeId(3), spare[0].peers().next().unwrap().1);
+        nodes[2].apply(5).await.unwrap();
+        soon(nodes.pop().unwrap().shutdown()).await.unwrap();
+        // After an election, the leader can refuse a change until it has measured its follower.
+        until(async || nodes[0].move_member(id, address).await.is_ok()).await;
+        assert_eq!(nodes[1].members().await.unwrap().configuration.members.addresses[&id], address);
+        for (id, address) in [(NodeId(9), address), (NodeId(99), address), (id, "no port")] {
+            assert!(matches!(soon(nodes[0].move_member(id, address)).await, Err(Error::Refused(_))), "{id} {address}");
+        }
+
+        let peers = configs[2].peers().map(|(peer, old)| (peer, if peer == id { address } else { old }));
+        let moved =
+            start(Config::new(id, configs[2].data(), peers).protocol(protocol).deadline(WAIT_LIMIT)).await.unwrap();
+        assert_eq!(moved.read(|sum| sum.0).await, Ok(5));
+        soon(nodes[0].shutdown()).await.unwrap();
+        assert_eq!(nodes[1].apply(1).await, Ok(6), "the quorum needs the moved node");
+    }
 }
 
 #[tokio::test]

@@ -2,8 +2,10 @@
 
 mod backup_files;
 mod backups;
+mod follow;
 mod guards;
 mod handle;
+mod jobs;
 mod leases;
 mod old_copies;
 mod other_clusters;
@@ -12,9 +14,10 @@ mod versions;
 
 use std::time::Duration;
 
-use paxos_server::{Config, Replicated, StateMachine};
+use paxos_server::{Config, Protocol, Replicated, StateMachine};
 use paxos_testbed::WAIT_LIMIT;
 use serde::{Deserialize, Serialize};
+use tempfile::{TempDir, tempdir};
 use tokio::time::{sleep, timeout};
 
 /// Adds numbers. An overflow is a panic in `apply`.
@@ -35,6 +38,12 @@ impl StateMachine for Sum {
     fn read(&self, (): ()) -> u64 {
         self.0
     }
+}
+
+fn configs(nodes: u8, protocol: Protocol) -> (TempDir, Vec<Config>) {
+    let place = tempdir().unwrap();
+    let configs = Config::on_loopback(&place, nodes).unwrap().into_iter();
+    (place, configs.map(|config| config.protocol(protocol).deadline(WAIT_LIMIT)).collect())
 }
 
 async fn start_all<M: StateMachine>(configs: &[Config]) -> Vec<Replicated<M>> {

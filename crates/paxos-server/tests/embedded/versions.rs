@@ -6,8 +6,8 @@ use std::{
 };
 
 use paxos_server::{
-    Config, Error, NodeError, NodeId, NodeSet, Protocol, Replicated, Start, StateMachine, Upgrade, client,
-    inspect::inspect, states::compare, versions::versions,
+    Commands, Config, Error, FollowError, NodeError, NodeId, NodeSet, Protocol, Replicated, Start, StateMachine,
+    Upgrade, client, inspect::inspect, states::compare, versions::versions,
 };
 use paxos_testbed::WAIT_LIMIT;
 use serde::{Deserialize, Serialize};
@@ -125,6 +125,8 @@ async fn a_new_version_takes_effect_when_all_nodes_have_it() {
         let undone: Replicated<v1::Account> = restart(first, &configs[0]).await;
         assert_eq!(undone.read(|account| account.balance).await, Ok(110));
         let first: Replicated<Account> = restart(undone, &configs[0]).await;
+        let (_, mut commands) = first.follow(|_| ()).await.unwrap();
+        first.apply(Command::Pay(0)).await.unwrap();
         let second: Replicated<Account> = restart(second, &configs[1]).await;
         third.shutdown().await.unwrap();
         refuses(&first, &[3]).await;
@@ -133,6 +135,9 @@ async fn a_new_version_takes_effect_when_all_nodes_have_it() {
         until(async || programs_and_effects(&configs) == [(2, 2); 3]).await;
         assert_eq!(second.apply(Command::Refund(5)).await, Ok(105));
         assert_eq!(first.client().apply::<v1::Account>(&v1::Command::Pay(10)).await, Ok(114), "an old client");
+        for expected in [Ok((1, 110)), Err(FollowError::Upgraded { version: 2 }), Ok((2, 105)), Ok((2, 114))] {
+            assert_eq!(version_and_answer(&mut commands).await, expected);
+        }
         third.read(|_| ()).await.unwrap();
         drop(third);
         is_too_old(&configs[2]).await;
@@ -160,8 +165,11 @@ async fn a_learner_counts_until_it_is_removed() {
 #[tokio::test]
 async fn a_new_cluster_begins_with_its_own_version_and_stops_an_old_node_without_data() {
     let (_place, configs) = configs(3, Protocol::Multi);
-    let nodes = start_all::<Account>(&configs[..2]).await;
+    let mut nodes = start_all::<Account>(&configs[..1]).await;
+    let (_, mut commands) = nodes[0].follow_local(|_| ()).await.unwrap();
+    nodes.extend(start_all(&configs[1..2]).await);
     assert_eq!(nodes[0].apply(Command::Pay(10)).await, Ok(9));
+    assert_eq!(version_and_answer(&mut commands).await, Ok((2, 9)), "no state was upgraded");
     is_too_old(&configs[2]).await;
     assert_eq!(nodes[0].apply(Command::Refund(1)).await, Ok(8));
 }
@@ -228,6 +236,10 @@ async fn refuses(node: &Replicated<impl StateMachine<Command = Command, Answer =
     let old: NodeSet = old.iter().copied().map(NodeId).collect();
     until(async || matches!(node.apply(Command::Refund(5)).await.unwrap_err(), Error::Outdated(it) if it.nodes == old))
         .await;
+}
+
+async fn version_and_answer(commands: &mut Commands<Account>) -> Result<(u32, i64), FollowError> {
+    soon(commands.next()).await.map(|executed| (executed.version, executed.answer.unwrap()))
 }
 
 async fn is_too_old(config: &Config) {

@@ -8,6 +8,7 @@ use paxos_kv::{
     members::Objection,
 };
 
+use super::wording::for_handle;
 use crate::NodeError;
 
 /// Why a call of [`Replicated`](crate::Replicated) has no result. Only after [`Unknown`](Self::Unknown) can a command have
@@ -28,6 +29,8 @@ pub enum Error {
     Refused(Objection),
     /// The function of a read has panicked with this message. The node continues.
     Panicked(String),
+    /// The command was not executed, because its own type cannot encode and decode it. The text says what to change.
+    Encoding(String),
     /// This node no longer runs.
     Ended(NodeError),
 }
@@ -58,8 +61,9 @@ impl fmt::Display for Error {
             Self::Unknown(why) => write!(f, "outcome unknown: {why}"),
             Self::Failed(failure) => failure.fmt(f),
             Self::Outdated(outdated) => write!(f, "refused: {outdated}"),
-            Self::Refused(objection) => write!(f, "refused: {objection}"),
+            Self::Refused(objection) => write!(f, "refused: {}", for_handle(&objection.to_string())),
             Self::Panicked(message) => write!(f, "the read has panicked: {message}"),
+            Self::Encoding(why) => write!(f, "refused: {why}"),
             Self::Ended(why) => why.fmt(f),
         }
     }

@@ -14,7 +14,7 @@ use std::{
 
 use paxos_kv::{
     Ask, Reply, catch_panic,
-    client::{AskOwn, Client},
+    client::{AskOwn, Client, Runtime},
 };
 use paxos_messages::Slot;
 use paxos_node::AskError;
@@ -27,7 +27,9 @@ use tokio::{
 
 use super::{
     Error,
-    reports::{Phase, Reports, Store},
+    feed::{Feed, Reader},
+    reports::{Phase, Reports, Store, ended},
+    wording::{for_handle, node_error},
 };
 use crate::{
     NodeError,
@@ -42,18 +44,27 @@ pub(super) struct EmbeddedNode {
     pub(super) id: NodeId,
     pub(super) cluster: String,
     pub(super) client: Client,
+    /// Has the connections and timers of all callers, whose own runtimes may be idle.
+    pub(super) runtime: Runtime,
     pub(super) leader: watch::Receiver<Option<NodeId>>,
     pub(super) phase: watch::Receiver<Phase>,
     pub(super) stopping: Stopping,
     pub(super) shutdown: Once,
     store: watch::Receiver<Store>,
+    has_leader: bool,
     deadline: Duration,
-    /// The number of requests for the current slot that have begun.
-    requests: AtomicU64,
-    /// The number and the result of the last successful one. It is locked during a request.
-    current: AsyncMutex<(u64, Slot)>,
+    feed: Arc<Feed>,
+    slots: Arc<SlotRequests>,
     /// Closes when the node has ended. `drop` cannot wait for an async channel.
     running: Mutex<mpsc::Receiver<()>>,
+}
+
+/// The requests for the current slot.
+struct SlotRequests {
+    /// The number of requests that have begun.
+    begun: AtomicU64,
+    /// The number and the result of the last successful one. It is locked during a request.
+    last: AsyncMutex<(u64, Slot)>,
 }
 
 impl EmbeddedNode {
@@ -68,35 +79,33 @@ impl EmbeddedNode {
                 if let Error::Ended(why) = error {
                     return Err(why);
                 }
-                sleep(PAUSE).await;
+                node.runtime.enter(async { sleep(PAUSE).await }).await;
             }
         }
         Ok(node)
     }
 
     fn spawn(settings: Settings, run: fn(Host) -> Result<(), NodeError>) -> Result<Self, NodeError> {
-        let id = settings.id;
+        let (id, has_leader) = (settings.id, settings.protocol.has_leader());
         let (nodes, config) = settings.for_own_cluster();
+        let runtime = Runtime::start(format!("{id} handle")).map_err(NodeError::system)?;
+        let feed = Arc::new(Feed::new());
         let stopping = Stopping::default();
         let phase = watch::channel(Phase::Starts);
-        let store = watch::channel(Store::NONE);
+        let store = watch::channel(Store::default());
         let leader = watch::channel(None);
-        let reports = Reports {
-            phase: phase.0.clone(),
-            store: store.0,
-            leader: leader.0,
-            has_leader: settings.protocol.has_leader(),
-        };
+        let reports =
+            Reports { phase: phase.0.clone(), store: store.0, leader: leader.0, feed: Arc::clone(&feed), has_leader };
         let host = Host { settings, stopping: stopping.clone(), owner: Arc::new(reports) };
         let (runs, running) = mpsc::channel();
         let spawned = thread::Builder::new().name(format!("{id} host")).spawn(move || {
             let ended = catch_panic(|| run(host)).map_err(NodeError::Panicked).flatten();
-            phase.0.send_replace(Phase::Ended(ended.err().unwrap_or(NodeError::Stopped)));
+            phase.0.send_replace(Phase::Ended(ended.err().map_or(NodeError::Stopped, node_error)));
             drop(runs);
         });
         spawned.map_err(NodeError::system)?;
         let own = store.1.clone();
-        let client = Client::beside(nodes, &config, id, move || {
+        let client = Client::beside(nodes, &config, id, runtime.clone(), move || {
             let access = own.borrow().access.clone()?;
             Some(Arc::new(move |ask: Ask| access.ask(ask.into())) as AskOwn)
         });
@@ -104,21 +113,22 @@ impl EmbeddedNode {
             id,
             cluster: config.cluster,
             client,
+            runtime,
             leader: leader.1,
             phase: phase.1,
             stopping,
             shutdown: Once::new(),
             store: store.1,
+            has_leader,
             deadline: config.deadline,
-            requests: AtomicU64::new(0),
-            current: AsyncMutex::new((0, Slot(0))),
+            feed,
+            slots: Arc::new(SlotRequests { begun: AtomicU64::new(0), last: AsyncMutex::new((0, Slot(0))) }),
             running: Mutex::new(running),
         })
     }
 
     pub(super) async fn ended(&self) -> NodeError {
-        let _ = self.phase.clone().wait_for(|phase| matches!(phase, Phase::Ended(_))).await;
-        self.check().expect_err("the thread of the host reports the end before it closes the channel")
+        ended(&self.phase).await
     }
 
     fn check(&self) -> Result<(), NodeError> {
@@ -135,7 +145,7 @@ impl EmbeddedNode {
             async { Some(self.ended().await).filter(|why| !matches!(why, NodeError::Stopped | NodeError::Removed)) };
         select! {
             biased;
-            result = request => result.map_err(Into::into),
+            result = self.runtime.enter(request) => result.map_err(|error| self.explained(error.into())),
             Some(why) = failed => Err(Error::Unknown(why.to_string())),
         }
     }
@@ -143,23 +153,68 @@ impl EmbeddedNode {
     /// Runs a request that changes nothing, until the deadline or the end of the node.
     pub(super) async fn reading<T>(&self, request: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
         let late = |_| Error::NotDone(format!("{} has not answered within {:?}", self.id, self.deadline));
+        let request = async { timeout(self.deadline, request).await.map_err(late)? };
         select! {
             biased;
             why = self.ended() => Err(Error::Ended(why)),
-            result = timeout(self.deadline, request) => result.map_err(late)?,
+            result = self.runtime.enter(request) => result.map_err(|error| self.explained(error)),
+        }
+    }
+
+    /// The client only knows how its last attempt has failed. This node may know why.
+    fn explained(&self, error: Error) -> Error {
+        match error {
+            Error::NotDone(why) => {
+                let cause = self.obstacle().map(|obstacle| format!(". {} {obstacle}", self.id));
+                Error::NotDone(for_handle(&why) + &cause.unwrap_or_default())
+            }
+            Error::Unknown(why) => Error::Unknown(for_handle(&why)),
+            error => error,
+        }
+    }
+
+    /// Why this node cannot serve requests, as the rest of a sentence that begins with the node.
+    fn obstacle(&self) -> Option<&'static str> {
+        let waits = matches!(*self.phase.borrow(), Phase::Waits);
+        let has_no_leader = self.has_leader && self.leader.borrow().is_none();
+        let store = self.store.borrow();
+        if waits {
+            Some("has not started yet: it waits for `add_member` or `replace_member`, or for its host name")
+        } else if store.recovery.goes_on() {
+            Some(
+                "has found no data, so it votes only after all other nodes have answered. If this is the first start of a \
+                 new cluster, start all its nodes with `Start::NewCluster`",
+            )
+        } else if has_no_leader && store.applied == Slot(0) {
+            Some(
+                "knows no leader yet: a new cluster needs a quorum of nodes that were started with `Start::NewCluster`",
+            )
+        } else {
+            has_no_leader
+                .then_some("knows no leader: check that a quorum of nodes runs, and that they reach each other")
         }
     }
 
     /// A slot after all commands that were answered before this call. Concurrent reads share one request to the leader, but
     /// only one that begins after them.
     pub(super) async fn current_slot(&self) -> Result<Slot, Error> {
-        let earlier = self.requests.load(SeqCst);
-        let mut current = self.current.lock().await;
-        if current.0 <= earlier {
-            let number = self.requests.fetch_add(1, SeqCst) + 1;
-            *current = (number, self.client.current_slot().await?);
-        }
-        Ok(current.1)
+        let (client, slots) = (self.client.clone(), Arc::clone(&self.slots));
+        let earlier = slots.begun.load(SeqCst);
+        let request = async move {
+            let mut last = slots.last.lock().await;
+            if last.0 <= earlier {
+                let number = slots.begun.fetch_add(1, SeqCst) + 1;
+                *last = (number, client.current_slot().await?);
+            }
+            Ok(last.1)
+        };
+        self.runtime.run(request).await
+    }
+
+    /// Returns a function for a visit. It adds a reader of the commands, and returns it with the slot at which it begins.
+    pub(super) fn subscription(&self) -> impl FnOnce() -> (Reader, Slot) + Send + use<> {
+        let (feed, store) = (Arc::clone(&self.feed), self.store.clone());
+        move || (feed.reader(), store.borrow().applied)
     }
 
     /// Sends a request to this node, as soon as it has applied all slots below `slot`.

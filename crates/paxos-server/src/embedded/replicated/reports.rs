@@ -2,15 +2,17 @@
 
 use std::{any::Any, net::SocketAddr, sync::Arc};
 
-use paxos_kv::Output;
+use paxos_kv::{Output, Witness};
 use paxos_messages::Slot;
 use paxos_process::NodeId;
-use tokio::sync::watch::Sender;
+use tokio::sync::watch::{Receiver, Sender};
 
+use super::feed::Feed;
 use crate::{
     NodeError,
     node::{
         owner::{Access, Owner, Ready},
+        recovery::Recovery,
         settings::Settings,
     },
 };
@@ -20,6 +22,7 @@ pub(super) struct Reports {
     pub(super) phase: Sender<Phase>,
     pub(super) store: Sender<Store>,
     pub(super) leader: Sender<Option<NodeId>>,
+    pub(super) feed: Arc<Feed>,
     /// Without a leader, each store reports that it leads.
     pub(super) has_leader: bool,
 }
@@ -36,15 +39,27 @@ pub(super) enum Phase {
     Ended(NodeError),
 }
 
-/// The running store. Both fields are in one channel, because a store that starts again begins at an earlier slot.
+/// Waits until the node has ended, and returns the reason.
+pub(super) async fn ended(phase: &Receiver<Phase>) -> NodeError {
+    let _ = phase.clone().wait_for(|phase| matches!(phase, Phase::Ended(_))).await;
+    match &*phase.borrow() {
+        Phase::Ended(why) => why.clone(),
+        _ => unreachable!("the thread of the host reports the end before it closes the channel"),
+    }
+}
+
+/// The running store. All fields are in one channel, because a store that starts again begins at an earlier slot.
 pub(super) struct Store {
     pub(super) access: Option<Arc<dyn Access>>,
     /// The first slot that it has not applied.
     pub(super) applied: Slot,
+    pub(super) recovery: Recovery,
 }
 
-impl Store {
-    pub(super) const NONE: Self = Self { access: None, applied: Slot(0) };
+impl Default for Store {
+    fn default() -> Self {
+        Self { access: None, applied: Slot(0), recovery: Recovery::default() }
+    }
 }
 
 impl Owner for Reports {
@@ -54,6 +69,12 @@ impl Owner for Reports {
 
     fn waits(&self) {
         self.phase.send_replace(Phase::Waits);
+    }
+
+    fn prepare(&self, recovery: &Recovery) -> Option<Arc<dyn Witness>> {
+        self.store.send_modify(|store| store.recovery = recovery.clone());
+        self.feed.interrupt(); // an earlier store may have had readers
+        Some(self.feed.clone())
     }
 
     fn attach(&self, _: &Settings, node: Arc<dyn Access>) -> Result<Box<dyn Any>, NodeError> {
@@ -81,7 +102,7 @@ struct Attached(Sender<Store>, Sender<Option<NodeId>>);
 
 impl Drop for Attached {
     fn drop(&mut self) {
-        self.0.send_replace(Store::NONE);
+        self.0.send_replace(Store::default());
         publish(&self.1, None);
     }
 }
