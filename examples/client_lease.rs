@@ -24,6 +24,7 @@ use paxos::{
 };
 use paxos_kv::{
     Ask, Batch, Custom, NodePart, Operation, Options, PartEffects, Request, Service, SessionId, StateMachine, Timer,
+    process::{Effects, Event, Process},
 };
 use paxos_sim::Invariant;
 use serde::{Deserialize, Serialize};
@@ -101,7 +102,7 @@ struct Clerk {
 const TICK: Duration = Duration::from_millis(500);
 /// The number of ticks in a lease.
 const LEASE: u8 = 3;
-/// How long a request waits. It is shorter than the time after which the client library asks another node.
+/// How long a request waits at most. It is shorter than the time after which the client library asks another node.
 const WAIT: Duration = Duration::from_millis(750);
 
 impl NodePart<Lock> for Clerk {
@@ -139,8 +140,10 @@ impl NodePart<Lock> for Clerk {
     fn asked(&mut self, token: u64, query: Query, is_confirmed: bool, lock: &Lock, out: &mut PartEffects<'_, Lock>) {
         match query {
             Query::Wait { holder } if holder == lock.holder => {
+                if self.waiting.is_empty() {
+                    out.wake_after(WAIT); // only for the first request, because this starts the timer again
+                }
                 self.waiting.push((token, holder));
-                out.wake_after(WAIT);
             }
             Query::Wait { .. } => out.answer(token, &lock.holder),
             Query::Renew { name } => {
@@ -173,7 +176,11 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.ask(1, Request::client(0, Ask::Execute(paxos_kv::Command::Open { nonce: 7 }))).settle();
     cluster.ask(1, command(1, "ann")?).settle();
     cluster.fire(1, heartbeat).settle(); // the followers learn that ann has the lock
-    cluster.ask(3, Request::client(2, Ask::ReadStale(query(Query::Wait { holder: Some("ann".into()) })?)));
+    cluster.ask(3, wait(2)?);
+    // A second request would leave the timer alone. Otherwise, a steady flow of requests would keep all of them waiting.
+    let mut effects = Effects::new();
+    cluster.node(3).clone().step(Event::Request(wait(8)?), &mut effects);
+    assert!(effects.timers.is_empty() && effects.outputs.is_empty());
 
     println!("\nTime passes. ann renews her lease.");
     cluster.fire(1, tick).fire(1, tick);
@@ -213,6 +220,11 @@ fn command(token: u64, name: &str) -> Result<Request, paxos_kv::Failure> {
     let operation: Operation = Custom::<Lock>::operation(&Command::Take { name: name.into() })?;
     let command = paxos_kv::Command::Do { session: SessionId(1), sequence: token, acknowledged: 0, operation };
     Ok(Request::client(token, Ask::Execute(command)))
+}
+
+/// The request to wait until ann does not have the lock.
+fn wait(token: u64) -> Result<Request, paxos_kv::Failure> {
+    Ok(Request::client(token, Ask::ReadStale(query(Query::Wait { holder: Some("ann".into()) })?)))
 }
 
 /// The request of ann to renew her lease.

@@ -95,6 +95,11 @@ impl Outside<'_> {
         let (bank, test) = (read("examples/bank/src/main.rs"), read("examples/bank/tests/cluster.rs"));
         self.create("bank", &dependencies, &[("src/main.rs", &bank), ("tests/cluster.rs", &test)]);
 
+        // A node inside a program that has no flags.
+        let main = "#![allow(dead_code)]\nmod jobs;\n#[tokio::main(flavor = \"current_thread\")]\nasync fn main() {}\n";
+        let (page, jobs) = (read("docs/src/embedding.md"), read("crates/paxos-server/tests/embedded/jobs.rs"));
+        self.create("jobs", block(&page, "paxos-server ="), &[("src/main.rs", main), ("src/jobs.rs", &jobs)]);
+
         // A web service with a node inside, and the test of its life.
         let manifest = read("examples/seats/Cargo.toml").replace("path = \"../../crates/paxos-server\"", &self.source);
         self.create("seats", &manifest[manifest.find("[dependencies]").unwrap()..], &[]);
@@ -113,6 +118,7 @@ impl Outside<'_> {
     fn run_programs(&self) {
         run(&mut self.cargo("role", "run"));
         run(self.cargo("bank", "test").args(["--test", "cluster"]));
+        run(&mut self.cargo("jobs", "build"));
         run(self.cargo("seats", "test").args(["--test", "life"]));
         run(&mut self.cargo("store", "build"));
         let _node = start_store(&self.folder.join("client/paxos-cluster"));

@@ -60,7 +60,7 @@ pub async fn main() -> anyhow::Result<()> {
 fn json<T>(result: Result<T, Error>) -> Result<Json<T>, (StatusCode, String)> {
     result.map(Json).map_err(|error| match error {
         Error::Unknown(_) => (StatusCode::GATEWAY_TIMEOUT, error.to_string()), // it may have been executed
-        Error::Failed(_) | Error::Refused(_) => (StatusCode::BAD_REQUEST, error.to_string()),
+        Error::Failed(_) | Error::Encoding(_) | Error::Refused(_) => (StatusCode::BAD_REQUEST, error.to_string()),
         _ => (StatusCode::SERVICE_UNAVAILABLE, error.to_string()),
     })
 }
