@@ -5,10 +5,10 @@
 
 use std::{any::type_name, panic::RefUnwindSafe, sync::Arc, time::Duration};
 
-use paxos_codec::{decode, encode};
+use paxos_codec::decode;
 use paxos_kv::{
     Ask, Batch, Command, Custom, Failure, Found, Machine, NodePart, Operation, Outcome, Output, Program, Reply,
-    Request, SessionId, StateMachine, Survey,
+    Request, SessionId, StateMachine, Survey, encoding_mistake,
 };
 use paxos_messages::{Bytes, Slot, multi::Entry};
 use paxos_process::{NodeId, NodeSet};
@@ -177,12 +177,8 @@ impl<M: StateMachine, P: NodePart<M>> Load<Node<M, P>> for Application<M> {
 ///
 /// If a node could not decode it.
 pub(crate) fn readable<T: Serialize + DeserializeOwned>(request: T, what: &str, number: u64) -> T {
-    let mut bytes = Vec::new();
-    if let Err(error) = encode(&request, &mut bytes) {
-        panic!("the {what} for the number {number} cannot be encoded: {error}. {ADVICE}");
-    }
-    if let Err(error) = decode::<T>(&bytes) {
-        panic!("the {what} for the number {number} cannot be decoded: {error}. {ADVICE}");
+    if let Some(mistake) = encoding_mistake(&request) {
+        panic!("the {what} for the number {number} is invalid: {mistake}");
     }
     request
 }

@@ -101,7 +101,7 @@ fn a_long_answer_fails() {
 }
 
 #[test]
-#[should_panic(expected = "cannot be decoded")]
+#[should_panic(expected = "cannot be encoded and decoded again")]
 fn an_unreadable_command_fails() {
     Simulation::<Sum>::new(|_| Request::Text(Text(None, ()))).run(0..1);
 }

@@ -76,7 +76,8 @@ impl Bench {
         });
         let config = Config { deadline, attempt: HOUR, ..Config::new([].into(), "ours".into()) };
         let nodes = [(NodeId(1), std::net::SocketAddr::from(([127, 0, 0, 1], 0)).into())].into();
-        let client = Client::beside(nodes, &config, NodeId(1), move || Some(Arc::clone(&node)));
+        let runtime = paxos_kv::client::Runtime::start("test".into()).unwrap();
+        let client = Client::beside(nodes, &config, NodeId(1), runtime, move || Some(Arc::clone(&node)));
         Self { client, requests, machine: Machine::with(Custom::default()), refusals: 0, polls: Arc::default() }
     }
 
