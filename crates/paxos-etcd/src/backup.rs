@@ -11,7 +11,7 @@
 
 mod source;
 
-use std::{fs, mem::take, path::Path, sync::Arc};
+use std::{mem::take, sync::Arc};
 
 use paxos_coordination::{
     Call, Load,
@@ -82,13 +82,8 @@ pub(crate) fn parts(Load { revision, leases, kvs }: Load) -> Vec<Load> {
     keys.chain(leases.chunks(PART / 32).map(|it| Load { revision, kvs: Vec::new(), leases: it.to_vec() })).collect()
 }
 
-/// Returns all keys and leases of a file, and its checksum in hexadecimal digits.
-pub(crate) fn read(file: &Path) -> Result<(Load, String), BackupError> {
-    let bytes = file.is_file().then(|| fs::read(file)).ok_or(BackupError::Foreign)?;
-    let bytes = Bytes::from(bytes.map_err(|error| BackupError::Read(file.to_owned(), error))?);
-    if !bytes.starts_with(MAGIC) {
-        return Err(BackupError::Foreign);
-    }
+/// Returns all keys and leases of a file that begins with [`MAGIC`], and its checksum in hexadecimal digits.
+pub(crate) fn decode(bytes: &Bytes) -> Result<(Load, String), BackupError> {
     let body = bytes.split_last_chunk::<32>().filter(|(body, hash)| Sha256::digest(body)[..] == hash[..]);
     let (body, hash) = body.ok_or(BackupError::Damaged)?;
     let (mut rest, mut all) = (bytes.slice(MAGIC.len()..body.len().max(MAGIC.len())), Load::default());
@@ -98,7 +93,7 @@ pub(crate) fn read(file: &Path) -> Result<(Load, String), BackupError> {
     Ok((all, hash.iter().map(|byte| format!("{byte:02x}")).collect()))
 }
 
-const MAGIC: &[u8] = Backup::ETCDCTL_MAGIC;
+pub(crate) const MAGIC: &[u8] = Backup::ETCDCTL_MAGIC;
 const BLOCK: usize = 512;
 /// A message with several keys has at most this many bytes, so that it fits into a command.
 const PART: usize = 512 << 10;

@@ -67,7 +67,7 @@ pub fn run(command: Commands) -> anyhow::Result<ExitCode> {
             save.run(restore::open)
         }
         Commands::Restore(options) => match options.running() {
-            Ok(Some(cluster)) => restore::into_running(&options.file, cluster, &options.tls, options.json),
+            Ok(Some(cluster)) => restore::into_running(*options, &cluster),
             Ok(None) => options.run(restore::open),
             Err(reported) => Err(reported.into()),
         },

@@ -12,9 +12,8 @@ use paxos_server::{
     backup::{Backup, BackupError},
     etcd::{MACHINE, is_other_cluster},
     lines::on_stderr,
-    tls::ClientFlags,
     tools::{
-        backup::{Description, Opened},
+        backup::{Description, Opened, Restore as Options},
         output::{failed, invalid, tell},
     },
 };
@@ -22,24 +21,25 @@ use paxos_server::{
 use self::loading::{Cluster, Mismatch};
 use crate::backup;
 
-/// Reads a file for the commands that this program shares with `paxos`.
-pub(crate) fn open(file: &Path) -> Result<Opened, BackupError> {
-    let (content, source, description) = read(file)?;
+/// Decodes a file for the commands that this program shares with `paxos`.
+pub(crate) fn open(bytes: Vec<u8>) -> Result<Opened, BackupError> {
+    let (content, source, description) = decode(bytes)?;
     let store = Store::prepared(content).map_err(|_| BackupError::Damaged)?;
     Ok((Backup::prepared(source.as_deref(), store)?, description))
 }
 
 /// The command `restore --cluster` for a cluster that exists. It checks the whole file before it sends the first part.
-pub(crate) fn into_running(file: &Path, cluster: &Path, tls: &ClientFlags, json: bool) -> anyhow::Result<ExitCode> {
+pub(crate) fn into_running(mut options: Options, cluster: &Path) -> anyhow::Result<ExitCode> {
     let name = cluster.display();
     if is_other_cluster(cluster) {
         bail!(invalid(format_args!("the cluster in {name} does not serve the API of etcd")));
     }
-    let unusable = |error| invalid(format_args!("cannot restore {}: {error}", file.display()));
-    let (content, _, description) = read(file).map_err(unusable)?;
+    let (bytes, json) = (options.bytes(), options.json);
+    let unusable = |error| invalid(format_args!("cannot restore {}: {error}", options.source().display()));
+    let (content, _, description) = bytes.and_then(decode).map_err(unusable)?;
     Store::prepared(content.clone()).map_err(|_| unusable(BackupError::Damaged))?;
     let (nodes, mut config) = client::file::read(&cluster.join("cluster.toml")).map_err(invalid)?;
-    config.key = tls.added_to(config.key).map_err(invalid)?;
+    config.key = options.tls.added_to(config.key).map_err(invalid)?;
     let checksum = NonZeroU64::new(u64::from_str_radix(&description.checksum[..16], 16)?).unwrap_or(NonZeroU64::MIN);
     Cluster::at(nodes, config)?.restore(Restore::of(checksum), &content).map_err(|error| {
         let problem = match (error.downcast_ref(), error.downcast_ref::<Mismatch>()) {
@@ -60,19 +60,20 @@ pub(crate) fn into_running(file: &Path, cluster: &Path, tls: &ClientFlags, json:
 }
 
 /// The keys and leases in a file, the name of their cluster if the file has it, and the description for the user.
-fn read(file: &Path) -> Result<(Load, Option<String>, Description), BackupError> {
-    let (mut content, source, description) = match Backup::read(file) {
-        Ok(backup) if backup.summary().machine.as_deref() == Some(MACHINE) => {
-            let machine: Machine<Store> = backup.machine()?;
-            let content = machine.state().backup().ok_or(BackupError::Unfinished)?;
-            (content, Some(backup.summary().cluster.clone()), Description::of(&backup)?)
-        }
-        Ok(other) => return Err(BackupError::Machine(other.summary().machine.clone())),
-        Err(BackupError::Format) => {
-            let (content, checksum) = backup::read(file)?;
-            (content, None, Description::of_etcdctl(checksum))
-        }
-        Err(error) => return Err(error),
+fn decode(bytes: Vec<u8>) -> Result<(Load, Option<String>, Description), BackupError> {
+    let (mut content, source, description) = if bytes.starts_with(backup::MAGIC) {
+        let (content, checksum) = backup::decode(&bytes.into())?;
+        (content, None, Description::of_etcdctl(checksum))
+    } else {
+        let backup = match Backup::from_bytes(bytes) {
+            Ok(backup) if backup.summary().machine.as_deref() == Some(MACHINE) => backup,
+            Ok(other) => return Err(BackupError::Machine(other.summary().machine.clone())),
+            Err(BackupError::Format) => return Err(BackupError::Foreign),
+            Err(error) => return Err(error),
+        };
+        let machine: Machine<Store> = backup.machine()?;
+        let content = machine.state().backup().ok_or(BackupError::Unfinished)?;
+        (content, Some(backup.summary().cluster.clone()), Description::of(&backup)?)
     };
     let added = add_missing_leases(&mut content);
     if 0 < added {

@@ -60,7 +60,7 @@ pub fn replay(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
 
 /// Starts another program, waits until it ends, and returns its exit code. At Ctrl-C, both programs receive the signal.
 /// This one ignores it, and the other one decides what to do.
-fn wait_for(mut command: Command) -> anyhow::Result<ExitCode> {
+pub(crate) fn wait_for(mut command: Command) -> anyhow::Result<ExitCode> {
     ctrlc::set_handler(|| {}).context("cannot listen for Ctrl-C")?;
     let status = command.status().with_context(|| format!("cannot start {}", command.get_program().display()))?;
     let code = status.code().and_then(|code| u8::try_from(code).ok());

@@ -3,6 +3,8 @@
 //! It blocks the calling thread while it waits. For many requests at the same time, use a
 //! [`Connection`](crate::Connection).
 
+mod repeating;
+
 use std::{
     io::{ErrorKind, Read, Write},
     marker::PhantomData,
@@ -149,21 +151,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
     /// [`ClientError::is_unknown`] returns whether the request may have been executed, for example because only its
     /// answer was lost.
     pub fn ask(&mut self, request: &Q, deadline: Instant) -> Result<O, ClientError> {
-        if self.is_broken {
-            let why = "an earlier request was sent only in part, so the connection is closed";
-            return Err(ClientError::Unsent(why.into()));
-        }
-        left(deadline)?;
-        let id = self.next;
-        self.next += 1;
-        self.out.push(&(id, request)).map_err(|error| ClientError::Unsent(error.to_string()))?;
-        let length = self.out.unwritten().len();
-        if let Err(error) = write(&mut self.stream, self.out.unwritten(), deadline) {
-            self.is_broken = true;
-            let _ = self.stream.socket.shutdown(Shutdown::Both); // it may be closed already
-            return Err(error);
-        }
-        self.out.written(length);
+        let id = self.send(request, deadline)?;
         loop {
             let mut result = None;
             self.inbound.values(|answer: Answer<O>, _| match answer.result() {
@@ -176,6 +164,30 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
             }
             read(&mut self.stream, &mut self.inbound, deadline)?;
         }
+    }
+
+    /// Sends a request, and returns its ID.
+    fn send(&mut self, request: &Q, deadline: Instant) -> Result<u64, ClientError> {
+        if self.is_broken {
+            let why = "an earlier request was sent only in part, so the connection is closed";
+            return Err(ClientError::Unsent(why.into()));
+        }
+        left(deadline)?;
+        let id = self.next;
+        self.next += 1;
+        self.out.push(&(id, request)).map_err(|error| ClientError::Unsent(error.to_string()))?;
+        self.flush(deadline).map(|()| id)
+    }
+
+    fn flush(&mut self, deadline: Instant) -> Result<(), ClientError> {
+        let length = self.out.unwritten().len();
+        if let Err(error) = write(&mut self.stream, self.out.unwritten(), deadline) {
+            self.is_broken = true;
+            let _ = self.stream.socket.shutdown(Shutdown::Both); // it may be closed already
+            return Err(error);
+        }
+        self.out.written(length);
+        Ok(())
     }
 }
 
@@ -219,14 +231,14 @@ mod tests {
     use super::*;
     use crate::link::Seal;
 
-    #[test]
-    fn a_client_never_sends_the_rest_of_a_request_after_its_deadline() {
+    /// A client after its handshake, and the end of the node.
+    pub(super) fn connected() -> (Client<String, u8>, TcpStream) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         let stream = Blocking::call(stream, "", None, Instant::now()).unwrap();
-        let (mut node, _) = listener.accept().unwrap();
+        let (node, _) = listener.accept().unwrap();
         let (inbound, out, kinds) = (Inbound::new(), Outbound::new(Seal::none()), PhantomData);
-        let mut client = Client::<String, u8> {
+        let client = Client {
             stream,
             inbound,
             out,
@@ -236,6 +248,12 @@ mod tests {
             is_broken: false,
             kinds,
         };
+        (client, node)
+    }
+
+    #[test]
+    fn a_client_never_sends_the_rest_of_a_request_after_its_deadline() {
+        let (mut client, mut node) = connected();
         // The node reads nothing, so the buffers of the operating system are full after some requests.
         let request = "x".repeat(1_000_000);
         while !client.is_broken {

@@ -2,9 +2,11 @@
 
 use std::{
     env,
+    io::{self, Write as _},
     net::{SocketAddr, TcpListener},
     path::PathBuf,
-    process::ExitCode,
+    process::{Command, ExitCode},
+    thread,
 };
 
 use anyhow::Context as _;
@@ -13,6 +15,7 @@ use paxos_server::{
     IS_OPTIMISED,
     cluster::LocalCluster,
     etcd::{Clients, Commands},
+    tools::backup::PASSED_ON,
 };
 
 use crate::{output::called, whole};
@@ -77,10 +80,20 @@ pub enum EtcdCode {
 impl EtcdCode {
     /// Runs `command`. Another program reads it again from the command line, in which its name follows `words_before` words.
     pub(crate) fn run(self, command: Commands, words_before: usize) -> anyhow::Result<ExitCode> {
-        match self {
-            Self::Linked(run) => run(command),
-            Self::OtherProgram => whole::replace_with(&program(IS_OPTIMISED)?, env::args_os().skip(words_before)),
-        }
+        let consumed = match (self, command) {
+            (Self::Linked(run), command) => return run(command),
+            (Self::OtherProgram, Commands::Backup(mut command)) => command.consumed(),
+            (Self::OtherProgram, Commands::Restore(mut command)) => command.consumed(),
+            (Self::OtherProgram, _) => None,
+        };
+        let (program, arguments) = (program(IS_OPTIMISED)?, env::args_os().skip(words_before));
+        let Some(backup) = consumed else { return whole::replace_with(&program, arguments) };
+        // A temporary file would leave the unencrypted backup on a disk.
+        let (reader, mut writer) = io::pipe().context("cannot pass the backup on")?;
+        thread::spawn(move || writer.write_all(&backup)); // after an error, the reader finds a wrong checksum
+        let mut command = Command::new(program);
+        command.args(arguments).env(PASSED_ON, "1").stdin(reader);
+        whole::wait_for(command)
     }
 
     pub(crate) const fn is_linked(self) -> bool {

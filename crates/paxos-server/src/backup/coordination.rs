@@ -3,8 +3,6 @@
 //! A backup of the coordination service is not restored as it is. The new cluster would give out revisions a second time,
 //! and clients use them as fencing tokens. So `paxos-etcd`, which can decode the state, prepares another one.
 
-use std::{fs::File, io::Read as _, path::Path};
-
 use paxos_codec::decode_first;
 use paxos_kv::{Machine, State};
 use paxos_messages::{Slot, multi::Entry};
@@ -42,16 +40,13 @@ impl Backup {
         Ok(backup)
     }
 
-    /// Whether a file begins like a backup of the coordination service. A pipe is not read, because its bytes would be lost.
-    pub(crate) fn is_for_coordination(path: &Path) -> bool {
-        let mut head = Vec::new();
-        if !path.is_file() || File::open(path).and_then(|file| file.take(HEAD).read_to_end(&mut head)).is_err() {
-            return false;
-        }
+    /// Whether these bytes begin like a backup of the coordination service.
+    pub(crate) fn is_for_coordination(bytes: &[u8]) -> bool {
+        let head = &bytes[..bytes.len().min(HEAD)];
         let summary: Option<Summary> = head.strip_prefix(MAGIC).and_then(|mut rest| decode_first(&mut rest).ok());
         head.starts_with(Self::ETCDCTL_MAGIC) || summary.is_some_and(|it| it.machine.as_deref() == Some(COORDINATION))
     }
 }
 
 /// More bytes than a summary has.
-const HEAD: u64 = 64 << 10;
+const HEAD: usize = 64 << 10;

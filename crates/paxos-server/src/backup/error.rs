@@ -53,6 +53,10 @@ pub enum BackupError {
     Foreign,
     /// The backup comes from a coordination service that was loading another backup.
     Unfinished,
+    /// The file is compressed. This command unpacks it to standard output.
+    Compressed(&'static str),
+    /// This file or pipe is empty.
+    NoBytes(PathBuf),
 }
 
 impl BackupError {
@@ -73,6 +77,12 @@ impl fmt::Display for BackupError {
             Self::Exists(path) => write!(f, "{} has other data, which stay unchanged: use a new path", path.display()),
             Self::Format => {
                 f.write_str("the file is not a backup of `paxos backup`, or a later version has written it")
+            }
+            Self::Compressed(command) => {
+                write!(f, "the file is compressed: unpack it with `{command}`, into a file or a pipe")
+            }
+            Self::NoBytes(path) => {
+                write!(f, "{} is empty: check the command that should have written the backup", path.display())
             }
             Self::Damaged => f.write_str("the backup is damaged or incomplete: use another copy"),
             Self::Protocol => f.write_str(

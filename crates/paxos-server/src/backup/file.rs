@@ -13,7 +13,7 @@ use std::{
     fmt,
     fs::{self, File},
     hash::{BuildHasher, RandomState},
-    io::{self, Read as _, Write as _},
+    io::{self, Read, Write},
     path::Path,
 };
 
@@ -41,14 +41,27 @@ impl Backup {
     ///
     /// If the file cannot be read, is not a backup, or is damaged.
     pub fn read(path: impl AsRef<Path>) -> Result<Self, BackupError> {
-        let failed = |error| BackupError::Read(path.as_ref().to_owned(), error);
-        let mut file = File::open(&path).map_err(failed)?;
+        let bytes = File::open(&path).and_then(Self::bytes_of);
+        Self::from_bytes(bytes.map_err(|error| BackupError::Read(path.as_ref().to_owned(), error))?)
+    }
+
+    /// Reads `source` to its end if it begins like a backup, and otherwise only its beginning.
+    pub(crate) fn bytes_of(mut source: impl Read) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
-        (&file).take(MAGIC.len() as u64).read_to_end(&mut bytes).map_err(failed)?;
-        if !MAGIC.starts_with(&bytes) {
-            return Err(BackupError::Format);
+        source.by_ref().take(MAGIC.len().max(Self::ETCDCTL_MAGIC.len()) as u64).read_to_end(&mut bytes)?;
+        if bytes.starts_with(MAGIC) || bytes.starts_with(Self::ETCDCTL_MAGIC) {
+            source.read_to_end(&mut bytes)?;
         }
-        file.read_to_end(&mut bytes).map_err(failed)?;
+        Ok(bytes)
+    }
+
+    /// The same as [`read`](Self::read), for the content of a file.
+    #[doc(hidden)]
+    pub fn from_bytes(bytes: Vec<u8>) -> Result<Self, BackupError> {
+        if !bytes.starts_with(MAGIC) && !MAGIC.starts_with(&bytes) {
+            let compressed = COMPRESSED.iter().find(|(magic, _)| bytes.starts_with(magic));
+            return Err(compressed.map_or(BackupError::Format, |(_, command)| BackupError::Compressed(command)));
+        }
         match bytes.split_last_chunk::<CHECKSUM>() {
             Some((body, checksum)) if Sha256::digest(body)[..] == checksum[..] => Self::parse(bytes.into()),
             _ => None,
@@ -66,8 +79,8 @@ impl Backup {
         let path = path.as_ref();
         let mut unfinished = path.as_os_str().to_owned();
         unfinished.push(format!(".unfinished-{:x}", RandomState::new().hash_one(0)));
-        let saved = private_file().write(true).create_new(true).open(&unfinished).and_then(|mut file| {
-            file.write_all(self.file.as_slice())?;
+        let saved = private_file().write(true).create_new(true).open(&unfinished).and_then(|file| {
+            self.write_to(&file)?;
             file.sync_all()?;
             // Unlike a rename, a link never replaces a file. But some file systems have no links.
             fs::hard_link(&unfinished, path).or_else(|_| match path.symlink_metadata() {
@@ -78,6 +91,10 @@ impl Backup {
         let _ = fs::remove_file(&unfinished); // it may not exist
         let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         saved.and_then(|()| sync_directory(directory)).map_err(|error| BackupError::writing(path, error))
+    }
+
+    pub(crate) fn write_to(&self, mut sink: impl Write) -> io::Result<()> {
+        sink.write_all(self.file.as_slice())
     }
 
     /// Where the backup comes from, and what it may lack.
@@ -158,5 +175,14 @@ impl fmt::Debug for Backup {
 }
 
 pub(super) const MAGIC: &[u8] = b"paxos-backup/1\n";
+/// How compressed files begin, and the commands that unpack them.
+const COMPRESSED: [(&[u8], &str); 6] = [
+    (b"\x1f\x8b", "gzip -dc"),
+    (b"\x28\xb5\x2f\xfd", "zstd -dc"),
+    (b"\xfd7zXZ", "xz -dc"),
+    (b"BZh", "bzip2 -dc"),
+    (b"\x04\x22\x4d\x18", "lz4 -dc"),
+    (b"PK\x03\x04", "unzip -p"),
+];
 /// The length of the checksum in bytes.
 const CHECKSUM: usize = 32;

@@ -16,7 +16,8 @@
 //!
 //! 1. `content.rs` turns the records of a node into the content of a backup, and back.
 //! 2. `file.rs` has the format of the file, and `summary.rs` what it says about itself.
-//! 3. `take.rs` gets the records from a directory or a running node, whose side is `../downloads.rs`.
+//! 3. `take.rs` gets the records from a directory or a running node. `receive.rs` and `downloads.rs` are the two sides
+//!    of such a download.
 //! 4. `restore.rs` creates the data of a new cluster, and `coordination.rs` has what the coordination service needs for that.
 
 mod content;
@@ -24,6 +25,7 @@ mod coordination;
 pub(crate) mod downloads;
 mod error;
 mod file;
+mod receive;
 mod restore;
 mod summary;
 mod take;

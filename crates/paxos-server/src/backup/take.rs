@@ -7,9 +7,8 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use paxos_codec::decode_first;
 use paxos_kv::{Ask, Failure, Query, Reply, client::Config};
-use paxos_messages::Bytes;
+use paxos_messages::{Bytes, Slot};
 use paxos_node::{Client, ClientError, OldCopy, Store};
 use paxos_process::NodeId;
 
@@ -17,6 +16,7 @@ use super::{
     content::{Knowledge, MultiRecord, RaftRecord, Record},
     error::BackupError,
     file::Backup,
+    receive::{Asking, Remote, receive},
     summary::Summary,
 };
 use crate::{
@@ -31,7 +31,7 @@ use crate::{
 
 impl Backup {
     /// Takes a backup from the leader. It has every write that was acknowledged before this call. The deadline in
-    /// `config` limits the search for the leader, and each of its answers.
+    /// `config` limits the search for the leader, and each pause in its answers.
     ///
     /// # Errors
     ///
@@ -51,12 +51,8 @@ impl Backup {
             let failure = match inspect::leader(&inspected).map(|leader| confirmed(&config, leader, deadline)) {
                 None => without_leader(inspected),
                 Some(Err(error)) => error,
-                Some(Ok(operator)) => match Self::over_network(&config, operator, Claim::Complete) {
+                Some(Ok((operator, slot))) => match Self::over_network(&config, operator, Claim::Complete(slot)) {
                     Err(error @ BackupError::Unanswered(..)) if Instant::now() + PAUSE < deadline => error,
-                    // A leader that stops closes its connections, as an old one does after an unknown request.
-                    Err(BackupError::Outdated(leader)) if let Err(error) = confirmed(&config, leader, deadline) => {
-                        error
-                    }
                     result => return result,
                 },
             };
@@ -105,33 +101,40 @@ impl Backup {
         Self::of_knowledge(source, known)
     }
 
-    fn over_network(config: &Config, mut operator: Client<WireAsk, Reply>, claim: Claim) -> Result<Self, BackupError> {
-        let deadline = || Instant::now() + config.deadline;
-        Self::download(&config.cluster, operator.node(), claim, &mut |ask| operator.ask(&ask, deadline()))
+    fn over_network(config: &Config, operator: Operator, claim: Claim) -> Result<Self, BackupError> {
+        Self::download(&config.cluster, operator.node(), claim, &mut Remote { operator, patience: config.deadline })
     }
 
-    /// Takes a backup from the node that answers `ask`.
-    pub(crate) fn download(cluster: &str, node: NodeId, claim: Claim, ask: Asking<'_>) -> Result<Self, BackupError> {
-        let unanswered = |error| BackupError::Unanswered(node, error);
-        let unknown = |error| match error {
-            ClientError::Dismissed(_) => BackupError::Outdated(node),
-            error => unanswered(error),
+    /// Takes a backup from the node that `asking` reaches.
+    pub(crate) fn download(
+        cluster: &str,
+        node: NodeId,
+        claim: Claim,
+        asking: &mut dyn Asking,
+    ) -> Result<Self, BackupError> {
+        let failed = |error| match error {
+            // A node also closes a connection for other reasons, such as a timeout.
+            ClientError::Dismissed(reason) if reason.contains(UNKNOWN_REQUEST) => BackupError::Outdated(node),
+            error => BackupError::Unanswered(node, error),
         };
-        let Reply::Founding { protocol, .. } = ask(Ask::Founding.into()).map_err(unknown)? else {
+        let Reply::Founding { protocol, .. } = asking.ask(Ask::Founding.into()).map_err(failed)? else {
             return Err(BackupError::Protocol);
         };
-        let source = Summary { is_complete: claim == Claim::Complete, ..source(cluster, node, &protocol)? };
+        let source = Summary { is_complete: matches!(claim, Claim::Complete(_)), ..source(cluster, node, &protocol)? };
         // The records of Raft do not show which entries are chosen.
-        let Reply::Status(status) = ask(Ask::Status.into()).map_err(unanswered)? else {
-            return Err(unanswered(ClientError::Misunderstood("unexpected answer".into())));
+        let Reply::Status(status) = asking.ask(Ask::Status.into()).map_err(failed)? else {
+            return Err(failed(ClientError::Misunderstood("unexpected answer".into())));
         };
-        let id = ask(Question::Backup.into()).and_then(|reply| unpack(&reply)).map_err(unknown)?;
+        if matches!(claim, Claim::Complete(confirmed) if status.applied < confirmed) {
+            return Err(failed(ClientError::Unsent("the node has restarted, and has not caught up yet".into())));
+        }
         let receive = if source.protocol == Protocol::Raft { receive::<RaftRecord> } else { receive::<MultiRecord> };
-        let mut known = receive(id, ask).map_err(unanswered)?;
-        known.content.program = ask(Question::Program.into()).and_then(|reply| unpack(&reply)).map_err(unanswered)?;
-        if claim == Claim::Complete && known.content.end() < status.applied.0 {
+        let mut known = receive(asking).map_err(failed)?;
+        known.content.program =
+            asking.ask(Question::Program.into()).and_then(|reply| unpack(&reply)).map_err(failed)?;
+        if source.is_complete && known.content.end() < status.applied.0 {
             let why = format!("it has applied {} slots, but has sent {}", status.applied.0, known.content.end());
-            return Err(unanswered(ClientError::Misunderstood(why)));
+            return Err(failed(ClientError::Misunderstood(why)));
         }
         known.chosen = known.chosen.max(status.applied.0);
         known.is_behind |= claim == Claim::Behind;
@@ -155,32 +158,35 @@ impl Backup {
 /// What a leader has shown about the node that sends a backup.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Claim {
-    /// The node has applied all acknowledged writes.
-    Complete,
+    /// All acknowledged writes are below this slot, and the node has applied them.
+    Complete(Slot),
     /// The leader has slots that the node has not applied in time.
     Behind,
     /// No leader has answered, or none was asked.
     Unknown,
 }
 
-/// Sends a request to one node, and waits for the answer.
-type Asking<'a> = &'a mut dyn FnMut(WireAsk) -> Result<Reply, ClientError>;
+type Operator = Client<WireAsk, Reply>;
 
-/// A connection to `leader`, after which it has answered a linearizable read. The connection comes first, because a node that
-/// restarts after the read can have applied fewer slots.
-fn confirmed(config: &Config, leader: NodeId, deadline: Instant) -> Result<Client<WireAsk, Reply>, BackupError> {
+/// A connection to `leader`, and a slot that it has reached after a linearizable read. The connection comes last, because a
+/// node closes the idle connection of an operator after a few seconds.
+fn confirmed(config: &Config, leader: NodeId, deadline: Instant) -> Result<(Operator, Slot), BackupError> {
     let failed = |why: &dyn Display| BackupError::NoLeader(format!("{leader} has reported that it leads, but: {why}"));
     let address = config.nodes[&leader];
     let key = config.key.as_ref();
-    let operator = Client::operate(address, &config.cluster, key, deadline).map_err(|error| failed(&error))?;
-    let read = Ask::Read(Query::Get { key: Bytes::default() });
-    match Client::connect(address, &config.cluster, key, deadline).and_then(|mut client| client.ask(&read, deadline)) {
-        // An own state machine refuses this query, but only after the confirmation.
-        Ok(Reply::Found(_) | Reply::Failed(Failure::Unreadable)) => Ok(operator),
+    let mut client = Client::connect(address, &config.cluster, key, deadline).map_err(|error| failed(&error))?;
+    let mut ask = |ask: Ask| match client.ask(&ask, deadline) {
         Ok(Reply::Busy) => Err(failed(&ClientError::Busy)),
-        Ok(_) => Err(failed(&"no quorum has confirmed this")),
-        Err(error) => Err(failed(&error)),
-    }
+        answer => answer.map_err(|error| failed(&error)),
+    };
+    // An own state machine refuses this query, but only after the confirmation.
+    let (Reply::Found(_) | Reply::Failed(Failure::Unreadable)) = ask(Ask::Read(Query::Get { key: Bytes::default() }))?
+    else {
+        return Err(failed(&"no quorum has confirmed this"));
+    };
+    let Reply::Status(status) = ask(Ask::Status)? else { return Err(failed(&"it has not sent its status")) };
+    let operator = Client::operate(address, &config.cluster, key, deadline).map_err(|error| failed(&error))?;
+    Ok((operator, status.applied))
 }
 
 /// Why there is no backup, if none of these `answers` comes from a leader.
@@ -217,26 +223,26 @@ pub(super) fn source(cluster: &str, node: NodeId, words: &str) -> Result<Summary
     })
 }
 
-/// Receives all pages of the download with this ID.
-fn receive<R: Record>(id: u64, ask: Asking<'_>) -> Result<Knowledge, ClientError> {
-    let mut bytes = Vec::new();
-    loop {
-        match unpack::<Option<Bytes>>(&ask(Question::BackupPage(id).into())?)? {
-            None => {
-                return Err(ClientError::Refused("too many backups are in progress, or this one has paused".into()));
-            }
-            Some(page) if page.is_empty() => break,
-            Some(page) => bytes.extend_from_slice(page.as_slice()),
-        }
-    }
-    let mut unread = &bytes[..];
-    let mut records = Vec::<R>::new();
-    while !unread.is_empty() {
-        records.push(decode_first(&mut unread).map_err(|error| ClientError::Misunderstood(error.to_string()))?);
-    }
-    drop(bytes);
-    Ok(Knowledge::of(records))
-}
-
+/// All versions have these words in their reason when they close a connection because they cannot decode a request.
+const UNKNOWN_REQUEST: &str = "value of the expected type";
 /// The pause between two searches for the leader.
 const PAUSE: Duration = Duration::from_millis(100);
+
+#[cfg(test)]
+mod tests {
+    use paxos_codec::{decode, encode_long};
+
+    use super::*;
+
+    #[test]
+    fn only_a_node_that_cannot_decode_a_request_is_called_old() {
+        let is_old = |reason: &str| {
+            let mut node = |_: WireAsk| Err(ClientError::Dismissed(reason.into()));
+            matches!(Backup::download("paxos", NodeId(1), Claim::Unknown, &mut node), Err(BackupError::Outdated(_)))
+        };
+        let unknown = decode::<Ask>(&encode_long(&WireAsk::from(Question::Backup)).unwrap()).unwrap_err();
+        assert!(is_old(&unknown.to_string()));
+        assert!(!is_old("the client has sent nothing for 5s"));
+        assert!(!is_old("the client has not read its responses for 30s"));
+    }
+}

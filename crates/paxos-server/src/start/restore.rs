@@ -36,7 +36,9 @@ pub(super) fn restore(settings: &Settings) -> Result<(), NodeError> {
     restored.map_err(|error| {
         let variant = match error {
             BackupError::Damaged => NodeError::DamagedData,
-            BackupError::Format | BackupError::Machine(_) | BackupError::Exists(_) => NodeError::ForeignData,
+            BackupError::Format | BackupError::Compressed(_) | BackupError::Machine(_) | BackupError::Exists(_) => {
+                NodeError::ForeignData
+            }
             BackupError::InUse(_) => NodeError::Locked,
             BackupError::Write(..) | BackupError::Log(_) => NodeError::Disk,
             _ => NodeError::Config,

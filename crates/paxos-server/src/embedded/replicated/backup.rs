@@ -11,7 +11,10 @@ use tokio::{
 };
 
 use super::node::EmbeddedNode;
-use crate::backup::{Backup, BackupError, Claim, Summary};
+use crate::{
+    backup::{Backup, BackupError, Claim, Summary},
+    operator::wire::WireAsk,
+};
 
 impl EmbeddedNode {
     pub(super) async fn backup(&self, path: PathBuf) -> Result<Summary, BackupError> {
@@ -25,13 +28,13 @@ impl EmbeddedNode {
         });
         // Each request waits for this slot, because a node that finds out that it has lost its data starts again at slot 0.
         if let Ok(slot) = caught_up.await {
-            (claim, confirmed) = (Claim::Complete, slot);
+            (claim, confirmed) = (Claim::Complete(slot), slot);
         }
         let cluster = self.cluster.clone();
         let id = self.id;
         // Another thread does the long work. Its requests pass through this future, so they end when it is dropped.
         let (requests, mut requested) = mpsc::channel(1);
-        let mut ask = move |ask| {
+        let mut ask = move |ask: WireAsk| {
             let (reply, replied) = oneshot::channel();
             let _ = requests.blocking_send((ask, reply)); // if this fails, so does the next line
             replied.blocking_recv().unwrap_or(Err(ClientError::TimedOut))

@@ -1,5 +1,8 @@
 //! `paxos backup` and `paxos restore`. The work is done by `paxos_server::backup`.
 
+mod input;
+mod output;
+
 use std::{
     mem,
     path::{Path, PathBuf},
@@ -10,10 +13,12 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 use serde_json::{Value, json};
 
+pub use self::input::PASSED_ON;
+use self::{input::Input, output::Stream};
 use super::{
     command_line::{any_case, cluster_directory, needs_leader, program_of, protocols},
     knowledge,
-    output::{self, Reported, failed, grouped, invalid, tell},
+    output::{FAILED, Reported, failed, grouped, invalid, tell},
     target::Target,
 };
 use crate::{
@@ -40,8 +45,11 @@ use crate::{
 #[derive(clap::Args)]
 #[command(after_help = format!("{}.\n\n{SAVE}", needs_leader("A backup needs a log with a leader")))]
 pub struct Save {
-    /// File of the backup. An existing file is never replaced
+    /// File of the backup, which is never replaced, or a pipe. With -, the backup goes to standard output and the report to
+    /// standard error, or --check reads standard input
     file: PathBuf,
+    #[arg(skip)]
+    input: Input,
     /// Take what this running node knows, without a quorum
     #[arg(long, value_name = "ID", value_parser = args::node_id, conflicts_with_all = ["data", "check"])]
     node: Option<NodeId>,
@@ -61,6 +69,7 @@ pub(crate) const SAVE: &str = "Examples:
   cargo paxos backup shop.backup --node 3                  from a node without a quorum
   cargo paxos backup shop.backup --data paxos-cluster/n3   from a stopped node
   cargo paxos backup shop.backup --check
+  cargo paxos backup - | gzip > shop.backup.gz
 
 Exit code: 0 the backup is saved, or valid; 1 with --check: the file is damaged, or not a backup; 2 invalid arguments; \
 4 the command failed.";
@@ -74,8 +83,10 @@ Exit code: 0 the backup is saved, or valid; 1 with --check: the file is damaged,
 #[command(after_help = RESTORE, group = clap::ArgGroup::new("into").args(["cluster", "data"]).required(true))]
 #[group(skip)] // the variant that contains these options has a group with the same name
 pub struct Restore {
-    /// File of `cargo paxos backup`, or of `etcdctl snapshot save` from the coordination service
-    pub file: PathBuf,
+    /// File of `cargo paxos backup`, or of `etcdctl snapshot save` from the coordination service. - is standard input
+    file: PathBuf,
+    #[arg(skip)]
+    input: Input,
     /// New or empty directory for the cluster. For the coordination service, see --new-cluster
     #[arg(long, value_name = "DIR", value_parser = cluster_directory(), conflicts_with_all = ["id", "peers", "name"])]
     cluster: Option<PathBuf>,
@@ -128,28 +139,39 @@ Exit code: 0 restored; 2 invalid arguments; 4 the command failed.";
 impl Save {
     /// Whether only `paxos-etcd` can run this command.
     pub fn needs_etcd(&self) -> bool {
-        self.check && Backup::is_for_coordination(&self.file)
+        self.check && self.input.is_for_coordination(&self.file)
     }
 
-    pub fn run(self, open: Open) -> anyhow::Result<ExitCode> {
+    /// What [`needs_etcd`](Self::needs_etcd) has taken out of a pipe.
+    pub fn consumed(&mut self) -> Option<Vec<u8>> {
+        self.input.consumed(&self.file)
+    }
+
+    pub fn run(mut self, open: Open) -> anyhow::Result<ExitCode> {
+        let checked = self.check.then(|| self.input.take(&self.file).and_then(open));
         let refused = |error| self.refused(&error);
-        let opened = match (&self.data, self.node) {
-            _ if self.check => open(&self.file),
-            _ if self.file.exists() => Err(BackupError::Exists(self.file.clone())),
-            (Some(directory), _) => Backup::of_directory(directory).and_then(described),
-            (None, Some(node)) => Backup::of_node(&self.target.config()?, node).and_then(described),
-            (None, None) => Backup::of_cluster(&self.target.config()?).and_then(described),
+        let stream = if self.check { None } else { Stream::open(&self.file).map_err(refused)? };
+        let opened = match (checked, &self.data, self.node) {
+            (Some(checked), ..) => checked,
+            (None, Some(directory), _) => Backup::of_directory(directory).and_then(described),
+            (None, None, Some(node)) => Backup::of_node(&self.target.config()?, node).and_then(described),
+            (None, None, None) => Backup::of_cluster(&self.target.config()?).and_then(described),
         };
         let (backup, Description { mut fields, mut text, .. }) = opened.map_err(refused)?;
         if let Some((knows, age)) = self.age() {
             (fields["knows"], text) = (knows, format!("{text}\n{age}"));
         }
-        if !self.check {
+        let verdict = if self.check {
+            format!("{} is valid", input::name(&self.file).display())
+        } else if let Some(stream) = stream {
+            stream.write(&backup).map_err(refused)?;
+            format!("The backup is written to {}", stream.name.display())
+        } else {
             finish_despite_ctrl_c()?;
             backup.save(&self.file).map_err(refused)?;
-        }
-        let verdict = if self.check { "valid" } else { "saved" };
-        tell(self.target.json(), &fields, format_args!("{} is {verdict}.\n{text}", self.file.display()));
+            format!("{} is saved", self.file.display())
+        };
+        tell(self.target.json(), &fields, format_args!("{verdict}.\n{text}"));
         Ok(ExitCode::SUCCESS)
     }
 
@@ -172,7 +194,12 @@ impl Save {
     fn refused(&self, error: &BackupError) -> Reported {
         let reported = self.target.failed(error, false);
         match error {
-            BackupError::Damaged | BackupError::Format | BackupError::Foreign | BackupError::Unfinished
+            BackupError::Damaged
+            | BackupError::Format
+            | BackupError::Compressed(_)
+            | BackupError::NoBytes(_)
+            | BackupError::Foreign
+            | BackupError::Unfinished
                 if self.check =>
             {
                 return Reported(ExitCode::FAILURE);
@@ -190,7 +217,7 @@ impl Save {
 impl Restore {
     /// The running cluster of the coordination service that gets the keys. `None` if the command creates a cluster. The
     /// options decide this, and not the directory: a mistyped name must not create a cluster.
-    pub fn running(&self) -> Result<Option<&Path>, Reported> {
+    pub fn running(&self) -> Result<Option<PathBuf>, Reported> {
         let Some(directory) = self.cluster.as_deref().filter(|_| !self.new_cluster) else { return Ok(None) };
         if (self.nodes, self.port, self.protocol, self.quorums) != (None, None, None, Rule::Majority) {
             return Err(invalid("--nodes, --port, --protocol and --quorums need --new-cluster"));
@@ -201,15 +228,30 @@ impl Restore {
                 directory.display()
             )));
         }
-        Ok(Some(directory))
+        Ok(Some(directory.to_owned()))
     }
 
     /// Whether only `paxos-etcd` can run this command.
     pub fn needs_etcd(&self) -> bool {
-        Backup::is_for_coordination(&self.file)
+        self.input.is_for_coordination(&self.file)
     }
 
-    pub fn run(self, open: Open) -> anyhow::Result<ExitCode> {
+    /// What [`needs_etcd`](Self::needs_etcd) has taken out of a pipe.
+    pub fn consumed(&mut self) -> Option<Vec<u8>> {
+        self.input.consumed(&self.file)
+    }
+
+    /// The bytes of the backup. Call this only once.
+    pub fn bytes(&mut self) -> Result<Vec<u8>, BackupError> {
+        self.input.take(&self.file)
+    }
+
+    /// How messages name the backup.
+    pub fn source(&self) -> &Path {
+        input::name(&self.file)
+    }
+
+    pub fn run(mut self, open: Open) -> anyhow::Result<ExitCode> {
         let path = self.cluster.as_ref().or(self.data.as_ref()).ok_or_else(|| invalid("--cluster is missing"))?;
         let nodes = self.nodes.unwrap_or(3);
         let refused = |error| match error {
@@ -226,7 +268,7 @@ impl Restore {
         }
         let members = if self.id.is_some() { peers } else { NodeSet::first(nodes) };
         let quorums = rule.of(members).map_err(|problem| invalid(format_args!("--quorums {rule}: {problem}")))?;
-        let (backup, Description { fields, text, .. }) = open(&self.file).map_err(refused)?;
+        let (backup, Description { fields, text, .. }) = self.input.take(&self.file).and_then(open).map_err(refused)?;
         let protocol = self.protocol.unwrap_or(backup.summary().protocol);
         protocol.entry().allows(rule).map_err(invalid)?;
         let machine = backup.summary().machine.as_deref();
@@ -268,14 +310,14 @@ impl Restore {
     }
 }
 
-/// How a program reads the file of a backup.
-pub type Open = fn(&Path) -> Result<Opened, BackupError>;
+/// How a program decodes the bytes of a backup.
+pub type Open = fn(Vec<u8>) -> Result<Opened, BackupError>;
 /// A backup that can be restored, and the description of its file.
 pub type Opened = (Backup, Description);
 
-/// Reads a backup that is restored without changes.
-pub fn open(file: &Path) -> Result<Opened, BackupError> {
-    Backup::read(file).and_then(described)
+/// Decodes a backup that is restored without changes.
+pub fn open(bytes: Vec<u8>) -> Result<Opened, BackupError> {
+    Backup::from_bytes(bytes).and_then(described)
 }
 
 fn described(backup: Backup) -> Result<Opened, BackupError> {
@@ -329,7 +371,7 @@ fn finish_despite_ctrl_c() -> Result<(), ctrlc::Error> {
     let mut was_pressed = false;
     ctrlc::set_handler(move || {
         if mem::replace(&mut was_pressed, true) {
-            process::exit(output::FAILED.into());
+            process::exit(FAILED.into());
         }
         on_stderr("The files are being written. Press Ctrl-C again to stop before they are complete.");
     })

@@ -3,9 +3,12 @@
 use std::{
     error::Error,
     fmt::{self, Display},
-    io::{self, Write as _},
+    io::{self, Write},
     process::{ExitCode, exit},
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    sync::{
+        OnceLock,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
 };
 
 use serde_json::{Value, json};
@@ -42,6 +45,20 @@ pub fn may_change_cluster() {
 
 static MAY_CHANGE: AtomicBool = AtomicBool::new(false);
 
+/// Where the lines of a command go if standard output carries its data.
+pub(super) enum Lines {
+    Stderr,
+    /// After `2>&1`, they would damage the data.
+    Nowhere,
+}
+
+/// Keeps all later lines out of standard output.
+pub(super) fn print_lines(lines: Lines) {
+    let _ = LINES.set(lines); // a command has only one output
+}
+
+static LINES: OnceLock<Lines> = OnceLock::new();
+
 /// Prints `fields` if the user wants JSON, or else `text`.
 pub fn tell(json: bool, fields: &Value, text: impl Display) {
     if json { say(fields) } else { say(text) }
@@ -62,7 +79,11 @@ pub fn try_say(line: impl Display) -> io::Result<()> {
 ///
 /// The same as for [`try_say`].
 pub fn write(bytes: &[u8]) -> io::Result<()> {
-    let mut out = io::stdout().lock();
+    let out: &mut dyn Write = match LINES.get() {
+        None => &mut io::stdout().lock(),
+        Some(Lines::Stderr) => &mut io::stderr().lock(),
+        Some(Lines::Nowhere) => &mut io::sink(),
+    };
     match out.write_all(bytes).and_then(|()| out.flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         written => written,
