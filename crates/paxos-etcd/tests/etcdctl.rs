@@ -188,6 +188,10 @@ fn a_backup_is_restored_into_a_new_cluster() {
     for _ in 0..2 {
         assert_eq!(restore(&new), (0, "Restored 4 keys and 1 leases from revision 5.\n".into()));
     }
+    for command in ["backup - --check", "restore /dev/stdin --cluster piped --new-cluster"] {
+        let output = old.run(1, &format!("cat backup | '{PROGRAM}' {command}"));
+        assert!(output.status.success() && String::from_utf8_lossy(&output.stdout).contains("Keys: 4."), "{output:?}");
+    }
     let keys = |cluster: &Cluster| cluster.etcdctl(2, "get --prefix '' --write-out fields | tail -n +5 | cksum");
     assert_eq!(keys(&new), keys(&old));
     assert!(new.etcdctl(3, &format!("lease timetolive {lease} --keys")).contains("attached keys([leased])"));

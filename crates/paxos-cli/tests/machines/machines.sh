@@ -28,6 +28,8 @@ machine() {
     ip link add "cable$1" type veth peer name eth0 netns "$(cat "$at/pid")"
     ip link set "cable$1" master switch up
     ssh "10.0.0.$1" "ip link set lo up && ip address add 10.0.0.$1/24 dev eth0 && ip link set eth0 up"
+    # All but the first have a disk for the data.
+    [ $1 = 1 ] || ssh "10.0.0.$1" "mkdir /var/lib/paxos && mount -t tmpfs disk /var/lib/paxos && mkdir /var/lib/paxos/lost+found"
 }
 ip link add switch address 02:00:00:00:00:01 up type bridge
 ip address add 10.0.0.100/24 dev switch
@@ -49,6 +51,15 @@ has_the_metrics_of_the_page() {
 no_alarm() {
     for line in 'paxos_leads 1' 'paxos_failures_tolerated 1' 'paxos_peers_with_different_state 0'; do eventually shows "$line"; done
     for n in $running; do grep -x START=--expect-data "$PLACE/10.0.0.$n/etc/paxos/start.env"; done
+}
+
+# The commands of the section "Restore" must fail. With an argument, such a command of ssh fails on the last machine.
+restore_fails() {
+    local broken=${1:-}
+    if (
+        ssh() { [[ -z $broken || $* != *10.0.0.4*"$broken"* ]] && command ssh "$@"; }
+        eval "$(sed -n '/^## Restore/,$p' "$PAGE" | sed -n '/^```sh/,/^```$/{/^```/!p}')"
+    ); then exit 1; fi
 }
 
 after() {
@@ -81,10 +92,24 @@ after() {
         'Back up')
             # Only with the vote of the new machine can this write succeed.
             ssh 10.0.0.1 systemctl stop paxos
-            paxos kv put --deadline 60s colour red ;;
+            paxos kv put --deadline 60s colour red
+            before_restore=$(processes; cat "$PLACE"/*/etc/paxos/node.env)
+            head -c 100 "$BACKUP" > cut
+            BACKUP=cut restore_fails
+            ssh 10.0.0.4 mkdir -p /var/lib/paxos/shop-2/other
+            restore_fails
+            ssh 10.0.0.4 rm -r /var/lib/paxos/shop-2
+            [ "$(processes; cat "$PLACE"/*/etc/paxos/node.env)" = "$before_restore" ]
+            restore_fails 'systemctl enable'
+            [ "$(value colour)" = red ]
+            for step in 'systemctl stop' 'systemctl start'; do restore_fails "$step"; done
+            # Two new nodes run, and the next attempt must keep their write.
+            for n in 1 2; do ready 10.0.0.$n; done
+            paxos kv put --deadline 60s --name shop-2 size large ;;
         Restore)
             no_alarm
-            [ "$(value colour) $(value count)" = "blue $(cat written)" ] ;;
+            [ "$(value colour) $(value count) $(value size)" = "blue $(cat written) large" ]
+            for n in $running; do ssh "10.0.0.$n" test -s /var/lib/paxos/data/wal; done ;;
         *) return ;;
     esac
     echo "checked: $1"

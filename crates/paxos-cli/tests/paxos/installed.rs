@@ -55,6 +55,9 @@ fn the_coordination_service_needs_no_cargo() {
     installed.succeeds("backup saved --check");
     let advice = installed.succeeds("restore saved --cluster new --new-cluster");
     assert!(advice.contains("Start each node: paxos etcd node "), "{advice}");
+    let mut piped = installed.command("backup - --check");
+    let (code, stdout, stderr) = run(piped.stdin(fs::File::open(installed.0.path().join("saved")).unwrap()));
+    assert!(code == 0 && stdout.contains("Leases: 0"), "{stdout}{stderr}");
 }
 
 /// A directory with only the program.

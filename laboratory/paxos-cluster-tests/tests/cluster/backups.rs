@@ -13,6 +13,7 @@ fn backups_are_taken_checked_and_restored() {
     cluster.all_equal();
     cluster.stop_node("n3");
     cluster.follow("backups", &[]);
+    cluster.follow("backup_pipes", &[]);
     cluster.stop_node("n2");
     let mut without_quorum = paxos("backup none --cluster cluster --deadline 300ms");
     ends_with(without_quorum.current_dir(cluster.path()), 4, &["no leader confirms", "--node ID"]);
