@@ -68,10 +68,19 @@ impl Monitor {
             (GAUGE, "paxos_etcd_call_bytes", "Memory of open calls and unsent responses.", bytes),
         ];
         let expiry = self.port.tls.as_ref().and_then(HttpTls::expiry).map(|end| {
-            (GAUGE, "paxos_etcd_certificate_expiry_timestamp_seconds", "When the certificate for clients ends.", end)
+            (
+                GAUGE,
+                "paxos_etcd_certificate_expiry_timestamp_seconds",
+                "When the certificate for clients or its authority ends.",
+                end,
+            )
+        });
+        let refused = self.port.tls.as_ref().map(|tls| {
+            let what = "Whether the files of TLS for clients have changed, but the earlier ones stay in use.";
+            (GAUGE, "paxos_etcd_certificate_renewal_refused", what, tls.has_refused_renewal().into())
         });
         let lines = |(kind, name, what, value)| format!("{}{name} {value}\n", head(kind, name, what));
-        let text: String = of_member.into_iter().chain(of_server).chain(expiry).map(lines).collect();
+        let text: String = of_member.into_iter().chain(of_server).chain(expiry).chain(refused).map(lines).collect();
         let mut started = head(COUNTER, "grpc_server_started_total", "Calls that have begun.");
         let mut handled = head(COUNTER, "grpc_server_handled_total", "Calls that have ended.");
         for ((path, shape), (begun, ended)) in METHODS.iter().zip(&self.calls) {

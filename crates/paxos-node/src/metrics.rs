@@ -64,7 +64,16 @@ impl Counts {
     fn write_tls(&self, text: &mut String) {
         let Some(expiry) = self.certificate_expiry else { return };
         for (name, what, value) in [
-            ("paxos_certificate_expiry_timestamp_seconds", "When the first certificate of this node ends.", expiry),
+            (
+                "paxos_certificate_expiry_timestamp_seconds",
+                "When a certificate of this node or its authority ends.",
+                expiry,
+            ),
+            (
+                "paxos_certificate_renewal_refused",
+                "Whether the files of TLS have changed, but the earlier ones stay in use.",
+                self.has_refused_renewal.into(),
+            ),
             ("paxos_plaintext_connections", "Open incoming connections without TLS.", self.plaintext_open),
             ("paxos_plaintext_connections_total", "Accepted connections without TLS.", self.plaintext_accepted),
         ] {

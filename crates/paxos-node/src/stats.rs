@@ -50,8 +50,10 @@ pub struct Counts {
     pub plaintext_accepted: u64,
     /// How many of them are open.
     pub plaintext_open: u64,
-    /// With TLS: when the first certificate of this node ends, in seconds since 1970.
+    /// With TLS: when the first certificate of this node or of its authorities ends, in seconds since 1970.
     pub certificate_expiry: Option<u64>,
+    /// The value of [`Tls::has_refused_renewal`](crate::Tls::has_refused_renewal).
+    pub has_refused_renewal: bool,
 }
 
 /// The traffic with one peer.

@@ -250,11 +250,19 @@ fn clients_need_a_certificate_if_the_node_has_an_authority() {
         if authority.ends_with("false") {
             let metrics = client.replace("/version", "/metrics");
             until("\npaxos_etcd_certificate_expiry_timestamp_seconds ", || node.shell(&metrics));
-            node.shell(
-                "openssl req -new -key node.key -subj /CN=node -addext subjectAltName=IP:127.0.0.1 |
-                 openssl x509 -req -copy_extensions copy -CA ca.pem -CAkey ca.key -days 0 -out old.pem && mv old.pem node.pem",
-            );
-            node.logs("node.pem has expired");
+            for (options, address, cause) in [
+                ("-CA ca.pem -CAkey ca.key -days -1", "127.0.0.1", "node.pem has expired"),
+                ("-CA ca.pem -CAkey ca.key", "127.0.0.2", "node.pem is not valid for the name 127.0.0.1"),
+                ("-key node.key", "127.0.0.1", "node.pem is self-signed"),
+            ] {
+                node.shell(&format!(
+                    "openssl req -new -key node.key -subj /CN=node -addext subjectAltName=IP:{address} |
+                     openssl x509 -req -copy_extensions copy {options} -out bad.pem && mv bad.pem node.pem"
+                ));
+                until("\npaxos_etcd_certificate_renewal_refused 1", || node.shell(&metrics));
+                node.logs(cause);
+                until("OK", || node.shell(&format!("{etcdctl} put colour blue")));
+            }
         }
     }
 }

@@ -45,8 +45,7 @@ impl Stream {
         }
         let rights = match (first == [TLS_HANDSHAKE], key.and_then(Key::tls)) {
             (true, Some(tls)) => {
-                let sessions = tls.sessions()?;
-                let (io, rights) = Box::pin(sessions.accept(socket)).await?;
+                let (io, rights) = Box::pin(tls.accept(socket)).await?;
                 return Ok((Self { io: Mutex::new(io), is_encrypted: true }, rights));
             }
             (true, None) => Rights::Nothing("the caller uses TLS, but this node was started without certificates".into()),

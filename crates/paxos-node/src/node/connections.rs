@@ -59,7 +59,8 @@ impl Endpoint {
         let receivers = if changing.is_some() { (0..NodeId::LIMIT).map(NodeId).collect() } else { peers };
         let ((net, queues), pasts) = (Queues::new(receivers, stats.clone()), Pasts::new(id, known.clone()));
         warn_if_open(id, address, self.key.as_ref());
-        let watching = self.key.as_ref().and_then(Key::tls).map(|tls| tls.clone().watch(id, stats.clone()));
+        let watching =
+            self.key.as_ref().and_then(Key::tls).map(|tls| tls.clone().watch(id, roster.clone(), stats.clone()));
 
         let leases = leases.unwrap_or_default();
         let own = Own {

@@ -5,4 +5,5 @@ pub mod args;
 pub(crate) mod config;
 pub(crate) mod identity;
 pub(crate) mod node_error;
+pub(crate) mod problem;
 pub mod tls;

@@ -9,6 +9,8 @@ use std::{
 use clap::builder::BoolishValueParser;
 use paxos_node::{HttpTls, Key, Tls, TlsOptions};
 
+use crate::options::problem::Problem;
+
 /// The certificates of a client.
 #[derive(Clone, Default, clap::Args)]
 pub struct ClientFlags {
@@ -102,12 +104,16 @@ impl NodeFlags {
 
     /// Removes the flags that etcd uses for its port for clients, and reads their files. The remaining flags are for the links
     /// between nodes. The arguments come from the --config file, and the error is for the user.
-    pub(crate) fn take_for_etcd(&mut self, written: TlsOptions, auth: Option<bool>) -> Result<Option<HttpTls>, String> {
+    pub(crate) fn take_for_etcd(
+        &mut self,
+        written: TlsOptions,
+        auth: Option<bool>,
+    ) -> Result<Option<HttpTls>, Problem> {
         let options = take(&mut self.clients).options().or(written, Path::new(""));
         let auth = self.client_cert_auth.take().map(|flag| flag.eq_ignore_ascii_case("true")).or(auth);
         if auth == Some(true) && options.trusted_ca_file.is_none() {
             return Err("--client-cert-auth needs --trusted-ca-file, with the authorities of the clients".into());
         }
-        (!options.is_empty()).then(|| HttpTls::read(options)).transpose().map_err(|error| error.to_string())
+        (!options.is_empty()).then(|| HttpTls::read(options)).transpose().map_err(|error| Problem::of_tls(&error))
     }
 }

@@ -2,14 +2,22 @@
 
 use std::{
     backtrace::{Backtrace, BacktraceStatus},
-    io, panic, process,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    io::{self, Write as _},
+    panic, process,
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
     thread,
+    time::Duration,
 };
 
 use anyhow::Context;
 
-use crate::os::lines::on_stderr;
+use crate::os::{
+    lines::{Log, on_stderr},
+    threads::spawn,
+};
 
 /// Requests of the user to stop the node: Ctrl-C, SIGTERM and, if enabled, the end of stdin. A request does not end the
 /// process at once, not even while the node starts. A new node must first record that it is new. Otherwise, its empty
@@ -35,7 +43,7 @@ pub(crate) enum Haste {
 }
 
 impl Stopping {
-    /// Starts to listen for these requests.
+    /// Starts to listen for these requests. A second signal ends the process even if the node cannot stop.
     ///
     /// # Errors
     ///
@@ -43,7 +51,14 @@ impl Stopping {
     pub(crate) fn listen(with_stdin: bool) -> anyhow::Result<Self> {
         let stopping = Self::default();
         let requested = stopping.clone();
-        on_request(with_stdin, move |haste| requested.request(haste))
+        let signals = Arc::new(AtomicUsize::new(0));
+        let request = move |haste| {
+            if haste == Haste::HandOver && signals.fetch_add(1, Relaxed) == 1 {
+                spawn("exit", exit_soon).unwrap_or_else(|_| exit_soon());
+            }
+            requested.request(haste);
+        };
+        on_request(with_stdin, request)
             .context("this node needs a process of its own: inside another program, use `Replicated::start`")?;
         Ok(stopping)
     }
@@ -73,6 +88,14 @@ impl Stopping {
     fn requested(&self) -> MutexGuard<'_, Requested> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// A node waits for its disk when it stops, and a disk can hang. To exit without it is as safe as a crash.
+fn exit_soon() {
+    thread::sleep(LAST_MOMENT);
+    tracing::warn!(target: "paxos::node", "exits after a second signal, although the node has not stopped. Its disk may hang");
+    let _ = Log.flush(); // this never fails
+    process::exit(0);
 }
 
 /// Calls `stop` at Ctrl-C, at SIGTERM and, with `with_stdin`, at the end of stdin. The last one means that the program that
@@ -126,13 +149,28 @@ pub(crate) fn at_a_panic_with(explain: Box<dyn Fn(&str) -> String + Send + Sync>
 pub fn not_with_the_terminal() {
     #[cfg(unix)]
     {
-        use nix::sys::signal::{SigSet, Signal};
         let status = std::fs::read_to_string("/proc/self/status");
         if status.map_or_else(|_| child_ignores_hangup(), |status| ignores_hangup(&status)) {
-            // All threads and child processes that this thread starts inherit the blocked signal.
-            let _ = SigSet::from(Signal::SIGHUP).thread_block(); // fails only for an invalid argument
+            block_hangup();
         }
     }
+}
+
+/// The same for a node, which also ignores SIGHUP if it has no terminal. The signal then comes from a hook that has renewed
+/// certificates or rotated logs. The node needs no signal for either, and a service manager would not start it again.
+pub(crate) fn only_with_a_terminal() {
+    not_with_the_terminal();
+    #[cfg(unix)]
+    if std::fs::File::open("/dev/tty").is_err() {
+        block_hangup();
+    }
+}
+
+/// All threads and child processes that this thread starts inherit the blocked signal.
+#[cfg(unix)]
+fn block_hangup() {
+    use nix::sys::signal::{SigSet, Signal};
+    let _ = SigSet::from(Signal::SIGHUP).thread_block(); // fails only for an invalid argument
 }
 
 /// Whether a process with this `/proc/PID/status` ignores SIGHUP, which is signal 1.
@@ -158,6 +196,7 @@ fn child_ignores_hangup() -> bool {
 pub fn collect_orphans() {
     #[cfg(unix)]
     if process::id() == 1 {
+        only_with_a_terminal(); // the new thread would otherwise receive SIGHUP
         thread::spawn(collect_children);
     }
 }
@@ -174,7 +213,9 @@ fn collect_children() -> ! {
 
 /// How long to wait before the next look for orphans if there are none.
 #[cfg(unix)]
-const BETWEEN_LOOKS: std::time::Duration = std::time::Duration::from_secs(1);
+const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+/// How long a node may take to stop after a second signal.
+const LAST_MOMENT: Duration = Duration::from_secs(1);
 /// The exit code of a node that has failed.
 const FAILED: i32 = 4;
 
@@ -238,11 +279,7 @@ mod tests {
     #[cfg(target_os = "linux")]
     #[test]
     fn orphans_are_collected() {
-        use std::{
-            io::Read as _,
-            process::Stdio,
-            time::{Duration, Instant},
-        };
+        use std::{io::Read as _, process::Stdio, time::Instant};
 
         use nix::{sys::signal::kill, unistd::Pid};
         if env::var_os(INNER).is_some() {

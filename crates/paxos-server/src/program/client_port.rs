@@ -105,6 +105,10 @@ impl Serve {
     /// Starts the server of this node.
     pub(crate) fn start(&self, settings: &Settings, node: Arc<dyn Access>) -> anyhow::Result<Box<dyn Any>> {
         let (nodes, config) = settings.for_own_cluster();
+        if let Some(tls) = &self.tls {
+            tls.is_reached_at(&self.listen.to_string());
+            tls.is_reached_at(self.advertised.split_once("://").map_or(&self.advertised, |(_, address)| address));
+        }
         let metrics = Arc::clone(&self.metrics);
         let warning = Arc::clone(&self.warning);
         let port = Port { tls: self.tls.clone(), node: Arc::clone(&node), metrics, warning };

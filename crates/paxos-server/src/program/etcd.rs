@@ -23,7 +23,10 @@ use crate::{
     Protocol,
     cluster::DESCRIPTION,
     node::settings::Settings,
-    options::args,
+    options::{
+        args,
+        problem::{Problem, resolved},
+    },
     program::{
         client_port::Serve,
         flags::{Flags, Given, file},
@@ -88,7 +91,8 @@ const NODE: &str = "Examples:
     2 = \"10.0.0.2:2380\"
     3 = \"10.0.0.3:2380\"
 
-Exit code: 0 stopped on request, or removed from the cluster; 2 invalid arguments; 4 the node failed.";
+Exit code: 0 stopped on request, or removed from the cluster; 2 invalid arguments; 4 the node failed,
+or a file or host in its options is not available yet.";
 
 const RESTORE: &str = "Examples:
   cargo paxos etcd restore backup --cluster new --new-cluster
@@ -115,7 +119,7 @@ pub struct Node {
     /// Serve clients at this address. With HOST:PORT+, node 2 uses the next port, and so on [default: port 2379 of
     /// 127.0.0.1; if the peers are on this machine, node 2 uses 22379, node 3 uses 32379, …]
     #[arg(long = "listen-clients", alias = "clients", env = "PAXOS_CLIENTS", value_name = "ADDR")]
-    clients: Option<Clients>,
+    clients: Option<NamedClients>,
     /// Tell clients to use this address or URL, for example that of a proxy [default: that of --listen-clients; instead of 0.0.0.0, the
     /// host in --peers]
     #[arg(long, env = "PAXOS_ADVERTISE", value_name = "URL")]
@@ -139,6 +143,13 @@ pub enum Clients {
     At(SocketAddr),
     /// Node 1 at this address, and the other nodes at the next ports.
     From(SocketAddr),
+}
+
+/// [`Clients`] before its host name is resolved.
+#[derive(Clone)]
+struct NamedClients {
+    address: Address,
+    is_first: bool,
 }
 
 impl Node {
@@ -208,7 +219,7 @@ impl Settings {
     }
 
     /// Checks the options that only such a node has. The error is for the user.
-    fn client_address(&self, given: Option<Clients>, written: Option<&str>) -> Result<SocketAddr, String> {
+    fn client_address(&self, given: Option<NamedClients>, written: Option<&str>) -> Result<SocketAddr, Problem> {
         if self.protocol != Protocol::Multi {
             return Err("the API of etcd is served only with Multi-Paxos: leave out --protocol".into());
         }
@@ -219,7 +230,7 @@ impl Settings {
         let written = written.map_err(|error| format!("invalid `clients` in the --config file: {error}"))?;
         let is_local = args::address(&self.own.to_string()).is_ok_and(|own| own.ip().is_loopback());
         let default = if is_local { Clients::Examples } else { Clients::At(Clients::Examples.of(NodeId(1))) };
-        Ok(given.or(written).unwrap_or(default).of(self.id))
+        Ok(given.or(written).map_or(Ok(default), |named| named.resolved())?.of(self.id))
     }
 }
 
@@ -262,11 +273,25 @@ impl FromStr for Clients {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let address = args::address(text.strip_suffix('+').unwrap_or(text))?;
+        text.parse::<NamedClients>()?.resolved().map_err(|(Problem::Invalid(why) | Problem::NotYet(why))| why)
+    }
+}
+
+impl NamedClients {
+    fn resolved(&self) -> Result<Clients, Problem> {
+        resolved("--listen-clients", &self.address).map(if self.is_first { Clients::From } else { Clients::At })
+    }
+}
+
+impl FromStr for NamedClients {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let address: Address = text.strip_suffix('+').unwrap_or(text).parse()?;
         if address.port() == 0 {
             return Err("clients must know the port, so it cannot be 0".into());
         }
-        Ok(if text.ends_with('+') { Self::From(address) } else { Self::At(address) })
+        Ok(Self { address, is_first: text.ends_with('+') })
     }
 }
 

@@ -3,7 +3,6 @@
 
 use std::{
     env,
-    net::SocketAddr,
     ops::RangeInclusive,
     path::{Path, PathBuf},
     str::FromStr,
@@ -11,7 +10,7 @@ use std::{
 };
 
 use clap::{ValueEnum, builder::BoolishValueParser};
-use paxos_node::{DiskFaults, HttpTls, Key};
+use paxos_node::{Address, DiskFaults, HttpTls, Key};
 use paxos_process::NodeId;
 use paxos_quorums::Rule;
 
@@ -19,6 +18,7 @@ use crate::{
     Config, LogFormat, Protocol, Start,
     options::{
         args::{self, Member},
+        problem::{Problem, resolved},
         tls::NodeFlags,
     },
     os::lines,
@@ -65,8 +65,8 @@ pub(crate) struct Flags {
     pipeline: Option<u8>,
     /// Serve counters at this address over HTTP, in the Prometheus text format. The path is /metrics, and /ready reports
     /// whether the node can vote now
-    #[arg(long, env = "PAXOS_METRICS", value_name = "ADDR", value_parser = args::address)]
-    metrics: Option<SocketAddr>,
+    #[arg(long, env = "PAXOS_METRICS", value_name = "ADDR")]
+    metrics: Option<Address>,
     /// Time between two heartbeats of the leader. With --protocol cas: the minimum time before a change is tried again
     /// [default: 40ms]
     #[arg(long, env = "PAXOS_HEARTBEAT", value_name = "TIME", value_parser = args::duration)]
@@ -106,8 +106,8 @@ pub(crate) struct Common {
     #[arg(long, env = "PAXOS_EXPECT_DATA", value_parser = BoolishValueParser::new())]
     expect_data: bool,
     /// Listen at this address instead of the address in --peers
-    #[arg(long, env = "PAXOS_LISTEN", value_name = "ADDR", value_parser = args::address)]
-    listen: Option<SocketAddr>,
+    #[arg(long, env = "PAXOS_LISTEN", value_name = "ADDR")]
+    listen: Option<Address>,
     /// Quorums: majority, flexible:P1,P2 (number of nodes in each phase), grid:COLUMNS or weighted:P1,P2:W,W,...
     /// (weight in each phase, and the weight of each node). The same on every node [default: majority, or fast for
     /// Fast Paxos]
@@ -167,10 +167,11 @@ impl Flags {
 
     /// Reads missing options from the file. `machine` is the name of the state machine of this program, if it is not the
     /// key-value store. The error is for the user.
-    pub(crate) fn complete(mut self, machine: Option<&str>) -> Result<Given, String> {
+    pub(crate) fn complete(mut self, machine: Option<&str>) -> Result<Given, Problem> {
         let common = &self.common;
         lines::set_json(common.log_format() == Ok(Some(LogFormat::Json))); // for errors in the file
-        let written = self.config.as_deref().map(read).transpose()?.unwrap_or_default();
+        let written = self.config.as_deref().map(|file| read(file).map_err(|why| Problem::of_file(file, why)));
+        let written = written.transpose()?.unwrap_or_default();
         if self.config.is_some() && written.machine.as_deref() != machine {
             let name = |machine: Option<&str>| machine.unwrap_or("the key-value store").to_owned();
             let written = name(written.machine.as_deref());
@@ -180,7 +181,8 @@ impl Flags {
             return Err(format!(
                 "the cluster in the --config file is for {written}, but this program is for {own}{}",
                 add.unwrap_or_default()
-            ));
+            )
+            .into());
         }
         let log_format = common.log_format()?.or(written.log_format).unwrap_or(LogFormat::Text);
         lines::set_json(log_format == LogFormat::Json); // also for errors in the other options
@@ -195,7 +197,7 @@ impl Flags {
         Ok(Given { config, log_format, client_tls, clients, advertise, keep_history, progress })
     }
 
-    fn with_file(self, written: &Written) -> Result<Config, String> {
+    fn with_file(self, written: &Written) -> Result<Config, Problem> {
         let common = self.common;
         let id = match (common.id, &written.id) {
             (Some(id), _) => id,
@@ -210,7 +212,10 @@ impl Flags {
         let default_data = self.config.is_some().then(|| PathBuf::from(id.to_string()));
         let data = common.data.or_else(|| written.data.clone().or(default_data).map(|data| beside.join(data)));
         let key = common.key.or_else(|| written.key.as_ref().map(|key| beside.join(key)));
-        let tls = common.tls.read(written.tls.as_ref()).map_err(|error| error.to_string())?;
+        let tls = common.tls.read(written.tls.as_ref()).map_err(|error| Problem::of_tls(&error))?;
+        let secret = key.as_ref().map(|file| Key::read(file).map_err(|why| Problem::of_file(file, why.to_string())));
+        let listen = or_written(common.listen, "listen", written.listen.as_deref(), str::parse)?;
+        let metrics = or_written(self.metrics, "metrics", written.metrics.as_deref(), str::parse)?;
         let heartbeat = or_written(self.heartbeat, "heartbeat", written.heartbeat.as_deref(), args::duration)?;
         let election = or_written(self.election, "election", written.election.as_deref(), args::milliseconds)?;
         let default = Config::new(id, data.unwrap_or_default(), peers.into_iter().map(|peer| (peer.id, peer.address)));
@@ -222,14 +227,14 @@ impl Flags {
             } else {
                 Start::Member
             },
-            key_file: key.clone(),
+            key_file: key,
             expect_data: common.expect_data || written.expect_data,
             cluster: common.cluster.or_else(|| written.cluster.clone()).unwrap_or(default.cluster),
             protocol: self.protocol.or(written.protocol).unwrap_or_default(),
             quorums: or_written(common.quorums, "quorums", written.quorums.as_deref(), str::parse)?,
-            listen: or_written(common.listen, "listen", written.listen.as_deref(), args::address)?,
-            key: Key::combine(key.map(Key::read).transpose().map_err(|error| error.to_string())?, tls),
-            metrics: or_written(self.metrics, "metrics", written.metrics.as_deref(), args::address)?,
+            listen: listen.map(|address| resolved("--listen", &address)).transpose()?,
+            key: Key::combine(secret.transpose()?, tls),
+            metrics: metrics.map(|address| resolved("--metrics", &address)).transpose()?,
             heartbeat: heartbeat.unwrap_or(default.heartbeat),
             election: election.unwrap_or(default.election),
             leases: self.leases || written.leases,

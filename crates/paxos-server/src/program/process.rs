@@ -1,6 +1,13 @@
 //! Runs a node as a whole program, with flags, a log, signals and exit codes. `start/` has the node itself.
 
-use std::{any::Any, io::Write as _, process::ExitCode, sync::Arc};
+use std::{
+    any::Any,
+    fs::File,
+    io::{ErrorKind, Write as _},
+    path::Path,
+    process::ExitCode,
+    sync::Arc,
+};
 
 use paxos_kv::members::Configuration;
 use paxos_process::NodeId;
@@ -8,11 +15,12 @@ use serde_json::json;
 
 use crate::{
     LogFormat, NodeError,
+    data::members_file::MEMBERS,
     node::{
         owner::{Access, Owner, Ready},
         settings::Settings,
     },
-    options::args,
+    options::{args, problem::Problem},
     os::{
         ending::{self, Stopping},
         lines, logging,
@@ -30,24 +38,25 @@ impl Flags {
     pub(crate) fn run(
         self,
         machine: Option<&str>,
-        prepare: impl FnOnce(&Settings, &Given) -> Result<Option<Serve>, String>,
+        prepare: impl FnOnce(&Settings, &Given) -> Result<Option<Serve>, Problem>,
         run: impl FnOnce(Host, &Given) -> Result<(), NodeError>,
     ) -> anyhow::Result<ExitCode> {
-        ending::not_with_the_terminal();
+        ending::only_with_a_terminal();
         let _flushed = Flushed;
         let with_stdin = self.common.stop_with_stdin;
         let given = match self.complete(machine) {
             Ok(given) => given,
-            Err(problem) => return Ok(args::usage(problem)),
+            Err(problem) => return refuse(problem),
         };
         let id = given.config.id;
         let format = given.log_format;
-        let prepared = Settings::of(given.config.clone(), machine).and_then(|settings| {
-            let serve = logging::start(format).and_then(|()| prepare(&settings, &given));
-            Ok((settings, serve.map_err(NodeError::Config)?))
-        });
-        let ended = match prepared {
-            Ok((settings, serve)) => {
+        let ended = match Settings::of(given.config.clone(), machine) {
+            Ok(settings) => {
+                let serve =
+                    match logging::start(format).map_err(Problem::from).and_then(|()| prepare(&settings, &given)) {
+                        Ok(serve) => serve,
+                        Err(problem) => return refuse(problem),
+                    };
                 let stopping = Stopping::listen(with_stdin)?;
                 let owner = Arc::new(Program { id, format, serve });
                 let evidence = settings.evidence();
@@ -55,6 +64,7 @@ impl Flags {
                 run(Host { settings, stopping, owner }, &given)
             }
             Err(error @ (NodeError::Removed | NodeError::Panicked(_) | NodeError::Disk(_))) => Err(error),
+            Err(error @ NodeError::DamagedData(_)) if is_unreadable(&given.config.data.join(MEMBERS)) => Err(error),
             Err(problem) => return Ok(args::usage(problem)),
         };
         match ended {
@@ -64,6 +74,18 @@ impl Flags {
         }
         Ok(ExitCode::SUCCESS)
     }
+}
+
+fn refuse(problem: Problem) -> anyhow::Result<ExitCode> {
+    match problem {
+        Problem::Invalid(why) => Ok(args::usage(why)),
+        Problem::NotYet(why) => Err(anyhow::Error::msg(why)),
+    }
+}
+
+/// Whether the disk or the permissions keep this process from a file that may exist. Both can change.
+fn is_unreadable(file: &Path) -> bool {
+    File::open(file).is_err_and(|error| !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory))
 }
 
 /// Reports a node on stdout, for the user or for a supervisor.

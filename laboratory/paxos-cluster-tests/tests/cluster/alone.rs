@@ -52,27 +52,6 @@ fn a_node_can_open_its_log_when_too_many_clients_connect() {
 }
 
 #[test]
-#[cfg_attr(not(unix), ignore = "needs Unix: a shell and signals")]
-fn nohup_keeps_a_node_running_when_its_terminal_is_closed() {
-    let mut stays = alone_after("trap '' HUP");
-    stays.node(1).signal("HUP");
-    for _ in 0..10 {
-        ok(&stays, "put colour blue");
-    }
-    stays.node(1).signal("TERM");
-    assert_eq!(stays.node(1).exit_code(), Some(0));
-    // If this test was started by `nohup`, its nodes always ignore the signal. Then the rest of the test is left out.
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-    if ignored.is_some_and(|signals| signals & 1 == 1) {
-        return;
-    }
-    let mut ends = alone_after("true");
-    ends.node(1).signal("HUP");
-    assert_eq!(ends.node(1).exit_code(), Some(0));
-}
-
-#[test]
 fn options_can_have_spaces_and_variables_can_be_empty() {
     // An empty variable counts as not set.
     let alone = alone(|command| {

@@ -20,6 +20,7 @@ mod other_clusters;
 mod place;
 mod readiness;
 mod registers;
+mod service;
 mod slow;
 mod slurm;
 mod store;

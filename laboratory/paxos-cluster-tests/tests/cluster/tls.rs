@@ -2,8 +2,10 @@
 
 mod authority;
 mod cost;
+mod renewal;
 
 use std::{
+    fs,
     io::{Read as _, Write as _},
     net::TcpStream,
     process::{Command, Stdio},
@@ -29,6 +31,16 @@ fn works(mut command: Command) -> String {
     let (code, stdout, stderr) = executed(&mut command);
     assert_eq!(code, 0, "{command:?}: {stdout}{stderr}");
     stdout
+}
+
+/// Waits until the metrics at this address have this line.
+fn has_metric(address: &str, line: &str) {
+    eventually(line, || {
+        let (mut stream, mut text) = (TcpStream::connect(address).unwrap(), String::new());
+        stream.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
+        stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+        stream.read_to_string(&mut text).is_ok() && text.lines().any(|shown| shown == line)
+    });
 }
 
 /// A store with one node.
@@ -75,14 +87,7 @@ fn a_wrong_certificate_in_the_first_round_costs_no_quorum_and_needs_no_restart()
     let metrics = cluster.addresses.pop().unwrap();
     start(&mut cluster, 1, files.using("node", &format!("--new-cluster --allow-plaintext --metrics {metrics}")));
     start(&mut cluster, 2, files.using("second", "--new-cluster --allow-plaintext"));
-    let shows = |line: &str| {
-        eventually(line, || {
-            let (mut stream, mut text) = (TcpStream::connect(&metrics).unwrap(), String::new());
-            stream.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
-            stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
-            stream.read_to_string(&mut text).is_ok() && text.lines().any(|shown| shown == line)
-        });
-    };
+    let shows = |line: &str| has_metric(&metrics, line);
     works(cluster.kv("put colour blue"));
     logs(
         &cluster,
@@ -102,12 +107,15 @@ fn both_sides_name_what_is_wrong_with_a_certificate() {
     let Some(files) = Authority::new() else { return };
     files.issue("foreign", "foreign", CA, VALID);
     files.write("secret", &"7".repeat(64));
-    let cluster = single(files.using("node", "--new-cluster --key secret"));
+    let mut cluster = single(files.using("node", "--new-cluster --key secret"));
     ends_with(&mut files.using("client", "")(cluster.kv("put a b")), 4, &["the caller has no cluster key"]);
     let description = format!("cluster = \"paxos\"\nkey = \"secret\"\n[peers]\n1 = \"{}\"", cluster.addresses[0]);
     files.write("cluster.toml", &description);
     // The second command must not wait for its deadline.
-    let commands = || [cluster.kv("put a b --key secret"), paxos("kv put a b --cluster . --deadline 2m")];
+    let commands = |cluster: &Cluster| {
+        [cluster.kv("put a b --key secret"), paxos("kv put a b --cluster . --deadline 2m")]
+            .map(files.using("client", ""))
+    };
     for (name, signer, extensions, years, cause) in [
         ("client", "ca", CLIENT, [2020, 2021], "has expired at 2021-01-01 00:00:00 UTC"),
         ("client", "ca", CLIENT, [2198, 2200], "is not valid yet, only from 2198-01-01"),
@@ -119,7 +127,10 @@ fn both_sides_name_what_is_wrong_with_a_certificate() {
         ("node", "ca", NAMED, VALID, "is not valid for the name"),
     ] {
         files.issue(name, signer, extensions, years);
-        for mut command in commands().map(files.using("client", "")) {
+        if name == "node" {
+            start(&mut cluster, 1, files.using("node", "--key secret")); // a running node keeps its good certificate
+        }
+        for mut command in commands(&cluster) {
             let mut client = Guard::spawn(command.arg("--json").stderr(Stdio::null()));
             let line = client.line().unwrap();
             assert!(line.contains(cause) && client.exit_code() == Some(4), "{cause}: {line}");
@@ -128,9 +139,10 @@ fn both_sides_name_what_is_wrong_with_a_certificate() {
     }
     files.issue("node", "ca", NODE, VALID);
     files.issue("client", "ca", CLIENT, VALID);
-    _ = commands().map(files.using("client", "")).map(works);
+    start(&mut cluster, 1, files.using("node", "--key secret"));
+    _ = commands(&cluster).map(works);
     files.write("node.key", &files.read("client.key"));
-    _ = commands().map(files.using("client", "")).map(works);
+    _ = commands(&cluster).map(works);
     logs(&cluster, 1, "the earlier files of TLS stay in use");
     for (options, cause) in [("-tls1_2", "does not offer TLS 1.3"), ("-tls1_3", "has shown no certificate")] {
         run(Command::new("openssl").args(["s_client", options, "-connect", &cluster.addresses[0]]));
@@ -213,6 +225,11 @@ fn files_are_read_as_people_save_them() {
         files.write("own.key", &of_windows("own.key"));
         answered(&mut put());
     }
+    let (own, middle) =
+        files.read("own.pem").split_once("-\u{feff}").map(|(a, b)| (format!("{a}-"), b.to_owned())).unwrap();
+    let wide: Vec<_> = format!("\u{feff}Z\u{fc}rich\n{middle}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    fs::write(files.path("own.pem"), [b"friendlyName: Z\xfcrich\n", own.as_bytes(), &wide].concat()).unwrap();
+    answered(&mut put());
     for (command, cause) in [
         ("pkcs8 -topk8 -passout pass:test -in rsa.key", "own.key is encrypted"),
         ("ec -aes128 -passout pass:test -in client.key", "own.key is encrypted"),
@@ -230,6 +247,68 @@ fn files_are_read_as_people_save_them() {
         2,
         &["--cert-file is missing"],
     );
+}
+
+#[test]
+fn a_node_exits_with_4_while_its_files_may_still_be_written() {
+    let Some(files) = Authority::new() else { return };
+    let (cert, key) = (files.read("node.pem"), files.read("node.key"));
+    let node = || files.using("node", "--new-cluster")(paxos("node --id 1 --peers 1=127.0.0.1:0 --data n1"));
+    for (file, text, code, cause) in [
+        ("node.pem", None, 4, "cannot read node.pem"),
+        ("node.key", None, 4, "cannot read node.key"),
+        ("ca.pem", None, 4, "cannot read ca.pem"),
+        ("ca.pem", Some(""), 4, "contains no certificate"),
+        ("node.pem", Some(&cert[..cert.len() - 40]), 4, "is incomplete"),
+        ("node.key", Some(&key[..key.len() - 40]), 4, "no complete private key"),
+        ("node.key", Some(&files.read("client.key")), 4, "does not belong"),
+        ("node.key", Some(&cert), 2, "no complete private key"),
+        ("node.pem", Some(&key), 2, "contains no certificate"),
+    ] {
+        let good = files.read(file);
+        text.map_or_else(|| fs::remove_file(files.path(file)).unwrap(), |text| files.write(file, text));
+        ends_with(&mut node(), code, &[cause]);
+        files.write(file, &good);
+    }
+}
+
+/// `tls.md` lists these certificates.
+#[test]
+fn a_node_names_what_it_does_not_support() {
+    let Some(files) = Authority::new() else { return };
+    for (name, command) in
+        [("curve", "ecparam -name secp521r1 -genkey -out curve.key"), ("short", "genrsa -out short.key 1024")]
+    {
+        files.openssl(command);
+        files.sign(name, name, CA, VALID);
+    }
+    files.write("trusted.pem", &["ca.pem", "curve.pem", "short.pem"].map(|file| files.read(file)).concat());
+    let cluster =
+        single(files.using("", "--new-cluster --cert-file node.pem --key-file node.key --trusted-ca-file trusted.pem"));
+    files.write("usage", CLIENT);
+    files.write("authority", CA);
+    files.openssl("req -new -key client.key -subj /CN=client -out client.csr");
+    for (signer, options, cause) in [
+        ("curve", "usage", "whose key uses the curve P-521"),
+        ("short", "usage", "an RSA key with fewer than 2048 bits"),
+        ("ca", "usage -sha512", "ECDSA with SHA-512"),
+        ("ca", "authority", "(CA:TRUE)"),
+    ] {
+        files.openssl(&format!(
+            "x509 -req -in client.csr -CA {signer}.pem -CAkey {signer}.key -set_serial 1 -out client.pem -extfile {options}"
+        ));
+        ends_with(&mut files.using("client", "")(cluster.kv("put a b")), 4, &["has refused the certificate"]);
+        logs(&cluster, 1, cause);
+    }
+    // Since OpenSSL 3.2, only this option writes version 1, and earlier versions do not have it.
+    let old = "req -x509 -key client.key -subj /CN=old -config empty -CA ca.pem -CAkey ca.key -out client.pem";
+    files.write("empty", "");
+    if run(files.using("", &format!("{old} -x509v1"))(Command::new("openssl")).stdin(Stdio::null())).0 != 0 {
+        files.openssl("x509 -req -in client.csr -CA ca.pem -CAkey ca.key -set_serial 1 -out client.pem");
+    }
+    let client = format!("s_client -quiet -cert client.pem -key client.key -connect {}", cluster.addresses[0]);
+    run(&mut files.using("", &client)(Command::new("openssl")));
+    logs(&cluster, 1, "of the caller is not an X.509 certificate of version 3");
 }
 
 #[test]

@@ -4,21 +4,22 @@ use std::{io, net, time::Instant};
 
 use tokio::net::TcpStream;
 
-use super::{Io, Rights, TlsOptions};
+use super::{Io, Names, Rights, TlsOptions, failure};
 
 pub(crate) struct Sessions(Session);
 
 pub(crate) enum Session {}
 
 impl Sessions {
-    pub(crate) fn read(_: &TlsOptions) -> Result<Self, String> {
-        Err("this program was built without TLS, which would make the first build of `cargo paxos` longer. Use the \
+    pub(crate) fn read(_: &TlsOptions) -> io::Result<Self> {
+        Err(failure(
+            "this program was built without TLS, which would make the first build of `cargo paxos` longer. Use the \
              program `paxos` of `cargo install --locked --path crates/paxos-cli`. In a program of your own, turn on the \
-             feature `tls` of paxos-server or paxos-kv"
-            .into())
+             feature `tls` of paxos-server or paxos-kv",
+        ))
     }
 
-    pub(crate) fn read_for_http(options: &TlsOptions) -> Result<Self, String> {
+    pub(crate) fn read_for_http(options: &TlsOptions) -> io::Result<Self> {
         Self::read(options)
     }
 
@@ -30,11 +31,15 @@ impl Sessions {
         match self.0 {}
     }
 
-    pub(crate) async fn accept(&self, _: TcpStream) -> io::Result<(Box<dyn Io>, Rights)> {
+    pub(crate) async fn accept(&self, _: TcpStream, _: &Names) -> io::Result<(Box<dyn Io>, Rights)> {
         match self.0 {}
     }
 
     pub(crate) fn expiry(&self) -> u64 {
+        match self.0 {}
+    }
+
+    pub(crate) fn worse_than(&self, _: &Self, _: &Names) -> Option<String> {
         match self.0 {}
     }
 

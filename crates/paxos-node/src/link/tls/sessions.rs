@@ -23,18 +23,21 @@ use tokio_rustls::{
         ClientConfig, ClientConnection, CommonState, ServerConfig,
         client::{Resumption, verify_server_cert_signed_by_trust_anchor},
         pki_types::{ServerName, UnixTime},
-        server::{Acceptor, NoServerSessionStorage, ParsedCertificate, WebPkiClientVerifier},
+        server::{
+            Acceptor, NoServerSessionStorage, ParsedCertificate, WebPkiClientVerifier, danger::ClientCertVerifier,
+        },
         sign::SingleCertAndKey,
         version::TLS13,
     },
 };
 
 use super::{
-    Io, Rights, TlsOptions,
-    causes::{CALLER, NODE, explained},
-    certificate::Certificate,
+    Io, Names, Rights, TlsOptions,
+    causes::{CALLER, NODE, explained, explained_with_name},
+    certificate::{Certificate, algorithms, provider},
+    checks::End,
     failure,
-    files::{Files, provider},
+    files::Files,
     records::{Records, Session},
 };
 
@@ -47,6 +50,8 @@ pub(crate) struct Sessions {
     allowed_names: Option<String>,
     /// Without an authority for clients, the allowed names apply to all callers, as on the peer port of etcd.
     has_client_authority: bool,
+    /// The callers are other programs, with verifiers of their own, and nothing is called.
+    is_for_http: bool,
 }
 
 #[derive(Clone)]
@@ -57,32 +62,30 @@ struct Configs {
 }
 
 impl Sessions {
-    pub(crate) fn read(options: &TlsOptions) -> Result<Self, String> {
+    pub(crate) fn read(options: &TlsOptions) -> io::Result<Self> {
         let (for_clients, for_peers) = (paths(options, "", "peer-")?, paths(options, "peer-", "")?);
-        let clients = Arc::new(Files::read(for_clients)?);
-        let peers = if for_peers == for_clients { Arc::clone(&clients) } else { Arc::new(Files::read(for_peers)?) };
+        let read = |[cert, key, ca]: [&Path; 3]| Files::read(cert, key, Some(ca)).map(Arc::new);
+        let clients = read(for_clients)?;
+        let peers = if for_peers == for_clients { Arc::clone(&clients) } else { read(for_peers)? };
         Ok(Self {
             clients: Configs::new(clients, Vec::new()),
             peers: Configs::new(peers, vec![PEER.into()]),
             has_peer_files: options.files().any(|(name, _)| name.starts_with("peer-")),
             allowed_names: options.peer_cert_allowed_cn.clone(),
             has_client_authority: options.trusted_ca_file.is_some(),
+            is_for_http: false,
         })
     }
 
-    pub(crate) fn read_for_http(options: &TlsOptions) -> Result<Self, String> {
+    pub(crate) fn read_for_http(options: &TlsOptions) -> io::Result<Self> {
         let (Some(cert), Some(key), ca) = (&options.cert_file, &options.key_file, &options.trusted_ca_file) else {
-            return Err("the port for clients needs both --cert-file and --key-file".into());
+            return Err(failure("the port for clients needs both --cert-file and --key-file"));
         };
-        // Without an authority, no client is asked for a certificate, and the third file is not used.
-        let files = Arc::new(Files::read([cert, key, ca.as_ref().unwrap_or(cert)])?);
-        let provider = Arc::new(provider());
-        let callers = WebPkiClientVerifier::builder_with_provider(Arc::clone(&files.roots), Arc::clone(&provider));
-        let callers = callers.clear_root_hint_subjects().build().expect("there is an authority");
-        let mut accepting = ServerConfig::builder_with_provider(provider)
+        let files = Arc::new(Files::read(cert, key, ca.as_deref())?);
+        let mut accepting = ServerConfig::builder_with_provider(Arc::new(provider()))
             .with_safe_default_protocol_versions()
             .expect("ring has TLS 1.2 and 1.3")
-            .with_client_cert_verifier(if ca.is_some() { callers } else { WebPkiClientVerifier::no_client_auth() })
+            .with_client_cert_verifier(callers(&files))
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&files.certified))));
         (accepting.session_storage, accepting.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
         accepting.alpn_protocols = vec!["h2".into(), "http/1.1".into()];
@@ -93,6 +96,7 @@ impl Sessions {
             has_peer_files: false,
             has_client_authority: false,
             allowed_names: None,
+            is_for_http: true,
         })
     }
 
@@ -113,39 +117,69 @@ impl Sessions {
         self.check_common_name(&session.0, NODE).map(|()| session).map_err(failure)
     }
 
-    /// Accepts a caller, and returns what its certificate allows.
-    pub(crate) async fn accept(&self, socket: TcpStream) -> io::Result<(Box<dyn Io>, Rights)> {
+    /// Accepts a caller, and returns what its certificate allows. Adds the name that it has used to `names`.
+    pub(crate) async fn accept(&self, socket: TcpStream, names: &Names) -> io::Result<(Box<dyn Io>, Rights)> {
+        let address = socket.local_addr()?.ip().to_canonical();
         let begun = LazyConfigAcceptor::new(Acceptor::default(), buffered(socket)).await;
         let begun = begun.map_err(|error| explained(error, &self.clients.files, CALLER))?;
         let is_peer = begun.client_hello().alpn().is_some_and(|mut names| names.any(|name| name == PEER));
         let Configs { files, accepting, .. } = self.configs(is_peer);
+        // A caller sends a host name, but no IP address (RFC 6066, section 3).
+        let name = begun.client_hello().server_name().map_or_else(|| address.to_string(), str::to_owned);
         match begun.into_stream(Arc::clone(accepting)).into_fallible().await {
             Ok(stream) => {
+                if files.lacks_name(&name).is_none() {
+                    names.add(&name, is_peer);
+                }
                 let rights = self.rights(stream.get_ref().1, is_peer);
                 Ok((Box::new(Records(stream.into(), Arc::clone(files))), rights))
             }
             Err((error, socket)) => {
                 // To close a connection with unread data causes a reset, which can hide the alert from the caller.
                 let _ = timeout(Duration::from_secs(1), copy(&mut socket.take(BUFFER as u64), &mut sink())).await;
-                Err(explained(error, files, CALLER))
+                Err(explained_with_name(error, files, CALLER, Some(&name)))
             }
         }
     }
 
-    /// When the first of the own certificates ends, in seconds since 1970.
+    /// When the first of the own certificates or of their authorities ends, in seconds since 1970.
     pub(crate) fn expiry(&self) -> u64 {
         self.clients.files.expiry().min(self.peers.files.expiry())
     }
 
     /// Why one of the own certificates is not valid for a node now, or will soon be invalid.
     pub(crate) fn warning(&self) -> Option<String> {
-        let first = |why: fn(&Files) -> Option<String>| {
-            let mut both = [&self.peers.files, &self.clients.files].into_iter();
-            both.find_map(|files| Some(format!("the certificate in {} {}", files.cert_file, why(files)?)))
+        let first = |why: &dyn Fn(&Files, End) -> Option<String>| {
+            [true, false].into_iter().find_map(|is_peer| {
+                let files = &self.configs(is_peer).files;
+                self.ends(is_peer).iter().find_map(|end| why(files, *end)).map(|why| sentence(files, &why))
+            })
         };
-        let purpose =
-            |files: &Files| files.own.lacks_server_auth.then(|| "lacks the extendedKeyUsage serverAuth".into());
-        first(Files::untimely).or_else(|| first(purpose)).or_else(|| first(Files::ending))
+        first(&|files, _| files.untimely())
+            .or_else(|| first(&Files::lacks_usage))
+            .or_else(|| first(&Files::defect).filter(|_| !self.is_for_http))
+            .or_else(|| first(&|files, _| files.ending()))
+    }
+
+    /// Why these files must not replace those of `old`. Only a node has `names`.
+    pub(crate) fn worse_than(&self, old: &Self, names: &Names) -> Option<String> {
+        [true, false].into_iter().find_map(|is_peer| {
+            let (files, earlier) = (&self.configs(is_peer).files, &old.configs(is_peer).files);
+            let why = match names.of(is_peer) {
+                _ if earlier.has_expired() => None,
+                None => files.worse_for_a_client_than(earlier).filter(|_| is_peer == self.has_peer_files),
+                Some(names) => files.worse_than(earlier, self.ends(is_peer), &names).or_else(|| {
+                    self.other_common_name(Some(&files.own))
+                        .filter(|_| is_peer && self.other_common_name(Some(&earlier.own)).is_none())
+                }),
+            };
+            why.map(|why| sentence(files, &why))
+        })
+    }
+
+    /// The ends of connections at which a node shows its certificate for peers, or that for clients.
+    const fn ends(&self, is_peer: bool) -> &'static [End] {
+        if is_peer && !self.is_for_http { &[End::Server, End::Client] } else { &[End::Server] }
     }
 
     const fn configs(&self, is_peer: bool) -> &Configs {
@@ -172,22 +206,23 @@ impl Sessions {
     fn check_peer(&self, connection: &CommonState) -> Result<(), String> {
         let (first, chain) = connection.peer_certificates().and_then(<[_]>::split_first).ok_or(ONLY_CLIENT)?;
         let (roots, now) = (&self.peers.files.roots, UnixTime::now());
-        let algorithms = self.peers.accepting.crypto_provider().signature_verification_algorithms.all;
         ParsedCertificate::try_from(first)
-            .and_then(|first| verify_server_cert_signed_by_trust_anchor(&first, roots, chain, now, algorithms))
+            .and_then(|first| verify_server_cert_signed_by_trust_anchor(&first, roots, chain, now, algorithms()))
             .map_err(|_| format!("{ONLY_CLIENT}: a node needs the extendedKeyUsage serverAuth too"))?;
         self.check_common_name(connection, CALLER)
     }
 
     fn check_common_name(&self, connection: &CommonState, other: &str) -> Result<(), String> {
-        let Some(allowed) = &self.allowed_names else { return Ok(()) };
-        let name = connection.peer_certificates().and_then(|chain| Certificate::read(chain.first()?)?.common_name);
-        match name.unwrap_or_default() {
-            name if !name.is_empty() && allowed.split(',').any(|allowed| allowed.trim() == name) => Ok(()),
-            name => Err(format!(
-                "the certificate of {other} has the common name {name:?}, which is not in --peer-cert-allowed-cn"
-            )),
-        }
+        let shown = || Certificate::read(connection.peer_certificates()?.first()?);
+        let why = self.allowed_names.as_ref().and_then(|_| self.other_common_name(shown().as_ref()));
+        why.map_or(Ok(()), |why| Err(format!("the certificate of {other} {why}")))
+    }
+
+    fn other_common_name(&self, certificate: Option<&Certificate>) -> Option<String> {
+        let name = certificate.and_then(|it| it.common_name.as_deref()).unwrap_or_default();
+        let is_allowed = self.allowed_names.as_ref()?.split(',').any(|allowed| allowed.trim() == name);
+        (name.is_empty() || !is_allowed)
+            .then(|| format!("has the common name {name:?}, which is not in --peer-cert-allowed-cn"))
     }
 }
 
@@ -195,7 +230,6 @@ impl Configs {
     fn new(files: Arc<Files>, protocols: Vec<Vec<u8>>) -> Self {
         let provider = Arc::new(provider());
         let own = Arc::new(SingleCertAndKey::from(Arc::clone(&files.certified)));
-        let callers = WebPkiClientVerifier::builder_with_provider(Arc::clone(&files.roots), Arc::clone(&provider));
         let mut calling = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&[&TLS13])
             .expect("ring has TLS 1.3")
@@ -204,7 +238,7 @@ impl Configs {
         let mut accepting = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&TLS13])
             .expect("ring has TLS 1.3")
-            .with_client_cert_verifier(callers.clear_root_hint_subjects().build().expect("there is an authority"))
+            .with_client_cert_verifier(callers(&files))
             .with_cert_resolver(own);
         (calling.resumption, accepting.send_tls13_tickets) = (Resumption::disabled(), 0);
         (calling.alpn_protocols, accepting.alpn_protocols) = (protocols.clone(), protocols);
@@ -212,13 +246,24 @@ impl Configs {
     }
 }
 
+/// Without a file of authorities, no caller is asked for a certificate. Only the port for HTTP can lack this file.
+fn callers(files: &Files) -> Arc<dyn ClientCertVerifier> {
+    files.verifier_of_callers().unwrap_or_else(WebPkiClientVerifier::no_client_auth)
+}
+
+fn sentence(files: &Files, why: &str) -> String {
+    format!("the certificate in {} {why}", files.cert_file)
+}
+
 /// The files of the options whose names begin with `prefix`, or else with `other`.
-fn paths<'a>(options: &'a TlsOptions, prefix: &str, other: &str) -> Result<[&'a Path; 3], String> {
+fn paths<'a>(options: &'a TlsOptions, prefix: &str, other: &str) -> io::Result<[&'a Path; 3]> {
     let find = |prefix, name| options.files().find(|(flag, _)| flag.strip_prefix(prefix) == Some(name));
     let used = if options.files().next().is_some_and(|(flag, _)| flag.starts_with("peer-")) { "peer-" } else { "" };
     let [cert, key, ca] = ["cert-file", "key-file", "trusted-ca-file"].map(|name| {
         find(prefix, name).or(find(other, name)).map(|(_, file)| file).ok_or_else(|| {
-            format!("--{used}{name} is missing: each side needs a certificate, its private key and a trusted authority")
+            failure(format_args!(
+                "--{used}{name} is missing: each side needs a certificate, its private key and a trusted authority"
+            ))
         })
     });
     Ok([cert?, key?, ca?])

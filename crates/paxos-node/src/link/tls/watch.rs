@@ -7,15 +7,15 @@ use tokio::{join, time::sleep};
 use tracing::{info, warn};
 
 use super::{HttpTls, Tls};
-use crate::Stats;
+use crate::{Roster, Stats, link::host};
 
 impl HttpTls {
     /// Warns in the log before the certificate ends. Runs until it is dropped.
     pub async fn watch(self, node: NodeId) {
-        self.0.watch_files(node, |_| {}).await;
+        self.0.watch_files(node, || {}).await;
     }
 
-    /// When the certificate ends, in seconds since 1970.
+    /// When the certificate or its authority ends, in seconds since 1970.
     #[must_use]
     pub fn expiry(&self) -> Option<u64> {
         self.0.sessions().ok().map(|sessions| sessions.expiry())
@@ -23,18 +23,28 @@ impl HttpTls {
 }
 
 impl Tls {
-    /// Runs until the node ends.
-    pub(crate) async fn watch(self, node: NodeId, stats: Stats) {
-        let report = |expiry| stats.lock().certificate_expiry = expiry;
-        join!(self.watch_files(node, report), self.watch_connections(node, &stats));
+    /// From this call on, the files are those of a node. The result runs until the node ends.
+    pub(crate) fn watch(self, node: NodeId, roster: Roster, stats: Stats) -> impl Future<Output = ()> {
+        let (tls, counts) = (self.clone(), stats.clone());
+        let look = move || {
+            tls.0.names.are_of_a_node();
+            for address in [roster.address(node), roster.published(node)].into_iter().flatten() {
+                [true, false].into_iter().for_each(|is_peer| tls.0.names.add(&host(&address.to_string()), is_peer));
+            }
+            let (expiry, is_refused) = (tls.sessions().ok().map(|it| it.expiry()), tls.has_refused_renewal());
+            let mut counts = counts.lock();
+            (counts.certificate_expiry, counts.has_refused_renewal) = (expiry, is_refused);
+        };
+        look();
+        async move { _ = join!(self.watch_files(node, look), self.watch_connections(node, &stats)) }
     }
 
     /// Open connections outlive their certificates, so an expiry would otherwise be noticed only at the next restart.
-    async fn watch_files(&self, node: NodeId, report: impl Fn(Option<u64>)) {
+    async fn watch_files(&self, node: NodeId, look: impl Fn()) {
         let mut logged = None;
         loop {
+            look();
             let sessions = self.sessions();
-            report(sessions.as_ref().ok().map(|sessions| sessions.expiry()));
             let warning = sessions.map_or_else(|error| Some(error.to_string()), |sessions| sessions.warning());
             if let Some(warning) = warning.as_ref().filter(|_| warning != logged) {
                 warn!(target: "paxos::node", %node, "new connections with TLS will fail, because {warning}");
@@ -67,6 +77,6 @@ impl Tls {
 }
 
 /// The time between two looks at the files.
-const FILES: Duration = Duration::from_secs(5);
+const FILES: Duration = Duration::from_secs(2);
 /// The time between two looks at the connections.
 const CONNECTIONS: Duration = Duration::from_secs(1);

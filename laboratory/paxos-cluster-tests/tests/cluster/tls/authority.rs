@@ -34,14 +34,19 @@ impl Authority {
         self.sign(name, signer, extensions, years);
     }
 
-    pub(super) fn sign(&self, name: &str, signer: &str, extensions: &str, [begin, end]: [u32; 2]) {
+    pub(super) fn sign(&self, name: &str, signer: &str, extensions: &str, years: [u32; 2]) {
+        let [begin, end] = years.map(|year| format!("{year}0101000000Z"));
+        self.sign_between(name, signer, extensions, [&begin, &end]);
+    }
+
+    pub(super) fn sign_between(&self, name: &str, signer: &str, extensions: &str, [begin, end]: [&str; 2]) {
         self.write("index", "");
         self.write("config", &format!("{CONFIG}{extensions}\n"));
         self.openssl(&format!("req -new -config config -key {name}.key -subj /CN={name} -out request"));
         let by = if name == signer { "-selfsign".into() } else { format!("-cert {signer}.pem") };
         self.openssl(&format!(
             "ca -batch -config config -in request {by} -keyfile {signer}.key -out {name}.pem \
-             -startdate {begin}0101000000Z -enddate {end}0101000000Z"
+             -startdate {begin} -enddate {end}"
         ));
     }
 

@@ -1,0 +1,131 @@
+//! A running node gets new files, and reports when those in use end.
+
+use std::{fs, time::UNIX_EPOCH};
+
+use paxos_testbed::reserve_address;
+
+use super::{
+    authority::{Authority, CA, NAMED, NODE, VALID},
+    has_metric, logs, single, works,
+};
+use crate::support::paxos;
+
+const REFUSED: &str = "paxos_certificate_renewal_refused";
+const EXPIRY: &str = "paxos_certificate_expiry_timestamp_seconds";
+/// The beginning of the year 2100.
+const IN_2100: u64 = 4_102_444_800;
+
+/// Replaces `file` in one step by these files.
+fn replace(files: &Authority, file: &str, parts: &[&str]) {
+    files.write("next", &parts.iter().map(|part| files.read(part)).collect::<String>());
+    fs::rename(files.path("next"), files.path(file)).unwrap();
+}
+
+#[test]
+fn a_bad_certificate_never_replaces_a_good_one() {
+    let Some(files) = Authority::new() else { return };
+    for (name, signer, years) in
+        [("foreign", "foreign", VALID), ("middle", "ca", VALID), ("ended", "ended", [2020, 2021])]
+    {
+        files.issue(name, signer, CA, years);
+    }
+    replace(&files, "ca.pem", &["ca.pem", "ended.pem"]);
+    let both = "subjectAltName=IP:127.0.0.1,DNS:localhost,DNS:unused";
+    files.sign("node", "ca", both, VALID);
+    replace(&files, "used.pem", &["node.pem"]);
+    let metrics = reserve_address().to_string();
+    let options = "--cert-file used.pem --key-file node.key --trusted-ca-file ca.pem --peer-cert-allowed-cn node";
+    let cluster = single(files.using("", &format!("--new-cluster --metrics {metrics} {options}")));
+    let by_name = format!("kv put a b --deadline 20s --to {}", cluster.addresses[0].replace("127.0.0.1", "localhost"));
+    // Each connection also makes the node look at its files.
+    let is_kept = |cause: &str| {
+        works(files.using("client", "")(cluster.kv("put a b")));
+        logs(&cluster, 1, &format!("the certificate in used.pem {cause}"));
+    };
+    works(files.using("client", "")(paxos(&by_name)));
+    for (signer, extensions, years, cause) in [
+        ("ca", &*format!("{both}\nextendedKeyUsage=serverAuth"), VALID, "lacks the extendedKeyUsage clientAuth"),
+        ("ca", &format!("{both}\nextendedKeyUsage=clientAuth"), VALID, "lacks the extendedKeyUsage serverAuth"),
+        ("ca", &format!("{both}\n{CA}"), VALID, "is self-signed or that of an authority"),
+        ("ca", &format!("{both}\nkeyUsage=cRLSign"), VALID, "lacks the keyUsage digitalSignature"),
+        ("ca", NAMED, VALID, "is not valid for the name 127.0.0.1"),
+        ("ca", NODE, VALID, "is not valid for the name localhost"),
+        ("ca", both, [2020, 2021], "has expired at 2021-01-01"),
+        ("ca", both, [2199, 2200], "is not valid yet"),
+        ("ended", both, VALID, "depends on the authority \"ended\" in ca.pem, which has expired"),
+        ("middle", both, VALID, "is signed by an unknown authority"),
+    ] {
+        files.sign("node", signer, extensions, years);
+        replace(&files, "used.pem", &["node.pem"]);
+        is_kept(cause);
+    }
+    replace(&files, "other.key", &["node.key"]);
+    files.sign("other", "ca", both, VALID);
+    replace(&files, "used.pem", &["other.pem"]);
+    is_kept("has the common name \"other\"");
+    has_metric(&metrics, &format!("{REFUSED} 1"));
+
+    files.sign("node", "middle", "subjectAltName=IP:127.0.0.1,DNS:localhost", [2020, 2100]);
+    replace(&files, "used.pem", &["node.pem", "middle.pem"]);
+    has_metric(&metrics, &format!("{EXPIRY} {IN_2100}"));
+    has_metric(&metrics, &format!("{REFUSED} 0"));
+
+    replace(&files, "good.pem", &["ca.pem"]);
+    replace(&files, "ca.pem", &["foreign.pem"]);
+    has_metric(&metrics, &format!("{REFUSED} 1"));
+    let client = "--cert-file client.pem --key-file client.key --trusted-ca-file good.pem";
+    works(files.using("", client)(cluster.kv("put a b")));
+}
+
+#[test]
+fn a_certificate_is_taken_when_its_validity_begins() {
+    let Some(files) = Authority::new() else { return };
+    let metrics = reserve_address().to_string();
+    let _cluster = single(files.using("node", &format!("--new-cluster --metrics {metrics}")));
+    replace(&files, "new.key", &["node.key"]);
+    files.sign_between(
+        "new",
+        "ca",
+        NODE,
+        [&time_of_openssl(UNIX_EPOCH.elapsed().unwrap().as_secs() + 4), "21000101000000Z"],
+    );
+    replace(&files, "node.pem", &["new.pem"]);
+    has_metric(&metrics, &format!("{EXPIRY} {IN_2100}"));
+}
+
+/// `YYYYMMDDhhmmssZ` for these seconds since 1970, until the year 2100.
+fn time_of_openssl(seconds: u64) -> String {
+    let length = |year: u64, month| match month {
+        2 => 28 + u64::from(year.is_multiple_of(4)),
+        4 | 6 | 9 | 11 => 30,
+        _ => 31,
+    };
+    let months = (1970..2100).flat_map(|year| (1..=12).map(move |month| (year, month)));
+    let mut days = months.flat_map(|(year, month)| (1..=length(year, month)).map(move |day| (year, month, day)));
+    let (year, month, day) = days.nth((seconds / 86_400) as usize).unwrap();
+    format!("{year}{month:02}{day:02}{:02}{:02}{:02}Z", seconds / 3600 % 24, seconds / 60 % 60, seconds % 60)
+}
+
+#[test]
+fn the_expiry_is_that_of_the_best_chain_with_its_authority() {
+    let Some(files) = Authority::new() else { return };
+    files.issue("middle", "ca", CA, [2020, 2021]);
+    replace(&files, "spare.pem", &["middle.pem"]);
+    files.sign("middle", "ca", CA, VALID);
+    files.sign("node", "middle", NODE, VALID);
+    replace(&files, "node.pem", &["node.pem", "spare.pem", "middle.pem"]);
+    files.sign("ca", "ca", CA, [2020, 2021]);
+    replace(&files, "ended.pem", &["ca.pem"]);
+    files.sign("ca", "ca", CA, [2020, 2100]);
+    replace(&files, "signer.pem", &["ca.pem"]);
+    // This authority has the same name and lasts longer, but has signed nothing.
+    files.issue("ca", "ca", CA, VALID);
+    replace(&files, "ca.pem", &["ended.pem", "signer.pem", "ca.pem"]);
+    let metrics = reserve_address().to_string();
+    let cluster = single(files.using("node", &format!("--new-cluster --metrics {metrics}")));
+    has_metric(&metrics, &format!("{EXPIRY} {IN_2100}"));
+    assert!(!cluster.log(1).contains("will fail"));
+    replace(&files, "ca.pem", &["ended.pem"]);
+    has_metric(&metrics, &format!("{EXPIRY} 1609459200"));
+    logs(&cluster, 1, "depends on the authority \"ca\" in ca.pem, which has expired at 2021-01-01");
+}
