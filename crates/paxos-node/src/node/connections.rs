@@ -18,7 +18,7 @@ use tracing::{debug, warn};
 
 use crate::{
     Identity, Key, KnownNodes, Peers, Roster, Stats,
-    link::{Link, Own, Pasts, Queues, SILENCE, Versions},
+    link::{Link, Own, Pasts, Queues, SILENCE, Versions, host},
     listen::{Listener, Recipient},
     network::Network,
 };
@@ -59,8 +59,11 @@ impl Endpoint {
         let receivers = if changing.is_some() { (0..NodeId::LIMIT).map(NodeId).collect() } else { peers };
         let ((net, queues), pasts) = (Queues::new(receivers, stats.clone()), Pasts::new(id, known.clone()));
         warn_if_open(id, address, self.key.as_ref());
-        let watching =
-            self.key.as_ref().and_then(Key::tls).map(|tls| tls.clone().watch(id, roster.clone(), stats.clone()));
+        let watching = self
+            .key
+            .as_ref()
+            .and_then(Key::tls)
+            .map(|tls| tls.clone().watch(id, own_hosts(id, roster.clone()), stats.clone()));
 
         let leases = leases.unwrap_or_default();
         let own = Own {
@@ -90,6 +93,11 @@ impl Endpoint {
         })?;
         Ok(Connections { address, net, receivers, pasts, stats, network, relief })
     }
+}
+
+/// The hosts at which peers and clients look for this node. They change when it moves.
+fn own_hosts(node: NodeId, roster: Roster) -> impl Fn() -> Vec<String> {
+    move || [roster.address(node), roster.published(node)].iter().flatten().map(|at| host(&at.to_string())).collect()
 }
 
 fn warn_if_open(node: NodeId, address: SocketAddr, key: Option<&Key>) {

@@ -7,7 +7,7 @@ use tokio::{join, time::sleep};
 use tracing::{info, warn};
 
 use super::{HttpTls, Tls};
-use crate::{Roster, Stats, link::host};
+use crate::Stats;
 
 impl HttpTls {
     /// Warns in the log before the certificate ends. Runs until it is dropped.
@@ -23,13 +23,13 @@ impl HttpTls {
 }
 
 impl Tls {
-    /// From this call on, the files are those of a node. The result runs until the node ends.
-    pub(crate) fn watch(self, node: NodeId, roster: Roster, stats: Stats) -> impl Future<Output = ()> {
+    /// From this call on, the files are those of a node, whose current `hosts` a renewal must keep. The result runs until the node ends.
+    pub(crate) fn watch(self, node: NodeId, hosts: impl Fn() -> Vec<String>, stats: Stats) -> impl Future<Output = ()> {
         let (tls, counts) = (self.clone(), stats.clone());
         let look = move || {
             tls.0.names.are_of_a_node();
-            for address in [roster.address(node), roster.published(node)].into_iter().flatten() {
-                [true, false].into_iter().for_each(|is_peer| tls.0.names.add(&host(&address.to_string()), is_peer));
+            for host in hosts() {
+                [true, false].into_iter().for_each(|is_peer| tls.0.names.add(&host, is_peer));
             }
             let (expiry, is_refused) = (tls.sessions().ok().map(|it| it.expiry()), tls.has_refused_renewal());
             let mut counts = counts.lock();

@@ -2,10 +2,11 @@
 
 use std::{fs, time::UNIX_EPOCH};
 
+use paxos_server::{Tls, TlsOptions};
 use paxos_testbed::reserve_address;
 
 use super::{
-    authority::{Authority, CA, NAMED, NODE, VALID},
+    authority::{Authority, CA, CLIENT, NAMED, NODE, VALID},
     has_metric, logs, single, works,
 };
 use crate::support::paxos;
@@ -75,6 +76,38 @@ fn a_bad_certificate_never_replaces_a_good_one() {
     has_metric(&metrics, &format!("{REFUSED} 1"));
     let client = "--cert-file client.pem --key-file client.key --trusted-ca-file good.pem";
     works(files.using("", client)(cluster.kv("put a b")));
+}
+
+#[test]
+fn an_expired_certificate_is_always_replaced_and_no_chain_loses_a_link() {
+    let Some(files) = Authority::new() else { return };
+    // Only the callers know this authority.
+    files.issue("public", "public", CA, VALID);
+    files.issue("middle", "public", CA, VALID);
+    files.sign("node", "ca", NODE, [2020, 2021]);
+    let metrics = reserve_address().to_string();
+    let cluster = single(files.using("node", &format!("--new-cluster --metrics {metrics}")));
+    replace(&files, "new.key", &["node.key"]);
+    files.sign("new", "middle", NODE, [2020, 2100]);
+    replace(&files, "node.pem", &["new.pem", "middle.pem"]);
+    has_metric(&metrics, &format!("{EXPIRY} {IN_2100}"));
+    replace(&files, "node.pem", &["new.pem"]);
+    logs(&cluster, 1, "lacks the intermediate certificate \"middle\"");
+}
+
+#[test]
+fn a_client_checks_only_the_dates_and_the_usage() {
+    let Some(files) = Authority::new() else { return };
+    files.issue("foreign", "foreign", CA, VALID);
+    let tls = Tls::read(TlsOptions::new(files.path("node.pem"), files.path("node.key"), files.path("ca.pem"))).unwrap();
+    for (signer, extensions, years, is_refused) in [
+        ("ca", CLIENT, [2020, 2021], true),
+        ("ca", "extendedKeyUsage=serverAuth", VALID, true),
+        ("foreign", CLIENT, VALID, false),
+    ] {
+        files.sign("node", signer, extensions, years);
+        assert_eq!(tls.has_refused_renewal(), is_refused, "{signer}, {extensions}, {years:?}");
+    }
 }
 
 #[test]
