@@ -159,7 +159,7 @@ beside the file, in n1, n2, …:
   3 = \"10.0.0.3:7001\"
 
 Exit code: 0 stopped on request, or removed from the cluster; 2 invalid arguments; 4 the node failed,
-or a file or host in its options is not available yet.";
+or a key, certificate or host in its options is not available yet.";
 
 impl Node {
     /// Runs the node until it is stopped. Returns the exit code, which `--help` explains. Invalid options are not an

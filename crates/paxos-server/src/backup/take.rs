@@ -9,7 +9,7 @@ use std::{
 
 use paxos_kv::{Ask, Failure, Query, Reply, client::Config};
 use paxos_messages::{Bytes, Slot};
-use paxos_node::{Client, ClientError, OldCopy, Store};
+use paxos_node::{Address, Client, ClientError, OldCopy, Store};
 use paxos_process::NodeId;
 
 use super::{
@@ -41,10 +41,7 @@ impl Backup {
         let deadline = Instant::now() + config.deadline;
         let mut last = None;
         loop {
-            let (mut inspected, members) = inspect_members(&mut config, deadline);
-            if let (None, Some(now)) = (inspect::leader(&inspected), members) {
-                inspect::inspect_others(&mut config, &mut inspected, &now, deadline); // only followers may be named
-            }
+            let (inspected, _) = inspect_members(&mut config, deadline);
             if inspected.values().flatten().any(|found| found.status.leaderless) {
                 return Err(BackupError::Protocol);
             }
@@ -71,11 +68,17 @@ impl Backup {
     ///
     /// If the store has no backups, or if the node has no data or does not send them.
     pub fn of_node(config: &Config, node: NodeId) -> Result<Self, BackupError> {
-        let address = *config.nodes.get(&node).ok_or(BackupError::NoMember(node))?;
         let mut config = config.clone();
+        if !config.nodes.contains_key(&node) {
+            let deadline = Instant::now() + config.deadline;
+            inspect_members(&mut config, deadline);
+        }
+        if !config.nodes.contains_key(&node) {
+            return Err(BackupError::NoMember(node));
+        }
         let deadline = Instant::now() + config.deadline;
         let bound = bind(&mut config, deadline).map_err(|mut errors| errors.remove(&node).expect("it has each node"));
-        let operator = bound.and_then(|()| Client::operate(address, &config.cluster, config.key.as_ref(), deadline));
+        let operator = bound.and_then(|()| inspect::connect(&config, node, deadline));
         Self::over_network(&config, operator.map_err(|error| BackupError::Unanswered(node, error))?, Claim::Unknown)
     }
 
@@ -172,9 +175,15 @@ type Operator = Client<WireAsk, Reply>;
 /// node closes the idle connection of an operator after a few seconds.
 fn confirmed(config: &Config, leader: NodeId, deadline: Instant) -> Result<(Operator, Slot), BackupError> {
     let failed = |why: &dyn Display| BackupError::NoLeader(format!("{leader} has reported that it leads, but: {why}"));
-    let address = config.nodes[&leader];
-    let key = config.key.as_ref();
-    let mut client = Client::connect(address, &config.cluster, key, deadline).map_err(|error| failed(&error))?;
+    let connect = |at| {
+        let client = Client::connect(at, &config.cluster, config.key.as_ref(), deadline).map_err(|it| failed(&it))?;
+        if client.node() == leader {
+            Ok(client)
+        } else {
+            Err(failed(&format_args!("{} answers at {at}", client.node())))
+        }
+    };
+    let mut client = Address::follow(config.nodes[&leader], deadline, connect)?;
     let mut ask = |ask: Ask| match client.ask(&ask, deadline) {
         Ok(Reply::Busy) => Err(failed(&ClientError::Busy)),
         answer => answer.map_err(|error| failed(&error)),
@@ -185,7 +194,7 @@ fn confirmed(config: &Config, leader: NodeId, deadline: Instant) -> Result<(Oper
         return Err(failed(&"no quorum has confirmed this"));
     };
     let Reply::Status(status) = ask(Ask::Status)? else { return Err(failed(&"it has not sent its status")) };
-    let operator = Client::operate(address, &config.cluster, key, deadline).map_err(|error| failed(&error))?;
+    let operator = inspect::connect(config, leader, deadline).map_err(|error| failed(&error))?;
     Ok((operator, status.applied))
 }
 

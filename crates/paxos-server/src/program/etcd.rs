@@ -92,7 +92,7 @@ const NODE: &str = "Examples:
     3 = \"10.0.0.3:2380\"
 
 Exit code: 0 stopped on request, or removed from the cluster; 2 invalid arguments; 4 the node failed,
-or a file or host in its options is not available yet.";
+or a key, certificate or host in its options is not available yet.";
 
 const RESTORE: &str = "Examples:
   cargo paxos etcd restore backup --cluster new --new-cluster

@@ -170,8 +170,7 @@ impl Flags {
     pub(crate) fn complete(mut self, machine: Option<&str>) -> Result<Given, Problem> {
         let common = &self.common;
         lines::set_json(common.log_format() == Ok(Some(LogFormat::Json))); // for errors in the file
-        let written = self.config.as_deref().map(|file| read(file).map_err(|why| Problem::of_file(file, why)));
-        let written = written.transpose()?.unwrap_or_default();
+        let written = self.config.as_deref().map(read).transpose()?.unwrap_or_default();
         if self.config.is_some() && written.machine.as_deref() != machine {
             let name = |machine: Option<&str>| machine.unwrap_or("the key-value store").to_owned();
             let written = name(written.machine.as_deref());

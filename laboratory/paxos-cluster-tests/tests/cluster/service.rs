@@ -25,7 +25,7 @@ fn a_node_exits_with_4_if_its_options_can_become_usable() {
         ("--metrics no..host:1", 4, "cannot resolve the name in --metrics"),
         ("--listen no..host:1", 4, "cannot resolve the name in --listen"),
         ("--config named.toml", 4, "cannot resolve the name in --metrics"),
-        ("--config late", 4, "cannot read late"),
+        ("--config missing", 2, "cannot read missing"),
         ("--key late", 4, "cannot read the key file late"),
         ("--key empty", 4, "cannot read the key file empty"),
         ("--metrics 9001", 2, "expected HOST:PORT"),
