@@ -67,6 +67,8 @@ pub(crate) struct Node {
     proposer: Proposer<Colour>,
     acceptor: Acceptor<Colour>,
     learner: Learner<Colour>,
+    /// The slot that this leader has fetched last, and how often.
+    fetched: (Slot, u32),
 }
 
 impl Node {
@@ -74,7 +76,7 @@ impl Node {
         let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
         let (window, retain) = (8, 0); // the slots in progress at a time, and those that are kept after a snapshot
         let proposer = Proposer::new(id, quorums, window);
-        Self { proposer, acceptor: Acceptor::new(), learner: Learner::new(quorums, retain) }
+        Self { proposer, acceptor: Acceptor::new(), learner: Learner::new(quorums, retain), fetched: (Slot(0), 0) }
     }
 
     pub(crate) fn step(&mut self, event: Event<Colour>, out: &mut Effects<Colour>) {
@@ -115,6 +117,14 @@ impl Node {
         // After `forget_below`, a promise only reports that a slot is chosen. A new leader stalls until it has the value.
         self.learner.note_chosen_below(self.proposer.known_chosen());
         self.learner.fetch_again(followers, out);
+
+        // The only node with the value may have failed. Then the others still have their votes, and an election finds them.
+        let is_stalled = chosen < self.proposer.known_chosen() && chosen == self.fetched.0;
+        self.fetched = (chosen, if is_stalled { self.fetched.1 + 1 } else { 0 });
+        if self.fetched.1 == 5 {
+            self.fetched.1 = 0;
+            self.proposer.step(Event::Request(Request::Campaign), out);
+        }
     }
 }
 // ANCHOR_END: node

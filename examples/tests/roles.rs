@@ -56,7 +56,7 @@ impl Cluster {
     }
 }
 
-/// After lost and late messages, n1 stops, and n2 is elected. Returns whether n2 and n3 then deliver a new command.
+/// After lost and late messages, n1 stops. n2 is elected, unless it leads already. Returns whether n2 and n3 then deliver a new command.
 fn recovers(seed: u64) -> bool {
     let nodes = [1, 2, 3].map(|id| (NodeId(id), (Node::new(NodeId(id)), Vec::new()))).into();
     let mut cluster = Cluster { rng: ChaCha8Rng::seed_from_u64(seed), nodes, in_flight: Vec::new() };
@@ -70,7 +70,7 @@ fn recovers(seed: u64) -> bool {
         };
     }
     let (_, stopped) = cluster.nodes.remove(&NodeId(1)).unwrap();
-    let (leader, mut follows) = (NodeId(2), true);
+    let (leader, mut follows) = (NodeId(2), false);
     (0..100).any(|_| {
         if follows {
             cluster.step(leader, Event::Request(Request::Campaign));

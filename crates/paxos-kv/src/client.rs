@@ -40,7 +40,8 @@
 //! # Overload
 //!
 //! A session has room for 1,024 writes in progress, with 8 MiB of commands and 1 MiB of answers. Further callers wait, in the
-//! order of their arrival. One that gets no room before its deadline ends with [`Error::NotDone`], never with [`Error::Failed`].
+//! order of their arrival. One that has no room after three quarters of its time ends with [`Error::NotDone`], never with
+//! [`Error::Failed`].
 //!
 //! # Unknown outcomes
 //!
@@ -299,11 +300,11 @@ impl Client {
 
     /// Also returns the node that has answered, and the link to it.
     async fn execute_at_leader(&self, operation: Operation) -> Result<(Outcome, NodeId, Link), Error> {
-        let Shared { deadline, leader, session } = &*self.0;
-        let deadline = Instant::now() + *deadline;
+        let Shared { deadline: time, leader, session } = &*self.0;
+        let deadline = Instant::now() + *time;
         let caller = session.join(&operation);
         loop {
-            let place = caller.place(leader, deadline).await?;
+            let place = caller.place(leader, *time, deadline).await?;
             let ask = Ask::Execute(place.command(operation.clone()));
             let Some(FinalReply { reply, may_be_done, node, link }) =
                 leader.ask_in(Some(place.era()), &ask, deadline).await?

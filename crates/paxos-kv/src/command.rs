@@ -347,7 +347,8 @@ impl fmt::Display for Failure {
             Self::TooManyUnderWay => f.write_str("the session has too many operations in progress"),
             Self::Unreadable => f.write_str(
                 "the nodes do not know this command: the cluster is for another application, or its program is older. \
-                 If it is a query, it may have panicked: see the log of the node",
+                 If it is a query, it may have panicked: see the log of the node. Also check that its type can be \
+                 encoded and decoded without the names of its fields",
             ),
             Self::StoreFull => write!(f, "the store is full: the limit is {} MiB of keys and values", MAX_STORE >> 20),
             Self::NoRanges => f.write_str(

@@ -51,7 +51,7 @@ impl<'a> Execution<'a> {
         state: &S,
     ) -> Self {
         let version = state.version();
-        let is_upgrade = before < version && state.summary() != S::default().summary();
+        let is_upgrade = before < version && (1 < before || state.summary() != S::default().summary());
         Self { slot, operation, outcome, version, is_upgrade }
     }
 }

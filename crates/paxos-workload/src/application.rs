@@ -27,6 +27,8 @@ pub(crate) struct Application<M: StateMachine> {
     programs: Vec<Program>,
     /// Whether the run begins with an earlier version, which refuses the requests that it does not know.
     is_updated: bool,
+    /// The nodes that know all requests, because the last version is in effect there.
+    newest: NodeSet,
     /// The number of client commands after which the next update is due.
     commands_per_version: u32,
     /// The client commands that were chosen, and the refused requests, since the last update or change of the version.
@@ -51,6 +53,7 @@ impl<M: StateMachine> Application<M> {
         Self {
             clients,
             is_updated: 1 < programs.len(),
+            newest: NodeSet::EMPTY,
             programs,
             commands_per_version,
             commands: 0,
@@ -106,7 +109,7 @@ impl<M: StateMachine> Application<M> {
         Err(format!("the invariant \"{invariant}\" does not hold after {after} {slot}: {state:?}"))
     }
 
-    fn check(&mut self, output: &Output) -> Result<(), String> {
+    fn check(&mut self, node: NodeId, output: &Output) -> Result<(), String> {
         match output {
             Output::Applied { slot, entry } if *slot == self.next => {
                 let result = match entry {
@@ -121,7 +124,11 @@ impl<M: StateMachine> Application<M> {
             }
             Output::Answer { reply: Reply::Failed(Failure::Unreadable), .. } => {
                 self.refusals += 1;
-                if self.is_updated { Ok(()) } else { Err(format!("a query of {} has panicked", M::NAME)) }
+                if self.is_updated && !self.newest.contains(node) {
+                    Ok(())
+                } else {
+                    Err(format!("a query of {} has panicked", M::NAME))
+                }
             }
             _ => Ok(()),
         }
@@ -143,6 +150,7 @@ impl<M: StateMachine, P: NodePart<M>> Load<Node<M, P>> for Application<M> {
         // A node forgets the survey when it crashes, so one comes before each command.
         let commands = requests.iter().filter(|(_, it)| matches!(it, Request::Client { ask: Ask::Execute(_), .. }));
         let members = world.setting().quorums.members();
+        self.newest = members.iter().filter(|node| is_newest(world.process(*node))).collect();
         let surveys: Vec<_> = commands.filter_map(|(leader, _)| self.survey(*leader, members)).collect();
         requests.splice(..0, surveys);
         next
@@ -150,8 +158,11 @@ impl<M: StateMachine, P: NodePart<M>> Load<Node<M, P>> for Application<M> {
 
     fn see(&mut self, now: Duration, happening: &Happening<'_, Node<M, P>>) {
         self.clients.see(now, happening);
-        if let (Happening::Told(_, output), None) = (happening, &self.wrong) {
-            self.wrong = self.check(output).err();
+        match *happening {
+            Happening::Told(node, output) if self.wrong.is_none() => self.wrong = self.check(node, output).err(),
+            // The node may return with an earlier state.
+            Happening::Crashed(node, _) | Happening::Lost(node) => self.newest = self.newest.without(node),
+            _ => {}
         }
     }
 
@@ -161,14 +172,17 @@ impl<M: StateMachine, P: NodePart<M>> Load<Node<M, P>> for Application<M> {
     }
 
     fn has_recovered(&self, nodes: NodeSet, world: &World<Node<M, P>>) -> bool {
-        let is_newest = |node| world.process(node).machine().state().version() == M::VERSION;
-        let has_worked = nodes.iter().all(is_newest) && LAST_COMMANDS <= self.commands;
+        let has_worked = nodes.iter().all(|node| is_newest(world.process(node))) && LAST_COMMANDS <= self.commands;
         self.wrong.is_some() || has_worked && self.clients.has_recovered(nodes, world)
     }
 
     fn complaint(&mut self, world: &World<Node<M, P>>) -> Option<String> {
         self.clients.complaint(world)
     }
+}
+
+fn is_newest<M: StateMachine, P: NodePart<M>>(node: &Node<M, P>) -> bool {
+    node.machine().state().version() == M::VERSION
 }
 
 /// Returns a command or a query that was made from `number`.

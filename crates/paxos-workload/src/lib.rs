@@ -123,7 +123,9 @@ impl<M: StateMachine> Simulation<M> {
         let make = |id, quorums| Service::<_, Custom<M, P>>::of(Replica::new(id, quorums, OPTIONS), STORE);
         let plain = own_cluster::<M, _>(3, make, command, Arc::clone(&self.query));
 
-        let (programs, commands, invariants) = (programs.to_vec(), rng.random_range(1..=60), self.invariants.clone());
+        // Some runs upgrade at once, and others a large state.
+        let commands = 1 << rng.random_range(0..=9);
+        let (programs, invariants) = (programs.to_vec(), self.invariants.clone());
         let load = move |rng, members| {
             Application::new((plain.load)(rng, members), programs.clone(), commands, invariants.clone())
         };

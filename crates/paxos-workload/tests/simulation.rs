@@ -149,6 +149,7 @@ macro_rules! version {
             }
 
             fn read(&self, query: Request) -> Text {
+                assert!(!matches!(query, Request::Add(2)) || self.1 == 0, "read after an upgrade");
                 self.0.read(query)
             }
         }
@@ -162,13 +163,19 @@ version!(Dividing, 2, Upgrade::with(|old: Sum| Self(Sum(10 / (old.0 - 1)), 1)));
 
 #[test]
 fn correct_versions_pass() {
-    adding::<Third>().queries(Request::Add).invariant("few upgrades", |third| third.1 <= 2).run(0..10);
+    adding::<Third>().queries(|_| Request::Add(1)).invariant("few upgrades", |third| third.1 <= 2).run(0..10);
 }
 
 #[test]
 #[should_panic(expected = "seed 0, with `upgrade` from version 1: Panicked: executed after two upgrades")]
 fn the_newest_version_runs_after_all_upgrades() {
     Simulation::<Third>::new(|_| Request::Add(2)).run(0..1);
+}
+
+#[test]
+#[should_panic(expected = "with `upgrade` from version 1: a query of sum has panicked")]
+fn a_query_that_panics_only_after_an_upgrade_fails() {
+    adding::<Second>().queries(|_| Request::Add(2)).run(0..3);
 }
 
 #[test]

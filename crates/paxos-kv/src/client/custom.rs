@@ -123,7 +123,7 @@ impl Client {
     ///
     /// If there is no answer in time, or if the query or its answer is longer than 256 KiB.
     pub async fn ask<M: StateMachine>(&self, query: &M::Query) -> Result<M::Answer, Error> {
-        let encoded = Custom::<M>::query(query).map_err(|failure| refusal(failure, query))?;
+        let encoded = Custom::<M>::query(query).map_err(Error::Failed)?;
         let operation = Operation::Read(encoded.clone());
         let send = || self.read(Ask::Read(encoded.clone()));
         decoded(unless_unreadable(self.explained::<M, _, _>(&operation, send).await, query)?.map_err(not_done)?)
@@ -149,10 +149,10 @@ impl Client {
         slot: Slot,
         query: &M::Query,
     ) -> Result<M::Answer, Error> {
-        let ask = Ask::ReadStale(Custom::<M>::query(query).map_err(|failure| refusal(failure, query))?);
+        let ask = Ask::ReadStale(Custom::<M>::query(query).map_err(Error::Failed)?);
         match self.ask_after(node, slot, &ask).await? {
             Reply::Found(found) => decoded(found),
-            Reply::Failed(failure) => Err(refusal(failure, query)),
+            Reply::Failed(failure) => Err(Error::Failed(failure)),
             _ => Err(Error::mismatch()),
         }
     }
@@ -165,14 +165,8 @@ fn unless_unreadable<T>(
 ) -> Result<Result<T, Outdated>, Error> {
     match result {
         Ok(Err(outdated)) => encoding_mistake(request).map_or(Ok(Err(outdated)), |why| Err(Error::NotDone(why))),
-        Err(Error::Failed(failure)) => Err(refusal(failure, request)),
         result => result,
     }
-}
-
-fn refusal(failure: Failure, request: &(impl Serialize + DeserializeOwned)) -> Error {
-    let mistake = if failure == Failure::Unreadable { encoding_mistake(request) } else { None };
-    mistake.map_or(Error::Failed(failure), Error::NotDone)
 }
 
 fn not_done(outdated: Outdated) -> Error {

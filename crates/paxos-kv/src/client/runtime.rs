@@ -3,7 +3,15 @@
 //! A connection works only while its runtime runs. So a client that is used from several runtimes, or from none, needs one
 //! that always runs.
 
-use std::{future::poll_fn, io, panic::resume_unwind, pin::pin, string::String, sync::Arc, thread};
+use std::{
+    future::poll_fn,
+    io,
+    panic::resume_unwind,
+    pin::pin,
+    string::String,
+    sync::{Arc, mpsc},
+    thread,
+};
 
 use tokio::{
     runtime::{Builder, Handle},
@@ -26,10 +34,19 @@ impl Runtime {
     ///
     /// If the system refuses the thread, or what it needs to wait for connections.
     pub fn start(name: String) -> io::Result<Self> {
-        let runtime = Builder::new_current_thread().enable_all().build()?;
-        let handle = runtime.handle().clone();
         let (running, stopped) = oneshot::channel();
-        thread::Builder::new().name(name).spawn(move || drop(runtime.block_on(stopped)))?;
+        let (built, handle) = mpsc::channel();
+        // The thread builds the runtime. The caller may be asynchronous, so it could not drop one after an error.
+        thread::Builder::new().name(name).spawn(move || {
+            match Builder::new_current_thread().enable_all().build() {
+                Ok(runtime) => {
+                    let _ = built.send(Ok(runtime.handle().clone())); // the caller waits for it
+                    let _ = runtime.block_on(stopped);
+                }
+                Err(error) => drop(built.send(Err(error))),
+            }
+        })?;
+        let handle = handle.recv().map_err(io::Error::other)??;
         Ok(Self { handle, _running: Arc::new(running) })
     }
 

@@ -11,6 +11,7 @@ use std::{
     hash::{BuildHasher, RandomState},
     sync::{Arc, Mutex, MutexGuard},
     task::{Context, Poll, Waker},
+    time::Duration,
     vec::Vec,
 };
 
@@ -161,12 +162,23 @@ impl State {
 
 impl Caller<'_> {
     /// Waits until all earlier callers have had a place, and there is room for this one. Opens a session if there is none.
-    pub(super) async fn place(&self, leader: &Arc<Leader>, deadline: Instant) -> Result<Place, Error> {
+    ///
+    /// The caller has `time` in all, up to `deadline`, but stops waiting when a quarter is left. Under lasting overload, each
+    /// caller would otherwise get its place just before its deadline, and end with an unknown outcome.
+    pub(super) async fn place(&self, leader: &Arc<Leader>, time: Duration, deadline: Instant) -> Result<Place, Error> {
+        let end_of_wait = deadline - time / 4;
         loop {
-            match timeout_at(deadline, poll_fn(|context| self.poll_place(context))).await {
+            let mut latest = deadline;
+            let place = poll_fn(|context| {
+                let place = self.poll_place(context);
+                if place.is_pending() {
+                    latest = end_of_wait;
+                }
+                place
+            });
+            match timeout_at(end_of_wait, place).await {
                 Ok(None) => self.of.open(leader, deadline).await?,
-                // To send an operation after its deadline would only make its outcome unknown.
-                Ok(Some(place)) if Instant::now() < deadline => return Ok(place),
+                Ok(Some(place)) if Instant::now() < latest => return Ok(place),
                 Ok(Some(_)) | Err(_) => return Err(Error::NotDone("too many operations are in progress".into())),
             }
         }

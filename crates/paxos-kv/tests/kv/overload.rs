@@ -226,25 +226,18 @@ async fn callers_keep_their_order_when_the_session_expires() {
     assert_eq!(bench.order(), Vec::from_iter(0..1_500));
 }
 
-/// No command gets an answer. On a slow machine, the deadline can also end before the session is open.
+/// Room becomes free when a quarter of the time is left, or later. On a slow machine, the deadline can end at any step.
 #[tokio::test]
-async fn a_caller_that_gets_no_room_in_time_is_not_done() {
-    let mut bench = Bench::with_deadline(Duration::from_millis(300));
-    let calls: Vec<_> = (0..WINDOW as usize + 100).map(|caller| bench.call(caller, 0, 0)).collect();
-    let mut sent = bench.open().await;
-    // This thread sleeps, so all deadlines have passed when the first place becomes free.
-    std::thread::sleep(Duration::from_millis(300));
-    let mut unknown = 0;
-    for call in calls {
-        match call.await.unwrap() {
-            Err(Error::Unknown(_)) => unknown += 1,
-            result => assert!(matches!(result, Err(Error::NotDone(_))), "{result:?}"),
-        }
+async fn a_caller_that_gets_no_room_in_time_is_not_sent() {
+    let mut bench = Bench::with_deadline(Duration::from_secs(1));
+    let mut calls: Vec<_> = (0..WINDOW as usize + 100).map(|caller| bench.call(caller, 0, 0)).collect();
+    let first = bench.open().await;
+    std::thread::sleep(Duration::from_millis(750));
+    bench.answer(first);
+    for call in calls.split_off(WINDOW as usize) {
+        let result = call.await.unwrap();
+        assert!(matches!(result, Err(Error::NotDone(_))), "{result:?}");
     }
-    let late = bench.take().await;
-    sent.retain(|(command, _)| matches!(command, Command::Do { .. }));
-    assert_eq!(unknown, sent.len());
-    assert!(late.iter().all(|(command, _)| matches!(command, Command::Open { .. })));
 }
 
 const HOUR: Duration = Duration::from_secs(3_600);

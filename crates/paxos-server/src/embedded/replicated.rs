@@ -12,7 +12,7 @@ mod wording;
 use std::{any::Any, borrow::Cow, fmt, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
 use paxos_kv::{
-    Ask, Custom, NodePart, Reply, StateMachine, Status,
+    Ask, Custom, Failure, NodePart, Reply, StateMachine, Status,
     client::Client,
     encoding_mistake,
     members::{Goal, Objection, Report},
@@ -124,7 +124,9 @@ impl<M: StateMachine> Replicated<M> {
     /// `NotDone` invites the caller to try again, but that is useless if the command cannot be decoded.
     fn cause(error: Error, command: &M::Command) -> Error {
         match error {
-            Error::NotDone(_) => encoding_mistake(command).map_or(error, Error::Encoding),
+            Error::NotDone(_) | Error::Failed(Failure::Unreadable) => {
+                encoding_mistake(command).map_or(error, Error::Encoding)
+            }
             error => error,
         }
     }

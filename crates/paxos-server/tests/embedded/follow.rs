@@ -123,8 +123,8 @@ async fn a_slow_reader_falls_behind_alone_and_can_begin_again() {
         assert_eq!(slow.next().await.map(drop), Err(FollowError::FallenBehind));
     }
     let (_, mut again) = node.follow(|_| ()).await.unwrap();
-    node.apply(Command::Add("next".into())).await.unwrap();
-    assert_eq!(soon(again.next()).await.unwrap().command, Command::Add("next".into()));
+    node.apply(Command::Add((0, "next".into()))).await.unwrap();
+    assert_eq!(soon(again.next()).await.unwrap().command, Command::Add((0, "next".into())));
 }
 
 #[tokio::test]
@@ -134,7 +134,7 @@ async fn a_reader_falls_behind_when_its_node_installs_a_snapshot() {
         let configs: Vec<_> = configs.into_iter().map(|config| config.checkpoint_past(1_000)).collect();
         let mut nodes = start_all::<Jobs>(&configs).await;
         nodes.pop().unwrap().read(|_| ()).await.unwrap();
-        nodes[0].apply(Command::Add("missed".into())).await.unwrap();
+        nodes[0].apply(Command::Add((0, "missed".into()))).await.unwrap();
         // When its directory is smaller than the commands, a node has a snapshot in their place.
         let mut written = 0;
         until(async || {
@@ -167,11 +167,11 @@ async fn twenty_waiting_workers_get_one_job_each_and_an_expired_claim_is_given_a
     }
     let names: BTreeSet<_> = (0..20).map(|number| format!("job {number}")).collect();
     for name in &names {
-        nodes[0].apply(Command::Add(name.clone())).await.unwrap();
+        nodes[0].apply(Command::Add((0, name.clone()))).await.unwrap();
     }
     assert_eq!(BTreeSet::from_iter(soon(workers.join_all()).await), names);
 
-    nodes[0].apply(Command::Add("abandoned".into())).await.unwrap();
+    nodes[0].apply(Command::Add((0, "abandoned".into()))).await.unwrap();
     let (expiry, _) = nodes[0].apply(Command::Claim { now: now() - 59 }).await.unwrap().unwrap();
     assert_eq!(nodes[1].apply(Command::Claim { now: expiry - 1 }).await, Ok(None));
     assert_eq!(soon(wait_for_job(&nodes[2])).await.unwrap().1, "abandoned");

@@ -14,13 +14,16 @@ use tokio::time::timeout;
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Jobs(BTreeSet<Job>);
 
-/// The time from which a job can be claimed, and its name.
+/// The time from which a job can be claimed, and its unique name.
 pub(crate) type Job = (u64, String);
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Command {
-    Add(String),
-    Claim { now: u64 },
+    /// With the current time, so that the oldest job comes first.
+    Add(Job),
+    Claim {
+        now: u64,
+    },
     Finish(Job),
 }
 
@@ -32,7 +35,7 @@ impl StateMachine for Jobs {
 
     fn apply(&mut self, command: Command) -> Option<Job> {
         match command {
-            Command::Add(name) => _ = self.0.insert((0, name)),
+            Command::Add(job) => _ = self.0.insert(job),
             Command::Finish(job) => _ = self.0.remove(&job),
             Command::Claim { now } => {
                 let (_, name) = self.0.take(&self.read(now)?)?;
