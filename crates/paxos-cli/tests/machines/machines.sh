@@ -99,8 +99,8 @@ after() {
             ssh 10.0.0.4 mkdir -p /var/lib/paxos/shop-2/other
             restore_fails
             ssh 10.0.0.4 rm -r /var/lib/paxos/shop-2
-            [ "$(processes; cat "$PLACE"/*/etc/paxos/node.env)" = "$before_restore" ]
             restore_fails 'systemctl enable'
+            [ "$(processes; cat "$PLACE"/*/etc/paxos/node.env)" = "$before_restore" ]
             [ "$(value colour)" = red ]
             for step in 'systemctl stop' 'systemctl start'; do restore_fails "$step"; done
             # Two new nodes run, and the next attempt must keep their write.
@@ -109,7 +109,9 @@ after() {
         Restore)
             no_alarm
             [ "$(value colour) $(value count) $(value size)" = "blue $(cat written) large" ]
-            for n in $running; do ssh "10.0.0.$n" test -s /var/lib/paxos/data/wal; done ;;
+            for n in $running; do ssh "10.0.0.$n" test -s /var/lib/paxos/data/wal; done
+            # A shell with the old name must not bring the old data back.
+            if PAXOS_CLUSTER=shop set_up 1 10.0.0.1; then exit 1; fi ;;
         *) return ;;
     esac
     echo "checked: $1"

@@ -268,8 +268,11 @@ fn clients_need_a_certificate_if_the_node_has_an_authority() {
         if authority.ends_with("false") {
             let metrics = client.replace("/version", "/metrics");
             until("\npaxos_etcd_certificate_expiry_timestamp_seconds ", || node.shell(&metrics));
+            // OpenSSL 3.4 refuses a negative number of days, and earlier versions take no dates.
+            let expired = "-CA ca.pem -CAkey ca.key $(openssl x509 -help 2>&1 | grep -q not_after &&
+                echo -not_before 20200101000000Z -not_after 20200102000000Z || echo -days -1)";
             for (options, address, cause) in [
-                ("-CA ca.pem -CAkey ca.key -days -1", "127.0.0.1", "node.pem has expired"),
+                (expired, "127.0.0.1", "node.pem has expired"),
                 ("-CA ca.pem -CAkey ca.key", "127.0.0.2", "node.pem is not valid for the name 127.0.0.1"),
                 ("-key node.key", "127.0.0.1", "node.pem is self-signed"),
             ] {

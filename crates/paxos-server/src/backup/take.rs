@@ -132,9 +132,10 @@ impl Backup {
             return Err(failed(ClientError::Unsent("the node has restarted, and has not caught up yet".into())));
         }
         let receive = if source.protocol == Protocol::Raft { receive::<RaftRecord> } else { receive::<MultiRecord> };
+        // The node closes an idle connection, and to decode a large backup takes seconds. So the pages come last.
+        let program = asking.ask(Question::Program.into()).and_then(|reply| unpack(&reply)).map_err(failed)?;
         let mut known = receive(asking).map_err(failed)?;
-        known.content.program =
-            asking.ask(Question::Program.into()).and_then(|reply| unpack(&reply)).map_err(failed)?;
+        known.content.program = program;
         if source.is_complete && known.content.end() < status.applied.0 {
             let why = format!("it has applied {} slots, but has sent {}", status.applied.0, known.content.end());
             return Err(failed(ClientError::Misunderstood(why)));

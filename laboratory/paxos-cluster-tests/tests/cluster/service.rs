@@ -6,7 +6,7 @@ use std::{
     thread,
 };
 
-use crate::support::{Cluster, Guard, after, ends_with, eventually, founding, paxos, succeeds};
+use crate::support::{Cluster, Guard, after, answered, ends_with, eventually, founding, paxos, succeeds};
 
 fn one_node() -> Cluster {
     let mut cluster = Cluster::store("multi");
@@ -45,7 +45,7 @@ fn a_node_without_a_terminal_ignores_sighup() {
     let mut cluster = one_node();
     assert!(cluster.start_as(1, |node| after("exec setsid \"$0\" \"$@\"", &founding(node))));
     cluster.node(1).signal("HUP");
-    (0..10).for_each(|_| drop(succeeds(&mut cluster.kv("put colour blue"))));
+    (0..10).for_each(|_| drop(answered(&mut cluster.kv("put colour blue"))));
     cluster.node(1).signal("TERM");
     assert_eq!(cluster.node(1).exit_code(), Some(0));
 }
@@ -67,7 +67,7 @@ fn a_node_in_a_terminal_stops_at_sighup_unless_it_has_nohup() {
         assert!(terminal.line().unwrap().contains("is ready"));
         if signal == "TERM" {
             paxos_testbed::signal(process, "HUP");
-            (0..10).for_each(|_| drop(succeeds(&mut cluster.kv("put colour blue"))));
+            (0..10).for_each(|_| drop(answered(&mut cluster.kv("put colour blue"))));
         }
         paxos_testbed::signal(process, signal);
         assert_eq!(terminal.exit_code(), Some(0));

@@ -194,8 +194,8 @@ const IP_ADDRESS: u8 = 0x87;
 const COMMON_NAME: &[u8] = &[0x55, 4, 3];
 /// The identifier 2.5.29.15.
 const KEY_USAGE: &[u8] = &[0x55, 29, 15];
-/// The bits `digitalSignature`, `keyEncipherment` and `keyAgreement`.
-const FOR_HANDSHAKES: u8 = 0b1010_1000;
+/// The bit `digitalSignature`. Each of our handshakes signs.
+const FOR_HANDSHAKES: u8 = 0b1000_0000;
 /// The identifier 2.5.29.17.
 const ALTERNATIVE_NAMES: &[u8] = &[0x55, 29, 17];
 /// The identifier 2.5.29.37.

@@ -128,10 +128,10 @@ impl Sessions {
         let name = begun.client_hello().server_name().map_or_else(|| address.to_string(), str::to_owned);
         match begun.into_stream(Arc::clone(accepting)).into_fallible().await {
             Ok(stream) => {
-                if files.lacks_name(&name).is_none() {
+                let rights = self.rights(stream.get_ref().1, is_peer);
+                if !matches!(rights, Rights::Nothing(_)) && files.lacks_name(&name).is_none() {
                     names.add(&name, is_peer);
                 }
-                let rights = self.rights(stream.get_ref().1, is_peer);
                 Ok((Box::new(Records(stream.into(), Arc::clone(files))), rights))
             }
             Err((error, socket)) => {
