@@ -2,7 +2,10 @@
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
-use crate::{Contender, MILLISECOND, Setting, contender, short::time};
+use crate::{
+    Contender, MILLISECOND, Setting, contender,
+    units::{self, time},
+};
 
 /// A protocol with its settings, and the place of its results in the figures.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -76,5 +79,6 @@ pub(crate) fn number(name: &str) -> Option<(f64, &'static str)> {
     }
     // `poisson:5000` is a rate. `2:10` is a node and a factor, and has no position on an axis of numbers.
     let value = ["poisson:", "constant:", "counted:"].iter().find_map(|name| value.strip_prefix(name)).unwrap_or(value);
-    Some((value.trim_end_matches('%').parse().ok()?, ""))
+    let number = units::rate(value).or_else(|_| units::percent(value));
+    Some((number.or_else(|_| units::bytes(value).map(|bytes| bytes as f64)).ok()?, ""))
 }

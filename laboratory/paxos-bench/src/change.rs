@@ -1,12 +1,13 @@
-//! Parses changes to a setting, such as `workload.payload=4000` or `length=2s`, and lists of faults.
+//! Parses changes to a setting, such as `workload.payload=4000` or `length=2s`.
 
 use paxos_kv::MAX_SESSIONS;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::{
-    Arrivals, Fault, Flaw, MICROSECOND, MILLISECOND, SECOND, SHORT_NAMES, Setting, Time, Timing,
-    short::time,
-    window::{Given, shown},
+    Arrivals, Fault, MICROSECOND, MILLISECOND, SECOND, SHORT_NAMES, Setting, Time, Timing, Unit,
+    paths::unit_of,
+    units::{self, time},
+    window::Given,
 };
 
 impl Setting {
@@ -54,7 +55,14 @@ impl Setting {
             let known = if key == part { format!("{}, or one of {known}", short.join(", ")) } else { known };
             place = fields.get_mut(part).ok_or_else(|| format!("there is no setting {part:?}: expected {known}"))?;
         }
-        *place = parse(value.trim());
+        let value = typed(unit_of(key.trim()), value.trim()).map_err(explain)?;
+        // JSON for a whole group, such as `workload`, must not have a name that would be ignored.
+        if let (Some(known), Some(given), false) = (place.as_object(), value.as_object(), key.contains('.'))
+            && let Some(unknown) = given.keys().find(|name| !known.contains_key(*name))
+        {
+            return Err(explain(format!("there is no setting {unknown:?}")));
+        }
+        *place = value;
         let changed = serde_json::from_value::<Self>(whole).map_err(|error| explain(plain(&error)))?;
         let has_other_regions = changed.network.regions.len() != self.network.regions.len();
         Ok(if has_other_regions { changed.spread() } else { changed })
@@ -69,8 +77,8 @@ impl Setting {
         changes.split_whitespace().try_fold(self.clone(), |setting, change| setting.with(change))
     }
 
-    /// If a change sets a time without a unit, returns what it means and how to write seconds. The text is for the
-    /// user.
+    /// If a change sets a time without a unit, or a percentage that looks like a fraction, returns what it means. The text is
+    /// for the user.
     ///
     /// ```
     /// use paxos_bench::Setting;
@@ -90,67 +98,18 @@ impl Setting {
                 r#"The numbers in one_way mean nanoseconds. For milliseconds, write "21ms" with quotes"#.into(),
             );
         }
-        let is_time = ["length", "warm_up", "network.jitter"].contains(&key)
-            || ["costs.", "timing."].iter().any(|group| key.starts_with(group));
-        let bounds: Vec<&str> = value.split("..").collect();
-        let has_no_unit = bounds.iter().all(|bound| bound.parse::<u64>().is_ok_and(|time| 0 < time));
-        let in_seconds = bounds.iter().map(|bound| format!("{bound}s")).collect::<Vec<_>>().join("..");
-        (is_time && has_no_unit)
-            .then(|| format!("{change} means {value} nanoseconds. For seconds, write {key}={in_seconds}"))
-    }
-
-    /// Returns the setting with these faults instead of its own. Each line has a time, counted from the moment when the
-    /// clients begin, and a fault.
-    ///
-    /// # Errors
-    ///
-    /// When a line is invalid, names a node that does not exist, or has a time after the end of the run.
-    ///
-    /// ```
-    /// let faults = "
-    ///     500ms  crash-leader     # or `crash 2`
-    ///     1500ms restart
-    ///     2s     cut 1 3
-    ///     3s     heal
-    ///     3s     slow 2 10        # ten times as slow
-    /// ";
-    /// let setting = paxos_bench::Setting::default().with("length=4s")?.failing(faults)?;
-    /// assert_eq!(setting.faults.len(), 5);
-    /// # Ok::<(), String>(())
-    /// ```
-    pub fn failing(&self, lines: &str) -> Result<Self, String> {
-        let planned = paxos_text::lines(lines)
-            .filter_map(|(number, line)| self.planned(line).map_err(|why| format!("line {number}: {why}")).transpose());
-        Ok(Self { faults: planned.collect::<Result<_, _>>()?, ..self.clone() })
-    }
-
-    /// Parses a line with a time and a fault. `None` if the line is empty.
-    fn planned(&self, line: &str) -> Result<Option<(Time, Fault)>, String> {
-        let typed = line.split('#').next().unwrap_or_default();
-        // A spreadsheet saves its columns with commas or semicolons between them.
-        let is_space = |letter: char| letter.is_whitespace() || matches!(letter, ',' | ';');
-        let words: Vec<&str> = typed.split(is_space).filter(|word| !word.is_empty()).collect();
-        let (at, fault) = match words.as_slice() {
-            [] => return Ok(None),
-            [_] => {
-                return Err(format!("invalid fault {line:?}: expected a time and a fault, such as 500ms crash-leader"));
-            }
-            [at, fault @ ..] => (*at, fault),
-        };
-        let fault = Fault::parse(fault)?.filter(|fault| self.can_fail(fault)).ok_or_else(|| {
-            format!(
-                "expected crash N, crash-leader, power-off N, power-off-leader, replace N, restart, cut N M, heal, \
-                 slow N TIMES, slow-disk N TIMES, slow-link N BYTES, loss [N M] PERCENT, delay [N M] TIME, \
-                 add N, remove N or swap OLD NEW, with \
-                 nodes from 1 to {}. The setting `nodes` also counts those that are added",
-                self.nodes.len()
-            )
-        })?;
-        let time = time(at).ok_or_else(|| format!("invalid time {at:?}: expected a time such as 500ms"))?;
-        if self.warm_up + self.length <= time {
-            return Err(format!("at {at} the run is over: use a longer run, such as --set length={}", shown(2 * time)));
+        let mut values = value.split(',');
+        if key == "reads" || unit_of(key) == Unit::Percent {
+            let part = values.filter_map(|value| value.parse().ok()).find(|part: &f64| 0.0 < *part && *part < 1.0)?;
+            return Some(format!("{key}={part} means {part} %. For half of all operations, write {key}=50"));
         }
-        Ok(Some((time, fault)))
+        let has_no_unit = |value: &&str| {
+            value.split("..").all(|bound| bound.trim_matches(['[', ']']).parse::<u64>().is_ok_and(|time| 0 < time))
+        };
+        let bare = values.find(has_no_unit).filter(|_| matches!(unit_of(key), Unit::Time | Unit::Range))?;
+        let bare = bare.trim_matches(['[', ']']);
+        let in_seconds = bare.split("..").map(|bound| format!("{bound}s")).collect::<Vec<_>>().join("..");
+        Some(format!("{key}={bare} means {bare} nanoseconds. For seconds, write {key}={in_seconds}"))
     }
 
     /// Whether the nodes of this fault exist, and its factor is not zero.
@@ -158,8 +117,8 @@ impl Setting {
         let is_node = |node: &u8| (1..=self.nodes.len()).contains(&(*node).into());
         match fault {
             Fault::Crash(node) | Fault::PowerOff(node) | Fault::Replace(node) => is_node(node),
-            Fault::Add(node) | Fault::Remove(node) => is_node(node),
-            Fault::Cut(one, other) | Fault::Swap(one, other) => is_node(one) && is_node(other),
+            Fault::Add(node) | Fault::Remove(node) | Fault::RestartOne(node) => is_node(node),
+            Fault::Cut(one, other) | Fault::Swap(one, other) => is_node(one) && is_node(other) && one != other,
             Fault::Slow(node, times) | Fault::SlowDisk(node, times) => is_node(node) && 0 < *times,
             Fault::SlowLink(node, rate) => is_node(node) && 0 < *rate,
             Fault::Link(flaw) => flaw.link.is_none_or(|(one, other)| is_node(&one) && is_node(&other)),
@@ -220,7 +179,10 @@ impl Setting {
                 self.links.iter().all(|flaw| self.can_fail(&Fault::Link(*flaw))),
                 "expected a link between existing nodes, numbered from 1",
             ),
-            (has_faults, "expected faults of existing nodes, and slow nodes with a factor of at least 1"),
+            (
+                has_faults,
+                "expected faults of existing nodes, links between two of them, and slow nodes with a factor of at least 1",
+            ),
             (MILLISECOND <= self.length, "expected a length of at least 1ms, to measure anything"),
             (
                 self.length.max(self.warm_up) <= 1_000_000 * SECOND,
@@ -232,31 +194,6 @@ impl Setting {
         ];
         let wrong = checks.into_iter().find(|(holds, _)| !holds);
         wrong.map_or(Ok(self), |(_, why)| Err(why.into()))
-    }
-}
-
-impl Fault {
-    /// Parses a fault in the form of a schedule, such as `cut 1 3`. `None` if it has no known form.
-    fn parse(words: &[&str]) -> Result<Option<Self>, String> {
-        let flaw = match *words {
-            [name @ ("loss" | "delay"), amount] => format!("{name}={amount}").parse(),
-            [name @ ("loss" | "delay"), one, other, amount] => Flaw::parse(name, Some((one, other)), amount),
-            _ => return Ok(Self::with_numbers(words)),
-        };
-        flaw.map(|flaw| Some(Self::Link(flaw)))
-    }
-
-    /// Parses a fault that has only whole numbers after its name.
-    fn with_numbers(words: &[&str]) -> Option<Self> {
-        let (name, numbers) = words.split_first()?;
-        let numbers: Vec<u64> = numbers.iter().map(|number| number.parse().ok()).collect::<Option<_>>()?;
-        // The same fault in the JSON form of a setting.
-        let json = match numbers[..] {
-            [] => json!(name),
-            [number] => json!({ *name: number }),
-            _ => json!({ *name: numbers }),
-        };
-        serde_json::from_value(json).ok()
     }
 }
 
@@ -283,6 +220,31 @@ fn plain(error: &serde_json::Error) -> String {
     words.iter().fold(error.to_string(), |text, (from, to)| text.replace(from, to))
 }
 
+/// Converts the value of a setting to JSON. The unit decides what a letter means, so `batch=16ms` is no batch of 16 million.
+fn typed(unit: Unit, text: &str) -> Result<Value, String> {
+    Ok(match unit {
+        _ if text.eq_ignore_ascii_case("null") => Value::Null,
+        Unit::Count => units::count(text)?.into(),
+        Unit::Bytes => units::bytes(text)?.into(),
+        Unit::Percent => units::percent(text)?.into(),
+        Unit::Node => units::node(text).ok_or("expected one of the nodes, such as 2 or n2")?.into(),
+        Unit::Number => text.parse::<f64>().map_err(|_| "expected a number without a unit")?.into(),
+        Unit::Range if let Some((least, most)) = units::range(text).filter(|_| time(text).is_none()) => {
+            json!([least, most])
+        }
+        Unit::Arrivals if let Some((name, number)) = text.split_once(':').filter(|_| !text.starts_with('{')) => {
+            let name = name.trim().to_ascii_lowercase();
+            if name == "counted" {
+                json!({ name: units::count(number)? })
+            } else {
+                json!({ name: units::rate(number)? })
+            }
+        }
+        Unit::Other if ["true", "false"].contains(&&*text.to_ascii_lowercase()) => parse(&text.to_ascii_lowercase()),
+        Unit::Time | Unit::Range | Unit::Arrivals | Unit::Other => parse(text),
+    })
+}
+
 /// Converts the text of a user to JSON. Text that has no other meaning becomes a string.
 fn parse(text: &str) -> Value {
     if let Ok(value) = serde_json::from_str(text) {
@@ -294,10 +256,7 @@ fn parse(text: &str) -> Value {
     if let Some((least, most)) = text.split_once("..") {
         return [parse(least), parse(most)].into_iter().collect();
     }
-    match text.split_once(':') {
-        Some((name, value)) => Value::Object(Map::from_iter([(name.to_ascii_lowercase(), parse(value))])),
-        None => text.to_ascii_lowercase().into(),
-    }
+    text.to_ascii_lowercase().into()
 }
 
 /// Converts strings such as `"10ms"` in a JSON value to nanoseconds.
@@ -332,27 +291,6 @@ mod tests {
         assert!(refused("timing.election=400ms..200ms").contains("from a smaller to a larger value"));
         assert!(refused("timing.patience=0ms").contains("100us"));
         assert!(refused("workload.clients=5000").contains("4096"));
-        let refused = |lines: &str| usual.failing(lines).expect_err(lines);
-        assert!(refused("\n1s crash 4").starts_with("line 2: expected crash N"));
-        assert!(refused("soon heal").contains("500ms"));
-        assert!(refused("1s").contains("a time and a fault"));
-        assert!(refused("1s heal\n1100ms heal").starts_with("line 2: at 1100ms the run is over"));
-    }
-
-    #[test]
-    fn a_schedule_can_have_tabs_commas_or_semicolons() {
-        let usual = Setting::default().with("length=4s").expect("a length");
-        let faults = |lines: &str| usual.failing(lines).unwrap_or_else(|error| panic!("{lines:?}: {error}")).faults;
-        let expected = faults("500ms crash-leader\n2s cut 1 3\n");
-        assert_eq!(expected.len(), 2);
-        for form in [
-            "\u{feff}500ms crash-leader\r\n\r\n2s cut 1 3\r\n",
-            "\t500ms\tcrash-leader\n\n  2s  cut  1  3  # a comment",
-            "500ms,crash-leader,,\n2s,cut,1,3\n",
-            "500ms;crash-leader;;\n2s;cut;1;3\n",
-        ] {
-            assert_eq!(faults(form), expected, "{form:?}");
-        }
     }
 
     #[test]

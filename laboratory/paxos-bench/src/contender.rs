@@ -74,7 +74,11 @@ const UNLISTED: &[Contender] = &[
     flexible("flexible-3", "Flexible Paxos, three nodes choose", 4, 3),
     flexible("flexible-4", "Flexible Paxos, four nodes choose", 5, 4),
     flexible("flexible-5", "Flexible Paxos, five nodes choose", 6, 5),
-    Contender { hue: 7, ..Contender::own::<EarlyRaft>("raft-2014", "Raft without pre-votes") },
+    Contender {
+        hue: 7,
+        about: "as in its paper of 2014: no back-off either, and a leader never steps down",
+        ..Contender::own::<EarlyRaft>("raft-2014", "Raft without pre-votes")
+    },
     Contender {
         name: "stubborn",
         title: "Multi-Paxos whose leader never steps down",
@@ -109,6 +113,11 @@ const fn flexible(name: &'static str, title: &'static str, hue: u8, nodes: u8) -
 
 const fn wrong(mistake: Mistake, hue: u8, about: &'static str) -> Contender {
     Contender { cluster: None, kind: Kind::Wrong(mistake), ..of(Protocol::Multi, hue, about) }
+}
+
+/// The protocols that [`contenders`] leaves out: variants for single scenarios, and those that are incorrect on purpose.
+pub const fn unlisted() -> &'static [Contender] {
+    UNLISTED
 }
 
 /// The protocol with this name. It is one of [`contenders`], or one that lists do not show.

@@ -1,11 +1,10 @@
 //! Links between nodes that lose or delay messages. The connections of clients are not affected.
 
-use std::{fmt, str::FromStr, time::Duration};
+use std::{fmt, str::FromStr};
 
-use paxos_server::args::duration;
 use serde::{Deserialize, Serialize};
 
-use crate::Time;
+use crate::{SECOND, Time, units};
 
 /// The loss or the delay of one link in both directions, or of all links. Its text is that of `--set`, such as `loss=5` or
 /// `delay=1-2:20ms`.
@@ -30,20 +29,17 @@ impl Flaw {
     /// Parses a name, the nodes of a link, and an amount.
     pub(crate) fn parse(name: &str, link: Option<(&str, &str)>, amount: &str) -> Result<Self, String> {
         let harm = match name {
-            "loss" => {
-                let percent = amount.trim_end_matches('%').parse().ok().filter(|it| (0.0..=100.0).contains(it));
-                Harm::Loss(percent.ok_or("expected a percentage from 0 to 100")?)
-            }
+            "loss" => Harm::Loss(units::percent(amount)?),
             "delay" if amount == "0" => Harm::Delay(0),
             "delay" => {
-                let time = duration(amount).ok().filter(|time| *time <= LONGEST);
-                Harm::Delay(time.ok_or("expected a time such as 20ms, of at most 60s")?.as_nanos() as Time)
+                let time = units::time(amount).filter(|time| *time <= LONGEST);
+                Harm::Delay(time.ok_or("expected a time such as 20ms, of at most 60s")?)
             }
             _ => return Err("expected loss or delay".into()),
         };
         let Some((one, other)) = link else { return Ok(Self { link: None, harm }) };
-        match [one, other].map(|node| node.trim_start_matches(['n', 'N']).parse::<u8>()) {
-            [Ok(one), Ok(other)] if one != other => Ok(Self { link: Some((one.min(other), one.max(other))), harm }),
+        match [one, other].map(units::node) {
+            [Some(one), Some(other)] if one != other => Ok(Self { link: Some((one.min(other), one.max(other))), harm }),
             _ => Err("expected the numbers of two different nodes".into()),
         }
     }
@@ -116,4 +112,4 @@ impl From<Flaw> for String {
 }
 
 /// The longest delay. No connection would survive a longer one.
-const LONGEST: Duration = Duration::from_secs(60);
+const LONGEST: Time = 60 * SECOND;

@@ -29,7 +29,10 @@ mod setting;
 mod change;
 mod flaw;
 mod network;
+mod paths;
+mod schedule;
 mod short;
+mod units;
 mod window;
 mod workload;
 
@@ -62,6 +65,7 @@ mod ignored;
 mod backend;
 mod scenario;
 
+mod input;
 mod question;
 
 mod results;
@@ -76,6 +80,7 @@ mod table;
 mod conditions;
 
 mod files;
+mod json;
 mod tables;
 
 mod archive;
@@ -88,13 +93,15 @@ pub use backend::Backend;
 pub use baseline::{Change, Difference, changes};
 pub use cell::Cell;
 pub use conditions::{Pulse, facts};
-pub use contender::{Contender, contender, contenders};
+pub use contender::{Contender, contender, contenders, unlisted};
 pub use files::{draw, write};
 pub use flaw::Flaw;
+pub use input::changed_points;
 pub use machine::Machine;
 pub use network::{Network, Region};
 pub use outcome::{Did, Operation, Outcome, Return, Storage, Traffic, Verdict};
 pub use own::OwnLog;
+pub use paths::{PATHS, Unit};
 pub use paxos_kv as kv;
 pub use paxos_messages as messages;
 pub use paxos_process as process;
@@ -107,6 +114,7 @@ pub use report::{Experiment, report, validity};
 pub use results::{Measured, Missing, Results};
 pub use run::{Metric, Run, Times};
 pub use scenario::{Claim, Effort, Scenario, Shown, scenario, scenarios};
+pub use schedule::FAULTS;
 pub use setting::{Costs, Fault, Setting, Timing};
 pub use short::SHORT_NAMES;
 pub use statistics::{Estimate, Number, Statistic, mean_of, median, percentile, percentile_of, statistic};

@@ -1,7 +1,9 @@
 //! Where to put the leader: the latency of the clients in each place, for each place of the leader.
 
-mod fields;
+mod columns;
+pub(crate) mod fields;
 mod read;
+mod scale;
 mod select;
 #[cfg(test)]
 mod tests;

@@ -5,8 +5,8 @@ use std::{error::Error, io::Write as _, path::PathBuf, process::ExitCode, sync::
 use clap::Parser;
 
 use crate::{
-    Backend, Contender, Effort, Experiment, Measured, Pulse, Question, Results, contender, contenders, facts, report,
-    scenario, scenarios, validity, write,
+    Backend, Contender, Effort, Experiment, Measured, Pulse, Results, changed_points, contender, contenders, facts,
+    report, scenario, scenarios, validity, write,
 };
 
 /// Compare the protocols of this program with others, in the simulator. Each run is checked
@@ -16,6 +16,7 @@ Examples:
   cargo run --release                                        40 clients that write as fast as they can
   cargo run --release -- crash --quick --out report          the leader crashes; also write report/report.html
   cargo run --release -- --protocols raft --set nodes=3,5,7
+  cargo run --release -- --set length=4s --schedule faults.txt --json
 
 Exit code: 0 every run is valid; 1 a run is void; 2 invalid arguments; 4 the report cannot be written.")]
 struct Flags {
@@ -28,6 +29,12 @@ struct Flags {
     /// Change a setting, as with `paxos bench compare`. You can repeat this option
     #[arg(long = "set", value_name = "KEY=VALUE")]
     changes: Vec<String>,
+    /// File that says what fails and when, with lines such as `500ms power-off-leader` and `2s restart`
+    #[arg(long, alias = "faults", value_name = "FILE")]
+    schedule: Option<PathBuf>,
+    /// Print the results as one JSON object, as `paxos bench compare` does
+    #[arg(long)]
+    json: bool,
     /// Use fewer points and fewer runs
     #[arg(long)]
     quick: bool,
@@ -51,7 +58,8 @@ pub fn compare_with(own: &[&'static Contender], command: &str) -> ExitCode {
         Ok(experiment) => experiment,
         Err(why) => return failed(2, &why),
     };
-    let _ = writeln!(std::io::stdout(), "{}", experiment.table(false)); // the reader of a pipe may have ended
+    let shown = if flags.json { experiment.to_json(false).to_string() } else { experiment.table(false) };
+    let _ = writeln!(std::io::stdout(), "{shown}"); // the reader of a pipe may have ended
     let points = &experiment.results.points;
     let is_valid = points.iter().any(Measured::holds) && !points.iter().any(Measured::is_void);
     flags.write(experiment).map_or_else(|why| failed(4, &why), |()| ExitCode::from(u8::from(!is_valid)))
@@ -69,10 +77,12 @@ impl Flags {
         let protocols = others.chain(own.iter().copied().map(Ok)).collect::<Result<Vec<_>, _>>()?;
         let (effort, seeds) =
             if self.quick { (Effort::Quick, scenario.seeds.0) } else { (Effort::Full, scenario.seeds.1) };
-        let cells = Question::new(&self.changes, None)?.points(scenario, scenario.cells_of(effort, &protocols))?;
+        let (usual, warn) = (scenario.cells_of(effort, &protocols), |text| _ = writeln!(std::io::stderr(), "{text}"));
+        let cells = changed_points((scenario, usual), &self.changes, self.schedule.as_deref(), &warn)?;
+        let schedule = self.schedule.as_ref().map(|file| format!(" --schedule {}", file.display()));
         let changes = self.changes.iter().map(|change| format!(" --set '{change}'"));
         let options = [self.quick.then(|| " --quick".to_owned()), self.seeds.map(|seeds| format!(" --runs {seeds}"))];
-        let options: String = options.into_iter().flatten().chain(changes).collect();
+        let options: String = options.into_iter().flatten().chain(schedule).chain(changes).collect();
         let options = format!(" --protocols {}{options}", self.protocols.join(","));
         let mut results = Results::new(cells, Backend::Simulator, self.seeds.unwrap_or(seeds), false, &options);
         results.measure(0..results.seeds, &AtomicBool::new(false), &|| {});

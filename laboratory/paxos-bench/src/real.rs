@@ -45,8 +45,8 @@ type Answer = (NodeId, u64, Option<Reply>);
 
 /// Nodes that run in real time.
 trait Cluster {
-    /// Starts every node that is down.
-    fn start(&mut self) -> Result<(), String>;
+    /// Starts each of these nodes that is down.
+    fn start(&mut self, nodes: NodeSet) -> Result<(), String>;
 
     /// Waits until all nodes are ready.
     fn ready(&mut self) -> Result<(), String> {
@@ -77,7 +77,9 @@ pub(crate) fn check(contender: &Contender, setting: &Setting) -> Result<(), Stri
     if let Kind::Own { .. } = contender.kind {
         return Err(format!("{} runs only in the simulator", contender.title));
     }
-    let can = |fault: &Fault| matches!(fault, Fault::Crash(_) | Fault::CrashLeader | Fault::Restart | Fault::Heal);
+    let can = |fault: &Fault| {
+        matches!(fault, Fault::Crash(_) | Fault::CrashLeader | Fault::Restart | Fault::RestartOne(_) | Fault::Heal)
+    };
     let places = setting.network.regions.len();
     if 1 < places {
         return Err(format!("real nodes are all in one region, not in {places}: use the simulator"));
@@ -205,7 +207,8 @@ impl Live<'_> {
                 self.crash(leader.unwrap_or(NodeId(1)));
             }
             // If a node does not start, the end of the run reports it. The clients do not wait until it is ready.
-            Fault::Restart => drop(self.cluster.start()),
+            Fault::Restart => drop(self.cluster.start(self.nodes)),
+            Fault::RestartOne(node) => drop(self.cluster.start(NodeSet::only(NodeId(node)))),
             _ => {}
         }
     }
@@ -284,7 +287,7 @@ impl Runner for Live<'_> {
     }
 
     fn start(&mut self) -> Result<(), String> {
-        self.cluster.start()?;
+        self.cluster.start(self.nodes)?;
         self.cluster.ready()?;
         self.lines.connect()
     }

@@ -14,6 +14,9 @@ impl Results {
         let (workload, has_leader) = (&setting.workload, contender.protocol.has_leader());
         let changed: Vec<&str> = self.options.split(" --set '").skip(1).map(key_of).collect();
         let mut all: Vec<Remark> = point.cell.ignoring(&changed).into_iter().map(|it| (it, String::new())).collect();
+        if self.options.contains(" --schedule ") || changed.contains(&"faults") {
+            all.extend(point.cell.idle_faults().map(|it| (it, String::new())));
+        }
         let mut remark =
             |is_so: bool, sentence: &str, numbers: String| all.extend(is_so.then(|| (sentence.into(), numbers)));
 

@@ -135,6 +135,8 @@ pub enum Fault {
     PowerOffLeader,
     /// All crashed nodes restart.
     Restart,
+    /// This node restarts, if it is down.
+    RestartOne(u8),
     /// The link between these two nodes breaks in both directions.
     Cut(u8, u8),
     /// All links work again, with the loss and the delay of [`Setting::links`].
@@ -169,6 +171,7 @@ impl Fault {
         match self {
             Self::Crash(node)
             | Self::PowerOff(node)
+            | Self::RestartOne(node)
             | Self::Replace(node)
             | Self::Add(node)
             | Self::Remove(node)

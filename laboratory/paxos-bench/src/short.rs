@@ -1,10 +1,9 @@
 //! Short forms of settings, so that a user can write `network=10ms` instead of a matrix of nanoseconds.
 
-use std::time::Duration;
-
-use paxos_server::args::duration;
-
-use crate::{Arrivals, Fault, Flaw, Network, Region, Setting, Time};
+use crate::{
+    Arrivals, Fault, Flaw, Network, Region, Setting,
+    units::{self, time},
+};
 
 /// The short names of settings: a name, an example, and what it means. Each works like the path of a setting, for
 /// example in [`Setting::with`].
@@ -14,7 +13,7 @@ pub const SHORT_NAMES: [(&str, &str, &str); 14] = [
     ("rate", "5000", "operations per second, at random times. Without it, a client asks again when it has its answer"),
     ("reads", "50", "percentage of reads"),
     ("read", "leased", "how clients read: confirmed, leased, logged or stale"),
-    ("value", "4000", "size of a value in bytes"),
+    ("value", "4kB", "size of a value"),
     (
         "network",
         "10ms",
@@ -33,21 +32,20 @@ pub const SHORT_NAMES: [(&str, &str, &str); 14] = [
 impl Setting {
     /// The setting with a change that has a short name. `None` if `key` and `value` are not such a change.
     pub(crate) fn with_short_name(&self, key: &str, value: &str) -> Result<Option<Self>, String> {
-        let number = || value.trim_end_matches('%').parse::<f64>().map_err(|_| "expected a number");
-        let whole = || value.parse::<usize>().map_err(|_| "expected a whole number");
+        let whole = || units::count(value).map(|count| count as usize);
         let mut changed = self.clone();
         let workload = &mut changed.workload;
         match key {
             "nodes" | "clients" if value.starts_with('[') => return Ok(None), // a list of regions
             "nodes" => changed = self.of_nodes(whole()?),
             "clients" => workload.clients = whole()?,
-            "rate" => workload.arrivals = Arrivals::Poisson(number()?),
-            "reads" => workload.reads = number()?,
+            "rate" => workload.arrivals = Arrivals::Poisson(units::rate(value)?),
+            "reads" => workload.reads = units::percent(value)?,
             "read" => {
                 let read = serde_json::from_value(value.to_lowercase().into());
                 workload.read = read.map_err(|_| "expected confirmed, leased, logged or stale")?;
             }
-            "value" => workload.payload = whole()?,
+            "value" => workload.payload = units::bytes(value)? as usize,
             "network" if value.eq_ignore_ascii_case("regions") => changed = self.in_regions(),
             "network" if value.starts_with('{') => return Ok(None),
             "network" if let Some(network) = Network::from_file(value) => {
@@ -66,8 +64,7 @@ impl Setting {
                 changed.links.sort_by_key(|flaw| flaw.link);
             }
             "disk" => {
-                let (least, most) = value.split_once("..").unwrap_or((value, value));
-                let sync = time(least).zip(time(most));
+                let sync = units::range(value);
                 changed.costs.sync = sync.ok_or("expected a time such as 1ms, or a range such as 1ms..5ms")?;
             }
             "slow-disk" => changed.faults.insert(0, (0, self.slowing(value, Fault::SlowDisk)?)),
@@ -102,19 +99,12 @@ impl Setting {
 
     /// A fault that makes one node or its disk slow.
     fn slowing(&self, value: &str, fault: fn(u8, u32) -> Fault) -> Result<Fault, String> {
-        let parts = value.trim_start_matches(['n', 'N']).split_once(':');
-        let fault = parts.and_then(|(node, times)| Some(fault(node.parse().ok()?, times.parse().ok()?)));
+        let parts = value.split_once(':');
+        let fault = parts.and_then(|(node, times)| Some(fault(units::node(node)?, units::factor(times)?)));
         let fault = fault.ok_or("expected a node and a factor, such as 2:10")?;
         let wrong = || format!("expected a node from 1 to {} and a factor of at least 1", self.nodes.len());
         if self.can_fail(&fault) { Ok(fault) } else { Err(wrong()) }
     }
-}
-
-/// Parses a time with its unit, such as `10ms`. `None` if the text is not such a time, or if the time is a day or
-/// longer.
-pub(crate) fn time(text: &str) -> Option<Time> {
-    let time = duration(text).ok().filter(|time| *time < Duration::from_secs(24 * 60 * 60))?;
-    Some(time.as_nanos() as Time)
 }
 
 #[cfg(test)]
@@ -144,7 +134,7 @@ mod tests {
         assert_eq!((own.nodes, own.clients.len(), own.network.way(0, 1)), (vec![0, 1, 2], 5, 36 * MILLISECOND));
         assert_eq!(set(r#"network.one_way=[["2ms"]]"#).unwrap().network.way(0, 0), 2 * MILLISECOND);
         assert_eq!(set("slow-disk=n2:10").unwrap().faults, [(0, Fault::SlowDisk(2, 10))]);
-        let wrong = "nodes=0 nodes=five clients=many nodes=16 reads=many read=fast value=4kB disk=5 slow-disk=4:10 \
+        let wrong = "nodes=0 nodes=five clients=many nodes=16 reads=many read=fast value=4ms disk=5 slow-disk=4:10 \
                      slow-node=2 network=soon";
         for wrong in wrong.split(' ') {
             let why = set(wrong).expect_err(wrong);

@@ -214,7 +214,15 @@ const fn is_failure(fault: &Fault) -> bool {
     if let Fault::Link(flaw) = fault {
         return 1.0 <= flaw.loss();
     }
-    !matches!(fault, Fault::Heal | Fault::Restart | Fault::Slow(..) | Fault::SlowDisk(..) | Fault::SlowLink(..))
+    !matches!(
+        fault,
+        Fault::Heal
+            | Fault::Restart
+            | Fault::RestartOne(_)
+            | Fault::Slow(..)
+            | Fault::SlowDisk(..)
+            | Fault::SlowLink(..)
+    )
 }
 
 /// The next time with two significant digits.

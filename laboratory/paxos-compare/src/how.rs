@@ -8,14 +8,13 @@ use std::{
 use anyhow::Context as _;
 use clap::ValueEnum as _;
 use paxos_bench::{
-    Archive, Backend, Cell, Contender, Effort, Experiment, Network, Processes, Question, Results, Scenario, Setting,
+    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Results, Scenario, changed_points,
 };
 use paxos_quick::{
     flags::bench::{How, On},
     output::{invalid, on_stderr},
     progress::bar,
 };
-use paxos_text::{MAX_TEXT, read_file};
 
 /// The directory for the files of the processes. `None` if --not-durable needs a directory in memory, and the system
 /// has none.
@@ -58,15 +57,9 @@ fn backend(how: &How, scenario: &Scenario) -> anyhow::Result<Backend> {
 
 /// The points of a scenario with the changes of the user. The error is a mistake of the user.
 fn cells(how: &How, scenario: &Scenario, protocols: Option<&[&'static Contender]>) -> Result<Vec<Cell>, String> {
-    how.changes.iter().filter_map(|change| Setting::note_on_unit(change)).for_each(on_stderr);
-    how.changes.iter().flat_map(|change| Network::warnings_on(change)).for_each(on_stderr);
     let effort = if how.quick { Effort::Quick } else { Effort::Full };
     let cells = protocols.map_or_else(|| scenario.cells(effort), |protocols| scenario.cells_of(effort, protocols));
-    let read = |file: &PathBuf| match read_file(file, MAX_TEXT) {
-        Ok(lines) => Ok((file.display().to_string(), lines)),
-        Err(error) => Err(format!("cannot read {}: {error}", file.display())),
-    };
-    Question::new(&how.changes, how.faults.as_ref().map(read).transpose()?)?.points(scenario, cells)
+    changed_points((scenario, cells), &how.changes, how.faults.as_deref(), &on_stderr)
 }
 
 /// Whether the user has changed nothing that the expected results of a scenario depend on.

@@ -8,7 +8,7 @@ mod show;
 use std::{fs, path::Path, process::ExitCode, sync::atomic::Ordering::Relaxed};
 
 use anyhow::Context as _;
-use paxos_bench::{Claim, Contender, Effort, Experiment, SHORT_NAMES, Scenario, contenders, scenarios};
+use paxos_bench::{Claim, Contender, Effort, Experiment, PATHS, SHORT_NAMES, Scenario, contenders, scenarios};
 use paxos_plot::Report;
 use paxos_quick::{
     flags::bench::{Action, Bench, How, Run},
@@ -63,6 +63,9 @@ fn settings(name: &str) {
         on_stderr(format_args!("  {:22} {what}", format!("{name}={example}")));
     }
     on_stderr("\nAll settings. Their names for --set have dots, such as workload.payload=4000:");
+    for (path, _, what) in PATHS {
+        on_stderr(format_args!("  {path:22} {what}"));
+    }
     say(serde_json::to_string_pretty(&cells[0].setting).expect("settings are plain data"));
 }
 

@@ -2,9 +2,9 @@
 
 use std::process::ExitCode;
 
-use paxos_bench::{Claim, Experiment, Metric};
+use paxos_bench::{Claim, Experiment};
 use paxos_quick::output::{UNDECIDED, say};
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 
 use super::output::Baseline;
 
@@ -38,22 +38,11 @@ pub(super) fn verdict(all: &[Experiment], valid: &[Claim], stopped: bool) -> Exi
 }
 
 pub(super) fn to_json(experiment: &Experiment, from_sending: bool, baseline: Option<&Baseline>) -> Value {
-    let points = experiment.results.points.iter().map(|measured| {
-        let names = Metric::ALL.into_iter().map(Metric::name).chain(["p50", "p90", "p99", "mean", "gap-p99"]);
-        let found = names.filter_map(|name| Some((name.to_owned(), measured.named(name, from_sending)?)));
-        let found: Vec<_> = found.collect();
-        let numbers: Map<_, _> = found.iter().map(|(name, found)| (name.clone(), json!(found.value))).collect();
-        let intervals = found.into_iter().filter(|_| measured.has_interval());
-        let intervals: Map<_, _> = intervals.map(|(name, found)| (name, json!([found.low, found.high]))).collect();
-        let cell = &measured.cell;
-        let mut point = json!({ "protocol": cell.contender.name, "series": cell.series, "panel": cell.panel, "x": cell.x, "label": cell.label,
-            "runs": measured.runs.len(), "counts": measured.holds(), "why": measured.why(), "median": numbers, "interval": intervals });
-        if let Some(baseline) = baseline {
-            point["baseline"] = baseline.to_json(experiment, measured);
+    let mut json = experiment.to_json(from_sending);
+    if let Some(baseline) = baseline {
+        for (nth, measured) in experiment.results.points.iter().enumerate() {
+            json["points"][nth]["baseline"] = baseline.to_json(experiment, measured);
         }
-        point
-    });
-    json!({ "scenario": experiment.scenario.name, "changed": experiment.changed(), "where": experiment.results.backend.to_string(), "settings": format!("{:016x}", experiment.fingerprint()),
-        "latency": if from_sending { "from when it was sent" } else { "from when it should have been sent" },
-        "claims": experiment.shown.claims, "warnings": experiment.warnings(), "points": points.collect::<Vec<_>>() })
+    }
+    json
 }

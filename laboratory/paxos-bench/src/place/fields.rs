@@ -1,5 +1,7 @@
 //! Splits a text into rows of fields, as a person, a spreadsheet or a web page has written them.
 
+use crate::{MILLISECOND, SECOND, Time, units::time_unit};
+
 /// The number of a line, and its fields.
 pub(super) type Row = (usize, Vec<String>);
 
@@ -46,10 +48,22 @@ pub(super) fn is_name(field: &str) -> bool {
     can_be_name(field) && !is_blank(field)
 }
 
-/// A number of milliseconds, also with a decimal comma or with its unit.
+/// A number of milliseconds, also with a decimal comma or with a unit.
 pub(super) fn number(field: &str) -> Option<f64> {
-    let digits = field.trim_end_matches("ms").trim_end().replace(',', ".");
-    digits.parse().ok().filter(|number: &f64| number.is_finite())
+    in_unit(field, MILLISECOND)
+}
+
+/// The same for a file whose numbers are in the unit `usual`, unless they have their own.
+pub(super) fn in_unit(field: &str, usual: Time) -> Option<f64> {
+    let digits = field.trim_end_matches(char::is_alphabetic);
+    let unit = if digits.len() == field.len() { usual } else { unit(&field[digits.len()..])? };
+    let number = digits.trim_end().replace(',', ".").parse().ok().filter(|number: &f64| number.is_finite())?;
+    Some(if unit == MILLISECOND { number } else { number * unit as f64 / MILLISECOND as f64 })
+}
+
+/// The length of a unit of round trips. `min` is none, because it names a column.
+pub(super) fn unit(word: &str) -> Option<Time> {
+    time_unit(word).filter(|unit| *unit <= SECOND)
 }
 
 /// The lines with their numbers, without comments, rules, and the text around the tables of a Markdown page.
@@ -58,7 +72,10 @@ fn lines(text: &str) -> Vec<(usize, String)> {
     let all = || text.split(['\n', '\r']);
     let is_rule = |line: &str| line.chars().all(|letter| "-+|:=,;\" \t".contains(letter));
     let is_markdown = all().any(|line| is_rule(line) && line.contains('|') && line.contains('-'));
-    let is_comment = |line: &str| ["#", "sep=", "```"].iter().any(|mark| line.trim_start().starts_with(mark));
+    // `#` can also be the name of a column that numbers the rows.
+    let is_index = |line: &str| line.strip_prefix("#,").or(line.strip_prefix("#;")).is_some_and(|it| !is_rule(it));
+    let is_comment =
+        |line: &str| ["#", "sep=", "```"].iter().any(|mark| line.trim_start().starts_with(mark)) && !is_index(line);
     let has_data = |line: &str| !is_rule(line) && !is_comment(line) && (!is_markdown || line.contains('|'));
     let mut lines: Vec<(usize, String)> = Vec::new();
     for (nth, line) in (1..).zip(all()).filter(|(_, line)| has_data(line)) {
@@ -81,7 +98,8 @@ fn has(line: &str, mark: char) -> bool {
     words.any(|word| word.contains(mark) && !(is_decimal(word) && number(word).is_some()))
 }
 
-fn split(line: &str, separator: u8) -> csv::Result<Vec<String>> {
+/// The fields of a line, without their quotes and markup.
+pub(crate) fn split(line: &str, separator: u8) -> csv::Result<Vec<String>> {
     let mark = char::from(separator);
     // Building a reader takes much longer than splitting a line, and a list of pairs has many lines.
     let mut fields: Vec<String> = if line.contains('"') {
@@ -92,7 +110,17 @@ fn split(line: &str, separator: u8) -> csv::Result<Vec<String>> {
     } else {
         line.split(mark).map(without_markup).collect()
     };
-    fields.retain(|field| mark != ' ' || !field.is_empty() && field != "ms");
+    if mark == ' ' {
+        fields.retain(|field| !field.is_empty());
+        // A unit belongs to the number before it. But after the number of a row, `us` is a place.
+        for at in (2..fields.len()).rev() {
+            if unit(&fields[at]).is_some() && number(&fields[at - 1]).is_some() {
+                let unit = fields.remove(at);
+                fields[at - 1] += &unit;
+            }
+        }
+        fields.retain(|field| field != "ms");
+    }
     fields.truncate(fields.iter().rposition(|field| !field.is_empty()).map_or(0, |last| last + 1));
     Ok(fields)
 }

@@ -6,7 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
-use super::fields::{Row, can_be_name, is_blank, is_header, is_name, number, rows};
+use super::{
+    columns,
+    fields::{Row, can_be_name, is_blank, is_header, is_name, number, rows},
+    scale::Scale,
+};
+use crate::MILLISECOND;
 
 /// The places of a file, and the round trips between them.
 #[derive(Debug, Default)]
@@ -15,6 +20,9 @@ pub struct RoundTrips {
     /// Each time in milliseconds with its line, or the reason why it is invalid.
     pub(super) times: BTreeMap<(usize, usize), Result<(f64, usize), String>>,
     by_key: BTreeMap<String, usize>,
+    scale: Scale,
+    /// Sentences for the user about how the file was read.
+    pub(super) notes: Vec<String>,
     /// Whether the file has places that differ only in their spelling, such as San José and San Jose.
     has_similar_names: bool,
 }
@@ -33,17 +41,24 @@ impl RoundTrips {
     /// Reads round trip times in milliseconds. The text is a table with the names of the places above its columns, before
     /// its rows, or both. Or it has a line for each pair of places, such as `Oslo,Rome,42`. Commas, semicolons, tabs, bars or
     /// spaces separate the fields. One direction of each pair is enough, and the time within a place is 0 if it is missing.
+    /// A header or a title can name another unit, or say that the times are one-way delays.
     ///
     /// # Errors
     ///
     /// When the text has neither form. The error is for the user.
     pub fn read(text: &str) -> Result<Self, String> {
-        let rows = rows(text)?;
-        let Some((_, first)) = rows.first() else { return Err(format!("it has no round trips. {EXAMPLE}")) };
-        check_commas(&rows)?;
-        check_unit(first)?;
-        let mut trips = Self::default();
-        if let Some(pairs) = pairs(&rows) {
+        let mut rows = rows(text)?;
+        if rows.is_empty() {
+            return Err(format!("it has no round trips. {EXAMPLE}"));
+        }
+        columns::drop_index(&mut rows);
+        let column = columns::select(&mut rows)?;
+        let (first, pairs) = (&rows[0].1, pairs(&rows));
+        let mut scale = Scale::of(label(&rows, pairs.is_some()), &rows, text);
+        check_commas(&rows, if scale.unit.is_some_and(|unit| unit < MILLISECOND) { 3 } else { 2 })?;
+        let notes = column.into_iter().chain(scale.notes.drain(..)).collect();
+        let mut trips = Self { scale, notes, ..Self::default() };
+        if let Some(pairs) = pairs {
             trips.has_similar_names = pairs.iter().any(|(_, fields)| are_similar(&fields[..2]));
             for (line, fields) in pairs {
                 let pair = (trips.place(&fields[0])?, trips.place(&fields[1])?);
@@ -54,6 +69,12 @@ impl RoundTrips {
             // Azure spreads its columns over many tables, which all have the same word in the corner.
             let mut tables = rows.chunk_by(|_, (_, next)| !(is_header(next) && next[0] == first[0]));
             tables.try_for_each(|table| trips.add_table(table))?;
+        }
+        let mut times: Vec<f64> =
+            trips.times.values().flatten().map(|(time, _)| *time).filter(|it| 0.0 < *it).collect();
+        times.sort_by(f64::total_cmp);
+        if let Some(usual) = times.get(times.len() / 2).filter(|usual| FAR < **usual && trips.scale.unit.is_none()) {
+            trips.notes.push(format!("a usual round trip takes {usual} ms. {OTHER_UNIT}"));
         }
         if trips.places.len() < 2 { Err(format!("expected at least two places. {EXAMPLE}")) } else { Ok(trips) }
     }
@@ -82,15 +103,19 @@ impl RoundTrips {
     }
 
     fn add(&mut self, line: usize, pair: (usize, usize), field: &str) {
-        let time = match (number(field).filter(|time| (0.0..=LONGEST).contains(time)), self.times.get(&pair)) {
-            _ if is_blank(field) => return,
-            (_, Some(Err(_))) => return,
-            (None, _) => Err(format!("line {line}: invalid time {field:?}: expected 0 to {LONGEST} milliseconds")),
-            (Some(time), Some(&Ok((other, earlier)))) if other != time => {
-                Err(format!("line {line}: {} takes {time} ms, but {other} ms in line {earlier}", self.named(pair)))
-            }
-            (Some(time), _) => Ok((time, line)),
-        };
+        let time =
+            match (self.scale.round_trip(field).filter(|time| (0.0..=LONGEST).contains(time)), self.times.get(&pair)) {
+                _ if is_blank(field) => return,
+                (_, Some(Err(_))) => return,
+                (None, _) if self.scale.unit.is_none() && number(field).is_some_and(|time| LONGEST < time) => {
+                    Err(format!("line {line}: invalid time {field:?}: expected at most {LONGEST} ms. {OTHER_UNIT}"))
+                }
+                (None, _) => Err(format!("line {line}: invalid time {field:?}: expected 0 to {LONGEST} milliseconds")),
+                (Some(time), Some(&Ok((other, earlier)))) if other != time => {
+                    Err(format!("line {line}: {} takes {time} ms, but {other} ms in line {earlier}", self.named(pair)))
+                }
+                (Some(time), _) => Ok((time, line)),
+            };
         self.times.insert(pair, time);
     }
 
@@ -159,25 +184,24 @@ fn pairs(rows: &[Row]) -> Option<Vec<&Row>> {
     pairs.iter().all(is_pair).then_some(pairs)
 }
 
-/// Refuses a header that names another unit than milliseconds. `us` and `s` can also be parts of the name of a place.
-fn check_unit(header: &[String]) -> Result<(), String> {
-    let names_unit = |field: &&String| {
-        let field = field.to_lowercase();
-        let has = |words: &[&str]| field.split(|it: char| !it.is_alphanumeric()).any(|word| words.contains(&word));
-        has(&["\u{b5}s", "\u{3bc}s", "microseconds", "nanoseconds", "seconds"])
-            || has(&["rtt", "latency", "ping", "time"]) && has(&["us", "ns", "s", "sec"]) && !has(&["ms"])
-    };
-    let Some(field) = header.iter().find(names_unit) else { return Ok(()) };
-    Err(format!("the header has another unit in {field:?}: convert the times to milliseconds"))
+/// The field of the header that says what the times are. It is empty if there is none.
+fn label(rows: &[Row], are_pairs: bool) -> &str {
+    let (first, names) = (&rows[0].1, first_fields(&rows[1..]));
+    let is_corner = names.iter().any(|name| is_name(name)) && names.iter().all(|name| loose(name) != loose(&first[0]));
+    match &first[..] {
+        [_, _, times] if are_pairs && is_header(first) => times,
+        [corner, ..] if !are_pairs && is_header(first) && is_corner => corner,
+        _ => "",
+    }
 }
 
-/// Refuses a file in which each comma of a number can also separate thousands.
-fn check_commas(rows: &[Row]) -> Result<(), String> {
+/// Refuses a file in which each comma of a number can also separate thousands, after at most this many `digits`.
+fn check_commas(rows: &[Row], digits: usize) -> Result<(), String> {
     let fields = rows.iter().flat_map(|(line, fields)| fields.iter().map(move |field| (line, field)));
     let mut with_comma = fields.filter(|(_, field)| field.contains(',') && number(field).is_some());
     let may_be_thousands = |(_, field): (_, &String)| {
         let (whole, rest) = field.split_once(',').unwrap_or_default();
-        whole.len() <= 2 && whole != "0" && rest.bytes().take_while(u8::is_ascii_digit).count() == 3
+        whole.len() <= digits && whole != "0" && rest.bytes().take_while(u8::is_ascii_digit).count() == 3
     };
     let Some((line, field)) = with_comma.clone().next().filter(|_| with_comma.all(may_be_thousands)) else {
         return Ok(());
@@ -206,6 +230,9 @@ fn loose(name: &str) -> String {
 }
 
 const EXAMPLE: &str = "Write a table with the names of the places above and before it, or lines such as Oslo,Rome,42";
+const OTHER_UNIT: &str = "If the times are in microseconds, write rtt_us into the corner or above their column";
+/// No usual round trip on Earth is longer, in milliseconds.
+const FAR: f64 = 1_000.0;
 const MOST_PLACES: usize = 2_000;
 /// The longest round trip, in milliseconds.
 const LONGEST: f64 = 60_000.0;

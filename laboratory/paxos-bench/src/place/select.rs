@@ -69,7 +69,7 @@ impl RoundTrips {
     /// When a name is unknown, or when a time of a selected place is missing or invalid. The error is for the user.
     pub fn select(&self, nodes: &[String], clients: &[String]) -> Result<Selection, String> {
         let (mut nodes, mut clients) = (self.find_all(nodes)?, self.find_all(clients)?);
-        let (all, mut warnings) = (0..self.places.len(), Vec::new());
+        let (all, mut warnings) = (0..self.places.len(), self.notes.clone());
         // Half of a table needs no last row and no first column. In a whole table, each place has both.
         let is_whole = self.times.keys().any(|&(from, to)| from != to && self.times.contains_key(&(to, from)));
         let check_sides = |place| self.missing_side(place).filter(|_| is_whole).map_or(Ok(()), Err);

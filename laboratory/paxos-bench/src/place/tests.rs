@@ -36,8 +36,6 @@ fn all_forms_give_the_same_network() {
 fn mistakes_are_named() {
     for (text, why) in [
         ("# nothing\n", "it has no round trips"),
-        ("RTT (µs),a,b\na,0,400\nb,400,0", "the header has another unit"),
-        ("from,to,rtt_us\na,b,400", "the header has another unit"),
         ("0,1\n1,0", "the places have no names"),
         ("a,b,1\na,c,2", "the round trip from b to c is missing"),
         ("a,b,1\na,b,2", "line 2: the round trip from a to b takes 2 ms, but 1 ms in line 1"),

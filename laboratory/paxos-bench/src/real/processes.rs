@@ -138,9 +138,9 @@ impl Running {
 }
 
 impl Cluster for Running {
-    fn start(&mut self) -> Result<(), String> {
+    fn start(&mut self, nodes: NodeSet) -> Result<(), String> {
         for node in self.config.nodes.keys() {
-            if self.supervisor.pid(*node).is_none() {
+            if nodes.contains(*node) && self.supervisor.pid(*node).is_none() {
                 let started = self.supervisor.start(*node);
                 started.map_err(|error| format!("the nodes could not start: {error:#}"))?;
             }
@@ -157,7 +157,7 @@ impl Cluster for Running {
                 return Err(format!("the nodes could not start: {why}"));
             }
             thread::sleep(AGAIN);
-            self.start()?;
+            self.start(self.config.nodes.keys().copied().collect())?;
         }
         Ok(())
     }

@@ -97,8 +97,9 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Drop for Threads<'_, P, M> {
 
 impl<P: StoreNode, M: Fn(NodeId) -> P> Cluster for Threads<'_, P, M> {
     /// A node listens as soon as it has started, so it is ready at once.
-    fn start(&mut self) -> Result<(), String> {
-        for Thread { id, records, node, driving } in self.nodes.iter_mut().filter(|thread| thread.node.is_none()) {
+    fn start(&mut self, nodes: NodeSet) -> Result<(), String> {
+        let down = self.nodes.iter_mut().filter(|thread| thread.node.is_none() && nodes.contains(thread.id));
+        for Thread { id, records, node, driving } in down {
             let mut peers = self.clients.nodes.clone();
             let listen = peers.remove(id).expect("a member");
             let (timeouts, cluster) = (timeouts(&self.setting.timing), self.clients.cluster.clone());

@@ -170,7 +170,7 @@ fn faults(results: &Results) -> Vec<Mark> {
     let mark = |(at, fault): &(Time, Fault)| {
         let text = match fault {
             Fault::CrashLeader => "the leader crashes",
-            Fault::Restart => "it restarts",
+            Fault::Restart | Fault::RestartOne(_) => "it restarts",
             _ => return None,
         };
         Some(Mark { x: (*at as f64 - *warm_up as f64) / SECOND as f64, text: text.into() })

@@ -160,6 +160,10 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
             }
             Fault::PowerOffLeader => self.fail(Fault::PowerOff(leader.0)),
             Fault::Restart => _ = self.start(),
+            Fault::RestartOne(node) => {
+                self.silent = self.silent.without(NodeId(node));
+                self.engine.restart(place(node));
+            }
             Fault::Cut(one, other) => {
                 self.engine.cut(place(one), place(other), Time::MAX);
                 self.engine.cut(place(other), place(one), Time::MAX);

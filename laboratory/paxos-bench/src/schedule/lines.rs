@@ -1,0 +1,124 @@
+//! Splits a schedule into words, as a person or a spreadsheet has written it.
+
+use crate::{
+    place::fields::split,
+    units::{node, time, time_unit},
+};
+
+/// The number and the words of each line with a fault. The time is the first word, and a number has its unit.
+pub(super) fn read(text: &str) -> Vec<(usize, Vec<String>)> {
+    let is_rule = |line: &str| line.chars().all(|letter| "-+|:= ".contains(letter));
+    let lines = paxos_text::lines(text).filter(|(_, line)| !is_rule(line) && !line.starts_with("sep="));
+    let lines: Vec<(usize, &str)> = lines.collect();
+    // Only titles can stand above a header. Without a header, such a line is a mistake.
+    let has_time =
+        |words: Vec<String>| words.first().is_some_and(|it| is_number(it)) || words.iter().any(|it| time(it).is_some());
+    let above = lines.iter().take_while(|(_, line)| !has_time(words(line)));
+    let header = above.filter_map(|(number, line)| Some((*number, Header::of(line)?))).last();
+    let rows = lines.iter().filter(|(number, _)| header.as_ref().is_none_or(|(first, _)| first < number));
+    let row = |(number, line): &(usize, &str)| {
+        (*number, header.as_ref().map_or_else(|| words(line), |(_, header)| header.words(line)))
+    };
+    rows.map(row).filter(|(_, words)| !words.is_empty()).collect()
+}
+
+/// The header of a table.
+struct Header {
+    /// `None` if spaces separate the fields. A fault then has several fields, so the columns say nothing.
+    separator: Option<u8>,
+    columns: Vec<Column>,
+    /// The unit of times that have none.
+    unit: String,
+}
+
+/// The kinds of columns, in the order of a line without a header.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Column {
+    Time,
+    Fault,
+    Node,
+    Other,
+    /// The number of the row, or a comment.
+    Unused,
+}
+
+impl Header {
+    fn of(line: &str) -> Option<Self> {
+        let is_comment = line.starts_with('#') && !line.starts_with("#,") && !line.starts_with("#;");
+        let parts = |text: &str| -> Vec<String> {
+            text.to_lowercase().split(|letter: char| !letter.is_alphanumeric()).map(String::from).collect()
+        };
+        let column = |name: &str| {
+            let has = |known: &str| parts(name).iter().any(|part| known.split(' ').any(|it| it == part));
+            match name {
+                _ if has("time at when t offset timestamp") || time_unit(name).is_some() => Column::Time,
+                _ if has("fault event action what command failure") => Column::Fault,
+                _ if has("node nodes from to target") => Column::Node,
+                "" | "#" => Column::Unused,
+                _ if has("index no nr step comment comments note notes description") => Column::Unused,
+                _ => Column::Other,
+            }
+        };
+        let separator = [b';', b'|', b'\t', b','].into_iter().find(|mark| line.as_bytes().contains(mark));
+        let names = split(line, separator.unwrap_or(b' ')).ok()?;
+        let columns: Vec<Column> = names.iter().map(|name| column(name)).collect();
+        let time = columns.iter().position(|column| *column == Column::Time)?;
+        let named = parts(if separator.is_some() { &names[time] } else { line });
+        let unit = named.into_iter().find(|part| time_unit(part).is_some()).unwrap_or_default();
+        let is_header = !is_comment && 1 < names.len() && !names.iter().any(|name| is_number(name));
+        is_header.then_some(Self { separator, columns, unit })
+    }
+
+    fn words(&self, line: &str) -> Vec<String> {
+        let separator = self.separator.filter(|mark| line.as_bytes().contains(mark) && !line.starts_with('#'));
+        let mut words = match separator.and_then(|mark| split(line, mark).ok()) {
+            Some(fields) => {
+                // A line loses the tab at its beginning, so a header can lack the empty name of the first column.
+                let is_shifted = separator == Some(b'\t') && self.columns.len() < fields.len() && is_number(&fields[1]);
+                let columns = is_shifted.then_some(Column::Unused).into_iter().chain(self.columns.iter().copied());
+                let mut fields: Vec<_> = columns.chain(std::iter::repeat(Column::Other)).zip(fields).collect();
+                fields.retain(|(column, _)| *column != Column::Unused);
+                fields.sort_by_key(|(column, _)| *column);
+                words(&fields.iter().map(|(_, field)| format!("\"{field}\" ")).collect::<Vec<_>>().concat())
+            }
+            None => words(line),
+        };
+        if let Some(time) = words.first_mut().filter(|time| time.ends_with(|letter: char| letter.is_ascii_digit())) {
+            *time += &self.unit;
+        }
+        words
+    }
+}
+
+fn words(line: &str) -> Vec<String> {
+    let line = line.split('#').next().unwrap_or_default();
+    // If commas separate the fields, a number can have one only within quotes.
+    let is_in_number = |at: usize| line[..at].ends_with(|it: char| it.is_ascii_digit()) && is_number(&line[at + 1..]);
+    let is_quoted = |at: usize| line[..at].matches('"').count() % 2 == 1;
+    let has_fields = line.match_indices(',').any(|(at, _)| !is_in_number(at) && !is_quoted(at));
+    let spaced = line.char_indices().map(|(at, letter)| match letter {
+        ',' if is_in_number(at) && (is_quoted(at) || !has_fields) => ',',
+        ',' | ';' | '|' | ':' | '=' | '"' | '“' | '”' => ' ',
+        _ => letter,
+    });
+    let is_filler = |word: &str| ["at", "node"].iter().any(|filler| filler.eq_ignore_ascii_case(word));
+    let mut words: Vec<String> = Vec::new();
+    for word in spaced.collect::<String>().split_whitespace().filter(|word| !is_filler(word)) {
+        let link = word.split_once(['-', '–']).filter(|(one, other)| node(one).and(node(other)).is_some());
+        let (count, is_unit) = (words.len(), !word.contains(|letter: char| letter.is_ascii_digit()));
+        match (words.last_mut(), link) {
+            (_, Some((one, other))) => words.extend([one, other].map(String::from)),
+            (Some(last), _) if is_number(last) && (time_unit(word).is_some() || 2 < count && is_unit) => *last += word,
+            (Some(last), _) if count == 2 && ["off", "disk", "link"].contains(&word) => *last += &format!("-{word}"),
+            // The case of a unit matters: `Mb` can mean bits, and `MB` cannot.
+            _ if is_number(word) => words.push(word.to_owned()),
+            _ => words.push(word.to_lowercase().replace('_', "-")),
+        }
+    }
+    words
+}
+
+/// Whether a word begins as a number does.
+fn is_number(word: &str) -> bool {
+    word.trim_start_matches(['+', '-', '.']).starts_with(|letter: char| letter.is_ascii_digit())
+}

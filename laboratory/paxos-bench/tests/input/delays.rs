@@ -1,0 +1,91 @@
+//! The units and the columns of files with delays.
+
+use paxos_bench::{Network, RoundTrips, Selection};
+
+fn read(text: &str) -> Result<Selection, String> {
+    RoundTrips::read(text)?.select(&[], &[])
+}
+
+fn assert_same(forms: &[&str], warnings: usize) {
+    let expected = Network::from_round_trips("us,eu,80\nus,asia,150\neu,asia,210").unwrap();
+    for form in forms {
+        let found = read(form).expect(form);
+        assert_eq!((&found.network, found.warnings.len()), (&expected, warnings), "{form:?}: {:?}", found.warnings);
+    }
+}
+
+#[test]
+fn another_unit_and_one_way_delays_are_converted() {
+    for corner in ["us", "usec", "RTT (µs)"] {
+        let network = read(&format!("{corner},a,b\na,0,400\nb,400,0")).unwrap().network;
+        assert_eq!(network.way(0, 1), 200_000, "{corner}");
+    }
+    assert_same(
+        &[
+            "from,to,us\nus,eu,80000\nus,asia,150000\neu,asia,210000",
+            "from,to,delay_us\nus,eu,80000\nus,asia,150000\neu,asia,210000",
+            "from,to,latencyMicros\nus,eu,80000\nus,asia,150ms\neu,asia,210000",
+            "from,to,seconds\nus,eu,0.08\nus,asia,0.15\neu,asia,0.21",
+            "Latency in microseconds\n\n,us,eu,asia\nus,0,80000,150000\neu,,0,210000\nasia,,,0",
+            "# unit: us\nus eu 80000\nus asia 150000\neu asia 210000",
+            "from,to,one_way_ms\nus,eu,40\nus,asia,75\neu,asia,105",
+            "OWD [ns],us,eu,asia\nus,0,4e7,75e6\neu,,0,105e6\nasia,,,0",
+            "# One-way delays (us)\nus,eu,40000\nus,asia,75000\neu,asia,105000",
+            "# halve a round trip for the one-way delay\nus,eu,80\nus,asia,150\neu,asia,210",
+            "# converted from times in microseconds\nfrom,to,ms\nus,eu,80\nus,asia,150\neu,asia,210",
+        ],
+        1,
+    );
+}
+
+#[test]
+fn words_that_only_look_like_units_change_nothing() {
+    assert_same(
+        &[
+            "us,eu,asia\n0,80,150\n80,0,210\n150,210,0",
+            "us,eu,asia\nus,0,80,150\neu,80,0,210\nasia,150,210,0",
+            "ping,us,eu,asia\nus,0,80,150\neu,80,0,210\nasia,150,210,0",
+            "# Azure's pings in US regions, for 60 seconds, begun in us-east-1\nus,eu,80\nus,asia,150\neu,asia,210",
+            "us eu 80000 us\nus asia 0.15s\neu asia 210 ms",
+        ],
+        0,
+    );
+}
+
+#[test]
+fn an_index_and_other_statistics_are_left_out() {
+    assert_same(
+        &[
+            ",from,to,ms\n0,us,eu,80\n1,us,asia,150\n2,eu,asia,210",
+            "1 us eu 80\n2 us asia 150\n7 eu asia 210",
+            "from to rtt\n1 us eu 80\n2 us asia 150\n3 eu asia 210",
+            "#,place,us,eu,asia\n1,us,0,80,150\n2,eu,80,0,210\n3,asia,150,210,0",
+            ",us,eu,asia\n0,0,80,150\n1,80,0,210\n2,150,210,0",
+            "rtt,from,to\n80,us,eu\n150,us,asia\n210,eu,asia",
+        ],
+        0,
+    );
+    assert_same(
+        &[
+            "from,to,min,avg,max\nus,eu,70,80,99\nus,asia,140,150,160\neu,asia,200,210,290",
+            "id;date;src;dst;rtt_max;rtt_median;jitter_us\n1;May;us;eu;99;80;5\n2;May;us;asia;160;150;5\n3;May;eu;asia;290;210;",
+            "a,b,latency,unit\nus,eu,80,ms\nus,asia,150000,us\neu,asia,0.21,s",
+        ],
+        1,
+    );
+}
+
+#[test]
+fn an_unclear_file_is_refused_or_has_a_warning() {
+    for (text, why) in [
+        ("a,b,70,80,99\na,c,1,2,3", "line 1: a pair has several numbers"),
+        ("from,to,monday,tuesday\na,b,70,80", "line 1: it is unclear which column"),
+        ("from,to,min,avg\na,b,70,5,80,5", "line 2: 6 fields, but the header has only 4"),
+        ("from;to;us\na;b;136,000", "line 2: 136,000 can mean two numbers"),
+        ("a,b,80000", "line 1: invalid time \"80000\": expected at most 60000 ms. If the times are in microseconds"),
+    ] {
+        let found = read(text).expect_err(text);
+        assert!(found.starts_with(why), "{text:?}: {found}");
+    }
+    assert!(read("a,b,42000").unwrap().warnings.concat().contains("If the times are in microseconds"));
+}

@@ -1,0 +1,129 @@
+//! The files of `--schedule`.
+
+use std::sync::atomic::AtomicBool;
+
+use paxos_bench::{Backend, Experiment, FAULTS, Fault, MILLISECOND, Results, Setting, scenario};
+
+use crate::asked;
+
+fn faults(lines: &str) -> Result<Vec<(u64, Fault)>, String> {
+    Ok(Setting::default().with_all("length=4s nodes=4")?.failing(lines)?.faults)
+}
+
+#[test]
+fn all_forms_give_the_same_faults() {
+    let expected = [(500, Fault::Crash(2)), (1_500, Fault::RestartOne(2)), (2_000, Fault::Cut(1, 3))];
+    let expected = expected.map(|(at, fault)| (at * MILLISECOND, fault));
+    for form in [
+        "\u{feff}500ms crash 2\r\n\r\n1500ms restart 2\r\n2s cut 1 3\r\n",
+        "\t500ms\tcrash\tn2\n\n  1.5s  restart  n2\n2s cut n1-n3  # a comment",
+        "at 500 ms: Crash node 2\n1,5 s RESTART N2\n2 seconds cut 1,3",
+        "500ms,crash,2,\n1500ms,restart,2,\n2s,cut,1,3\n",
+        "time,fault,node\n500ms,crash,2\n\"1,5s\",restart,2\n2s,cut,1,3",
+        "sep=;\nOur faults;;\n\"Time (s)\";Action;Node;Comment\n0,5;crash;2;first #1\n1,5;restart;2\n;;;\n2;cut;1-3;last",
+        ",node,fault,time_ms\n0,2,crash,500\n1,2,restart,1500\n2,1 3,cut,2000",
+        "\ttime\tfault\n0\t500ms\tcrash 2\n1\t1500ms\trestart 2\n2\t2s\tcut 1 3",
+        "#,when,what\n1,500ms,crash 2\n2,1500ms,restart 2\n3,2s,cut 1 3",
+        "time/ms fault\n500 crash 2\n1500 restart 2\n2s cut 1 3",
+        "| time | fault |\n|--|--|\n| 500 ms | `crash 2` |\n| 1.5 s | restart 2 |\n| 2 s | cut 1–3 |",
+    ] {
+        assert_eq!(faults(form), Ok(expected.to_vec()), "{form:?}");
+    }
+    for (typed, plain) in [
+        ("0 crash leader", "0s crash-leader"),
+        ("1s power off 2", "1s power-off 2"),
+        ("1s delay=1-2:20 ms", "1s delay 1 2 20ms"),
+        ("1s;loss;0,5 %", "1s loss 0.5"),
+        ("1s slow-node n2 10x", "1s slow 2 10"),
+        ("1s slow-link 3 8 Mbit/s", "1s slow-link 3 1000000"),
+        ("1s slow_link 3 1,000,000", "1s slow-link 3 1MB/s"),
+    ] {
+        assert_eq!(faults(typed), Ok(faults(plain).expect(plain)), "{typed}");
+    }
+}
+
+#[test]
+fn each_example_of_the_reference_is_read_and_written() {
+    for (_, example, _) in FAULTS {
+        let read = faults(&format!("1s {example}")).expect(example);
+        assert_eq!(faults(&format!("1s {}", read[0].1)), Ok(read), "{example}");
+    }
+}
+
+#[test]
+fn an_error_names_its_line_and_its_cause() {
+    for (lines, why) in [
+        ("\n1s crash 5", r#"line 2: there is no node "5": expected nodes from 1 to 4"#),
+        ("1s crush 2", r#"line 1: there is no fault "crush": expected one of crash, crash-leader,"#),
+        ("1s crash 2 3", r#"line 1: invalid fault "crash 2 3": expected crash N, such as crash 2"#),
+        ("1s heal 1 2", r#"line 1: invalid fault "heal 1 2": expected heal alone"#),
+        ("1s cut 2 n2", "line 1: cut needs two different nodes"),
+        ("1s slow 2 1.5", r#"line 1: invalid factor "1.5""#),
+        ("1s slow-link 2 10mb/s", "line 1: expected a speed"),
+        ("soon heal\n1s crash 2", r#"line 1: invalid time "soon""#),
+        ("t=500ms crash n2\n1s restart", r#"line 1: invalid time "t""#),
+        ("time,fault\n500,crash 2", r#"line 2: invalid time "500": expected a time with its unit"#),
+        ("1,500ms crash 2", r#"line 1: invalid time "1,500ms": 1,500 can mean two numbers"#),
+        ("2,1s,crash,2", r#"line 1: invalid time "2""#),
+        ("1s crash 2\n+1s restart", r#"line 2: invalid time "+1s""#),
+        ("1s", r#"line 1: invalid fault "1s": expected a time and a fault"#),
+        ("1s heal\n4100ms heal", "line 2: at 4100ms the run is over"),
+    ] {
+        let found = faults(lines).expect_err(lines);
+        assert!(found.starts_with(why), "{lines:?}: {found}");
+    }
+}
+
+#[test]
+fn a_line_without_an_effect_has_a_warning() {
+    let warnings = |protocol, lines| asked(protocol, "length=4s&slow-disk=3:2", Some(lines)).expect(lines).1;
+    for (lines, line, why) in [
+        ("1s replace 2", 1, "n2 is running"),
+        ("1s crash 2\n2s replace 2", 2, "n2 does not restart"),
+        ("1s crash 2\n2s crash 2", 2, "n2 is already down"),
+        ("1s crash-leader\n2s crash 1", 2, "n1 is already down"),
+        ("# wrong order\n2s crash 2\n1s restart", 3, "no node is down"),
+        ("1s crash 2\n2s restart 3", 2, "n3 is running"),
+        ("1s cut 1 2\n2s cut 2 1", 2, "already cut"),
+        ("1s crash 2\n2s heal", 2, "restart starts a node"),
+        ("1s slow 1 50\n2s heal", 2, "slow 1 1 makes n1 fast again"),
+        ("1s slow 2 1", 1, "n2 already has this speed"),
+        ("1s loss 5\n2s loss 1 2 5", 2, "already have this value"),
+        ("1s crash 2\n2s delay 1 2 5ms", 2, "n2 is down until the end"),
+        ("1s remove 3\n2s add 3", 1, "n3 is no member"),
+    ] {
+        let found = warnings("multi", lines);
+        let is_named = |it: &String| it.contains(&format!(": line {line}: ")) && it.contains(why);
+        assert!(found.len() == 1 && is_named(&found[0]), "{lines:?}: {found:?}");
+    }
+    let twice = "1s crash-leader\n2s crash-leader\n3s restart 2";
+    assert_eq!([warnings("multi", twice).len(), warnings("cas", twice).len()], [0, 2]);
+    let sound =
+        "1s power-off 2\n1s slow 2 5\n1s replace 2\n2s restart 2\n2s loss 5\n3s heal\n3s slow 2 1\n3s slow-disk 3 1";
+    assert_eq!(warnings("multi", sound), [""; 0]);
+}
+
+fn measured(lines: &str) -> Experiment {
+    let (cell, _) = asked("multi", "rate=200&length=2s", Some(lines)).expect(lines);
+    let mut results = Results::new(vec![cell], Backend::Simulator, 1, false, " --schedule faults.txt");
+    results.measure(0..1, &AtomicBool::new(false), &|| {});
+    Experiment::new(scenario("custom").unwrap(), results)
+}
+
+#[test]
+fn the_table_and_the_json_name_a_fault_without_an_effect() {
+    let experiment = measured("500ms replace 2");
+    let sentence = "Ignores a fault `replace 2`, because n2 is running";
+    assert!(experiment.table(false).contains(sentence));
+    assert!(experiment.to_json(false)["warnings"].to_string().contains(sentence));
+}
+
+/// With one node of three, no write is answered. With two, each write needs two syncs instead of three.
+#[test]
+fn one_node_restarts_and_the_other_stays_down() {
+    let [one, all] = ["restart 2", "restart"].map(|restart| {
+        let json = measured(&format!("60ms power-off 2\n60ms crash 3\n100ms {restart}")).to_json(false);
+        ["answered", "syncs"].map(|name| json["points"][0]["median"][name].as_f64().expect("a valid run"))
+    });
+    assert!(150.0 < one[0] && one[1] < 0.8 * all[1], "{one:?} and {all:?}");
+}

@@ -1,0 +1,58 @@
+//! The values of `--set`.
+
+use crate::asked;
+
+#[test]
+fn a_number_can_have_its_unit() {
+    for (typed, plain) in [
+        ("value=4kB", "value=4000"),
+        ("value=4 KiB", "value=4096"),
+        ("workload.payload=1.1k", "value=1100"),
+        ("rate=10k", "rate=10000"),
+        ("rate=2.5k ops/s", "rate=2500"),
+        ("workload.arrivals=counted:1k", r#"workload.arrivals={"counted":1000}"#),
+        ("workload.keys=1M", "workload.keys=1000000"),
+        ("clients=1_000", "clients=1000"),
+        ("workload.conflict=5 %", "workload.conflict=5"),
+        ("workload.ask=n2", "workload.ask=2"),
+        ("workload.private=True", "workload.private=true"),
+        ("length=500 ms", "length=500000000"),
+        ("length=2 Seconds", "length=2s"),
+        ("network=250\u{3bc}s", "network=0.25ms"),
+        ("costs.sync=1..5ms", "costs.sync=[1000000,5000000]"),
+        ("timing.election=150-300 ms", "timing.election=150ms..300ms"),
+        ("delay=n1-n2:20 ms", "delay=1-2:20ms"),
+        ("slow-disk=n2:10x", "slow-disk=2:10"),
+    ] {
+        let [typed_setting, plain] = [typed, plain].map(|change| asked("multi", change, None).expect(change).0.setting);
+        assert_eq!(typed_setting, plain, "{typed}");
+    }
+}
+
+#[test]
+fn a_value_that_would_be_misread_is_refused() {
+    for (change, why) in [
+        ("batch=16ms", "expected a whole number"),
+        ("batch=1m", "expected a whole number"),
+        ("workload.payload=4us", "bytes"),
+        ("workload.arrivals=poisson:5ms", "per second"),
+        ("value=4,000", "a comma separates several values"),
+        ("rate=10,000", "a comma separates several values"),
+        ("clients=2.5", "expected a whole number"),
+        ("timing.election=300ms", "a range"),
+        (r#"network={"regions":["a"],"one_way":[[1000]],"jitter":0,"loss":5}"#, r#"there is no setting "loss""#),
+    ] {
+        let found = asked("multi", change, None).expect_err(change);
+        assert!(found.contains(why), "{change}: {found}");
+    }
+    assert!(asked("multi", "faults=[]", Some("1ms crash 2")).unwrap_err().contains("would replace"));
+}
+
+#[test]
+fn a_value_that_may_be_misread_has_a_warning() {
+    let warnings = |change| asked("multi", change, None).expect(change).1.concat();
+    assert!(warnings("reads=0.5").starts_with("reads=0.5 means 0.5 %"));
+    assert!(warnings("network.jitter=1ms,2").starts_with("network.jitter=2 means 2 nanoseconds"));
+    assert!(warnings("costs.sync=[1,2]").contains("nanoseconds"));
+    assert_eq!(warnings("reads=0.5%&network.jitter=0&costs.sync=1..2ms"), "");
+}
