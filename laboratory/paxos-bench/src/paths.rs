@@ -31,7 +31,7 @@ pub const PATHS: &[(&str, Unit, &str)] = &[
     (
         "leader",
         Unit::Node,
-        "the first leader: a node, the name of a place, or best for the place with the lowest mean latency",
+        "the first leader: a node, the name of a place, or best: the node with the shortest mean way from the clients to a quorum, unless it is slow or has a link with loss",
     ),
     (
         "pipeline",

@@ -58,8 +58,7 @@ pub fn compare_with(own: &[&'static Contender], command: &str) -> ExitCode {
         Ok(experiment) => experiment,
         Err(why) => return failed(2, &why),
     };
-    let shown = if flags.json { experiment.to_json(false).to_string() } else { experiment.table(false) };
-    let _ = writeln!(std::io::stdout(), "{shown}"); // the reader of a pipe may have ended
+    let _ = writeln!(std::io::stdout(), "{}", flags.shown(&experiment)); // the reader of a pipe may have ended
     let points = &experiment.results.points;
     let is_valid = points.iter().any(Measured::holds) && !points.iter().any(Measured::is_void);
     flags.write(experiment).map_or_else(|why| failed(4, &why), |()| ExitCode::from(u8::from(!is_valid)))
@@ -94,6 +93,10 @@ impl Flags {
         Ok(experiment)
     }
 
+    fn shown(&self, experiment: &Experiment) -> String {
+        if self.json { experiment.to_json(false).to_string() } else { experiment.table(false) }
+    }
+
     fn write(&self, experiment: Experiment) -> Result<(), Box<dyn Error>> {
         let Some(directory) = &self.out else { return Ok(()) };
         let (all, pulse) = ([experiment], Pulse::take(&std::env::temp_dir()));
@@ -101,5 +104,23 @@ impl Flags {
         let written = write(directory, &all, &report, (&pulse, &pulse));
         written.map_err(|error| format!("cannot write into {}: {error}", directory.display()))?;
         Ok(writeln!(std::io::stderr(), "The report is {}.", directory.join("report.html").display())?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_program_takes_a_schedule_and_prints_json() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "500ms power-off-leader").unwrap();
+        let options = "own --protocols multi --runs 1 --set rate=50 --set length=4s --json --schedule".split(' ');
+        let flags = Flags::parse_from(options.chain(file.path().to_str()));
+        let experiment = flags.run(&[contender("raft-2014").unwrap()], "own").unwrap();
+        let json: serde_json::Value = serde_json::from_str(&flags.shown(&experiment)).unwrap();
+        let own = &json["points"][1];
+        assert_eq!(own["protocol"], "raft-2014");
+        assert!(own["median"]["leaderless"].as_f64().is_some_and(|time| 100.0 < time), "{own}");
     }
 }

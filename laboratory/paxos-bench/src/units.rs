@@ -79,7 +79,8 @@ pub(crate) fn factor(text: &str) -> Option<u32> {
 
 /// Parses the number of a node, such as `2` or `n2`.
 pub(crate) fn node(text: &str) -> Option<u8> {
-    text.trim().to_lowercase().trim_start_matches("node").trim_start_matches('n').parse().ok()
+    // pandas writes 2.0 in a column that has empty fields.
+    text.trim().to_lowercase().trim_start_matches("node").trim_start_matches('n').trim_end_matches(".0").parse().ok()
 }
 
 /// The number at the beginning of a text, and the unit after it.

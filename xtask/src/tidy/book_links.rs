@@ -97,8 +97,8 @@ fn pages_of_path(files: &[TextFile]) -> impl Iterator<Item = &TextFile> {
     markdown::links(part.unwrap_or_default()).filter_map(|(page, _)| find(files, &resolve(SUMMARY, page)))
 }
 
-/// The pages whose results tests write.
-pub(crate) const GENERATED: [&str; 3] = ["mistakes.md", "claims.md", "expected.md"];
+/// The pages that tests write.
+pub(crate) const GENERATED: [&str; 4] = ["mistakes.md", "claims.md", "expected.md", "settings.md"];
 
 /// The maximum number of words of the book.
 const BOOK: usize = 52_000;

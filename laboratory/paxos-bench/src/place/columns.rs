@@ -1,7 +1,7 @@
 //! Leaves out the columns that have no places and no round trips: an index, and the other statistics of a pair.
 
 use super::{
-    fields::{Row, can_be_name, is_header, is_name},
+    fields::{Row, can_be_name, is_header, is_name, is_sum},
     scale::is_one_way,
 };
 
@@ -27,17 +27,24 @@ pub(super) fn drop_index(rows: &mut [Row]) {
 /// Reduces a list of pairs with more columns, such as `from,to,min,avg,max`, to two places and a time. Returns a sentence
 /// that names the column of the times.
 pub(super) fn select(rows: &mut [Row]) -> Result<Option<String>, String> {
-    let ((line, header), body) = (rows[0].clone(), &rows[1..]);
-    let has_names =
-        |column: &usize| body.iter().all(|(_, fields)| fields.get(*column).is_some_and(|it| can_be_name(it)));
-    let find = |words| (0..header.len()).filter(has_names).find(|column| has(&header[*column], words));
+    let (line, header) = rows[0].clone();
+    let body: Vec<&Row> = rows[1..].iter().filter(|(_, fields)| !is_sum(fields)).collect();
+    let has_name = |fields: &[String], column: usize| fields.get(column).is_some_and(|field| can_be_name(field));
+    let has_places = |column: usize| body.iter().any(|(_, fields)| fields.get(column).is_some_and(|it| is_name(it)));
+    let find = |words| (0..header.len()).find(|column| has_places(*column) && has(&header[*column], words));
     let named = find("from src source origin sender").zip(find("to dst dest destination target receiver"));
-    let (from, to) = named.filter(|(from, to)| from != to).unwrap_or((0, 1));
-    let is_list = [from, to].iter().all(has_names) && body.iter().any(|(_, fields)| is_name(&fields[to]));
-    let is_table = body.iter().any(|(_, fields)| fields.iter().take(2).any(|name| header[1..].contains(name)))
+    let named = named.filter(|(from, to)| from != to);
+    let (from, to) = named.unwrap_or((0, 1));
+    let lacks_place = body.iter().find(|(_, fields)| !has_name(fields, from) || !has_name(fields, to));
+    let is_list = named.is_some() || lacks_place.is_none() && has_places(to);
+    let is_table = named.is_none()
+        && body.iter().any(|(_, fields)| fields.iter().take(2).any(|name| header[1..].contains(name)))
         && is_header(&header);
     if !is_list || is_table || header.len() < 3 || header.len() == 3 && from + to == 1 {
         return Ok(None);
+    }
+    if let Some((line, _)) = lacks_place {
+        return Err(format!("line {line}: expected the names of two places"));
     }
     if !is_header(&header) {
         let advice = "name the columns in a header, such as from,to,min,avg,max";

@@ -34,7 +34,7 @@ pub(super) fn is_header(fields: &[String]) -> bool {
 }
 
 /// Whether a field means "no time" if it stands where a time belongs.
-pub(super) fn is_blank(field: &str) -> bool {
+pub(crate) fn is_blank(field: &str) -> bool {
     DASHES.contains(&field) || ["x", "n/a", "#n/a", "na", "nan", "null"].iter().any(|it| it.eq_ignore_ascii_case(field))
 }
 
@@ -46,6 +46,21 @@ pub(super) fn can_be_name(field: &str) -> bool {
 /// Whether a field can only be a name.
 pub(super) fn is_name(field: &str) -> bool {
     can_be_name(field) && !is_blank(field)
+}
+
+/// Whether this is the name of a row or a column that a spreadsheet has computed from the others.
+pub(super) fn is_summary(name: &str) -> bool {
+    let words = "total totals sum subtotal all mean average avg median min max minimum maximum std stdev stddev count \
+                 summe gesamt gesamtergebnis mittelwert moyenne";
+    let (name, fillers) =
+        (name.to_lowercase(), ["", "grand", "général", "overall", "row", "column", "latency", "rtt", "ms"]);
+    let rest: Vec<_> = name.split([' ', ':', '.', '(', ')']).filter(|word| !fillers.contains(word)).collect();
+    matches!(rest[..], [word] if words.split(' ').any(|it| it == word))
+}
+
+/// Whether this is the row with the sum of a list of pairs.
+pub(super) fn is_sum(fields: &[String]) -> bool {
+    is_summary(&fields[0]) && fields.get(1).is_none_or(|it| !can_be_name(it))
 }
 
 /// A number of milliseconds, also with a decimal comma or with a unit.

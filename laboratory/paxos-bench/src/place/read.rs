@@ -8,7 +8,7 @@ use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
 use super::{
     columns,
-    fields::{Row, can_be_name, is_blank, is_header, is_name, number, rows},
+    fields::{Row, can_be_name, is_blank, is_header, is_name, is_sum, number, rows},
     scale::Scale,
 };
 use crate::MILLISECOND;
@@ -55,7 +55,12 @@ impl RoundTrips {
         let column = columns::select(&mut rows)?;
         let (first, pairs) = (&rows[0].1, pairs(&rows));
         let mut scale = Scale::of(label(&rows, pairs.is_some()), &rows, text);
-        check_commas(&rows, if scale.unit.is_some_and(|unit| unit < MILLISECOND) { 3 } else { 2 })?;
+        let is_large = scale.unit.is_some_and(|unit| unit < MILLISECOND);
+        check_thousands(&rows, ',', if is_large { 3 } else { 2 })?;
+        // A spreadsheet that separates fields with semicolons separates thousands with points.
+        if is_large && text.contains(';') {
+            check_thousands(&rows, '.', 3)?;
+        }
         let notes = column.into_iter().chain(scale.notes.drain(..)).collect();
         let mut trips = Self { scale, notes, ..Self::default() };
         if let Some(pairs) = pairs {
@@ -161,24 +166,13 @@ impl RoundTrips {
     }
 }
 
-/// Whether this is the name of a row or a column that a spreadsheet has computed from the others.
-pub(super) fn is_summary(name: &str) -> bool {
-    let words = "total totals sum subtotal all mean average avg median min max minimum maximum std stdev stddev count \
-                 summe gesamt gesamtergebnis mittelwert moyenne";
-    let (name, fillers) =
-        (name.to_lowercase(), ["", "grand", "général", "overall", "row", "column", "latency", "rtt", "ms"]);
-    let rest: Vec<_> = name.split([' ', ':', '.', '(', ')']).filter(|word| !fillers.contains(word)).collect();
-    matches!(rest[..], [word] if words.split(' ').any(|it| it == word))
-}
-
 /// The rows without their header and their sum, if each has two places and at most one time.
 fn pairs(rows: &[Row]) -> Option<Vec<&Row>> {
     let (_, first) = &rows[0];
     let has_header = first.len() == 3 && is_header(first) && is_name(&first[2]);
-    let is_sum = |fields: &[String]| is_summary(&fields[0]) && fields.get(1).is_none_or(|it| !can_be_name(it));
     let pairs: Vec<&Row> = rows.iter().skip(has_header.into()).filter(|(_, fields)| !is_sum(fields)).collect();
     let is_pair = |(_, fields): &&Row| {
-        let is_of_table = has_header && first[1..].contains(&fields[0]);
+        let is_of_table = has_header && first[1..].contains(&fields[0]) && !first[1].eq_ignore_ascii_case("to");
         matches!(&fields[..], [one, other] | [one, other, _] if can_be_name(one) && can_be_name(other) && !is_of_table)
     };
     pairs.iter().all(is_pair).then_some(pairs)
@@ -195,19 +189,22 @@ fn label(rows: &[Row], are_pairs: bool) -> &str {
     }
 }
 
-/// Refuses a file in which each comma of a number can also separate thousands, after at most this many `digits`.
-fn check_commas(rows: &[Row], digits: usize) -> Result<(), String> {
+/// Refuses a file in which each `mark` in a number can also separate thousands, after at most this many `digits`.
+fn check_thousands(rows: &[Row], mark: char, digits: usize) -> Result<(), String> {
     let fields = rows.iter().flat_map(|(line, fields)| fields.iter().map(move |field| (line, field)));
-    let mut with_comma = fields.filter(|(_, field)| field.contains(',') && number(field).is_some());
+    let mut marked = fields.filter(|(_, field)| field.contains(mark) && number(field).is_some());
     let may_be_thousands = |(_, field): (_, &String)| {
-        let (whole, rest) = field.split_once(',').unwrap_or_default();
+        let (whole, rest) = field.split_once(mark).unwrap_or_default();
         whole.len() <= digits && whole != "0" && rest.bytes().take_while(u8::is_ascii_digit).count() == 3
     };
-    let Some((line, field)) = with_comma.clone().next().filter(|_| with_comma.all(may_be_thousands)) else {
+    let Some((line, field)) = marked.clone().next().filter(|_| marked.all(may_be_thousands)) else {
         return Ok(());
     };
-    let [large, small] = ["", "."].map(|mark| field.replace(',', mark));
-    Err(format!("line {line}: {field} can mean two numbers: write {large} or {small}"))
+    let [large, small] = ["", "."].map(|other| field.replace(mark, other));
+    Err(format!(
+        "line {line}: {field} can mean two numbers: write {large} or {small}{}",
+        if mark == '.' { "0" } else { "" }
+    ))
 }
 
 fn first_fields(rows: &[Row]) -> Vec<String> {

@@ -4,7 +4,10 @@ use std::{collections::BTreeSet, path::Path};
 
 use paxos_text::{MAX_TEXT, read_file};
 
-use super::read::{Place, RoundTrips, is_summary};
+use super::{
+    fields::is_summary,
+    read::{Place, RoundTrips},
+};
 use crate::{MILLISECOND, Network, Region, Time};
 
 /// The places of the nodes and the clients.

@@ -1,14 +1,15 @@
 //! Splits a schedule into words, as a person or a spreadsheet has written it.
 
 use crate::{
-    place::fields::split,
+    place::fields::{is_blank, split},
     units::{node, time, time_unit},
 };
 
 /// The number and the words of each line with a fault. The time is the first word, and a number has its unit.
 pub(super) fn read(text: &str) -> Vec<(usize, Vec<String>)> {
     let is_rule = |line: &str| line.chars().all(|letter| "-+|:= ".contains(letter));
-    let lines = paxos_text::lines(text).filter(|(_, line)| !is_rule(line) && !line.starts_with("sep="));
+    let lines = paxos_text::lines(text)
+        .filter(|(_, line)| !is_rule(line) && !line.starts_with("sep=") && !line.starts_with("```"));
     let lines: Vec<(usize, &str)> = lines.collect();
     // Only titles can stand above a header. Without a header, such a line is a mistake.
     let has_time =
@@ -55,7 +56,7 @@ impl Header {
                 _ if has("fault event action what command failure") => Column::Fault,
                 _ if has("node nodes from to target") => Column::Node,
                 "" | "#" => Column::Unused,
-                _ if has("index no nr step comment comments note notes description") => Column::Unused,
+                _ if has("index no nr step comment comments note notes remark remarks description") => Column::Unused,
                 _ => Column::Other,
             }
         };
@@ -77,7 +78,7 @@ impl Header {
                 let is_shifted = separator == Some(b'\t') && self.columns.len() < fields.len() && is_number(&fields[1]);
                 let columns = is_shifted.then_some(Column::Unused).into_iter().chain(self.columns.iter().copied());
                 let mut fields: Vec<_> = columns.chain(std::iter::repeat(Column::Other)).zip(fields).collect();
-                fields.retain(|(column, _)| *column != Column::Unused);
+                fields.retain(|(column, field)| *column != Column::Unused && !is_blank(field));
                 fields.sort_by_key(|(column, _)| *column);
                 words(&fields.iter().map(|(_, field)| format!("\"{field}\" ")).collect::<Vec<_>>().concat())
             }
@@ -106,9 +107,11 @@ fn words(line: &str) -> Vec<String> {
     for word in spaced.collect::<String>().split_whitespace().filter(|word| !is_filler(word)) {
         let link = word.split_once(['-', '–']).filter(|(one, other)| node(one).and(node(other)).is_some());
         let (count, is_unit) = (words.len(), !word.contains(|letter: char| letter.is_ascii_digit()));
+        let has_amount =
+            words.get(1).is_some_and(|name| ["loss", "delay", "slow"].iter().any(|it| name.starts_with(it)));
         match (words.last_mut(), link) {
             (_, Some((one, other))) => words.extend([one, other].map(String::from)),
-            (Some(last), _) if is_number(last) && (time_unit(word).is_some() || 2 < count && is_unit) => *last += word,
+            (Some(last), _) if is_number(last) && (time_unit(word).is_some() || has_amount && is_unit) => *last += word,
             (Some(last), _) if count == 2 && ["off", "disk", "link"].contains(&word) => *last += &format!("-{word}"),
             // The case of a unit matters: `Mb` can mean bits, and `MB` cannot.
             _ if is_number(word) => words.push(word.to_owned()),

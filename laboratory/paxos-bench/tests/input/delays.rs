@@ -67,7 +67,7 @@ fn an_index_and_other_statistics_are_left_out() {
     );
     assert_same(
         &[
-            "from,to,min,avg,max\nus,eu,70,80,99\nus,asia,140,150,160\neu,asia,200,210,290",
+            "from,to,min,avg,max\nus,eu,70,80,99\nus,asia,140,150,160\neu,asia,200,210,290\nTotal,,410,440,549",
             "id;date;src;dst;rtt_max;rtt_median;jitter_us\n1;May;us;eu;99;80;5\n2;May;us;asia;160;150;5\n3;May;eu;asia;290;210;",
             "a,b,latency,unit\nus,eu,80,ms\nus,asia,150000,us\neu,asia,0.21,s",
         ],
@@ -81,6 +81,8 @@ fn an_unclear_file_is_refused_or_has_a_warning() {
         ("a,b,70,80,99\na,c,1,2,3", "line 1: a pair has several numbers"),
         ("from,to,monday,tuesday\na,b,70,80", "line 1: it is unclear which column"),
         ("from,to,min,avg\na,b,70,5,80,5", "line 2: 6 fields, but the header has only 4"),
+        ("from,to,min,avg\na,b,7,8\n,c,7,8", "line 3: expected the names of two places"),
+        ("from;to;us\na;b;136.000", "line 2: 136.000 can mean two numbers"),
         ("from;to;us\na;b;136,000", "line 2: 136,000 can mean two numbers"),
         ("a,b,80000", "line 1: invalid time \"80000\": expected at most 60000 ms. If the times are in microseconds"),
     ] {

@@ -23,6 +23,7 @@ fn all_forms_give_the_same_faults() {
         "sep=;\nOur faults;;\n\"Time (s)\";Action;Node;Comment\n0,5;crash;2;first #1\n1,5;restart;2\n;;;\n2;cut;1-3;last",
         ",node,fault,time_ms\n0,2,crash,500\n1,2,restart,1500\n2,1 3,cut,2000",
         "\ttime\tfault\n0\t500ms\tcrash 2\n1\t1500ms\trestart 2\n2\t2s\tcut 1 3",
+        "```csv\ntime,fault,node,peer,Remarks\n500ms,crash,2.0,NaN,ok\n1.5s,restart,2.0,-\n2s,cut,1.0,3.0\n```",
         "#,when,what\n1,500ms,crash 2\n2,1500ms,restart 2\n3,2s,cut 1 3",
         "time/ms fault\n500 crash 2\n1500 restart 2\n2s cut 1 3",
         "| time | fault |\n|--|--|\n| 500 ms | `crash 2` |\n| 1.5 s | restart 2 |\n| 2 s | cut 1–3 |",
@@ -76,7 +77,7 @@ fn an_error_names_its_line_and_its_cause() {
 
 #[test]
 fn a_line_without_an_effect_has_a_warning() {
-    let warnings = |protocol, lines| asked(protocol, "length=4s&slow-disk=3:2", Some(lines)).expect(lines).1;
+    let warnings = |protocol, lines| asked(protocol, "length=4s", Some(lines)).expect(lines).1;
     for (lines, line, why) in [
         ("1s replace 2", 1, "n2 is running"),
         ("1s crash 2\n2s replace 2", 2, "n2 does not restart"),
@@ -96,10 +97,11 @@ fn a_line_without_an_effect_has_a_warning() {
         let is_named = |it: &String| it.contains(&format!(": line {line}: ")) && it.contains(why);
         assert!(found.len() == 1 && is_named(&found[0]), "{lines:?}: {found:?}");
     }
+    let (_, found) = asked("multi", "slow-disk=3:2", Some("\n1ms slow-disk 3 2")).unwrap();
+    assert!(found.concat().contains(": line 2: `slow-disk 3 2` has no effect"), "{found:?}");
     let twice = "1s crash-leader\n2s crash-leader\n3s restart 2";
     assert_eq!([warnings("multi", twice).len(), warnings("cas", twice).len()], [0, 2]);
-    let sound =
-        "1s power-off 2\n1s slow 2 5\n1s replace 2\n2s restart 2\n2s loss 5\n3s heal\n3s slow 2 1\n3s slow-disk 3 1";
+    let sound = "1s power-off 2\n1s slow 2 5\n1s replace 2\n2s restart 2\n2s loss 5\n3s heal\n3s slow 2 1";
     assert_eq!(warnings("multi", sound), [""; 0]);
 }
 
