@@ -53,6 +53,11 @@ impl Cell {
         (&self.panel, &self.series, self.x.to_bits())
     }
 
+    /// What the name of its curve says besides the protocol, such as `batch=16`.
+    pub(crate) fn variation(&self) -> &str {
+        self.series.strip_prefix(self.contender.title).unwrap_or(&self.series).trim_start_matches(", ")
+    }
+
     /// The label, or the position if there is no label.
     pub(crate) fn place(&self) -> String {
         if self.label.is_empty() { self.x.to_string() } else { self.label.clone() }

@@ -188,7 +188,8 @@ impl Clients {
         match alarm {
             Alarm::Arrival(_) if self.stopped => {}
             Alarm::Arrival(intended) => {
-                let place = self.arrivals % self.late.len();
+                // With fewer clients than regions, only the first regions have one.
+                let place = self.arrivals % self.late.len().min(self.clients.len());
                 self.arrivals += 1;
                 self.late[place].push_back(intended);
                 self.take_up(place);

@@ -14,7 +14,7 @@ use hdrhistogram::serialization::{
 use paxos_plot::Report;
 use serde_json::{Map, Value, json};
 
-use crate::{Cell, Experiment, Measured, Pulse, scenarios, tables};
+use crate::{Cell, Experiment, Measured, Pulse, scenario::FURTHER, scenarios, tables};
 
 /// Writes all files of a comparison into `directory`, which is created if necessary:
 ///
@@ -44,7 +44,9 @@ pub fn write(
 ) -> io::Result<()> {
     // Remove old figures and latencies, because this report may have fewer of them.
     for scenario in scenarios() {
-        let drawn = scenario.figures().flat_map(|name| ["", "-bare"].map(|form| format!("figures/{name}{form}.svg")));
+        let further = scenario.figures().flat_map(|name| FURTHER.map(|ending| format!("{name}{ending}")));
+        let names = scenario.figures().map(String::from).chain(further);
+        let drawn = names.flat_map(|name| ["", "-bare"].map(|form| format!("figures/{name}{form}.svg")));
         for old in drawn.chain([format!("latency/{}.hlog", scenario.name)]) {
             let _ = fs::remove_file(directory.join(old)); // usually there is none
         }

@@ -9,7 +9,8 @@
 //!   run is void, and its numbers are not used.
 //! - Latency counts from the moment when an operation *should* have begun. If it counted from the sending of the
 //!   request, the time that an operation waits for a busy client would be missing (*coordinated omission*).
-//! - A row says which settings it has ignored, and whether a limit of ours has decided it: see [`Experiment::warnings`].
+//! - A table says [what it has run](Results::setup). A row says which settings it has ignored, and whether a limit of ours
+//!   or a default has decided it: see [`Experiment::warnings`].
 //! - `tests/theory.rs` checks that the simulator gives the numbers of messages, delays and syncs that the papers state.
 //!
 //! To read the source, take these parts in this order:
@@ -36,6 +37,7 @@ mod workload;
 mod store;
 
 mod contender;
+mod leader;
 mod own;
 mod wrong;
 
@@ -66,8 +68,10 @@ mod question;
 
 mod results;
 
+mod choices;
 mod limits;
 mod remarks;
+mod setup;
 
 mod place;
 mod report;

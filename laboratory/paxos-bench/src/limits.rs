@@ -8,22 +8,50 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use paxos_catalogue::Protocol;
 use paxos_kv::MAX_SESSIONS;
 
-use crate::{Cell, Measured, Metric, Results, Run, Setting, Time, median, percentile_of, statistic, window::shown};
+use crate::{
+    Cell, Measured, Metric, Results, Run, Setting, Time,
+    choices::{TENTH, Trial},
+    median, percentile_of, statistic,
+    window::shown,
+};
 
 impl Results {
-    /// Simulates the valid points again without our limits, until `stop` is set. The [warnings](crate::Experiment::warnings)
-    /// then name the points that gain much. Real runs differ too much for such a comparison.
+    /// Simulates the valid points again without our limits, until `stop` is set. If the user has changed the scenario, it
+    /// also tries the choices that the user has not made. The [warnings](crate::Experiment::warnings) then name the points
+    /// that change much. Real runs differ too much for such a comparison.
     pub fn try_without_limits(&mut self, stop: &AtomicBool) {
         let Some(seed) = self.runs().map(|run| run.seed).min().filter(|_| !self.backend.is_real()) else { return };
-        let is_open = |point: &&mut Measured| point.holds() && point.gains.is_none();
-        let open: Vec<_> = self.points.iter_mut().filter(is_open).map(|point| (point.trials(), point)).collect();
-        let cells = open.iter().flat_map(|(trials, _)| trials.iter().cloned()).collect();
+        let is_question = !self.changed().is_empty();
+        // The order of the rows needs the trials of all rows, also of those that an earlier command has measured.
+        let is_open = |row: &usize| self.points[*row].holds() && (is_question || self.points[*row].gains.is_none());
+        let open: Vec<usize> = (0..self.points.len()).filter(is_open).collect();
+        let of_rows = |cells: &dyn Fn(&Measured) -> Vec<Cell>| {
+            open.iter().flat_map(|row| cells(&self.points[*row]).into_iter().map(|cell| (*row, cell))).collect()
+        };
+        let mut trials = self.simulate(of_rows(&Measured::trials), seed, stop);
+        let limits = trials.len();
+        if is_question {
+            trials.extend(self.simulate(of_rows(&|point| self.other_choices(point)), seed, stop));
+        }
+        let higher = trials.iter().filter_map(|trial| Some((trial.row, self.with_higher_rate(trial)?))).collect();
+        let mut higher = self.simulate(higher, seed, stop);
+        higher.retain(|trial| trial.is_faster_than(&self.points[trial.row]));
+        for row in open.into_iter().filter(|_| !stop.load(Relaxed)) {
+            let (point, much) = (&self.points[row], if is_question { TENTH } else { MUCH });
+            let is_own = |trial: &&Trial| trial.row == row;
+            let gains = trials[..limits].iter().filter(is_own).filter_map(|it| point.gain(&it.tried, much)).collect();
+            let others = trials[limits..].iter().chain(&higher).filter(is_own).filter_map(|trial| trial.remark(point));
+            let choices = others.chain(self.reordered(row, &trials).into_iter().filter(|_| is_question)).collect();
+            (self.points[row].gains, self.points[row].choices) = (Some(gains), choices);
+        }
+    }
+
+    /// Runs each cell once. Each comes with the position of its row.
+    fn simulate(&self, cells: Vec<(usize, Cell)>, seed: u64, stop: &AtomicBool) -> Vec<Trial> {
+        let (rows, cells): (Vec<_>, Vec<_>) = cells.into_iter().unzip();
         let mut tried = Self::new(cells, self.backend.clone(), 1, false, "");
         tried.measure(seed..seed + 1, stop, &|| {});
-        let mut tried = tried.points.iter();
-        for (trials, point) in open.into_iter().filter(|_| !stop.load(Relaxed)) {
-            point.gains = Some(tried.by_ref().take(trials.len()).filter_map(|trial| point.gain(trial)).collect());
-        }
+        rows.into_iter().zip(tried.points).map(|(row, tried)| Trial { row, tried }).collect()
     }
 }
 
@@ -71,29 +99,35 @@ impl Measured {
         1.5 * served < self.number(&percentile_of(90.0, |run| &run.latency))
     }
 
-    /// What the change of `trial` gains, if it is much.
-    fn gain(&self, trial: &Self) -> Option<String> {
+    /// What went wrong in this trial, if it was not only slow but unsafe.
+    pub(crate) fn violation(&self) -> Option<String> {
+        let verdict = &self.runs.first()?.verdict;
+        let is_unsafe = [verdict.linearizable, verdict.digests].contains(&Some(false));
+        is_unsafe.then(|| format!("with {}, {}", self.cell.label, self.why_in_short()))
+    }
+
+    /// What the change of `trial` gains, if it is more than the factor `much`.
+    fn gain(&self, trial: &Self, much: f64) -> Option<String> {
         // A measurement that is too short for a row is still long enough to show a large gain.
         let runs: [&Run; 2] = [self.runs.first()?, trial.runs.first().filter(|run| !run.latency.is_empty())?];
         if !runs[1].verdict.holds() {
-            let is_unsafe = [runs[1].verdict.linearizable, runs[1].verdict.digests].contains(&Some(false));
-            return is_unsafe.then(|| format!("with {}, {}", trial.cell.label, trial.why_in_short()));
+            return trial.violation();
         }
         let (both, change) = (|name| runs.map(|run| statistic(name)(&[run])), &trial.cell.label);
         // One outage decides the mean.
         let (name, what) =
             if self.cell.setting.last_failure().is_some() { ("p50", "median") } else { ("mean", "mean") };
         let ([answered, more], [latency, less]) = (both("answered"), both(name));
-        if MUCH * answered < more {
+        if much * answered < more {
             return Some(format!("{more:.0}/s instead of {answered:.0} with {change}"));
         }
         // In an overloaded cluster, a few more answers shorten the queue by much.
-        let is_faster = MUCH * less < latency
+        let is_faster = much * less < latency
             && !trial.waits_for_clients()
             && !(self.waits_for_clients() && more < 1.05 * answered);
         is_faster.then(|| format!("a {what} of {less:.2} ms instead of {latency:.2} with {change}"))
     }
 }
 
-/// A limit has decided a row if the row is better by this factor without it.
+/// A limit has decided a row of a prepared scenario if the row is better by this factor without it.
 const MUCH: f64 = 1.2;

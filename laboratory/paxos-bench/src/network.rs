@@ -45,6 +45,12 @@ impl Network {
         }
     }
 
+    /// The name that the book has for one of the [five regions](Self::five_regions).
+    pub(crate) fn city_of(region: &str) -> Option<&'static str> {
+        let cities = ["Ireland", "Montreal", "California", "Singapore", "São Paulo"];
+        REGIONS.iter().position(|known| *known == region).map(|nth| cities[nth])
+    }
+
     /// The delay from one region to another, without the random extra delay.
     pub fn way(&self, from: Region, to: Region) -> Time {
         self.one_way[from][to]

@@ -4,11 +4,14 @@
 //! names are wrong. Then the points are named by their settings instead. If several points are equal, only one of them
 //! is kept.
 
+mod names;
+
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::{Cell, Effort, Flaw, Scenario, Setting, cell::number, change::key_of, window::Given};
+use self::names::{Changed, differing, named_by_settings};
+use crate::{Cell, Effort, Flaw, Scenario, Setting, change::key_of, leader::BEST, window::Given};
 
 /// The changes of a user to a scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -61,7 +64,11 @@ impl Question {
         let (mut points, mut is_wrong) = (Vec::new(), false);
         for combination in self.combinations() {
             for cell in &cells {
-                let unfitted = self.change(&cell.setting, &combination, &differ)?;
+                let mut unfitted = self.change(&cell.setting, &combination, &differ)?;
+                // The best place depends on the quorums of the protocol.
+                if combination.iter().any(|change| change.eq_ignore_ascii_case(&format!("leader={BEST}"))) {
+                    unfitted.leader = unfitted.best_leader(cell.contender);
+                }
                 let (fields, cell) = (fields(&unfitted), Cell { setting: self.fit(unfitted, cell), ..cell.clone() });
                 points.push(Changed { cell, fields, combination: combination.clone() });
             }
@@ -81,11 +88,12 @@ impl Question {
 
     /// Adapts the faults, the clients and the times of a point of the scenario to its changed setting.
     fn fit(&self, mut changed: Setting, Cell { setting: usual, contender, .. }: &Cell) -> Setting {
-        let given = Given { is_leaderless: !contender.protocol.has_leader(), ..self.given() };
+        let given = Given { protocol: Some(contender.protocol), ..self.given() };
         // The faults of a scenario are about its leader, or about followers. They come last.
         let of_scenario = changed.faults.iter_mut().rev().take(if given.faults { 0 } else { usual.faults.len() });
         of_scenario.for_each(|(_, fault)| fault.exchange(usual.leader, changed.leader));
-        let links = changed.links.iter_mut().filter(|flaw| !given.is_leaderless && usual.links.contains(flaw));
+        let links =
+            changed.links.iter_mut().filter(|flaw| contender.protocol.has_leader() && usual.links.contains(flaw));
         links.for_each(|flaw| flaw.exchange(usual.leader, changed.leader));
         let is_number = |(key, values): &(String, Vec<String>)| key == "clients" && !values[0].starts_with('[');
         if !self.changes.iter().any(is_number) && !self.has("workload.clients") {
@@ -101,7 +109,7 @@ impl Question {
     fn given(&self) -> Given {
         let has = |key| self.has(key);
         let faults = has("faults") || self.faults.is_some();
-        Given { warm_up: has("warm_up"), length: has("length"), faults, is_leaderless: false }
+        Given { warm_up: has("warm_up"), length: has("length"), faults, protocol: None }
     }
 
     /// Every combination of values, as changes such as `batch=16`. The first key changes most slowly.
@@ -128,7 +136,16 @@ impl Question {
             || self.has("workload.local") && (1 < usual.clients.len() || self.has("network")));
         changed = apply(changed, &|key| key == "network")?;
         changed = apply(changed, &|key| key.starts_with("network."))?;
+        let named = Some(changed.nodes.clone()).filter(|nodes| *nodes != changed.spread().nodes);
         changed = apply(changed, &|key| key == "nodes")?;
+        // A number of nodes must not undo the places of a network such as `rtt.csv:Oslo+Rome+Rome`.
+        let is_number = |change: &&String| key_of(change) == "nodes" && !change.contains('[');
+        if let Some((nodes, number)) = named.zip(combination.iter().find(is_number)) {
+            if nodes.len() != changed.nodes.len() {
+                return Err(format!("{number}: network names the places of {} nodes, so leave out nodes", nodes.len()));
+            }
+            changed.nodes = nodes;
+        }
         changed = apply(changed, &|key| key != "nodes" && !key.starts_with("network") && !is_late(key))?;
         if !differ.iter().any(|field| field == "timing.election") {
             changed.timing = changed.fitting_timing(usual);
@@ -165,15 +182,6 @@ fn contradicts(usual: &Setting, changed: &Setting, differ: &[String]) -> bool {
     changes.iter().any(|field| differ.contains(field))
 }
 
-/// A point with the changes of the user.
-struct Changed {
-    cell: Cell,
-    /// Its setting, before the times of the faults were fitted.
-    fields: BTreeMap<String, Value>,
-    /// One value of each change.
-    combination: Vec<String>,
-}
-
 /// The values of a list. A comma within brackets or quotes belongs to a value.
 fn listed(text: &str) -> Vec<String> {
     let (mut values, mut depth, mut is_quoted) = (vec![String::new()], 0_u32, false);
@@ -205,89 +213,6 @@ fn fields(setting: &Setting) -> BTreeMap<String, Value> {
         }
     }
     fields
-}
-
-/// The fields that are not the same in all settings.
-fn differing(all: &[BTreeMap<String, Value>]) -> Vec<String> {
-    let Some(first) = all.first() else { return Vec::new() };
-    let differs = |field: &&String| all.iter().any(|other| other.get(*field) != first.get(*field));
-    first.keys().filter(differs).cloned().collect()
-}
-
-/// Names each point by what the user varies, and by what the scenario still varies. The first of these is the
-/// horizontal axis, and each combination of the others is a curve.
-///
-/// `is_wrong` says whether the names that the scenario gave to its points are wrong. If they are right, they are a part
-/// of the new names.
-fn named_by_settings(points: &[Changed], varied: &[String], is_wrong: bool) -> Vec<Cell> {
-    let of_scenario = |combination: &[String]| {
-        let same = points.iter().filter(|other| other.combination == combination);
-        differing(&same.map(|point| point.fields.clone()).collect::<Vec<_>>())
-    };
-    let has_places = points.iter().any(|point| point.cell.x.to_bits() != points[0].cell.x.to_bits());
-    let (mut cells, mut curves): (Vec<Cell>, Vec<(String, String)>) = (Vec::new(), Vec::new());
-    for (nth, Changed { cell, fields: own, combination }) in points.iter().enumerate() {
-        let is_same = |other: &Changed| {
-            let is_alike = other.cell.contender.name == cell.contender.name && other.fields == *own;
-            other.cell.is_same(cell) || is_alike && other.combination == *combination
-        };
-        if points[..nth].iter().any(is_same) {
-            continue;
-        }
-        let typed = combination.iter().filter(|change| varied.iter().any(|key| change.starts_with(key))).cloned();
-        let left: Vec<String> = if is_wrong {
-            let name = |field: String| format!("{field}={}", shown(&own[&field]));
-            // What changes along a curve stays on the horizontal axis.
-            let curve = points.iter().filter(|it| it.combination == *combination && it.cell.series == cell.series);
-            let along = differing(&curve.map(|it| it.fields.clone()).collect::<Vec<_>>());
-            let mut all = of_scenario(combination);
-            all.sort_by_key(|field| !along.contains(field));
-            all.into_iter().map(name).collect()
-        } else {
-            let place = if has_places { cell.place() } else { cell.label.clone() };
-            [cell.panel.clone(), place].into_iter().filter(|name| !name.is_empty()).collect()
-        };
-        let mut names = typed.chain(left);
-        let label = names.next().unwrap_or_else(|| combination.join(" "));
-        let rest: String = names.map(|name| format!(", {name}")).collect();
-        let hue = position(&mut curves, (cell.series.clone(), rest.clone()));
-        cells.push(Cell {
-            panel: String::new(),
-            series: format!("{}{rest}", if is_wrong { cell.contender.title } else { &cell.series }),
-            hue: if rest.is_empty() { cell.hue } else { hue as u8 },
-            label,
-            ..cell.clone()
-        });
-    }
-    // Numbers and other values do not fit on one axis. So if any name has no number, the positions are 0, 1, 2 and so
-    // on.
-    let are_numbers = cells.iter().all(|cell| number(&cell.label).is_some());
-    let mut places = Vec::new();
-    for cell in &mut cells {
-        let place = position(&mut places, cell.label.clone()) as f64;
-        cell.x = number(&cell.label).filter(|_| are_numbers).map_or(place, |(number, _)| number);
-    }
-    cells
-}
-
-/// The position of `wanted`, which is added if it is missing.
-fn position<T: PartialEq>(all: &mut Vec<T>, wanted: T) -> usize {
-    all.iter().position(|one| *one == wanted).unwrap_or_else(|| {
-        all.push(wanted);
-        all.len() - 1
-    })
-}
-
-/// A value as a user would type it.
-fn shown(value: &Value) -> String {
-    match value {
-        Value::String(text) => text.clone(),
-        Value::Object(named) if named.len() == 1 => {
-            named.iter().map(|(name, value)| format!("{name}:{}", shown(value))).collect()
-        }
-        Value::Number(number) => number.as_f64().map_or_else(|| number.to_string(), |number| number.to_string()),
-        _ => value.to_string(),
-    }
 }
 
 #[cfg(test)]

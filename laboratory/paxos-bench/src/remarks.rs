@@ -2,7 +2,7 @@
 
 use paxos_catalogue::Protocol;
 
-use crate::{Backend, Cell, Fault, Measured, Metric, Reads, Results, Setting, change::key_of, median};
+use crate::{Backend, Cell, Fault, Measured, Metric, Reads, Results, Setting, median};
 
 /// A sentence that can concern several rows, and the numbers of one row. These can be empty.
 pub(crate) type Remark = (String, String);
@@ -12,7 +12,7 @@ impl Results {
     pub(crate) fn remarks(&self, point: &Measured) -> Vec<Remark> {
         let Cell { contender, setting, .. } = &point.cell;
         let (workload, has_leader) = (&setting.workload, contender.protocol.has_leader());
-        let changed: Vec<&str> = self.options.split(" --set '").skip(1).map(key_of).collect();
+        let changed = self.changed_keys();
         let mut all: Vec<Remark> = point.cell.ignoring(&changed).into_iter().map(|it| (it, String::new())).collect();
         let mut remark =
             |is_so: bool, sentence: &str, numbers: String| all.extend(is_so.then(|| (sentence.into(), numbers)));
@@ -59,12 +59,16 @@ impl Results {
         let (nodes, limits): (Vec<_>, Vec<_>) = gains.partition(|gain| gain.contains("workload.ask"));
         remark(!limits.is_empty(), "A limit of ours has decided, and not the protocol", limits.join(", "));
         remark(!nodes.is_empty(), "The result depends on the nodes that clients ask", nodes.join(", "));
+        for same in point.choices.chunk_by(|one, next| one.0 == next.0) {
+            let numbers: Vec<&str> = same.iter().map(|(_, numbers)| numbers.as_str()).collect();
+            remark(true, &same[0].0, numbers.join(", "));
+        }
         all
     }
 }
 
 /// The effects of the `changed` settings that their names do not suggest, and whether this point has them.
-fn surprises(Cell { contender, setting, .. }: &Cell, changed: &[&str]) -> [(bool, &'static str, String); 4] {
+fn surprises(Cell { contender, setting, .. }: &Cell, changed: &[&str]) -> [(bool, &'static str, String); 5] {
     let Setting { network, nodes, workload, .. } = setting;
     let places: Vec<&str> = nodes.iter().filter_map(|node| network.regions.get(*node)).map(String::as_str).collect();
     let has_one_key = workload.private && workload.keys_of_a_client() == 1;
@@ -73,6 +77,11 @@ fn surprises(Cell { contender, setting, .. }: &Cell, changed: &[&str]) -> [(bool
             changed.contains(&"network") && !changed.contains(&"nodes") && nodes.len() < network.regions.len(),
             "There are fewer nodes than places (set nodes)",
             format!("nodes in {}", places.join(", ")),
+        ),
+        (
+            workload.clients < setting.clients.len(),
+            "There are fewer clients than places, so only the first places count (set clients)",
+            String::new(),
         ),
         (
             ["thrifty", "flexible"].contains(&contender.name) && setting.flaws().any(|flaw| flaw.link.is_some()),

@@ -5,8 +5,12 @@ use std::collections::BTreeSet;
 use paxos_plot::{Report, Section, Table};
 
 use crate::{
-    Claim, Did, Measured, Metric, Pulse, Results, SECOND, Scenario, Setting, Shown, Time, remarks::handicaps,
-    results::program, scenario::own, scenarios, statistics::statistic, window::shown,
+    Claim, Did, Measured, Metric, Pulse, Results, SECOND, Scenario, Setting, Shown, Time,
+    remarks::handicaps,
+    results::program,
+    scenario::{own, starts_at_zero},
+    statistics::statistic,
+    window::shown,
 };
 
 /// A scenario with its results.
@@ -25,12 +29,14 @@ impl Experiment {
     /// Prepares `results` for a report.
     pub fn new(scenario: &'static Scenario, results: Results) -> Self {
         let is_own = results.points.iter().any(|measured| measured.cell.is_own());
-        let shown = if is_own {
+        let is_changed = !results.changed().is_empty();
+        let mut shown = if is_own || is_changed && scenario.has_no_question() {
             let name = scenario.figures().next().unwrap_or(&scenario.name);
-            Shown { figures: vec![own(name, &results)], claims: Vec::new() }
+            Shown { figures: own(name, &results), claims: Vec::new() }
         } else {
             scenario.shows(&results)
         };
+        shown.figures.iter_mut().filter(|_| is_changed).for_each(starts_at_zero);
         let mut experiment = Self { scenario, results, shown };
         let (notes, Results { options, backend, whole, .. }) = (experiment.notes(), &experiment.results);
         let is_usual = ["", " --quick"].contains(&&**options) && !backend.is_real();
@@ -90,7 +96,15 @@ impl Experiment {
         let source = source.map(|source| format!("After {source}."));
         let costs: BTreeSet<_> = points.iter().filter(|it| it.holds()).flat_map(|it| handicaps(it, backend)).collect();
         let costs = costs.into_iter().map(|cost| format!("{cost}."));
-        source.into_iter().chain([backend.to_string()]).chain(costs).chain(self.change()).chain([settings]).collect()
+        let setup = self.change().map(|_| self.results.setup().join(" "));
+        source
+            .into_iter()
+            .chain([backend.to_string()])
+            .chain(setup)
+            .chain(costs)
+            .chain(self.change())
+            .chain([settings])
+            .collect()
     }
 
     /// A note about the settings that the user has changed, and about the times that follow from them. `None` if there are
@@ -134,6 +148,7 @@ impl Experiment {
         let text = text
             .into_iter()
             .chain(self.scenario.paper().filter(|_| self.change().is_none()))
+            .chain(self.change().map(|_| self.results.setup().join(" ")))
             .chain(self.warnings())
             .collect();
         Section {
@@ -237,17 +252,10 @@ pub fn report(all: &[Experiment], facts: Vec<(String, String)>, validity: &[Clai
     };
     Report {
         title: "Comparison of consensus protocols".into(),
-        lead: [counted, expected].into_iter().chain(left_out(all)).collect(),
+        lead: [counted].into_iter().chain((!claims.is_empty()).then_some(expected)).collect(),
         facts,
         sections: [conditions].into_iter().chain(all.iter().map(Experiment::section)).chain([numbers]).collect(),
     }
-}
-
-/// A sentence that lists the scenarios that are not in the report, if there are any.
-fn left_out(all: &[Experiment]) -> Option<String> {
-    let has = |scenario: &&Scenario| all.iter().any(|experiment| experiment.scenario.name == scenario.name);
-    let names: Vec<_> = scenarios().iter().filter(|scenario| !has(scenario)).map(|scenario| &*scenario.name).collect();
-    (!names.is_empty()).then(|| format!("Not in this report: {}.", names.join(", ")))
 }
 
 fn table(caption: &str, head: &[impl ToString], rows: impl Iterator<Item = Vec<String>>) -> Table {

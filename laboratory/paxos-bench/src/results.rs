@@ -14,7 +14,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Backend, Cell, Estimate, Metric, Run, Statistic, statistics::estimate};
+use crate::{Backend, Cell, Estimate, Metric, Run, Statistic, change::key_of, statistics::estimate};
 
 /// A cell of a scenario, with its runs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -29,6 +29,9 @@ pub struct Measured {
     /// What the protocol gains without our limits. `None` until [`Results::try_without_limits`] has found out.
     #[serde(default)]
     pub(crate) gains: Option<Vec<String>>,
+    /// What the choices that the user has not made would change: sentences, each with the numbers of this point.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) choices: Vec<(String, String)>,
 }
 
 /// The reason why a cell has no numbers, or too few runs.
@@ -119,7 +122,7 @@ impl Results {
             let possible = backend.can(&cell).map_err(Missing::Impossible);
             let cell = Cell { setting: backend.fit(cell.setting), ..cell };
             let missing = possible.and_then(|()| cell.setting.check_window().map_err(Missing::Failed)).err();
-            Measured { cell, missing, runs: Vec::new(), gains: None }
+            Measured { cell, missing, runs: Vec::new(), gains: None, choices: Vec::new() }
         };
         let points = cells.into_iter().map(point).collect();
         Self { program: program(), seeds, whole, options: options.to_owned(), points, backend }
@@ -163,6 +166,11 @@ impl Results {
         let names = ["set ", "schedule ", "faults "]; // reports of 0.3.0 have the last one
         let changes = self.options.split(" --").filter(|part| names.iter().any(|name| part.starts_with(name)));
         changes.map(|part| format!("--{part}")).collect::<Vec<_>>().join(" ")
+    }
+
+    /// The keys of the settings that the user has changed.
+    pub(crate) fn changed_keys(&self) -> Vec<&str> {
+        self.options.split(" --set '").skip(1).map(key_of).collect()
     }
 
     /// The results of one part of the scenario. The name is that of [`Cell::panel`].

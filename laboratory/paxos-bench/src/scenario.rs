@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Cell, Contender, Costs, Results, Setting, contender, contenders, statistics::statistic};
 
-pub(crate) use charts::own;
+pub(crate) use charts::{FURTHER, own, starts_at_zero};
 
 /// A scenario: a question, and the runs that answer it.
 #[derive(Debug, Deserialize)]
@@ -119,6 +119,11 @@ impl Scenario {
     /// The names of its figures.
     pub fn figures(&self) -> impl Iterator<Item = &str> {
         self.figures.iter().flat_map(|figure| &figure.names).map(String::as_str)
+    }
+
+    /// Whether only the changes of the user give it a question.
+    pub(crate) fn has_no_question(&self) -> bool {
+        self.figures.iter().all(|figure| matches!(figure.chart, charts::Form::Own))
     }
 
     /// Sentences about the paper whose experiment it repeats, if there is one.

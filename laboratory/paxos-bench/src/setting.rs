@@ -209,6 +209,11 @@ impl Setting {
         self.links.iter().chain(faults)
     }
 
+    /// The statistic that ranks by latency. With several places, the median would prefer those that send more operations.
+    pub(crate) fn latency_column(&self) -> &'static str {
+        if 1 < self.clients.len() { "mean" } else { "p50" }
+    }
+
     /// Whether leaders have leases.
     pub(crate) fn has_leases(&self) -> bool {
         self.workload.read == Reads::Leased

@@ -47,11 +47,18 @@ impl Setting {
                 let read = serde_json::from_value(value.to_lowercase().into());
                 workload.read = read.map_err(|_| "expected confirmed, leased, logged or stale")?;
             }
+            "leader" => changed.leader = self.leader_named(value)?,
             "value" => workload.payload = whole()?,
             "network" if value.eq_ignore_ascii_case("regions") => changed = self.in_regions(),
             "network" if value.starts_with('{') => return Ok(None),
-            "network" if let Some(network) = Network::from_file(value) => {
-                changed = Self { network: Network { jitter: self.network.jitter, ..network? }, ..changed }.spread();
+            "network" if let Some(selection) = Network::select_in_file(value) => {
+                let selection = selection?;
+                changed.network = Network { jitter: self.network.jitter, ..selection.network };
+                changed = changed.spread();
+                // Names with a repetition are the places of the nodes, as in `bench place`.
+                if changed.network.regions.len() < selection.nodes.len() {
+                    changed = Self { nodes: selection.nodes.clone(), ..changed.of_nodes(selection.nodes.len()) };
+                }
             }
             "network" => {
                 let delay = time(value).ok_or("expected a time such as 10ms, regions, or a file with round trips")?;

@@ -31,17 +31,18 @@ impl Experiment {
     pub fn table(&self, from_sending: bool) -> String {
         let mut lines =
             vec![self.change().unwrap_or_else(|| self.scenario.asks.clone()), self.results.backend.to_string()];
+        lines.extend(self.results.setup());
         if from_sending {
             let note = "Latency is counted from the moment when a request was sent. The time that it waited for a free \
                         client is not included.";
             lines.push(note.into());
         }
         let (columns, points) = (self.columns(), &self.results.points);
-        let width = points.iter().map(|measured| self.row_name(measured).chars().count()).fold(44, usize::max);
+        let width = points.iter().map(|measured| self.results.row_name(measured).chars().count()).fold(44, usize::max);
         let head: String = columns.iter().map(|(_, head)| format!("{head:>15}")).collect();
         lines.push(format!("\n{:width$}{head}", ""));
         for measured in points {
-            let name = self.row_name(measured);
+            let name = self.results.row_name(measured);
             if !measured.holds() {
                 lines.push(format!("{name:width$}  {}", measured.why_in_short()));
                 continue;
@@ -79,11 +80,6 @@ impl Experiment {
         all.into_iter().filter(|(.., is_shown)| *is_shown).map(|(name, head, _)| (name, head)).collect()
     }
 
-    fn row_name(&self, measured: &Measured) -> String {
-        let has_place = measured.cell.label.is_empty() && 1 < self.results.places().len();
-        if has_place { format!("{} {}", measured.name(), measured.cell.x) } else { measured.name() }
-    }
-
     /// Sentences about the numbers that can mislead, each with the points that it concerns.
     pub fn warnings(&self) -> Vec<String> {
         let stays_down = |it: &Measured| {
@@ -107,7 +103,7 @@ impl Experiment {
         ];
         let warning = |(text, concerns): Warning<'_>| {
             let points = self.results.points.iter().filter(|measured| measured.holds() && concerns(measured));
-            let names: Vec<_> = points.map(|measured| self.row_name(measured)).collect();
+            let names: Vec<_> = points.map(|measured| self.results.row_name(measured)).collect();
             (!names.is_empty()).then(|| format!("{text}: {}", names.join("; ")))
         };
         all.into_iter().filter_map(warning).chain(self.remarks()).collect()
@@ -123,7 +119,7 @@ impl Experiment {
             for remark @ (sentence, numbers) in remarks {
                 let curve = &measured.cell.series;
                 let is_whole = all.iter().all(|(other, its)| other.cell.series != *curve || its.contains(remark));
-                let name = if is_whole { curve.clone() } else { self.row_name(measured) };
+                let name = if is_whole { curve.clone() } else { self.results.row_name(measured) };
                 let name = if numbers.is_empty() { name } else { format!("{name} ({numbers})") };
                 let names = rows.entry(sentence).or_default();
                 if !names.contains(&name) {

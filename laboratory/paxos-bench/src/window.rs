@@ -6,9 +6,10 @@
 
 use std::time::Duration;
 
+use paxos_catalogue::Protocol;
 use paxos_kv::MAX_SESSIONS;
 
-use crate::{Arrivals, Fault, Flaw, MILLISECOND, Run, SECOND, Setting, Time, Timing, mean_of};
+use crate::{Arrivals, Fault, Flaw, MILLISECOND, Reads, Run, SECOND, Setting, Time, Timing, mean_of};
 
 /// What a user has chosen. The times that a user has set stay as they are.
 #[derive(Clone, Copy, Debug, Default)]
@@ -16,8 +17,8 @@ pub(crate) struct Given {
     pub(crate) warm_up: bool,
     pub(crate) length: bool,
     pub(crate) faults: bool,
-    /// Whether the protocol has no leader. Its proposers can collide, and an operation then needs several attempts.
-    pub(crate) is_leaderless: bool,
+    /// The protocol of the point, if these are the changes of a user. The times of a scenario are the same for all protocols.
+    pub(crate) protocol: Option<Protocol>,
 }
 
 impl Setting {
@@ -53,7 +54,8 @@ impl Setting {
         let stretch =
             if self.last_failure().is_some() && !given.faults && 1.2 < slower { slower.ceil() as u64 } else { 1 };
         let pace = self.pace();
-        let with_attempts = if given.is_leaderless { 2 * self.nodes.len() as Time * pace } else { pace };
+        let with_attempts = given.protocol.map_or(1, |protocol| self.attempts(protocol)) * pace;
+        let paces = if given.protocol.is_some() { self.paces() } else { LENGTH };
         let warm_up = match self.workload.arrivals {
             _ if given.warm_up => self.warm_up,
             // The warm-up uses up a part of the operations, and this part stays the same.
@@ -62,9 +64,9 @@ impl Setting {
             }
             Arrivals::Counted(_) => usual.warm_up * stretch,
             Arrivals::Closed if self.mixes_reads_and_writes() && !usual.mixes_reads_and_writes() => {
-                (usual.warm_up * stretch).max(rounded(MIXED_WARM_UP * pace))
+                (usual.warm_up * stretch).max(rounded(MIXED_WARM_UP * paces / LENGTH * pace))
             }
-            _ => (usual.warm_up * stretch).max(rounded(WARM_UP * with_attempts)),
+            _ => (usual.warm_up * stretch).max(rounded(WARM_UP.min(paces / 2) * with_attempts)),
         };
         // A fault keeps its place in the warm-up or in the measurement. A node that is slow from the beginning stays so.
         let moved = |(at, fault): &(Time, Fault)| match at.checked_sub(usual.warm_up) {
@@ -79,11 +81,46 @@ impl Setting {
                 let of = |operations: f64| (operations / rate * SECOND as f64) as Time;
                 (LENGTH * with_attempts).min(of(ENOUGH)).max(of(FEW as f64).min(60 * SECOND))
             }
-            Arrivals::Closed | Arrivals::Counted(_) => LENGTH * with_attempts,
+            Arrivals::Closed | Arrivals::Counted(_) => paces * with_attempts,
         };
         let for_faults = fitted.last_failure().map_or(0, |at| (at + 2 * fitted.fail_over()).saturating_sub(warm_up));
         let length = (usual.length * stretch).max(rounded(for_load.max(for_faults).max(fitted.length_for_loss())));
         if given.length { fitted } else { Self { length, ..fitted } }
+    }
+
+    /// How many times as long as the [pace](Self::pace) an operation of this protocol can take. Proposers that collide need
+    /// several attempts. Egalitarian Paxos needs no more than the two round trips of the pace, and then waits for its conflicts.
+    fn attempts(&self, protocol: Protocol) -> Time {
+        let workload = &self.workload;
+        let by_chance = !workload.private && (0.0 < workload.zipf || workload.keys < 100 * workload.clients as u64);
+        let has_conflicts = 0.0 < workload.conflict || by_chance;
+        match protocol {
+            _ if protocol.has_leader() => 1,
+            Protocol::Epaxos | Protocol::Cas if !has_conflicts => 1,
+            Protocol::Epaxos => 2,
+            _ => 2 * self.nodes.len() as Time,
+        }
+    }
+
+    /// How many times as long as an operation the measurement of a closed loop is. Many operations make it shorter, because
+    /// each of them costs processor time.
+    fn paces(&self) -> Time {
+        if self.workload.arrivals != Arrivals::Closed || self.faults.iter().any(|(at, _)| 0 < *at) {
+            LENGTH
+        } else if self.has_endless_reads() {
+            SHORTEST / 2
+        } else {
+            (2.0 * ENOUGH / self.workload.clients as f64).clamp(2.0 * SHORTEST as f64, LENGTH as f64) as Time
+        }
+    }
+
+    /// Whether some clients read without a quorum and nearly without a delay, while others wait for a long way.
+    pub(crate) fn has_endless_reads(&self) -> bool {
+        let ways = self.clients.iter().flat_map(|from| self.nodes.iter().map(|to| self.network.way(*from, *to)));
+        matches!(self.workload.read, Reads::Leased | Reads::Stale)
+            && 95.0 < self.workload.reads
+            && !self.is_open()
+            && ways.min().is_some_and(|nearest| 20 * nearest < self.network.longest())
     }
 
     fn mixes_reads_and_writes(&self) -> bool {

@@ -55,5 +55,5 @@ pub(super) fn to_json(experiment: &Experiment, from_sending: bool, baseline: Opt
     });
     json!({ "scenario": experiment.scenario.name, "changed": experiment.changed(), "where": experiment.results.backend.to_string(), "settings": format!("{:016x}", experiment.fingerprint()),
         "latency": if from_sending { "from when it was sent" } else { "from when it should have been sent" },
-        "claims": experiment.shown.claims, "warnings": experiment.warnings(), "points": points.collect::<Vec<_>>() })
+        "setup": experiment.results.setup(), "claims": experiment.shown.claims, "warnings": experiment.warnings(), "points": points.collect::<Vec<_>>() })
 }

@@ -61,12 +61,15 @@ pub struct Axis {
     /// Whether the scale is logarithmic. Values that are not above zero are then left out, and the figure says how
     /// many.
     pub log: bool,
+    /// Whether a linear axis of curves begins at zero, even if most of it is then empty.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub zero: bool,
 }
 
 impl Axis {
     /// An axis with this label and unit. `log` is true for a logarithmic scale.
     pub fn new(label: &str, unit: &str, log: bool) -> Self {
-        Self { label: label.into(), unit: unit.into(), log }
+        Self { label: label.into(), unit: unit.into(), log, zero: false }
     }
 }
 

@@ -16,7 +16,7 @@
 //!
 //! let points = vec![Point::exact(1.0, 2.0), Point { x: 2.0, y: 4.0, low: 3.5, high: 5.0 }];
 //! let curves = vec![Curve { name: "squares & more".into(), hue: 0, line: Line::Measured, points }];
-//! let axis = |label: &str| Axis { label: label.into(), unit: "m".into(), log: false };
+//! let axis = |label: &str| Axis::new(label, "m", false);
 //! let figure = Figure {
 //!     name: "areas".into(),
 //!     title: "Areas".into(),

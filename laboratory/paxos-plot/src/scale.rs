@@ -35,8 +35,9 @@ impl Scale {
         let high = values.iter().filter(shown).copied().reduce(f64::max);
         let (low, high) = low.zip(high).unwrap_or(if axis.log { (1.0, 10.0) } else { (0.0, 1.0) });
         let whole = values.iter().filter(shown).all(|value| value.fract() == 0.0);
+        let linear = if axis.zero { Start::Zero } else { start };
         let of = |most| {
-            if axis.log { Self::log(low, high, start, most) } else { Self::linear(low, high, start, whole, most) }
+            if axis.log { Self::log(low, high, start, most) } else { Self::linear(low, high, linear, whole, most) }
         };
         (3..=MOST_TICKS).rev().map(of).find(|scale| fits(scale)).unwrap_or_else(|| of(2))
     }

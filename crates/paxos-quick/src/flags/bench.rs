@@ -46,6 +46,8 @@ Examples:
                                                run this with and without --from-sending: the
                                                difference is what coordinated omission hides
   cargo paxos bench compare --protocols multi --scenario crash --set workload.payload=4000 --set timing.election=1s..2s
+  cargo paxos bench compare --protocols multi,epaxos --set network=regions --set leader=best
+                                               leader= takes a node, the name of a place, or best
 
 Exit code: 0 every run is valid; 1 a run is void; 2 invalid arguments; 3 stopped before the end; 4 the command could \
 not finish.";

@@ -201,7 +201,7 @@ fn exact(name: &str) -> String {
 }
 
 /// The same, also without accents, spaces and hyphens.
-fn loose(name: &str) -> String {
+pub(super) fn loose(name: &str) -> String {
     exact(name).replace(|letter| is_combining_mark(letter) || " -_\u{200b}\u{2010}–".contains(letter), "")
 }
 

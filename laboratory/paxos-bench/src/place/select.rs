@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::Path};
 
 use paxos_text::{MAX_TEXT, read_file};
 
-use super::read::{Place, RoundTrips, is_summary};
+use super::read::{Place, RoundTrips, is_summary, loose};
 use crate::{MILLISECOND, Network, Region, Time};
 
 /// The places of the nodes and the clients.
@@ -49,7 +49,19 @@ impl Network {
         values.filter_map(|value| Self::select_in_file(value)?.ok()).flat_map(|selection| selection.warnings).collect()
     }
 
-    fn select_in_file(value: &str) -> Option<Result<Selection, String>> {
+    /// The place that a user means by this name. A place such as `Ireland (eu-west-1)` has both names.
+    pub(crate) fn place_named(&self, name: &str) -> Option<Region> {
+        let fits = |place: &Region| {
+            let known = &*self.regions[*place];
+            let mut names = known.split(['(', ')']).chain([known]).chain(Self::city_of(known));
+            names.any(|known| !known.is_empty() && loose(known) == loose(name))
+        };
+        let mut similar = (0..self.regions.len()).filter(fits);
+        let exact = self.regions.iter().position(|known| known == name);
+        exact.or_else(|| similar.next().filter(|_| similar.next().is_none()))
+    }
+
+    pub(crate) fn select_in_file(value: &str) -> Option<Result<Selection, String>> {
         let splits = value.match_indices(':').map(|(at, _)| (&value[..at], &value[at + 1..]));
         let is_file = |(file, _): &(&str, _)| Path::new(file).is_file() || file.ends_with(".csv");
         let (file, names) = [(value, "")].into_iter().chain(splits).find(is_file)?;

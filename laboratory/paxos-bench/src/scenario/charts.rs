@@ -66,7 +66,7 @@ pub(super) fn draw(
         }
         Form::Ratios => Chart::Bars(machine::ratios(y, predictions)),
         Form::Regions => Chart::Bars(regions::bars(y, results)),
-        Form::Own => return own(name, results),
+        Form::Own => return first_own(name, results),
     };
     Figure::new(name, &drawing.title.replace("{panel}", panel), &drawing.says, chart)
 }
@@ -178,15 +178,53 @@ fn faults(results: &Results) -> Vec<Mark> {
     faults.iter().filter_map(mark).collect()
 }
 
-/// One figure for all changes of a user. It shows the throughput if clients send requests as fast as they can, and
-/// otherwise the latency.
-pub(crate) fn own(name: &str, results: &Results) -> Figure {
+/// The endings of the names of the further figures of [`own`].
+pub(crate) const FURTHER: [&str; 2] = ["-latency", "-gap"];
+
+/// The figures for the changes of a user, the most important one first. After a failure, the question is the outage, and
+/// between places it is the latency.
+pub(crate) fn own(name: &str, results: &Results) -> Vec<Figure> {
+    let any = |has: fn(&Setting) -> bool| results.points.iter().any(|measured| has(&measured.cell.setting));
+    let further = |ending: &str, title, label, of| {
+        let values = || results.points.iter().filter(|it| it.holds()).map(|it| it.number(&statistic(of)));
+        let is_wide = values().all(|it| 0.0 < it) && values().any(|one| values().any(|other| 30.0 * one < other));
+        over_settings(&format!("{name}{ending}"), title, Axis::new(label, "ms", is_wide), of, results)
+    };
+    let [latency, gap] = FURTHER;
+    let mut figures = vec![first_own(name, results)];
+    if any(|setting| 1 < setting.clients.len()) {
+        figures.insert(0, further(latency, "Latency in the regions", "mean latency of the regions", "mean"));
+    } else {
+        figures.push(further(latency, "Median latency", "latency, median", "p50"));
+    }
+    if any(|setting| setting.last_failure().is_some()) {
+        figures.insert(0, further(gap, "Outage", "longest time without an answer", "gap"));
+    }
+    figures
+}
+
+/// Lets each axis of throughput begin at zero. Otherwise, the slowest curve would seem to answer nothing.
+pub(crate) fn starts_at_zero(figure: &mut Figure) {
+    if let Chart::Curves(Curves { x, y, .. }) = &mut figure.chart {
+        for axis in [x, y] {
+            axis.zero = axis.unit == "1/s";
+        }
+    }
+}
+
+/// The throughput if clients send requests as fast as they can, and otherwise the 99th percentile of the latency.
+fn first_own(name: &str, results: &Results) -> Figure {
     let is_closed = results.points.iter().all(|measured| measured.cell.setting.workload.arrivals == Arrivals::Closed);
     let (title, y, of) = if is_closed {
         ("Operations per second", Axis::new("operations answered", "1/s", false), "answered")
     } else {
         ("Latency", Axis::new("latency, 99th percentile", "ms", true), "p99")
     };
+    over_settings(name, title, y, of, results)
+}
+
+/// Curves if the points are named by numbers, and otherwise bars.
+fn over_settings(name: &str, title: &str, y: Axis, of: &str, results: &Results) -> Figure {
     let of: Statistic<'_> = &*statistic(of);
     let places = results.places();
     let numbers: Vec<_> = places.iter().filter_map(|(_, label)| number(label)).collect();

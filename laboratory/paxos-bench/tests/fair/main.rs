@@ -1,6 +1,7 @@
 //! Each protocol gets a fair run, and a row says what has decided it.
 
 mod ignored;
+mod questions;
 mod scenarios;
 
 use std::sync::atomic::AtomicBool;

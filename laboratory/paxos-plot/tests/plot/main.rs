@@ -53,7 +53,7 @@ fn a_heat_map_of_an_old_report_becomes_bars() {
 #[test]
 fn no_text_becomes_markup() {
     let text = || "<script>alert(\"1\" & '2')</script>\u{1b}".to_owned();
-    let axis = || Axis { label: text(), unit: text(), log: false };
+    let axis = || Axis::new(&text(), &text(), false);
     let curve = Curve { name: text(), hue: 0, line: Line::Measured, points: vec![Point::exact(1.0, 1.0)] };
     let marks = vec![paxos_plot::Mark { x: 1.0, text: text() }];
     let series = vec![Series { name: text(), hue: 0, bars: vec![None] }];

@@ -1,0 +1,139 @@
+//! What a table has run: where the nodes, the leader and the clients are, how reads are answered, and what a name means.
+
+use paxos_catalogue::Protocol;
+
+use crate::{Arrivals, Backend, Cell, Measured, Reads, Region, Results, Setting, window::shown};
+
+impl Results {
+    /// A sentence for each part of the set-up. If the rows differ in a part, each of its sentences names its rows.
+    pub fn setup(&self) -> Vec<String> {
+        let parts: [Part<'_>; 5] = [
+            ("Nodes", &|cell| Some(nodes(&cell.setting, &self.backend))),
+            ("Leader", &leader),
+            ("Clients", &|cell| Some(clients(cell))),
+            ("Reads", &reads),
+            ("Variant", &variant),
+        ];
+        let mut lines = Vec::new();
+        for (name, text_of) in parts {
+            let mut groups: Vec<(String, Vec<&Measured>)> = Vec::new();
+            for (text, point) in self.points.iter().filter_map(|point| Some((text_of(&point.cell)?, point))) {
+                match groups.iter_mut().find(|(known, _)| *known == text) {
+                    Some((_, rows)) => rows.push(point),
+                    None => groups.push((text, vec![point])),
+                }
+            }
+            let is_common = |rows: &[_]| groups.len() == 1 && (name != "Reads" || rows.len() == self.points.len());
+            lines.extend(groups.iter().map(|(text, rows)| {
+                if is_common(rows) {
+                    format!("{name}: {text}.")
+                } else {
+                    format!("{name} ({}): {text}.", self.named(rows))
+                }
+            }));
+        }
+        lines
+    }
+
+    /// The name of a point in a table.
+    pub(crate) fn row_name(&self, measured: &Measured) -> String {
+        let has_place = measured.cell.label.is_empty() && 1 < self.places().len();
+        if has_place { format!("{} {}", measured.name(), measured.cell.x) } else { measured.name() }
+    }
+
+    /// The shortest names that fit these rows, and no other ones.
+    fn named(&self, rows: &[&Measured]) -> String {
+        let ways: [&dyn Fn(&Measured) -> String; 6] = [
+            &|it| it.cell.contender.title.to_owned(),
+            &|it| it.cell.panel.clone(),
+            &|it| it.cell.label.clone(),
+            &|it| it.cell.variation().to_owned(),
+            &|it| it.cell.series.clone(),
+            &|it| self.row_name(it),
+        ];
+        let exactly = |name: &dyn Fn(&Measured) -> String| {
+            let mut names: Vec<String> = Vec::new();
+            for name in rows.iter().map(|row| name(row)) {
+                if !names.contains(&name) {
+                    names.push(name);
+                }
+            }
+            let named = self.points.iter().filter(|point| names.contains(&name(point))).count();
+            (named == rows.len() && !names.contains(&String::new())).then(|| names.join("; "))
+        };
+        ways.into_iter().filter_map(exactly).min_by_key(String::len).unwrap_or_default()
+    }
+}
+
+/// The name of a part of the set-up, and its text for a point that has this part.
+type Part<'a> = (&'a str, &'a dyn Fn(&Cell) -> Option<String>);
+
+fn nodes(setting @ Setting { nodes, network, .. }: &Setting, backend: &Backend) -> String {
+    if backend.is_real() {
+        format!("{} on this machine", nodes.len())
+    } else if network.regions.len() == 1 {
+        format!("{} in one place with the clients, where a message takes {}", nodes.len(), shown(network.way(0, 0)))
+    } else {
+        (1..=nodes.len() as u8).map(|node| node_in_place(setting, node)).collect::<Vec<_>>().join(", ")
+    }
+}
+
+/// A node, with its place if there are several.
+fn node_in_place(Setting { nodes, network, .. }: &Setting, node: u8) -> String {
+    let place = &network.regions[nodes[usize::from(node) - 1]];
+    if network.regions.len() == 1 { format!("n{node}") } else { format!("n{node} in {place}") }
+}
+
+fn leader(Cell { contender, setting, .. }: &Cell) -> Option<String> {
+    contender.protocol.has_leader().then(|| node_in_place(setting, setting.leader))
+}
+
+fn clients(Cell { setting, series, label, .. }: &Cell) -> String {
+    let Setting { clients: places, network, workload, .. } = setting;
+    let kind = match workload.arrivals {
+        Arrivals::Closed | Arrivals::Counted(_) => "Each asks again when it has its answer",
+        Arrivals::Poisson(_) => "They ask at random times",
+        Arrivals::Constant(_) => "They ask at regular times",
+    };
+    // With a rate, the number of clients is no part of the load. And the name of a row need not be repeated.
+    let has_count = !setting.is_open() && !series.contains("clients") && !label.contains("clients");
+    if network.regions.len() == 1 {
+        return if has_count { format!("{}. {kind}", workload.clients) } else { kind.to_lowercase() };
+    }
+    let count = |region: &Region| (0..workload.clients).filter(|nth| places[nth % places.len()] == *region).count();
+    let (with, without): (Vec<Region>, Vec<Region>) = (0..network.regions.len()).partition(|it| 0 < count(it));
+    let names = |all: &[Region]| all.iter().map(|it| &*network.regions[*it]).collect::<Vec<_>>().join(", ");
+    let some = if !has_count {
+        format!("in {}", names(&with))
+    } else if 1 < with.len() && with.iter().all(|region| count(region) == count(&with[0])) {
+        format!("{} in each of {}", count(&with[0]), names(&with))
+    } else {
+        with.iter().map(|it| format!("{} in {}", count(it), network.regions[*it])).collect::<Vec<_>>().join(", ")
+    };
+    let none = if without.is_empty() { String::new() } else { format!(", but none in {}", names(&without)) };
+    format!("{some}{none}. {kind}")
+}
+
+fn reads(Cell { contender, setting, .. }: &Cell) -> Option<String> {
+    let how = match (setting.workload.read, contender.protocol) {
+        (_, Protocol::Cas) => "each read asks a quorum",
+        (Reads::Stale, _) => "any node answers from its own state, which may be old",
+        (_, Protocol::Epaxos) | (Reads::Logged, _) => "each read is a command, like a write",
+        (Reads::Leased, protocol) if protocol.has_leader() => "the leader answers at once while it has a lease",
+        (_, protocol) if protocol.has_leader() => "the leader answers after a quorum has confirmed that it leads",
+        _ => "a node answers after a quorum has confirmed that its state is current",
+    };
+    (0.0 < setting.workload.reads).then(|| how.to_owned())
+}
+
+/// What the name of a protocol means, if its leader does not simply ask all nodes.
+fn variant(Cell { contender, setting, .. }: &Cell) -> Option<String> {
+    let nodes = setting.first_members().len();
+    let quorums = contender.chosen_by.map(usize::from).filter(|few| *few <= nodes).map_or_else(String::new, |few| {
+        format!(". Of {nodes} nodes, a value needs {few}, and an election {}", nodes + 1 - few)
+    });
+    let name = contender.name;
+    contender
+        .is_thrifty()
+        .then(|| format!("`{name}` is Multi-Paxos with a thrifty leader, which asks only a quorum{quorums}"))
+}

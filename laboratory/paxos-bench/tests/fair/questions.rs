@@ -1,0 +1,128 @@
+//! A user's own question: the table says what it has run, and which of its defaults have decided the result.
+
+use std::sync::atomic::AtomicBool;
+
+use paxos_bench::{Backend, Cell, Effort, Experiment, Question, Results, SECOND, contender, report, scenario};
+use paxos_plot::Chart;
+
+use crate::{number, points, row};
+
+const REGIONS: &str = "network=regions nodes=5 warm_up=1s length=5s";
+const FILE: &str = "network=../../examples/rtt.csv";
+
+fn cells(protocols: &str, changes: &str) -> Result<Vec<Cell>, String> {
+    let protocols: Vec<_> = protocols.split(',').map(|name| contender(name).unwrap()).collect();
+    let (custom, changes) = (scenario("custom").unwrap(), changes.split(' ').map(String::from).collect::<Vec<_>>());
+    Question::new(&changes, None)?.points(custom, custom.cells_of(Effort::Quick, &protocols))
+}
+
+/// The points of `bench compare` with these changes, without runs.
+fn planned(protocols: &str, changes: &str) -> Results {
+    let options = changes.split(' ').fold(String::new(), |all, change| all + " --set '" + change + "'");
+    Results::new(cells(protocols, changes).unwrap(), Backend::Simulator, 1, false, &options)
+}
+
+fn compare(protocols: &str, changes: &str) -> Experiment {
+    let (mut results, stop) = (planned(protocols, changes), AtomicBool::new(false));
+    results.measure(0..1, &stop, &|| {});
+    results.try_without_limits(&stop);
+    Experiment::new(scenario("custom").unwrap(), results)
+}
+
+/// The warning that contains these words, or nothing.
+fn warning(experiment: &Experiment, words: &str) -> String {
+    experiment.warnings().into_iter().find(|warning| warning.contains(words)).unwrap_or_default()
+}
+
+#[test]
+fn a_table_says_what_it_has_run() {
+    let expected = [
+        "Nodes: n1 in eu-west-1, n2 in ca-central-1, n3 in us-west-1.",
+        "Leader: n1 in eu-west-1.",
+        "Clients: 1 in each of eu-west-1, ca-central-1, but none in us-west-1. Each asks again when it has its answer.",
+        "Reads (Flexible Paxos, two nodes choose): the leader answers after a quorum has confirmed that it leads.",
+        "Reads (Egalitarian Paxos): each read is a command, like a write.",
+        "Variant: `flexible` is Multi-Paxos with a thrifty leader, which asks only a quorum. Of 3 nodes, a value needs 2, and \
+         an election 2.",
+    ];
+    let table = compare("flexible,epaxos", "network=regions clients=2 reads=50 warm_up=1s length=5s").table(false);
+    assert!(table.contains(&expected.join("\n")) && table.contains("fewer clients than places"), "{table}");
+    let setup = planned("multi,raft", "nodes=3,5").setup();
+    assert!(setup[1].starts_with("Nodes (nodes=5): 5 in one place"), "{setup:?}");
+}
+
+#[test]
+fn a_place_without_a_client_gets_no_operations() {
+    assert!(number(&row("custom", "multi", &format!("{REGIONS} clients=2 rate=2")), "unanswered") < 1.0);
+}
+
+#[test]
+fn a_place_that_is_named_twice_gets_two_nodes() {
+    let nodes = |changes| cells("multi", &format!("{FILE}:{changes}")).map(|mut all| all.remove(0).setting.nodes);
+    assert_eq!(nodes("Ireland+Montreal+Montreal").unwrap(), [0, 1, 1]);
+    assert_eq!(nodes("Ireland+Montreal+Montreal nodes=3").unwrap(), [0, 1, 1]);
+    assert_eq!(nodes("Ireland+Ireland+Montreal+Montreal+Singapore").unwrap(), [0, 0, 1, 1, 2]);
+    assert_eq!(nodes("Ireland+Montreal nodes=5").unwrap(), [0, 1, 0, 1, 0]);
+    assert!(nodes("Ireland+Montreal+Montreal nodes=5").unwrap_err().contains("places of 3 nodes"));
+}
+
+#[test]
+fn the_leader_can_be_a_place_or_the_best_node() {
+    let leader = |changes: &str| cells("multi", changes).map(|all| all[0].setting.leader);
+    for (name, node) in [("4", 4), ("n3", 3), ("US-west-1", 3), ("saopaulo", 5), ("best", 2), ("best clients=[3]", 4)] {
+        assert_eq!(leader(&format!("leader={name} {REGIONS}")), Ok(node), "{name}");
+    }
+    assert_eq!(leader(&format!("leader=california {FILE}")), Ok(3));
+    assert_eq!(leader("leader=best slow-node=1:20"), Ok(2));
+    assert!(leader(&format!("leader=Singapore {FILE}")).unwrap_err().contains("this place has no node"));
+    assert!(leader(&format!("leader=Atlantis {FILE}")).unwrap_err().contains("Ireland; Montreal; California"));
+    assert!(leader("leader=best nodes=[0,7]").is_err());
+}
+
+#[test]
+fn a_default_that_changes_a_figure_is_named_until_the_user_chooses() {
+    let in_step = "batch=1 pipeline=1024 disk=0ms costs.written=0 warm_up=20ms length=40ms clients=200";
+    for (question, words, option, chosen) in [
+        (&*format!("{REGIONS} clients=10"), "which node", "with leader=2, in ca-central-1", "leader=1"),
+        ("network=5ms slow-node=1:500 clients=3", "which node", "with leader=2", "leader=1"),
+        (&format!("{REGIONS} leader=2 pipeline=64 reads=90"), "how reads", "with read=logged", "read=confirmed"),
+        (in_step, "in step", "/s instead of", "workload.arrivals=closed"),
+    ] {
+        let found = warning(&compare("multi", question), words);
+        assert!(found.contains(option), "{question}: {found}");
+        assert_eq!(warning(&compare("multi", &format!("{question} {chosen}")), words), "");
+    }
+    assert_eq!(compare("multi,raft", "rate=2000 length=400ms").warnings(), [""; 0], "no default matters here");
+}
+
+/// All clients are in Singapore, and the first node is in Ireland.
+#[test]
+fn a_default_that_changes_the_order_is_named() {
+    let found = warning(&compare("flexible,cas", &format!("{REGIONS} clients=[3] rate=50")), "order of the rows");
+    assert!(found.contains("a better latency than CASPaxos with leader=4"), "{found}");
+}
+
+#[test]
+fn a_run_is_no_longer_than_its_operations_need() {
+    for (protocol, changes, most) in [
+        ("epaxos", "clients=50 workload.keys=1000000", 40),
+        ("cas", "workload.private=true", 40),
+        ("epaxos", "workload.conflict=10", 80),
+        ("multi", "clients=2000", 15),
+        ("multi", "reads=100 read=stale", 4),
+    ] {
+        let length = points("custom", protocol, &format!("network=regions nodes=5 {changes}"))[0].setting.length;
+        assert!(length <= most * SECOND, "{protocol}, {changes}: {length}");
+    }
+}
+
+#[test]
+fn a_report_draws_the_question_and_lists_nothing_else() {
+    let experiment = compare("multi", &format!("{REGIONS} leader=2 rate=20,40"));
+    assert_eq!(experiment.shown.figures[0].name, "custom-latency");
+    assert_eq!(report(&[experiment], Vec::new(), &[]).lead.len(), 1);
+    let figures = compare("multi", "network=5ms clients=10,11").shown.figures;
+    assert!(matches!(figures[0].chart, Chart::Curves(_)) && figures[0].svg().contains(">0</text>"));
+    let figures = compare("multi", r#"rate=100 faults=[["100ms","crash-leader"]]"#).shown.figures;
+    assert_eq!(figures[0].name, "custom-gap");
+}
