@@ -105,6 +105,13 @@ impl Results {
                         .find(moves)
                         .filter(|_| nth != row && (is_curve || is_place))?;
                     let is_better = (trial.tried.figure(name) < then.figure(name)) != (name == "answered");
+                    // A row with a higher rate has not lost by being slower.
+                    let (rate, other_rate) = (trial.tried.offered(), then.offered());
+                    if trial.key() == "rate"
+                        && if is_better { TIE * rate < other_rate } else { TIE * other_rate < rate }
+                    {
+                        return None;
+                    }
                     let what = if name == "answered" { "throughput" } else { "latency" };
                     Some(format!(
                         "a {} {what} than {}",
@@ -127,7 +134,7 @@ impl Trial {
         let sentence = match self.key() {
             "leader" => "The result depends on which node is the leader",
             "read" => "The result depends on how reads are answered",
-            _ => "The result depends on clients that wait for their answers, and so move in step",
+            _ => "The result depends on the closed loop, in which clients can move in step",
         };
         let label = &self.tried.cell.label;
         if let Some(violation) = self.tried.violation() {
@@ -218,11 +225,11 @@ impl Measured {
     }
 
     /// A trial of this point with a run that is just long enough. Faults and loss need the whole run.
-    fn shortened(&self, mut trial: Cell) -> Cell {
+    pub(crate) fn shortened(&self, mut trial: Cell) -> Cell {
         let setting = &mut trial.setting;
         let is_calm = setting.faults.iter().all(|(at, _)| *at == 0) && setting.flaws().all(|flaw| flaw.loss() == 0.0);
         if is_calm && !setting.is_counted() {
-            let slow = (self.figure("p90").max(self.figure("mean")) * MILLISECOND as f64) as Time;
+            let slow = (self.figure("p99").max(self.figure("mean")) * MILLISECOND as f64) as Time;
             let enough = (OPERATIONS / self.figure("answered") * SECOND as f64) as Time;
             setting.warm_up = setting.warm_up.min(slow.saturating_mul(LATENCIES / 2));
             setting.length = setting.length.min(slow.saturating_mul(LATENCIES).max(enough));

@@ -28,7 +28,10 @@ impl Results {
         let of_rows = |cells: &dyn Fn(&Measured) -> Vec<Cell>| {
             open.iter().flat_map(|row| cells(&self.points[*row]).into_iter().map(|cell| (*row, cell))).collect()
         };
-        let mut trials = self.simulate(of_rows(&Measured::trials), seed, stop);
+        let without_limits = |point: &Measured| {
+            point.trials().into_iter().map(|cell| if is_question { point.shortened(cell) } else { cell }).collect()
+        };
+        let mut trials = self.simulate(of_rows(&without_limits), seed, stop);
         let limits = trials.len();
         if is_question {
             trials.extend(self.simulate(of_rows(&|point| self.other_choices(point)), seed, stop));

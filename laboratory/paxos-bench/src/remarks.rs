@@ -49,6 +49,10 @@ impl Results {
             "A limit of ours may have decided: more operations were in progress than pipeline and batch allow",
             format!("{:.0}, with room for {room}", point.in_progress()),
         );
+        if let Some((place, share)) = busiest_place(point).filter(|_| !changed.is_empty()) {
+            let sentence = "The fastest clients make most operations, so the throughput and the median are theirs (rank by regions)";
+            remark(true, sentence, format!("{share:.0} % in {place}"));
+        }
         for (is_so, sentence, numbers) in surprises(&point.cell, &changed) {
             remark(is_so, sentence, numbers);
         }
@@ -65,6 +69,16 @@ impl Results {
         }
         all
     }
+}
+
+/// The place that has made most operations of a closed loop, and far more than its share, with their percentage.
+fn busiest_place(Measured { cell, runs, .. }: &Measured) -> Option<(&str, f64)> {
+    let (setting, places) = (&cell.setting, &runs.first()?.places);
+    let (place, most) = setting.clients.iter().zip(places).max_by_key(|(_, times)| times.len())?;
+    let share = most.len() as f64 / places.iter().map(|times| times.len()).sum::<u64>() as f64;
+    let fair = 1.0 / places.len().min(setting.workload.clients) as f64;
+    let is_skewed = !setting.is_open() && (1.5 * fair).max(0.5) < share;
+    is_skewed.then(|| (&*setting.network.regions[*place], 100.0 * share))
 }
 
 /// The effects of the `changed` settings that their names do not suggest, and whether this point has them.

@@ -55,7 +55,9 @@ impl Setting {
             if self.last_failure().is_some() && !given.faults && 1.2 < slower { slower.ceil() as u64 } else { 1 };
         let pace = self.pace();
         let with_attempts = given.protocol.map_or(1, |protocol| self.attempts(protocol)) * pace;
-        let paces = if given.protocol.is_some() { self.paces() } else { LENGTH };
+        let paces = given.protocol.map_or(LENGTH, |protocol| self.paces(protocol));
+        // Only in a log are reads answered apart from the writes.
+        let has_groups = !matches!(given.protocol, Some(Protocol::Epaxos | Protocol::Cas));
         let warm_up = match self.workload.arrivals {
             _ if given.warm_up => self.warm_up,
             // The warm-up uses up a part of the operations, and this part stays the same.
@@ -63,7 +65,7 @@ impl Setting {
                 (usual.warm_up as f64 * pace as f64 / usual.pace().max(1) as f64) as Time
             }
             Arrivals::Counted(_) => usual.warm_up * stretch,
-            Arrivals::Closed if self.mixes_reads_and_writes() && !usual.mixes_reads_and_writes() => {
+            Arrivals::Closed if has_groups && self.mixes_reads_and_writes() && !usual.mixes_reads_and_writes() => {
                 (usual.warm_up * stretch).max(rounded(MIXED_WARM_UP * paces / LENGTH * pace))
             }
             _ => (usual.warm_up * stretch).max(rounded(WARM_UP.min(paces / 2) * with_attempts)),
@@ -88,27 +90,32 @@ impl Setting {
         if given.length { fitted } else { Self { length, ..fitted } }
     }
 
-    /// How many times as long as the [pace](Self::pace) an operation of this protocol can take. Proposers that collide need
-    /// several attempts. Egalitarian Paxos needs no more than the two round trips of the pace, and then waits for its conflicts.
+    /// How many times as long as the [pace](Self::pace) an operation of this protocol can take.
     fn attempts(&self, protocol: Protocol) -> Time {
-        let workload = &self.workload;
-        let by_chance = !workload.private && (0.0 < workload.zipf || workload.keys < 100 * workload.clients as u64);
-        let has_conflicts = 0.0 < workload.conflict || by_chance;
+        let Self { workload, costs, timing, .. } = self;
+        let colliding = 2 * self.nodes.len() as Time;
         match protocol {
             _ if protocol.has_leader() => 1,
-            Protocol::Epaxos | Protocol::Cas if !has_conflicts => 1,
-            Protocol::Epaxos => 2,
-            _ => 2 * self.nodes.len() as Time,
+            // It never needs more than two round trips, but it waits for more syncs, and for the commands of its conflicts.
+            Protocol::Epaxos if self.way() < costs.sync.1 => 3,
+            Protocol::Epaxos => 1 + Time::from(!workload.has_few_conflicts()),
+            // A rare collision costs one pause, and a measurement needs room for several of them.
+            Protocol::Cas if workload.has_few_conflicts() => {
+                (timing.retry.1 / (4 * self.pace().max(1))).saturating_add(1).min(colliding)
+            }
+            _ => colliding,
         }
     }
 
     /// How many times as long as an operation the measurement of a closed loop is. Many operations make it shorter, because
     /// each of them costs processor time.
-    fn paces(&self) -> Time {
+    fn paces(&self, protocol: Protocol) -> Time {
         if self.workload.arrivals != Arrivals::Closed || self.faults.iter().any(|(at, _)| 0 < *at) {
             LENGTH
-        } else if self.has_endless_reads() {
+        } else if self.has_endless_reads() && (protocol.has_leader() || self.workload.read == Reads::Stale) {
             SHORTEST / 2
+        } else if protocol == Protocol::Epaxos && self.attempts(protocol) == 1 {
+            2 * SHORTEST // an operation takes one round trip, and seldom the longest one
         } else {
             (2.0 * ENOUGH / self.workload.clients as f64).clamp(2.0 * SHORTEST as f64, LENGTH as f64) as Time
         }

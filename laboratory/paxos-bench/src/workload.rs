@@ -66,6 +66,11 @@ pub enum Reads {
 }
 
 impl Workload {
+    /// Whether at most about a tenth of the operations meet another one on their key.
+    pub(crate) fn has_few_conflicts(&self) -> bool {
+        self.conflict == 0.0 && (self.private || self.zipf == 0.0 && 10 * self.clients as u64 <= self.keys)
+    }
+
     /// The number of keys from which a client draws, without the one that all clients share.
     pub(crate) const fn keys_of_a_client(&self) -> u64 {
         if self.private { self.keys.div_ceil(self.clients as u64) } else { self.keys }

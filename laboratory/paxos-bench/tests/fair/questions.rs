@@ -95,18 +95,25 @@ fn a_default_that_changes_a_figure_is_named_until_the_user_chooses() {
     assert_eq!(compare("multi,raft", "rate=2000 length=400ms").warnings(), [""; 0], "no default matters here");
 }
 
-/// All clients are in Singapore, and the first node is in Ireland.
+/// All clients are in California, and the first node is in Ireland.
 #[test]
 fn a_default_that_changes_the_order_is_named() {
-    let found = warning(&compare("flexible,cas", &format!("{REGIONS} clients=[3] rate=50")), "order of the rows");
-    assert!(found.contains("a better latency than CASPaxos with leader=4"), "{found}");
+    let found = warning(&compare("flexible,epaxos", &format!("{REGIONS} clients=[2] rate=50")), "order of the rows");
+    assert!(found.contains("a better latency than Egalitarian Paxos with leader=3"), "{found}");
+}
+
+#[test]
+fn a_row_says_if_one_place_makes_most_operations() {
+    let found =
+        |reads| warning(&row("custom", "multi", &format!("{REGIONS} clients=5 read=leased {reads}")), "are theirs");
+    assert!(found("reads=95").contains("% in eu-west-1") && found("reads=0").is_empty());
 }
 
 #[test]
 fn a_run_is_no_longer_than_its_operations_need() {
     for (protocol, changes, most) in [
-        ("epaxos", "clients=50 workload.keys=1000000", 40),
-        ("cas", "workload.private=true", 40),
+        ("epaxos", "clients=50 workload.keys=1000000", 15),
+        ("cas", "reads=50", 40),
         ("epaxos", "workload.conflict=10", 80),
         ("multi", "clients=2000", 15),
         ("multi", "reads=100 read=stale", 4),
