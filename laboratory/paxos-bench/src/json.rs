@@ -21,6 +21,6 @@ impl Experiment {
         });
         json!({ "scenario": self.scenario.name, "changed": self.changed(), "where": self.results.backend.to_string(), "settings": format!("{:016x}", self.fingerprint()),
             "latency": if from_sending { "from when it was sent" } else { "from when it should have been sent" },
-            "claims": self.shown.claims, "warnings": self.warnings(), "points": points.collect::<Vec<_>>() })
+            "setup": self.results.setup(), "claims": self.shown.claims, "warnings": self.warnings(), "points": points.collect::<Vec<_>>() })
     }
 }

@@ -2,7 +2,7 @@
 
 use paxos_catalogue::Protocol;
 
-use crate::{Backend, Cell, Fault, Measured, Metric, Reads, Results, Setting, change::key_of, median};
+use crate::{Backend, Cell, Fault, Measured, Metric, Reads, Results, Setting, median};
 
 /// A sentence that can concern several rows, and the numbers of one row. These can be empty.
 pub(crate) type Remark = (String, String);
@@ -12,7 +12,7 @@ impl Results {
     pub(crate) fn remarks(&self, point: &Measured) -> Vec<Remark> {
         let Cell { contender, setting, .. } = &point.cell;
         let (workload, has_leader) = (&setting.workload, contender.protocol.has_leader());
-        let changed: Vec<&str> = self.options.split(" --set '").skip(1).map(key_of).collect();
+        let changed = self.changed_keys();
         let mut all: Vec<Remark> = point.cell.ignoring(&changed).into_iter().map(|it| (it, String::new())).collect();
         if self.options.contains(" --schedule ") || changed.contains(&"faults") {
             all.extend(point.cell.idle_faults().map(|it| (it, String::new())));
@@ -52,6 +52,10 @@ impl Results {
             "A limit of ours may have decided: more operations were in progress than pipeline and batch allow",
             format!("{:.0}, with room for {room}", point.in_progress()),
         );
+        if let Some((place, share)) = busiest_place(point).filter(|_| !changed.is_empty()) {
+            let sentence = "The fastest clients make most operations, so the throughput and the median are theirs (rank by regions)";
+            remark(true, sentence, format!("{share:.0} % in {place}"));
+        }
         for (is_so, sentence, numbers) in surprises(&point.cell, &changed) {
             remark(is_so, sentence, numbers);
         }
@@ -62,12 +66,26 @@ impl Results {
         let (nodes, limits): (Vec<_>, Vec<_>) = gains.partition(|gain| gain.contains("workload.ask"));
         remark(!limits.is_empty(), "A limit of ours has decided, and not the protocol", limits.join(", "));
         remark(!nodes.is_empty(), "The result depends on the nodes that clients ask", nodes.join(", "));
+        for same in point.choices.chunk_by(|one, next| one.0 == next.0) {
+            let numbers: Vec<&str> = same.iter().map(|(_, numbers)| numbers.as_str()).collect();
+            remark(true, &same[0].0, numbers.join(", "));
+        }
         all
     }
 }
 
+/// The place that has made most operations of a closed loop, and far more than its share, with their percentage.
+fn busiest_place(Measured { cell, runs, .. }: &Measured) -> Option<(&str, f64)> {
+    let (setting, places) = (&cell.setting, &runs.first()?.places);
+    let (place, most) = setting.clients.iter().zip(places).max_by_key(|(_, times)| times.len())?;
+    let share = most.len() as f64 / places.iter().map(|times| times.len()).sum::<u64>() as f64;
+    let fair = 1.0 / places.len().min(setting.workload.clients) as f64;
+    let is_skewed = !setting.is_open() && (1.5 * fair).max(0.5) < share;
+    is_skewed.then(|| (&*setting.network.regions[*place], 100.0 * share))
+}
+
 /// The effects of the `changed` settings that their names do not suggest, and whether this point has them.
-fn surprises(Cell { contender, setting, .. }: &Cell, changed: &[&str]) -> [(bool, &'static str, String); 4] {
+fn surprises(Cell { contender, setting, .. }: &Cell, changed: &[&str]) -> [(bool, &'static str, String); 5] {
     let Setting { network, nodes, workload, .. } = setting;
     let places: Vec<&str> = nodes.iter().filter_map(|node| network.regions.get(*node)).map(String::as_str).collect();
     let has_one_key = workload.private && workload.keys_of_a_client() == 1;
@@ -76,6 +94,11 @@ fn surprises(Cell { contender, setting, .. }: &Cell, changed: &[&str]) -> [(bool
             changed.contains(&"network") && !changed.contains(&"nodes") && nodes.len() < network.regions.len(),
             "There are fewer nodes than places (set nodes)",
             format!("nodes in {}", places.join(", ")),
+        ),
+        (
+            workload.clients < setting.clients.len(),
+            "There are fewer clients than places, so only the first places count (set clients)",
+            String::new(),
         ),
         (
             ["thrifty", "flexible"].contains(&contender.name) && setting.flaws().any(|flaw| flaw.link.is_some()),

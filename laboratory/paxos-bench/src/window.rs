@@ -6,9 +6,10 @@
 
 use std::time::Duration;
 
+use paxos_catalogue::Protocol;
 use paxos_kv::MAX_SESSIONS;
 
-use crate::{Arrivals, Fault, Flaw, MILLISECOND, Run, SECOND, Setting, Time, Timing, mean_of};
+use crate::{Arrivals, Fault, Flaw, MILLISECOND, Reads, Run, SECOND, Setting, Time, Timing, mean_of};
 
 /// What a user has chosen. The times that a user has set stay as they are.
 #[derive(Clone, Copy, Debug, Default)]
@@ -16,8 +17,8 @@ pub(crate) struct Given {
     pub(crate) warm_up: bool,
     pub(crate) length: bool,
     pub(crate) faults: bool,
-    /// Whether the protocol has no leader. Its proposers can collide, and an operation then needs several attempts.
-    pub(crate) is_leaderless: bool,
+    /// The protocol of the point, if these are the changes of a user. The times of a scenario are the same for all protocols.
+    pub(crate) protocol: Option<Protocol>,
 }
 
 impl Setting {
@@ -53,7 +54,10 @@ impl Setting {
         let stretch =
             if self.last_failure().is_some() && !given.faults && 1.2 < slower { slower.ceil() as u64 } else { 1 };
         let pace = self.pace();
-        let with_attempts = if given.is_leaderless { 2 * self.nodes.len() as Time * pace } else { pace };
+        let with_attempts = given.protocol.map_or(1, |protocol| self.attempts(protocol)) * pace;
+        let paces = given.protocol.map_or(LENGTH, |protocol| self.paces(protocol));
+        // Only in a log are reads answered apart from the writes.
+        let has_groups = !matches!(given.protocol, Some(Protocol::Epaxos | Protocol::Cas));
         let warm_up = match self.workload.arrivals {
             _ if given.warm_up => self.warm_up,
             // The warm-up uses up a part of the operations, and this part stays the same.
@@ -61,10 +65,10 @@ impl Setting {
                 (usual.warm_up as f64 * pace as f64 / usual.pace().max(1) as f64) as Time
             }
             Arrivals::Counted(_) => usual.warm_up * stretch,
-            Arrivals::Closed if self.mixes_reads_and_writes() && !usual.mixes_reads_and_writes() => {
-                (usual.warm_up * stretch).max(rounded(MIXED_WARM_UP * pace))
+            Arrivals::Closed if has_groups && self.mixes_reads_and_writes() && !usual.mixes_reads_and_writes() => {
+                (usual.warm_up * stretch).max(rounded(MIXED_WARM_UP * paces / LENGTH * pace))
             }
-            _ => (usual.warm_up * stretch).max(rounded(WARM_UP * with_attempts)),
+            _ => (usual.warm_up * stretch).max(rounded(WARM_UP.min(paces / 2) * with_attempts)),
         };
         // A fault keeps its place in the warm-up or in the measurement. A node that is slow from the beginning stays so.
         let moved = |(at, fault): &(Time, Fault)| match at.checked_sub(usual.warm_up) {
@@ -79,11 +83,51 @@ impl Setting {
                 let of = |operations: f64| (operations / rate * SECOND as f64) as Time;
                 (LENGTH * with_attempts).min(of(ENOUGH)).max(of(FEW as f64).min(60 * SECOND))
             }
-            Arrivals::Closed | Arrivals::Counted(_) => LENGTH * with_attempts,
+            Arrivals::Closed | Arrivals::Counted(_) => paces * with_attempts,
         };
         let for_faults = fitted.last_failure().map_or(0, |at| (at + 2 * fitted.fail_over()).saturating_sub(warm_up));
         let length = (usual.length * stretch).max(rounded(for_load.max(for_faults).max(fitted.length_for_loss())));
         if given.length { fitted } else { Self { length, ..fitted } }
+    }
+
+    /// How many times as long as the [pace](Self::pace) an operation of this protocol can take.
+    fn attempts(&self, protocol: Protocol) -> Time {
+        let Self { workload, costs, timing, .. } = self;
+        let colliding = 2 * self.nodes.len() as Time;
+        match protocol {
+            _ if protocol.has_leader() => 1,
+            // It never needs more than two round trips, but it waits for more syncs, and for the commands of its conflicts.
+            Protocol::Epaxos if self.way() < costs.sync.1 => 3,
+            Protocol::Epaxos => 1 + Time::from(!workload.has_few_conflicts()),
+            // A rare collision costs one pause, and a measurement needs room for several of them.
+            Protocol::Cas if workload.has_few_conflicts() => {
+                (timing.retry.1 / (4 * self.pace().max(1))).saturating_add(1).min(colliding)
+            }
+            _ => colliding,
+        }
+    }
+
+    /// How many times as long as an operation the measurement of a closed loop is. Many operations make it shorter, because
+    /// each of them costs processor time.
+    fn paces(&self, protocol: Protocol) -> Time {
+        if self.workload.arrivals != Arrivals::Closed || self.faults.iter().any(|(at, _)| 0 < *at) {
+            LENGTH
+        } else if self.has_endless_reads() && (protocol.has_leader() || self.workload.read == Reads::Stale) {
+            SHORTEST / 2
+        } else if protocol == Protocol::Epaxos && self.attempts(protocol) == 1 {
+            2 * SHORTEST // an operation takes one round trip, and seldom the longest one
+        } else {
+            (2.0 * ENOUGH / self.workload.clients as f64).clamp(2.0 * SHORTEST as f64, LENGTH as f64) as Time
+        }
+    }
+
+    /// Whether some clients read without a quorum and nearly without a delay, while others wait for a long way.
+    pub(crate) fn has_endless_reads(&self) -> bool {
+        let ways = self.clients.iter().flat_map(|from| self.nodes.iter().map(|to| self.network.way(*from, *to)));
+        matches!(self.workload.read, Reads::Leased | Reads::Stale)
+            && 95.0 < self.workload.reads
+            && !self.is_open()
+            && ways.min().is_some_and(|nearest| 20 * nearest < self.network.longest())
     }
 
     fn mixes_reads_and_writes(&self) -> bool {
