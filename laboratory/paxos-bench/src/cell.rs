@@ -2,7 +2,10 @@
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
-use crate::{Contender, MILLISECOND, Setting, contender, short::time};
+use crate::{
+    Contender, MILLISECOND, Setting, contender,
+    units::{self, time},
+};
 
 /// A protocol with its settings, and the place of its results in the figures.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -53,6 +56,11 @@ impl Cell {
         (&self.panel, &self.series, self.x.to_bits())
     }
 
+    /// What the name of its curve says besides the protocol, such as `batch=16`.
+    pub(crate) fn variation(&self) -> &str {
+        self.series.strip_prefix(self.contender.title).unwrap_or(&self.series).trim_start_matches(", ")
+    }
+
     /// The label, or the position if there is no label.
     pub(crate) fn place(&self) -> String {
         if self.label.is_empty() { self.x.to_string() } else { self.label.clone() }
@@ -76,5 +84,6 @@ pub(crate) fn number(name: &str) -> Option<(f64, &'static str)> {
     }
     // `poisson:5000` is a rate. `2:10` is a node and a factor, and has no position on an axis of numbers.
     let value = ["poisson:", "constant:", "counted:"].iter().find_map(|name| value.strip_prefix(name)).unwrap_or(value);
-    Some((value.trim_end_matches('%').parse().ok()?, ""))
+    let number = units::rate(value).or_else(|_| units::percent(value));
+    Some((number.or_else(|_| units::bytes(value).map(|bytes| bytes as f64)).ok()?, ""))
 }

@@ -9,7 +9,8 @@
 //!   run is void, and its numbers are not used.
 //! - Latency counts from the moment when an operation *should* have begun. If it counted from the sending of the
 //!   request, the time that an operation waits for a busy client would be missing (*coordinated omission*).
-//! - A row says which settings it has ignored, and whether a limit of ours has decided it: see [`Experiment::warnings`].
+//! - A table says [what it has run](Results::setup). A row says which settings it has ignored, and whether a limit of ours
+//!   or a default has decided it: see [`Experiment::warnings`].
 //! - `tests/theory.rs` checks that the simulator gives the numbers of messages, delays and syncs that the papers state.
 //!
 //! To read the source, take these parts in this order:
@@ -29,13 +30,17 @@ mod setting;
 mod change;
 mod flaw;
 mod network;
+mod paths;
+mod schedule;
 mod short;
+mod units;
 mod window;
 mod workload;
 
 mod store;
 
 mod contender;
+mod leader;
 mod own;
 mod wrong;
 
@@ -62,12 +67,15 @@ mod ignored;
 mod backend;
 mod scenario;
 
+mod input;
 mod question;
 
 mod results;
 
+mod choices;
 mod limits;
 mod remarks;
+mod setup;
 
 mod place;
 mod report;
@@ -76,6 +84,7 @@ mod table;
 mod conditions;
 
 mod files;
+mod json;
 mod tables;
 
 mod archive;
@@ -88,13 +97,15 @@ pub use backend::Backend;
 pub use baseline::{Change, Difference, changes};
 pub use cell::Cell;
 pub use conditions::{Pulse, facts};
-pub use contender::{Contender, contender, contenders};
+pub use contender::{Contender, contender, contenders, unlisted};
 pub use files::{draw, write};
 pub use flaw::Flaw;
+pub use input::changed_points;
 pub use machine::Machine;
 pub use network::{Network, Region};
 pub use outcome::{Did, Operation, Outcome, Return, Storage, Traffic, Verdict};
 pub use own::OwnLog;
+pub use paths::{PATHS, Unit};
 pub use paxos_kv as kv;
 pub use paxos_messages as messages;
 pub use paxos_process as process;
@@ -107,6 +118,7 @@ pub use report::{Experiment, report, validity};
 pub use results::{Measured, Missing, Results};
 pub use run::{Metric, Run, Times};
 pub use scenario::{Claim, Effort, Scenario, Shown, scenario, scenarios};
+pub use schedule::FAULTS;
 pub use setting::{Costs, Fault, Setting, Timing};
 pub use short::SHORT_NAMES;
 pub use statistics::{Estimate, Number, Statistic, mean_of, median, percentile, percentile_of, statistic};

@@ -5,8 +5,8 @@ use std::{error::Error, io::Write as _, path::PathBuf, process::ExitCode, sync::
 use clap::Parser;
 
 use crate::{
-    Backend, Contender, Effort, Experiment, Measured, Pulse, Question, Results, contender, contenders, facts, report,
-    scenario, scenarios, validity, write,
+    Backend, Contender, Effort, Experiment, Measured, Pulse, Results, changed_points, contender, contenders, facts,
+    report, scenario, scenarios, validity, write,
 };
 
 /// Compare the protocols of this program with others, in the simulator. Each run is checked
@@ -16,6 +16,7 @@ Examples:
   cargo run --release                                        40 clients that write as fast as they can
   cargo run --release -- crash --quick --out report          the leader crashes; also write report/report.html
   cargo run --release -- --protocols raft --set nodes=3,5,7
+  cargo run --release -- --set length=4s --schedule faults.txt --json
 
 Exit code: 0 every run is valid; 1 a run is void; 2 invalid arguments; 4 the report cannot be written.")]
 struct Flags {
@@ -28,6 +29,12 @@ struct Flags {
     /// Change a setting, as with `paxos bench compare`. You can repeat this option
     #[arg(long = "set", value_name = "KEY=VALUE")]
     changes: Vec<String>,
+    /// File that says what fails and when, with lines such as `500ms power-off-leader` and `2s restart`
+    #[arg(long, alias = "faults", value_name = "FILE")]
+    schedule: Option<PathBuf>,
+    /// Print the results as one JSON object, as `paxos bench compare` does
+    #[arg(long)]
+    json: bool,
     /// Use fewer points and fewer runs
     #[arg(long)]
     quick: bool,
@@ -51,7 +58,7 @@ pub fn compare_with(own: &[&'static Contender], command: &str) -> ExitCode {
         Ok(experiment) => experiment,
         Err(why) => return failed(2, &why),
     };
-    let _ = writeln!(std::io::stdout(), "{}", experiment.table(false)); // the reader of a pipe may have ended
+    let _ = writeln!(std::io::stdout(), "{}", flags.shown(&experiment)); // the reader of a pipe may have ended
     let points = &experiment.results.points;
     let is_valid = points.iter().any(Measured::holds) && !points.iter().any(Measured::is_void);
     flags.write(experiment).map_or_else(|why| failed(4, &why), |()| ExitCode::from(u8::from(!is_valid)))
@@ -69,10 +76,12 @@ impl Flags {
         let protocols = others.chain(own.iter().copied().map(Ok)).collect::<Result<Vec<_>, _>>()?;
         let (effort, seeds) =
             if self.quick { (Effort::Quick, scenario.seeds.0) } else { (Effort::Full, scenario.seeds.1) };
-        let cells = Question::new(&self.changes, None)?.points(scenario, scenario.cells_of(effort, &protocols))?;
+        let (usual, warn) = (scenario.cells_of(effort, &protocols), |text| _ = writeln!(std::io::stderr(), "{text}"));
+        let cells = changed_points((scenario, usual), &self.changes, self.schedule.as_deref(), &warn)?;
+        let schedule = self.schedule.as_ref().map(|file| format!(" --schedule {}", file.display()));
         let changes = self.changes.iter().map(|change| format!(" --set '{change}'"));
         let options = [self.quick.then(|| " --quick".to_owned()), self.seeds.map(|seeds| format!(" --runs {seeds}"))];
-        let options: String = options.into_iter().flatten().chain(changes).collect();
+        let options: String = options.into_iter().flatten().chain(schedule).chain(changes).collect();
         let options = format!(" --protocols {}{options}", self.protocols.join(","));
         let mut results = Results::new(cells, Backend::Simulator, self.seeds.unwrap_or(seeds), false, &options);
         results.measure(0..results.seeds, &AtomicBool::new(false), &|| {});
@@ -84,6 +93,10 @@ impl Flags {
         Ok(experiment)
     }
 
+    fn shown(&self, experiment: &Experiment) -> String {
+        if self.json { experiment.to_json(false).to_string() } else { experiment.table(false) }
+    }
+
     fn write(&self, experiment: Experiment) -> Result<(), Box<dyn Error>> {
         let Some(directory) = &self.out else { return Ok(()) };
         let (all, pulse) = ([experiment], Pulse::take(&std::env::temp_dir()));
@@ -91,5 +104,23 @@ impl Flags {
         let written = write(directory, &all, &report, (&pulse, &pulse));
         written.map_err(|error| format!("cannot write into {}: {error}", directory.display()))?;
         Ok(writeln!(std::io::stderr(), "The report is {}.", directory.join("report.html").display())?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_program_takes_a_schedule_and_prints_json() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "500ms power-off-leader").unwrap();
+        let options = "own --protocols multi --runs 1 --set rate=50 --set length=4s --json --schedule".split(' ');
+        let flags = Flags::parse_from(options.chain(file.path().to_str()));
+        let experiment = flags.run(&[contender("raft-2014").unwrap()], "own").unwrap();
+        let json: serde_json::Value = serde_json::from_str(&flags.shown(&experiment)).unwrap();
+        let own = &json["points"][1];
+        assert_eq!(own["protocol"], "raft-2014");
+        assert!(own["median"]["leaderless"].as_f64().is_some_and(|time| 100.0 < time), "{own}");
     }
 }

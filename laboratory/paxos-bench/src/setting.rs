@@ -135,6 +135,8 @@ pub enum Fault {
     PowerOffLeader,
     /// All crashed nodes restart.
     Restart,
+    /// This node restarts, if it is down.
+    RestartOne(u8),
     /// The link between these two nodes breaks in both directions.
     Cut(u8, u8),
     /// All links work again, with the loss and the delay of [`Setting::links`].
@@ -169,6 +171,7 @@ impl Fault {
         match self {
             Self::Crash(node)
             | Self::PowerOff(node)
+            | Self::RestartOne(node)
             | Self::Replace(node)
             | Self::Add(node)
             | Self::Remove(node)
@@ -207,6 +210,11 @@ impl Setting {
         let faults =
             self.faults.iter().filter_map(|(_, fault)| if let Fault::Link(flaw) = fault { Some(flaw) } else { None });
         self.links.iter().chain(faults)
+    }
+
+    /// The statistic that ranks by latency. With several places, the median would prefer those that send more operations.
+    pub(crate) fn latency_column(&self) -> &'static str {
+        if 1 < self.clients.len() { "mean" } else { "p50" }
     }
 
     /// Whether leaders have leases.
