@@ -38,7 +38,10 @@ impl Results {
             // Clients next to a leader with a lease can make millions of reads while the others make a few.
             all.extend(ways.filter(|it| !it.ignores("read") && !it.setting.has_endless_reads()));
         }
-        if !setting.is_open() && !setting.is_counted() && is_free(["rate", "workload.arrivals"], &|it| !it.is_open()) {
+        // Single clients cannot move in step, and the further clients of a rate would fill places that have none.
+        let has_groups =
+            !setting.is_open() && !setting.is_counted() && setting.clients.len() < setting.workload.clients;
+        if has_groups && is_free(["rate", "workload.arrivals"], &|it| !it.is_open()) {
             all.extend(point.with_rate(1.0));
         }
         all.into_iter().map(|cell| point.shortened(cell)).collect()

@@ -212,6 +212,12 @@ impl Setting {
         self.links.iter().chain(faults)
     }
 
+    /// The longest time that a link between nodes adds to the delay of the network.
+    pub(crate) fn longest_delay_of_links(&self) -> Time {
+        let delay = |flaw: &Flaw| if let crate::flaw::Harm::Delay(time) = flaw.harm { time } else { 0 };
+        self.flaws().map(delay).max().unwrap_or(0)
+    }
+
     /// The statistic that ranks by latency. With several places, the median would prefer those that send more operations.
     pub(crate) fn latency_column(&self) -> &'static str {
         if 1 < self.clients.len() { "mean" } else { "p50" }

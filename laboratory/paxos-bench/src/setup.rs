@@ -72,7 +72,9 @@ fn nodes(setting @ Setting { nodes, network, .. }: &Setting, backend: &Backend) 
     if backend.is_real() {
         format!("{} on this machine", nodes.len())
     } else if network.regions.len() == 1 {
-        format!("{} in one place with the clients, where a message takes {}", nodes.len(), shown(network.way(0, 0)))
+        let time = shown(network.way(0, 0));
+        let more = if setting.longest_delay_of_links() == 0 { "" } else { ", plus the delay of its link" };
+        format!("{} in one place with the clients, where a message takes {time}{more}", nodes.len())
     } else {
         (1..=nodes.len() as u8).map(|node| node_in_place(setting, node)).collect::<Vec<_>>().join(", ")
     }

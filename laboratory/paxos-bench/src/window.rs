@@ -127,7 +127,7 @@ impl Setting {
         matches!(self.workload.read, Reads::Leased | Reads::Stale)
             && 95.0 < self.workload.reads
             && !self.is_open()
-            && ways.min().is_some_and(|nearest| 20 * nearest < self.network.longest())
+            && ways.min().is_some_and(|nearest| 20 * nearest < self.network.longest() + self.longest_delay_of_links())
     }
 
     fn mixes_reads_and_writes(&self) -> bool {

@@ -204,7 +204,7 @@ async fn a_command_that_cannot_be_decoded_is_refused_with_this_cause() {
         let Err(Error::Encoding(why)) = node.apply(command()).await else { panic!("another result") };
         assert!(why.contains("guards::Command") && why.contains("skip_serializing_if"), "{why}");
         assert_eq!(node.apply_with_slot(command()).await, Err(Error::Encoding(why.clone())));
-        let expected = [client::Error::NotDone(why), client::Error::Failed(paxos_server::Failure::Unreadable)];
+        let expected = [client::Error::NotDone(why), client::Error::Failed(Failure::Unreadable)];
         assert!(expected.contains(&node.client().apply::<Faulty>(&command()).await.unwrap_err()));
     }
     assert_eq!(node.apply(Command::Optional { delay: Some(1) }).await, Ok(()));

@@ -55,7 +55,7 @@ pub(super) fn is_one_way(text: &str) -> bool {
 }
 
 fn is_round_trip(text: &str) -> bool {
-    says(text, &["rtt", "rtts", "round trip", "round trips", "roundtrip", "two way"])
+    says(text, &["rtt", "rtts", "round trip", "round trips", "roundtrip", "two way", "ping"])
 }
 
 fn says(text: &str, phrases: &[&str]) -> bool {
@@ -73,15 +73,20 @@ fn spaced(text: &str) -> String {
 /// The units that a text gives to its times. `us`, `s` and `seconds` have other meanings too, as in "US regions" or "for 60
 /// seconds". So outside of a label, they count only after a word such as "in", or in brackets.
 fn units(text: &str, is_label: bool) -> Vec<Time> {
-    let text = spaced(text).replace(['(', '['], " in ").replace("'s", "");
+    let leads = "in unit units rtt latency latencies delay delays ping time times way one-way avg mean";
+    let is_lead = |word: &str| leads.split(' ').any(|lead| lead.eq_ignore_ascii_case(word));
+    // In `Region(s)`, the brackets have a plural.
+    let is_plural = |word: &str| word.strip_suffix("(s)").is_some_and(|noun| !noun.is_empty() && !is_lead(noun));
+    let text: Vec<_> = text.split(' ').filter(|word| !is_plural(word)).collect();
+    let text = spaced(&text.join(" ")).replace(['(', '['], " in ").replace("'s", "");
     let words = text.split(|letter: char| !letter.is_alphanumeric() && (is_label || letter != '-'));
     let words: Vec<&str> = [""].into_iter().chain(words.filter(|word| !word.is_empty())).collect();
     let of_word = |[before, word]: &[&str; 2]| {
-        let leads = "in unit units rtt latency latencies delay delays ping time times way one-way avg mean";
-        let is_announced = leads.split(' ').any(|lead| lead.eq_ignore_ascii_case(before));
+        let is_announced = is_lead(before);
         let counts = match *word {
             _ if number(before).is_some() => false,
             "US" | "NS" | "MS" | "S" => is_label && (words.len() == 2 || is_announced && *before != "in"),
+            "us" | "ns" | "s" => is_announced || is_label && words.last() == Some(word),
             _ => is_label || is_announced || !word.is_ascii() || word.to_lowercase().contains("osecond"),
         };
         unit(word).filter(|unit| counts || *unit == MILLISECOND && number(before).is_none())

@@ -170,7 +170,7 @@ impl Cluster for Running {
         let deadline = Instant::now() + STEP_TIMEOUT;
         loop {
             match transfer(&self.config, node, deadline) {
-                Err(_) if Instant::now() < deadline => std::thread::sleep(Duration::from_millis(100)),
+                Err(_) if Instant::now() < deadline => thread::sleep(Duration::from_millis(100)),
                 result => return result.map(drop).map_err(|error| error.to_string()),
             }
         }

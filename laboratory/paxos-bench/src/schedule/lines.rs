@@ -27,7 +27,8 @@ pub(super) fn read(text: &str) -> Vec<(usize, Vec<String>)> {
 struct Header {
     /// `None` if spaces separate the fields. A fault then has several fields, so the columns say nothing.
     separator: Option<u8>,
-    columns: Vec<Column>,
+    /// The kind of each column, and the unit that its name has in brackets.
+    columns: Vec<(Column, String)>,
     /// The unit of times that have none.
     unit: String,
 }
@@ -62,11 +63,14 @@ impl Header {
         };
         let separator = [b';', b'|', b'\t', b','].into_iter().find(|mark| line.as_bytes().contains(mark));
         let names = split(line, separator.unwrap_or(b' ')).ok()?;
-        let columns: Vec<Column> = names.iter().map(|name| column(name)).collect();
-        let time = columns.iter().position(|column| *column == Column::Time)?;
+        let in_brackets = |name: &str| name.split(['(', ')', '[', ']']).nth(1).unwrap_or_default().trim().to_owned();
+        let columns: Vec<_> = names.iter().map(|name| (column(name), in_brackets(name))).collect();
+        let time = columns.iter().position(|(column, _)| *column == Column::Time)?;
         let named = parts(if separator.is_some() { &names[time] } else { line });
         let unit = named.into_iter().find(|part| time_unit(part).is_some()).unwrap_or_default();
-        let is_header = !is_comment && 1 < names.len() && !names.iter().any(|name| is_number(name));
+        // A line such as `at start crash-leader` is a mistake, and must not vanish as a header.
+        let is_fault = words(line).iter().any(|word| super::FAULTS.iter().any(|(form, ..)| form == word));
+        let is_header = !is_comment && !is_fault && 1 < names.len() && !names.iter().any(|name| is_number(name));
         is_header.then_some(Self { separator, columns, unit })
     }
 
@@ -76,11 +80,16 @@ impl Header {
             Some(fields) => {
                 // A line loses the tab at its beginning, so a header can lack the empty name of the first column.
                 let is_shifted = separator == Some(b'\t') && self.columns.len() < fields.len() && is_number(&fields[1]);
-                let columns = is_shifted.then_some(Column::Unused).into_iter().chain(self.columns.iter().copied());
-                let mut fields: Vec<_> = columns.chain(std::iter::repeat(Column::Other)).zip(fields).collect();
-                fields.retain(|(column, field)| *column != Column::Unused && !is_blank(field));
-                fields.sort_by_key(|(column, _)| *column);
-                words(&fields.iter().map(|(_, field)| format!("\"{field}\" ")).collect::<Vec<_>>().concat())
+                let named = self.columns.iter().map(|(column, unit)| (*column, unit.as_str()));
+                let columns = is_shifted.then_some((Column::Unused, "")).into_iter().chain(named);
+                let mut fields: Vec<_> = columns.chain(std::iter::repeat((Column::Other, ""))).zip(fields).collect();
+                fields.retain(|((column, _), field)| *column != Column::Unused && !is_blank(field));
+                fields.sort_by_key(|((column, _), _)| *column);
+                let quoted = |((column, unit), field): &((Column, &str), String)| {
+                    let is_amount = *column == Column::Other && field.ends_with(|letter: char| letter.is_ascii_digit());
+                    format!("\"{field}{}\" ", if is_amount { unit } else { "" })
+                };
+                words(&fields.iter().map(quoted).collect::<Vec<_>>().concat())
             }
             None => words(line),
         };

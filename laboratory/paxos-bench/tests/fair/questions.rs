@@ -35,6 +35,13 @@ fn warning(experiment: &Experiment, words: &str) -> String {
 }
 
 #[test]
+fn single_clients_are_not_said_to_move_in_step() {
+    for question in ["clients=1", "network=regions clients=2"] {
+        assert_eq!(warning(&compare("multi", question), "closed loop"), "", "{question}");
+    }
+}
+
+#[test]
 fn a_table_says_what_it_has_run() {
     let expected = [
         "Nodes: n1 in eu-west-1, n2 in ca-central-1, n3 in us-west-1.",

@@ -31,6 +31,7 @@ fn another_unit_and_one_way_delays_are_converted() {
             "from,to,one_way_ms\nus,eu,40\nus,asia,75\neu,asia,105",
             "OWD [ns],us,eu,asia\nus,0,4e7,75e6\neu,,0,105e6\nasia,,,0",
             "# One-way delays (us)\nus,eu,40000\nus,asia,75000\neu,asia,105000",
+            "# ping times; halve them for one-way delays\nus,eu,80\nus,asia,150\neu,asia,210",
             "# halve a round trip for the one-way delay\nus,eu,80\nus,asia,150\neu,asia,210",
             "# converted from times in microseconds\nfrom,to,ms\nus,eu,80\nus,asia,150\neu,asia,210",
         ],
@@ -44,6 +45,8 @@ fn words_that_only_look_like_units_change_nothing() {
         &[
             "us,eu,asia\n0,80,150\n80,0,210\n150,210,0",
             "us,eu,asia\nus,0,80,150\neu,80,0,210\nasia,150,210,0",
+            "Region(s),us,eu,asia\nus,0,80,150\neu,80,0,210\nasia,150,210,0",
+            "AWS us regions,us,eu,asia\nus,0,80,150\neu,80,0,210\nasia,150,210,0",
             "ping,us,eu,asia\nus,0,80,150\neu,80,0,210\nasia,150,210,0",
             "# Azure's pings in US regions, for 60 seconds, begun in us-east-1\nus,eu,80\nus,asia,150\neu,asia,210",
             "us eu 80000 us\nus asia 0.15s\neu asia 210 ms",

@@ -37,6 +37,7 @@ fn all_forms_give_the_same_faults() {
         ("1s;loss;0,5 %", "1s loss 0.5"),
         ("1s slow-node n2 10x", "1s slow 2 10"),
         ("1s slow-link 3 8 Mbit/s", "1s slow-link 3 1000000"),
+        ("time (ms),fault,node,speed (MB/s)\n500,slow-link,3,1", "500ms slow-link 3 1000000"),
         ("1s slow_link 3 1,000,000", "1s slow-link 3 1MB/s"),
     ] {
         assert_eq!(faults(typed), Ok(faults(plain).expect(plain)), "{typed}");
@@ -62,6 +63,7 @@ fn an_error_names_its_line_and_its_cause() {
         ("1s slow 2 1.5", r#"line 1: invalid factor "1.5""#),
         ("1s slow-link 2 10mb/s", "line 1: expected a speed"),
         ("soon heal\n1s crash 2", r#"line 1: invalid time "soon""#),
+        ("at start crash-leader\n1s crash 2", r#"line 1: invalid time "start""#),
         ("t=500ms crash n2\n1s restart", r#"line 1: invalid time "t""#),
         ("time,fault\n500,crash 2", r#"line 2: invalid time "500": expected a time with its unit"#),
         ("1,500ms crash 2", r#"line 1: invalid time "1,500ms": 1,500 can mean two numbers"#),
