@@ -198,7 +198,7 @@ impl Last {
         if logged != Some(&why) {
             warn!(
                 target: "paxos::link",
-                error = %why, "the earlier files of TLS stay in use. Repair the new ones, or restart to use them as they are"
+                error = %why, "the earlier files of TLS stay in use. Repair the new ones before the next start, which takes them as they are"
             );
         }
         self.refused = Some(Refused { why, sessions, at: Instant::now() });

@@ -116,7 +116,9 @@ fn advice(now: &Configuration, overview: &Overview, inspected: &Inspected, targe
     }
     let unable = voters.difference(able).difference(failed);
     let with_data = voters.difference(down).iter().filter(|node| overview.obstacle(*node) != Some(Obstacle::Recovers));
-    let stored = |node: &&Readiness| node.applied.0 + node.unconfirmed;
+    let stored = |node: &Readiness| node.applied.0 + node.unconfirmed;
+    // Of two nodes with equal logs, one that recovers may lack more than it knows.
+    let rank = |node: &&Readiness| (stored(node), node.obstacle != Some(Obstacle::Recovers));
     if overview.leader.is_some() {
         lines.extend(
             (!unable.is_empty()).then(|| format!("Cannot vote now: {}. Each counts as a failure.", names(unable))),
@@ -125,7 +127,7 @@ fn advice(now: &Configuration, overview: &Overview, inspected: &Inspected, targe
         lines.push(format!("{silent}."));
     } else if tolerated(now, with_data.collect()).is_some() {
         lines.push("No node leads, but enough voters run. Try again, and check that they reach each other.".into());
-    } else if let Some(best) = overview.nodes.values().filter(|node| 0 < stored(node)).max_by_key(stored) {
+    } else if let Some(best) = overview.nodes.values().filter(|node| 0 < stored(node)).max_by_key(rank) {
         lines.push(format!(
             "No node leads. If the majority is lost, start enough voters with their data again: they may have other \
              addresses. If their data is gone, save what {} knows with {}, and restore a new cluster from this file.",

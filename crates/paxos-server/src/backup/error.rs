@@ -110,7 +110,7 @@ impl fmt::Display for BackupError {
                 write!(f, "{node} has no state, perhaps because it has lost its data: use another node")
             }
             Self::NoLeader(answers) => write!(f, "no leader confirms that a backup would have all writes ({answers})"),
-            Self::NoMember(node) => write!(f, "{node} is not one of the given nodes"),
+            Self::NoMember(node) => write!(f, "{node} is not among the nodes that were named or found"),
             Self::Outdated(node) => write!(
                 f,
                 "the program of {node} is too old to send a backup: update it, or stop a node and use its directory"

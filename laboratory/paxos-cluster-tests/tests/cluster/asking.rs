@@ -52,6 +52,7 @@ fn one_follower_is_enough_for_each_tool() {
         code == 0 && (0..3).all(|position| status["nodes"][position]["can_vote"] == true)
     });
     eventually("the third node leads", || run(&mut tool(&format!("kv transfer {third}"))).0 == 0);
+    answered(&mut tool("kv put colour blue"));
     answered(tool(&format!("backup --node {third}")).arg(local.directory().join("third.backup")));
     ends_with(&mut tool("kv transfer 9 --deadline 20s"), 2, &["n9 is not a node of this cluster"]);
     eventually("n4 is a learner", || run(&mut tool("members add 4=127.0.0.1:1 --learner")).0 == 0);

@@ -174,7 +174,7 @@ impl Report {
                 say("no violation found, but some client histories were too hard to check");
             }
             None if self.is_complete() && self.has_no_whole_run() => {
-                say("undecided: each run has ended early, beyond a limit of docs/src/lost-disk.md. Use more seeds")
+                say("undecided: each run has ended early, beyond a limit of docs/src/lost-disk.md. Use more seeds");
             }
             None if self.is_complete() => {
                 say("held: every invariant, after every choice, and every cluster recovered");
