@@ -1,7 +1,7 @@
 //! Adapts the advice in an error to a program that embeds its node, and so has none of the flags of `paxos node`.
 //!
-//! The texts come from several crates that do not know who has started the node. Each flag has a counterpart with the same
-//! name, so one rule here replaces a second version of each text.
+//! Several crates write these texts, and cannot tell an embedded node from `paxos node`. Each flag has a counterpart with the
+//! same name, so one rule here replaces a second version of each text.
 
 use crate::NodeError;
 
