@@ -24,6 +24,11 @@ struct Cluster {
 }
 
 impl Cluster {
+    fn new(seed: u64) -> Self {
+        let nodes = [1, 2, 3].map(|id| (NodeId(id), (Node::new(NodeId(id)), Vec::new()))).into();
+        Self { rng: ChaCha8Rng::seed_from_u64(seed), nodes, in_flight: Vec::new() }
+    }
+
     /// Returns whether the node has refused a command because it does not lead.
     fn step(&mut self, id: NodeId, event: Event<Colour>) -> bool {
         let Some((node, log)) = self.nodes.get_mut(&id) else { return false };
@@ -56,10 +61,9 @@ impl Cluster {
     }
 }
 
-/// After lost and late messages, n1 stops. n2 is elected, unless it leads already. Returns whether n2 and n3 then deliver a new command.
-fn recovers(seed: u64) -> bool {
-    let nodes = [1, 2, 3].map(|id| (NodeId(id), (Node::new(NodeId(id)), Vec::new()))).into();
-    let mut cluster = Cluster { rng: ChaCha8Rng::seed_from_u64(seed), nodes, in_flight: Vec::new() };
+/// A cluster after lost and late messages.
+fn disturbed(seed: u64) -> Cluster {
+    let mut cluster = Cluster::new(seed);
     for _ in 0..200 {
         let id = NodeId(cluster.rng.random_range(1..=3));
         match cluster.rng.random_range(0..60) {
@@ -69,6 +73,11 @@ fn recovers(seed: u64) -> bool {
             _ => cluster.deliver(0.1),
         };
     }
+    cluster
+}
+
+/// n1 stops. n2 is elected, unless it leads already. Returns whether n2 and n3 then deliver a new command.
+fn recovers(mut cluster: Cluster) -> bool {
     let (_, stopped) = cluster.nodes.remove(&NodeId(1)).unwrap();
     let (leader, mut follows) = (NodeId(2), false);
     (0..100).any(|_| {
@@ -80,7 +89,7 @@ fn recovers(seed: u64) -> bool {
         follows = cluster.step(leader, Event::Request(Request::Propose("last")));
         let [second, third] = [2, 3].map(|id| &cluster.nodes[&NodeId(id)].1);
         for (one, other) in [(&stopped, second), (&stopped, third), (second, third)] {
-            assert!(one.iter().zip(other).all(|(one, other)| one == other), "seed {seed}: {one:?} and {other:?}");
+            assert!(one.iter().zip(other).all(|(one, other)| one == other), "{one:?} and {other:?}");
         }
         [second, third].iter().all(|log| log.contains(&Entry::Command("last")))
     })
@@ -88,6 +97,24 @@ fn recovers(seed: u64) -> bool {
 
 #[test]
 fn the_node_of_three_roles_never_stalls() {
-    let stalled: Vec<_> = (0..1_000).filter(|seed| !recovers(*seed)).collect();
+    let stalled: Vec<_> = (0..1_000).filter(|seed| !recovers(disturbed(*seed))).collect();
     assert!(stalled.is_empty(), "{} runs stall: {stalled:?}", stalled.len());
+}
+
+/// n2 is elected with the promise of n1, which reports a slot as chosen. Only n1 has learned its value.
+#[test]
+fn a_leader_is_elected_again_if_the_only_node_with_a_value_stops() {
+    let mut cluster = Cluster::new(0);
+    for (node, request, absent) in
+        [(1, Request::Campaign, 2), (1, Request::Propose("red"), 2), (2, Request::Campaign, 3)]
+    {
+        cluster.step(NodeId(node), Event::Request(request));
+        for _ in 0..100 {
+            cluster.in_flight.retain(|(to, _)| *to != NodeId(absent));
+            cluster.deliver(0.0);
+        }
+    }
+    let delivered: Vec<_> = cluster.nodes.values().map(|(_, log)| log.len()).collect();
+    assert_eq!(delivered, [1, 0, 0]);
+    assert!(recovers(cluster));
 }
