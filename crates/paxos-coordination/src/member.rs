@@ -85,7 +85,9 @@ impl<S: Hosted> Member<S> {
     /// Creates a node without data. With `keeps_history`, it never decides to compact the history.
     #[must_use]
     pub fn new(replica: Replica<Batch>, options: Options, keeps_history: bool) -> Self {
-        Self::around(Service::of(replica.changeable(Batch::CHANGES), options).changeable(), keeps_history)
+        let overlap = replica.has_overlapping_reads();
+        let service = Service::of(replica.changeable(Batch::CHANGES), options).with_overlapping_reads(overlap);
+        Self::around(service.changeable(), keeps_history)
     }
 
     /// Sends each write with more bytes than this in two halves. The default and the maximum is [`MAX_REQUEST`]. With less, a

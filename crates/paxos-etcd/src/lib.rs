@@ -59,6 +59,7 @@ pub fn run(command: Commands) -> anyhow::Result<ExitCode> {
                     let replica = Replica::new(id, quorums, options.log)
                         .thrifty(options.thrifty)
                         .leased(options.leases)
+                        .with_overlapping_reads(true)
                         .with_receipts(true);
                     Member::new(replica, options.store, keeps_history).reporting_every(progress)
                 },

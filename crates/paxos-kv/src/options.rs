@@ -4,7 +4,7 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Options {
     /// The maximum number of batches that are proposed and have no result yet. Further commands wait for the next
-    /// batch.
+    /// batch. With [overlapping reads](crate::Service::with_overlapping_reads), it also limits their confirmations.
     pub pipeline: usize,
     /// The size in bytes at which a batch is full. One command can be longer than this. No batch is longer than
     /// [`MAX_COMMAND`](crate::MAX_COMMAND), so that it fits into a message.

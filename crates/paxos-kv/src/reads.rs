@@ -3,28 +3,34 @@
 //! Another node may have replaced the leader, and the leader may not know this. So before the leader answers reads from
 //! its own state, it asks a quorum whether it still leads. With a lease, this is not necessary. The replica of the log
 //! makes this check ([`Request::Read`](paxos_messages::multi::Request::Read)). One confirmation is enough for all reads
-//! that arrived before it was requested. Reads that arrive during a confirmation wait for the next one.
+//! that arrived before it was requested. Later reads need another one, and share it if they must wait for room.
 
-use alloc::vec::Vec;
+use alloc::{collections::VecDeque, vec::Vec};
+use core::hash::{Hash, Hasher};
 
 use crate::Query;
 
-/// The waiting reads, in two groups.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+/// Reads with their tokens.
+type Group = Vec<(u64, Query)>;
+
+/// The waiting reads.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Reads {
+    /// The maximum number of confirmations in progress.
+    pub(crate) most: usize,
     /// The number of requested confirmations. It is also the number of the last one.
     asked: u64,
-    /// The reads that wait for the last confirmation. Empty if no confirmation is in progress.
-    confirming: Vec<(u64, Query)>,
+    /// The numbers of the confirmations in progress, with their reads.
+    confirming: VecDeque<(u64, Group)>,
     /// The reads that arrived later. They wait for the next confirmation.
-    next: Vec<(u64, Query)>,
+    next: Group,
     /// The cost of answering all waiting reads. It is limited, because many reads are answered in one step.
     cost: usize,
 }
 
 impl Reads {
     pub(crate) const fn new() -> Self {
-        Self { asked: 0, confirming: Vec::new(), next: Vec::new(), cost: 0 }
+        Self { most: 1, asked: 0, confirming: VecDeque::new(), next: Vec::new(), cost: 0 }
     }
 
     /// Adds a read. Returns false if there is no room.
@@ -38,33 +44,44 @@ impl Reads {
         room
     }
 
-    /// Starts a confirmation if reads wait for one and none is in progress. Returns its number.
+    /// Starts a confirmation if reads wait for one, and if there is room for it. Returns its number.
     pub(crate) fn ask(&mut self) -> Option<u64> {
-        if self.next.is_empty() || !self.confirming.is_empty() {
+        if self.next.is_empty() || self.most <= self.confirming.len() {
             return None;
         }
-        core::mem::swap(&mut self.next, &mut self.confirming);
         self.asked += 1;
+        self.confirming.push_back((self.asked, core::mem::take(&mut self.next)));
         Some(self.asked)
     }
 
-    /// Takes the reads that waited for this confirmation.
-    pub(crate) fn confirmed(&mut self, number: u64) -> Vec<(u64, Query)> {
-        let confirmed = if number == self.asked { core::mem::take(&mut self.confirming) } else { Vec::new() };
+    /// Takes the reads that waited for this confirmation. With a new lease, it can end before earlier ones.
+    pub(crate) fn confirmed(&mut self, number: u64) -> Group {
+        let position = self.confirming.iter().position(|(asked, _)| *asked == number);
+        let (_, confirmed) = position.and_then(|position| self.confirming.remove(position)).unwrap_or_default();
         self.cost -= confirmed.iter().map(|(_, query)| cost(query)).sum::<usize>();
         confirmed
     }
 
     /// Takes all waiting reads, because this node no longer leads.
-    pub(crate) fn take_all(&mut self) -> Vec<(u64, Query)> {
+    pub(crate) fn take_all(&mut self) -> Group {
         self.cost = 0;
-        let mut all = core::mem::take(&mut self.confirming);
-        all.append(&mut self.next);
-        all
+        self.confirming.drain(..).flat_map(|(_, reads)| reads).chain(self.next.drain(..)).collect()
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.confirming.len() + self.next.len()
+        self.confirming.iter().map(|(_, reads)| reads.len()).sum::<usize>() + self.next.len()
+    }
+}
+
+/// With one confirmation at a time, only its reads count, because saved searches contain such hashes.
+impl Hash for Reads {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.asked.hash(state);
+        match self.most {
+            1 => self.confirming.front().map_or(&[][..], |(_, reads)| reads).hash(state),
+            _ => self.confirming.hash(state),
+        }
+        (&self.next, self.cost).hash(state);
     }
 }
 

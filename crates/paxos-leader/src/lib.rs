@@ -44,6 +44,7 @@ extern crate alloc;
 
 mod detector;
 mod lease;
+mod overlap;
 mod reads;
 mod receipts;
 mod renamed;

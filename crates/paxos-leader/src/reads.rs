@@ -9,7 +9,7 @@
 //! when the read was requested, and this leader knows all values that were chosen and reported until then. One round of
 //! heartbeats serves all reads that were requested before it (the ReadIndex of Ongaro's dissertation, 2014, §6.4).
 //!
-//! With leases, most reads need no such round: see `lease.rs`.
+//! With leases, most reads need no such round: see `lease.rs`. Rounds can also overlap: see `overlap.rs`.
 
 use alloc::vec::Vec;
 
@@ -17,7 +17,7 @@ use paxos_messages::multi::{Output, Refusal, Timer};
 use paxos_process::{Effects, NodeId, NodeSet};
 use paxos_quorums::{Joint, Quorums};
 
-use crate::lease::Lease;
+use crate::{lease::Lease, overlap::Overlap};
 
 /// The reads that wait until a quorum has confirmed the leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -35,13 +35,37 @@ pub struct Reads {
     answered: NodeSet,
     /// `None` if the leader asks a quorum for every read.
     lease: Option<Lease>,
+    /// If rounds overlap, all reads wait here.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    overlap: Overlap,
 }
 
 impl Reads {
     /// Creates a value without reads.
     #[must_use]
     pub const fn new() -> Self {
-        Self { round: 0, since: 0, asking: Vec::new(), waiting: Vec::new(), answered: NodeSet::EMPTY, lease: None }
+        let overlap = Overlap::new(false);
+        Self {
+            round: 0,
+            since: 0,
+            asking: Vec::new(),
+            waiting: Vec::new(),
+            answered: NodeSet::EMPTY,
+            lease: None,
+            overlap,
+        }
+    }
+
+    /// Sets whether each read begins a round at once, instead of waiting for the end of the current one. Call this before the
+    /// first read.
+    pub fn set_overlapping(&mut self, is_on: bool) {
+        self.overlap = Overlap::new(is_on);
+    }
+
+    /// Whether rounds [overlap](Self::set_overlapping).
+    #[must_use]
+    pub const fn are_overlapping(&self) -> bool {
+        self.overlap.is_on()
     }
 
     /// Sets whether the leader uses leases.
@@ -70,6 +94,9 @@ impl Reads {
     // ANCHOR: reads
     /// Adds a read. Returns true if this starts a new round, so that the leader must send a heartbeat.
     pub fn ask(&mut self, read: u64) -> bool {
+        if self.overlap.ask(read, &mut self.round) {
+            return true;
+        }
         self.waiting.push(read);
         self.asking.is_empty() && self.next_round()
     }
@@ -86,6 +113,8 @@ impl Reads {
         if let Some(lease) = &mut self.lease {
             lease.answer(from, round, |nodes| quorums.is_phase2(nodes));
         }
+        self.overlap.answer(from, round);
+        out.outputs.extend(self.overlap.take(|nodes| quorums.is_phase2(nodes)).map(Output::Readable));
         if round < self.since || self.asking.is_empty() {
             return false; // sent before these reads were requested, or not needed
         }
@@ -141,7 +170,7 @@ impl Reads {
     pub fn give_up<M, R, T, V>(&mut self, leader: Option<NodeId>, out: &mut Effects<M, R, T, Output<V>>) {
         self.end_leases();
         let why = Refusal::NotLeader(leader);
-        let reads = self.asking.drain(..).chain(self.waiting.drain(..));
+        let reads = self.asking.drain(..).chain(self.waiting.drain(..)).chain(self.overlap.take(|_| true));
         out.outputs.extend(reads.map(|read| Output::Unreadable { read, why }));
     }
 }

@@ -181,12 +181,13 @@ fn a_follower_waits_for_every_leader_that_it_has_followed() {
 }
 
 /// A read may be answered only after a quorum has answered a heartbeat that was sent after the read was requested. This
-/// holds for all sequences of six reads and answers.
+/// holds for all sequences of six reads and answers, also if rounds overlap.
 #[test]
 fn a_read_waits_for_answers_to_a_later_heartbeat() {
     let quorums = majority(3);
-    for sequence in 0..5_usize.pow(6) {
+    for (sequence, overlap) in (0..5_usize.pow(6)).flat_map(|sequence| [(sequence, false), (sequence, true)]) {
         let (mut reads, mut out, mut next) = (Reads::new(), Effects::new(), 0);
+        reads.set_overlapping(overlap);
         // For each read, the round in which it was requested. For each answer, its round and its sender.
         let (mut came, mut answers) = (Vec::new(), Vec::<(u64, NodeId)>::new());
         for turn in 0..6_u32 {
@@ -205,13 +206,16 @@ fn a_read_waits_for_answers_to_a_later_heartbeat() {
                 }
             };
             assert_eq!(begins, reads.round() == round + 1, "a new round starts only if the result says so");
+            let later = |came| answers.iter().filter(move |(round, _)| came < *round).map(|(_, from)| *from);
+            let is_confirmed = |came| 2 <= later(came).collect::<NodeSet>().len();
             for output in &out.outputs[before..] {
                 let Output::Readable(read) = output else { panic!("{output:?}") };
                 let came = came[usize::try_from(*read).unwrap()];
-                let voters = |asked| answers.iter().filter(move |(round, _)| *round == asked).map(|(_, from)| *from);
-                let confirmed = (came + 1..=round).any(|asked| voters(asked).collect::<NodeSet>().len() >= 2);
-                assert!(confirmed, "read {read} was requested in round {came}: {answers:?}");
+                assert!(is_confirmed(came), "read {read} was requested in round {came}: {answers:?}");
             }
+            let confirmed = came.iter().filter(|came| is_confirmed(**came)).count();
+            assert!(!overlap || out.outputs.len() == confirmed, "no read waits longer: {came:?}, {answers:?}");
+            assert!(!overlap || reads.round() == next, "each read begins its round at once");
         }
         let answered = out.outputs.len() as u64;
         reads.give_up(None, &mut out);

@@ -36,7 +36,7 @@
 //! | `catch_up.rs`, `progress.rs` | missed values and snapshots, and which node has them: [`ProgressTracker`] |
 //! | `restart.rs` | replay of the records, and checkpoints |
 //! | `extensions.rs` | where the paper meets the extensions below |
-//! | `reads.rs`, `replica/leases.rs` | reads that take no slot, and reads without messages: [`Replica::leased`] |
+//! | `reads.rs`, `replica/leases.rs` | reads that take no slot, [`Replica::with_overlapping_reads`], and reads without messages: [`Replica::leased`] |
 //! | `joined.rs` | one message and one record for commands that arrive together |
 //! | `replica/near.rs` | which nodes can become the leader at request: [`Replica::measured`] |
 //! | `replica/repeats.rs` | no copies of values that still wait for a full link: [`Replica::with_receipts`] |

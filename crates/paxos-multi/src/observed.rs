@@ -58,6 +58,7 @@ impl<V: Value> Observed for Replica<V> {
         let leased = self.detector.is_leased();
         let new = Self::without_memory(self.id, self.quorums, self.options, life)
             .leased(leased)
+            .with_overlapping_reads(self.has_overlapping_reads())
             .with_receipts(self.has_receipts());
         let new = Self { thrifty: self.thrifty.clone(), ..new };
         Some(self.members.commands().into_iter().fold(new, Self::changeable))

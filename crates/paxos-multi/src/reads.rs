@@ -9,6 +9,21 @@ use paxos_process::{NodeId, Value};
 use crate::Replica;
 
 impl<V: Value> Replica<V> {
+    /// With `true`, a leader sends a heartbeat for each read at once, so the read waits for one round trip. Otherwise, it first
+    /// waits for the answers to the earlier reads, which adds up to another round trip. Each read then costs messages, so
+    /// let one request stand for many reads, and limit the open requests, as `paxos-kv` does. Call this before the first event.
+    #[must_use]
+    pub fn with_overlapping_reads(mut self, is_on: bool) -> Self {
+        self.reads.set_overlapping(is_on);
+        self
+    }
+
+    /// Whether its [reads overlap](Self::with_overlapping_reads).
+    #[must_use]
+    pub const fn has_overlapping_reads(&self) -> bool {
+        self.reads.are_overlapping()
+    }
+
     /// The application asks when it may read its own copy of the state.
     pub(crate) fn on_read(&mut self, read: u64, out: &mut Effects<V>) {
         if !self.serves() {

@@ -51,7 +51,7 @@
 //! | `progress.rs`, `catch_up.rs` | what the leader sends next to each follower, and snapshots |
 //! | `restart.rs`, `past.rs` | replay and checkpoints, and the numbers by which nodes notice an old copy of their data |
 //! | `extensions.rs` | where the paper meets the extensions below |
-//! | `reads.rs`, `replica/leases.rs` | reads that add no entry, and reads without messages: [`Replica::leased`] |
+//! | `reads.rs`, `replica/leases.rs` | reads that add no entry, [`Replica::with_overlapping_reads`], and reads without messages: [`Replica::leased`] |
 //! | `replica/bookmark.rs` | the chosen entries after a restart without a leader: [`Replica::with_bookmark`] |
 //! | `replica/repeats.rs` | no copies of entries that still wait for a full link: [`Replica::with_receipts`] |
 //! | `replica/early.rs` | answers to heartbeats while the disk syncs: [`Replica::with_early_answers`] |

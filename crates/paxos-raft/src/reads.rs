@@ -6,6 +6,13 @@ use paxos_process::{NodeId, Value};
 use crate::{Effects, Replica};
 
 impl<V: Value> Replica<V> {
+    /// Sets whether a leader asks for each read at once: see `with_overlapping_reads` of `paxos_multi::Replica`.
+    #[must_use]
+    pub fn with_overlapping_reads(mut self, is_on: bool) -> Self {
+        self.reads.set_overlapping(is_on);
+        self
+    }
+
     /// The application asks when it may read its own copy of the state.
     pub(crate) fn on_read(&mut self, read: u64, out: &mut Effects<V>) {
         if !self.serves() {

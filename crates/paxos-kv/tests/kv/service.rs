@@ -218,6 +218,19 @@ fn reads_share_a_confirmation_that_was_requested_after_them() {
 }
 
 #[test]
+fn overlapping_confirmations_answer_only_their_own_reads_and_have_a_limit() {
+    let mut node = TestNode::leading(Options { pipeline: 2, ..Options::default() });
+    node.service = node.service.with_overlapping_reads(true);
+    (1..=4).for_each(|token| node.ask(token, Ask::Read(get("k"))));
+    assert_eq!(node.asked(), [Request::Read(1), Request::Read(2)]);
+    node.emit(Output::Readable(2));
+    assert_eq!((node.answers(), node.asked()), (vec![(2, found(None))], vec![Request::Read(3)]));
+    node.ask(5, Ask::Read(get("k")));
+    node.emit(Output::Follows { leader: None });
+    assert_eq!(node.answers(), [1, 3, 4, 5].map(|token| (token, NOT_LEADER)));
+}
+
+#[test]
 fn a_read_without_a_confirmation_is_refused() {
     let mut node = TestNode::leading(Options::default());
     node.ask(1, Ask::Read(get("k")));
