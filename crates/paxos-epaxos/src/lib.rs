@@ -21,7 +21,8 @@
 //!
 //! Implement [`Command`] for your commands. [`Replica`] is one node, and contains the state of all keys. It is a
 //! [`Process`](paxos_process::Process), so write and sync its `records` first, and send `sends_after_sync` only then. After a
-//! restart, create a new replica and call `replay` for each record on disk.
+//! restart, create a new replica and call `replay` for each record on disk. On a real network, call
+//! [`with_quick_fetches(true)`](Replica::with_quick_fetches). Otherwise, a node can stall for seconds after a few lost messages.
 //!
 //! # Files
 //!

@@ -127,6 +127,12 @@ impl Egalitarian {
         Self { replica: self.replica.sending_once(bytes), ..self }
     }
 
+    /// See [`Replica::with_quick_fetches`].
+    #[must_use]
+    pub fn with_quick_fetches(self, is_on: bool) -> Self {
+        Self { replica: self.replica.with_quick_fetches(is_on), ..self }
+    }
+
     /// Limits the answers that a key stores to `room`, for the commands of this node.
     ///
     /// # Panics

@@ -5,6 +5,8 @@ use alloc::{
     vec::Vec,
 };
 
+use core::hash::{Hash, Hasher};
+
 use paxos_messages::{CommandId, multi::Patience};
 use paxos_process::{NodeId, NodeSet};
 
@@ -42,13 +44,28 @@ impl<C: Command> Kept<C> {
 }
 
 /// What the other nodes have, and the request for it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Fetching {
     /// The commands that are committed at each node, by its last heartbeat.
     offers: BTreeMap<NodeId, Deps>,
     /// The node that was asked last, and whether its answer is still expected.
     asked: Option<(NodeId, bool)>,
     patience: Patience,
+    /// See [`Replica::with_quick_fetches`].
+    is_quick: bool,
+    /// The commands of the last request, and the bytes of all answers since then.
+    wanted: Vec<CommandId>,
+    received: usize,
+}
+
+/// Without quick fetches, their fields add nothing, because saved searches contain such hashes.
+impl Hash for Fetching {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (&self.offers, self.asked, self.patience).hash(state);
+        if self.is_quick {
+            (&self.wanted, self.received).hash(state);
+        }
+    }
 }
 
 impl Fetching {
@@ -56,9 +73,23 @@ impl Fetching {
     pub(crate) fn is_offered(&self, id: CommandId, nodes: NodeSet) -> bool {
         self.offers.iter().any(|(node, committed)| nodes.contains(*node) && committed.covers(id))
     }
+
+    /// Forgets the request, and how long answers have taken. Patience only saves copies of large answers.
+    fn begin_again(&mut self) {
+        (self.asked, self.patience) = (None, Patience::default());
+    }
 }
 
 impl<C: Command> Replica<C> {
+    /// With `true`, a node waits long for the answer to a `Fetch` only while this answer may be large. Use this on a real
+    /// network. Otherwise, as in runs that version 0.3.0 has recorded, each lost request or answer doubles the wait for ever,
+    /// up to 64 heartbeats. All commands that depend on the missed one wait as long.
+    #[must_use]
+    pub const fn with_quick_fetches(mut self, is_on: bool) -> Self {
+        self.fetching.is_quick = is_on;
+        self
+    }
+
     /// Whether this node has executed all commands that it knows, and all other nodes have reported exactly these commands.
     /// Two nodes at rest with the same number of [executed](Self::executed) commands have the same state.
     #[must_use]
@@ -83,6 +114,9 @@ impl<C: Command> Replica<C> {
     pub(crate) fn compare(&mut self, from: NodeId, known: &Deps, committed: Deps, out: &mut Effects<C>) {
         self.instances.known.merge(known);
         let offered = self.fetching.offers.insert(from, committed).unwrap_or_default();
+        if self.fetching.is_quick && !self.lacks_an_offer() {
+            self.fetching.begin_again();
+        }
         match self.fetching.asked {
             Some((_, true)) => {}
             // This node has not answered, so another one gets its turn.
@@ -92,11 +126,18 @@ impl<C: Command> Replica<C> {
         }
     }
 
+    fn lacks_an_offer(&self) -> bool {
+        self.fetching.offers.values().flat_map(Deps::iter).any(|last| !self.instances.committed.covers(last))
+    }
+
     fn fetch(&mut self, from: NodeId, offered: &Deps, out: &mut Effects<C>) {
         let missing = |owner| self.instances.missing(offered, owner).take(FETCHED);
         let ids: Vec<_> = self.quorums.members().iter().flat_map(missing).collect();
         if !ids.is_empty() {
             self.fetching.asked = Some((from, true));
+            if self.fetching.is_quick {
+                (self.fetching.wanted, self.fetching.received) = (ids.clone(), 0);
+            }
             out.send(NodeSet::only(from), Message::Fetch { ids });
         }
     }
@@ -122,11 +163,18 @@ impl<C: Command> Replica<C> {
     }
 
     pub(crate) fn fetched(&mut self, contents: Vec<(CommandId, Content<C>)>, out: &mut Effects<C>) {
+        let size: usize = contents.iter().map(|(_, content)| bytes(content)).sum();
         for (id, content) in contents {
             if !self.is_committed(id) {
                 self.commit(id, content, out);
                 self.fetching.asked = None;
                 self.fetching.patience.is_over(true);
+            }
+        }
+        if self.fetching.is_quick {
+            self.fetching.received = self.fetching.received.saturating_add(size);
+            if self.fetching.received < SMALL && self.fetching.wanted.iter().all(|id| self.is_committed(*id)) {
+                self.fetching.begin_again();
             }
         }
     }
@@ -155,6 +203,8 @@ pub(crate) const AROUND: usize = 256;
 /// The size of a message with old commands or with keys, in bytes, and the number of such answers to one `Fetch`.
 const CHUNK: usize = 256 << 10;
 const CHUNKS: usize = 16;
+/// A copy of an answer with fewer bytes costs little.
+const SMALL: usize = CHUNK / 8;
 /// The maximum number of commands of one owner in a `Fetch`.
 const FETCHED: usize = 1_024;
 const KEPT_BYTES: usize = 32 << 20;

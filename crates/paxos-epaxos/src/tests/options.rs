@@ -1,4 +1,4 @@
-//! Tests of short messages and of the pipeline.
+//! Tests of short messages, of the pipeline and of quick fetches.
 
 use alloc::{collections::BTreeMap, format};
 use core::cell::Cell;
@@ -11,10 +11,10 @@ use crate::{CommandId, Event, Message, Record, Request, Timer};
 const ALL: [u8; 3] = [1, 2, 3];
 
 impl Cluster {
-    /// Starts a node from its log, with both options or with none.
+    /// Starts a node from its log, with all options or with none.
     fn restart(&mut self, id: u8, has_options: bool) {
         let plain = replica(id, self.nodes.len() as u8);
-        let mut node = if has_options { plain.sending_once(0).pipelining(3) } else { plain };
+        let mut node = if has_options { plain.sending_once(0).pipelining(3).with_quick_fetches(true) } else { plain };
         self.logs[usize::from(id) - 1].iter().for_each(|record| node.replay(record.clone()));
         self.nodes[usize::from(id) - 1] = node;
         self.step(id, Event::Start);
@@ -77,6 +77,31 @@ fn a_node_that_returns_with_an_earlier_version_gets_whole_messages_again() {
     cluster.flying.clear();
     (0..20).for_each(|_| cluster.tick(Timer::Retry, &[1, 3]));
     assert_eq!(cluster.text(3, 'x'), "ab");
+}
+
+/// Node 3 misses one command after the other, and each time its first `Fetch` is lost.
+#[test]
+fn lost_fetches_do_not_add_up() {
+    let longest = |has_options, bytes| {
+        let mut cluster = Cluster::new(3);
+        cluster.restart(3, has_options);
+        let waits = (1..=8).map(|commands| {
+            cluster.ask(1, &format!("x append {}", "a".repeat(bytes)));
+            cluster.among(&[1, 2]);
+            let mut heartbeats = 0;
+            while cluster.nodes[2].executed() < commands && heartbeats < 100 {
+                heartbeats += 1;
+                ALL.into_iter().for_each(|id| cluster.step(id, Event::Timeout(Timer::Heartbeat)));
+                cluster.deliver(|_, _, message| 2 < heartbeats || !matches!(message, Message::Fetch { .. }));
+                cluster.flying.clear();
+            }
+            cluster.tick(Timer::Heartbeat, &ALL);
+            heartbeats
+        });
+        waits.max()
+    };
+    assert_eq!([longest(true, 1), longest(true, 100_000)], [Some(3); 2]);
+    assert!(Some(64) <= longest(false, 1));
 }
 
 /// The messages of `chain`, with which nothing is executed without a limit.
