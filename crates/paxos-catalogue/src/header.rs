@@ -17,7 +17,7 @@ impl Options {
     /// If the protocol does not have one of these options.
     pub fn of<I>(header: &Header<I>) -> Result<Self, String> {
         let is_egalitarian = header.protocol == Protocol::Epaxos.world();
-        let known = match find(&header.protocol) {
+        let mut known = match find(&header.protocol) {
             Some((entry, _)) if is_egalitarian => [entry.options, &["pipeline", "batch_commands"]].concat(),
             Some((entry, true)) if header.protocol == Protocol::Raft.world() => {
                 [LOG, STORE, entry.options, &["receipts", "early_answers"]].concat()
@@ -28,6 +28,9 @@ impl Options {
             Some((entry, false)) => entry.options.to_vec(),
             _ => Vec::new(),
         };
+        if is_egalitarian || find(&header.protocol).is_some_and(|(entry, is_store)| is_store && entry.is_log()) {
+            known.push("short_waits");
+        }
         if let Some(name) = header.options.keys().find(|name| !known.contains(&name.as_str())) {
             return Err(format!("invalid option {name:?}: the options of {} are {known:?}", header.protocol));
         }
@@ -77,6 +80,12 @@ pub fn has_receipts<I>(header: &Header<I>) -> bool {
 #[must_use]
 pub fn has_early_answers<I>(header: &Header<I>) -> bool {
     header.options.get("early_answers").is_some_and(|value| *value != 0)
+}
+
+/// Whether the nodes of this cluster have [short waits](crate::Visitor::wants_short_waits).
+#[must_use]
+pub fn has_short_waits<I>(header: &Header<I>) -> bool {
+    header.options.get("short_waits").is_some_and(|value| *value != 0)
 }
 
 /// The quorums of the acceptors. The registers of `cas` can have fewer acceptors than nodes. So can a log with the option

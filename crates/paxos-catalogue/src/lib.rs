@@ -52,7 +52,7 @@ use paxos_kv::{Batch, Service, State, Store};
 use paxos_registers::{Egalitarian, Registers};
 use serde::Deserialize;
 
-pub use header::{acceptors, find, has_early_answers, has_receipts};
+pub use header::{acceptors, find, has_early_answers, has_receipts, has_short_waits};
 pub use visitor::{Decision, Graph, Log, Make, Register, Registered, StoreNode, Subject, Visitor, Word};
 
 /// A protocol without a store.
@@ -284,6 +284,7 @@ pub struct Options {
 /// their own values. Returns `None` if there is no such protocol.
 pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) -> Option<W::Output> {
     let Options { log, thrifty, leases, store: limits, answers } = *options;
+    let short = visitor.wants_short_waits();
     Some(match name {
         "basic" => visitor.decision(basic::Replica::<V>::new),
         "fast" => visitor.decision(fast::Replica::<V>::new),
@@ -301,7 +302,7 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
             Some(answers) => Registers::new(id, quorums).remembering(answers),
         }),
         "kv-epaxos" => visitor.store(move |id, quorums| {
-            let mut store = Egalitarian::new(id, quorums).retaining(log.retain);
+            let mut store = Egalitarian::new(id, quorums).retaining(log.retain).with_quick_fetches(short);
             if 0 < limits.pipeline {
                 store = store.pipelining(limits.pipeline, limits.batch_commands).sending_once(Egalitarian::LONG);
             }
@@ -315,19 +316,26 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
 /// [`world`](Protocol::world) of a store on a log.
 pub fn enter_with<S: State, V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) -> Option<W::Output> {
     let Options { log, thrifty, leases, store, .. } = *options;
-    let (receipts, early) = (visitor.wants_receipts(), visitor.wants_early_answers());
+    let (receipts, early, short) =
+        (visitor.wants_receipts(), visitor.wants_early_answers(), visitor.wants_short_waits());
     Some(match name {
         "kv" => visitor.store(move |id, quorums| {
             let replica = multi::Replica::new(id, quorums, log).thrifty(thrifty).leased(leases).with_receipts(receipts);
-            Service::<_, S>::of(replica.changeable(Batch::CHANGES), store).changeable()
+            let replica = replica.with_overlapping_reads(short).changeable(Batch::CHANGES);
+            Service::<_, S>::of(replica, store).with_overlapping_reads(short).changeable()
         }),
         "kv-raft" => visitor.store(move |id, quorums| {
             let replica =
                 raft::Replica::new(id, quorums, log).leased(leases).with_receipts(receipts).with_early_answers(early);
-            Service::<_, S>::of(replica.changeable(Batch::CHANGES), store).changeable()
+            let replica = replica.with_overlapping_reads(short).changeable(Batch::CHANGES);
+            Service::<_, S>::of(replica, store).with_overlapping_reads(short).changeable()
         }),
-        "kv-basic" => visitor.store(move |id, quorums| Service::<_, S>::of(OfBasic::new(id, quorums, log), store)),
-        "kv-fast" => visitor.store(move |id, quorums| Service::<_, S>::of(OfFast::new(id, quorums, log), store)),
+        "kv-basic" => visitor.store(move |id, quorums| {
+            Service::<_, S>::of(OfBasic::new(id, quorums, log), store).with_overlapping_reads(short)
+        }),
+        "kv-fast" => visitor.store(move |id, quorums| {
+            Service::<_, S>::of(OfFast::new(id, quorums, log), store).with_overlapping_reads(short)
+        }),
         _ => return None,
     })
 }

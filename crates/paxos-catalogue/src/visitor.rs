@@ -37,6 +37,12 @@ pub trait Visitor<V: Word>: Sized {
         false
     }
 
+    /// Whether a store on a log has [overlapping reads](paxos_kv::Service::with_overlapping_reads), and the store on Egalitarian
+    /// Paxos [quick fetches](paxos_registers::Egalitarian::with_quick_fetches), as in a real node.
+    fn wants_short_waits(&self) -> bool {
+        false
+    }
+
     /// Runs the task with a protocol that makes one decision.
     fn decision<P: Decision<V>>(self, make: impl Make<P>) -> Self::Output {
         self.any(make)

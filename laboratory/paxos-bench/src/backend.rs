@@ -169,6 +169,10 @@ impl Visitor<String> for Order<'_> {
         true
     }
 
+    fn wants_short_waits(&self) -> bool {
+        true
+    }
+
     fn store<P: StoreNode>(self, make: impl Make<P>) -> Self::Output {
         let Self { contender, setting, quorums, seed, is_real } = self;
         let make = |id| make(id, quorums);

@@ -100,6 +100,10 @@ impl Visitor<String> for Recipe<'_> {
         true
     }
 
+    fn wants_short_waits(&self) -> bool {
+        true
+    }
+
     fn store<R: StoreNode>(self, make: impl Make<R>) -> Self::Output {
         let Self { node, first, is_lost, log, seed, has_slow_disk } = self;
         let mut process = make(node, first);

@@ -3,7 +3,7 @@
 use paxos_board::{Board, Clients, Decides, Game, Kind, MOST_NODES, Offer, Rule};
 use paxos_catalogue::{
     ENTRIES, Entry, Make, Options, Protocol, Purpose, Subject, Visitor, acceptors, find, has_early_answers,
-    has_receipts,
+    has_receipts, has_short_waits,
 };
 use paxos_judge::Explanation;
 use paxos_lab_log::{PROTOCOL, WRONG, Wrong};
@@ -127,6 +127,10 @@ impl Visitor<String> for Begin {
 
     fn wants_early_answers(&self) -> bool {
         has_early_answers(&self.header)
+    }
+
+    fn wants_short_waits(&self) -> bool {
+        has_short_waits(&self.header)
     }
 
     fn any<P: Subject>(self, make: impl Make<P>) -> Box<dyn Board> {

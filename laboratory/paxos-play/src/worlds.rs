@@ -51,13 +51,21 @@ pub fn enter<W: InWorld>(header: &Header, correct: bool, what: W) -> Result<W::O
             protocol,
             wrong,
             &options,
-            Inside { what, setting, quorums, kind, receipts: false, early_answers: false },
+            Inside { what, setting, quorums, kind, receipts: false, early_answers: false, short_waits: false },
         ));
     }
     if let Some((uses, process)) = paxos_mutants::in_rust(protocol) {
         let make = format!("{}::new({rule}, id, quorums)", process.trim_end_matches("<String>"));
         let kind = Kind::new(uses.to_vec(), process, make);
-        let inside = Inside { what, setting, quorums: setting.quorums, kind, receipts: false, early_answers: false };
+        let inside = Inside {
+            what,
+            setting,
+            quorums: setting.quorums,
+            kind,
+            receipts: false,
+            early_answers: false,
+            short_waits: false,
+        };
         return Ok(paxos_mutants::enter_wrong(protocol, wrong, inside));
     }
     if protocol != "kv" {

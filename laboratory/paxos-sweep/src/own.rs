@@ -132,7 +132,8 @@ impl Node {
     fn installed(&self, replica: Replica<Batch>) -> Running {
         let options = either!(&self.running, it => it.options());
         if self.is_updated.0.get() {
-            Running::New(Service::of(replica, options).changeable())
+            let service = Service::of(replica.with_overlapping_reads(true), options);
+            Running::New(service.with_overlapping_reads(true).changeable())
         } else {
             Running::Old(Service::of(replica, options).changeable())
         }

@@ -114,6 +114,7 @@ impl Combination {
                 ("leases", 1, leases),
                 ("receipts", 1, is_store && entry.purpose == paxos_catalogue::Purpose::Log),
                 ("early_answers", 1, name == "kv-raft"),
+                ("short_waits", 1, is_store),
             ];
             all.extend(rare.into_iter().filter_map(|(name, value, is_set)| is_set.then_some((name, value))));
         }

@@ -59,7 +59,8 @@ impl Creating<'_> {
         let wrong =
             mutant.as_deref().filter(|_| undone.is_none()).map(|name| name.parse::<Mutant>().expect("a mutant"));
         let member = move |id, quorums| -> Member {
-            Member::new(replica(id, quorums, &options).with_receipts(undone.is_none()), options.store, false)
+            let replica = replica(id, quorums, &options).with_receipts(undone.is_none());
+            Member::new(replica.with_overlapping_reads(undone.is_none()), options.store, false)
         };
         match (protocol.as_str(), undone, wrong) {
             (_, Some(Undone::X1), _) => {
@@ -119,6 +120,10 @@ impl Visitor<String> for Creating<'_> {
     }
 
     fn wants_early_answers(&self) -> bool {
+        self.combination.mutant.is_none()
+    }
+
+    fn wants_short_waits(&self) -> bool {
         self.combination.mutant.is_none()
     }
 

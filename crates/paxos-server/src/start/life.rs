@@ -63,6 +63,10 @@ impl Visitor<String> for Host {
         true
     }
 
+    fn wants_short_waits(&self) -> bool {
+        true
+    }
+
     fn store<R: StoreNode>(self, make: impl Make<R>) -> Self::Output {
         self.run(make)
     }

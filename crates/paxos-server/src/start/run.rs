@@ -165,6 +165,7 @@ fn recording(settings: &Settings, records: usize, then: Reactions) -> Result<Rec
         ("leases", settings.config.leases),
         ("receipts", settings.protocol.has_leader()),
         ("early_answers", settings.protocol == Protocol::Raft),
+        ("short_waits", settings.protocol != Protocol::Cas),
     ];
     let options = options.into_iter().filter(|(_, set)| *set).map(|(name, _)| (name.to_owned(), 1));
     let pipeline = ("pipeline".to_owned(), settings.options().store.pipeline as u64);
