@@ -136,7 +136,9 @@ impl Question {
             || self.has("workload.local") && (1 < usual.clients.len() || self.has("network")));
         changed = apply(changed, &|key| key == "network")?;
         changed = apply(changed, &|key| key.starts_with("network."))?;
-        let named = Some(changed.nodes.clone()).filter(|nodes| *nodes != changed.spread().nodes);
+        let listed = combination.iter().filter(|it| key_of(it) == "network").find_map(|it| it.rsplit_once(':'));
+        let repeats = listed.is_some_and(|(_, places)| changed.network.regions.len() < places.split('+').count());
+        let named = Some(changed.nodes.clone()).filter(|nodes| repeats || *nodes != changed.spread().nodes);
         changed = apply(changed, &|key| key == "nodes")?;
         // A number of nodes must not undo the places of a network such as `rtt.csv:Oslo+Rome+Rome`.
         let is_number = |change: &&String| key_of(change) == "nodes" && !change.contains('[');
