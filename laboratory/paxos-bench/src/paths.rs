@@ -36,7 +36,7 @@ pub const PATHS: &[(&str, Unit, &str)] = &[
     (
         "pipeline",
         Unit::Count,
-        "the most batches in progress. Egalitarian Paxos counts them for each key, and CASPaxos ignores it",
+        "the most batches in progress, and as many confirmations of reads. Egalitarian Paxos counts them for each key, and CASPaxos ignores it",
     ),
     (
         "batch",

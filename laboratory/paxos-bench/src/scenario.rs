@@ -9,12 +9,14 @@ mod charts;
 mod machine;
 mod regions;
 
-use std::{fmt::Write as _, sync::LazyLock};
+use std::sync::LazyLock;
 
 use paxos_plot::{Axis, Figure};
 use serde::{Deserialize, Serialize};
 
-use crate::{Cell, Contender, Costs, Results, Setting, contender, contenders, statistics::statistic};
+use crate::{
+    Cell, Contender, Costs, Estimate, Measured, Results, Setting, contender, contenders, statistics::statistic,
+};
 
 pub(crate) use charts::{FURTHER, own, starts_at_zero};
 
@@ -201,9 +203,12 @@ impl Scenario {
                     continue; // it is left out with this effort
                 }
                 figures.push(charts::draw(drawing, name, panel, &here, &predictions));
+                let valid = here.points.iter().filter(|measured| measured.holds());
+                let runs = valid.map(|measured| measured.runs.len()).min().unwrap_or(0);
                 let number = |text: &str| self.number(text, &here, &drawing.of);
                 let claim = |[says, condition, found]: &[String; 3]| {
-                    Claim::new(says.replace("{panel}", panel), holds(condition, number), filled(found, number))
+                    let held = holds(condition, |text| number(text).value);
+                    Claim::new(says.replace("{panel}", panel), held, filled(found, runs, number)).after(runs)
                 };
                 claims.extend(drawing.claims.iter().map(claim));
             }
@@ -213,15 +218,15 @@ impl Scenario {
     }
 
     /// A product or a quotient in a claim, such as `0.7 * multi@20`.
-    fn number(&self, text: &str, results: &Results, of: &str) -> f64 {
-        let quotient = |text: &str| text.split('/').map(|it| self.value(it.trim(), results, of)).reduce(|a, b| a / b);
-        text.split('*').filter_map(quotient).product()
+    fn number(&self, text: &str, results: &Results, of: &str) -> Estimate {
+        let quotient = |text: &str| text.split('/').map(|it| self.value(it.trim(), results, of)).reduce(Estimate::over);
+        text.split('*').filter_map(quotient).fold(Estimate::exactly(1.0), Estimate::times)
     }
 
     /// A number in a claim, such as `20` or `multi.p50@20`. NaN if the point is not valid.
-    fn value(&self, text: &str, results: &Results, of: &str) -> f64 {
+    fn value(&self, text: &str, results: &Results, of: &str) -> Estimate {
         if let Ok(number) = text.parse() {
-            return number;
+            return Estimate::exactly(number);
         }
         let (name, place) = text.split_once('@').unwrap_or((text, "0"));
         let (name, of) = name.split_once('.').unwrap_or((name, of));
@@ -229,12 +234,13 @@ impl Scenario {
         let curve = named.find(|curve| curve.id == name).map(|curve| curve.name.as_str());
         let curve = curve.or_else(|| Some(contender(name)?.title));
         let curve = curve.unwrap_or_else(|| panic!("{}: there is no curve {name:?}", self.name));
-        let valid = |x| results.at(curve, x).filter(|measured| measured.holds());
-        let at = |x| Some(valid(x)?.number(&*statistic(of)));
-        match place.parse() {
-            Ok(x) => at(x).unwrap_or(f64::NAN),
-            Err(_) => results.places().into_iter().filter_map(|(x, _)| at(x)).fold(f64::NAN, f64::max),
-        }
+        let (valid, of) = (|x| results.at(curve, x).filter(|measured| measured.holds()), statistic(of));
+        let by_number = |one: &&Measured, other: &&Measured| one.number(&*of).total_cmp(&other.number(&*of));
+        let point = match place.parse() {
+            Ok(x) => valid(x),
+            Err(_) => results.places().into_iter().filter_map(|(x, _)| valid(x)).max_by(by_number),
+        };
+        point.and_then(|point| point.estimate(&*of)).unwrap_or(Estimate::exactly(f64::NAN))
     }
 }
 
@@ -243,14 +249,14 @@ fn holds(condition: &str, number: impl Fn(&str) -> f64) -> bool {
     condition.split(" and ").all(|all| all.split('<').map(&number).is_sorted_by(|one, next| one < next))
 }
 
-/// A text with its numbers, such as `{multi@20:1} ms`.
-fn filled(text: &str, number: impl Fn(&str) -> f64) -> String {
+/// A text with its numbers and their margins, such as `{multi@20:1} ms`.
+fn filled(text: &str, runs: usize, number: impl Fn(&str) -> Estimate) -> String {
     let mut parts = text.split(['{', '}']);
     let mut filled = parts.next().unwrap_or_default().to_owned();
     while let (Some(what), Some(rest)) = (parts.next(), parts.next()) {
         let (what, decimals) = what.split_once(':').unwrap_or((what, "0"));
         let decimals = decimals.parse().expect("a number of decimals");
-        let _ = write!(filled, "{:.decimals$}{rest}", number(what)); // writing to a string cannot fail
+        filled += &(number(what).shown(decimals, runs) + rest);
     }
     filled
 }
@@ -281,13 +287,19 @@ pub struct Claim {
     pub says: String,
     /// Whether it appeared.
     pub held: bool,
-    /// The measured numbers.
+    /// The measured numbers. Those of a scenario have their 95 % confidence intervals, and the number of runs.
     pub found: String,
 }
 
 impl Claim {
     pub(crate) fn new(says: impl Into<String>, held: bool, found: impl Into<String>) -> Self {
         Self { says: says.into(), held, found: found.into() }
+    }
+
+    /// Adds how many runs each of its points has had.
+    fn after(self, runs: usize) -> Self {
+        let runs = if runs == 1 { "1 run, so no interval".to_owned() } else { format!("{runs} runs") };
+        Self { found: format!("{} ({runs})", self.found), ..self }
     }
 }
 

@@ -27,6 +27,32 @@ pub struct Estimate {
 }
 
 impl Estimate {
+    /// A number that is certain.
+    pub(crate) const fn exactly(value: f64) -> Self {
+        Self { value, low: value, high: value }
+    }
+
+    /// The product of two numbers that are not negative. Its interval assumes the worst for both, so it is a little too wide.
+    pub(crate) fn times(self, other: Self) -> Self {
+        Self { value: self.value * other.value, low: self.low * other.low, high: self.high * other.high }
+    }
+
+    /// The quotient, like the [product](Self::times).
+    pub(crate) fn over(self, other: Self) -> Self {
+        Self { value: self.value / other.value, low: self.low / other.high, high: self.high / other.low }
+    }
+
+    /// The distance to the farther end of the interval.
+    pub(crate) fn margin(&self) -> f64 {
+        (self.high - self.value).max(self.value - self.low)
+    }
+
+    /// The value with this many decimals. Its margin follows, if it comes from several `runs`.
+    pub(crate) fn shown(&self, decimals: usize, runs: usize) -> String {
+        let margin = if 1 < runs { format!(" ± {:.decimals$}", self.margin()) } else { String::new() };
+        format!("{:.decimals$}{margin}", self.value)
+    }
+
     /// A bar of this length, with its expected value.
     pub(crate) const fn bar(self, theory: Option<f64>) -> Bar {
         let Self { value, low, high } = self;

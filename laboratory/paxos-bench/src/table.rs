@@ -52,7 +52,7 @@ impl Experiment {
             lines.push(format!("{name:width$}{}", row(|found| found.value)));
             if measured.has_interval() {
                 let sure = if measured.runs.len() < 5 { "at least" } else { "95 % confidence" };
-                let half = row(|found| (found.high - found.value).max(found.value - found.low));
+                let half = row(Estimate::margin);
                 lines.push(format!("{:width$}{half}", format!("  plus or minus, {sure}")));
             }
         }

@@ -3,9 +3,16 @@
 //!
 //! `UPDATE_GOLDEN=1 cargo test -p paxos-bench --test scenarios` draws these figures again. Then look at them.
 
-use std::{collections::BTreeSet, env, fs, path::Path, sync::atomic::AtomicBool};
+use std::{
+    collections::BTreeSet,
+    env, fs,
+    path::{Path, PathBuf},
+    sync::atomic::AtomicBool,
+};
 
-use paxos_bench::{Backend, Cell, Effort, Experiment, Results, contender, contenders, scenario, scenarios, statistic};
+use paxos_bench::{
+    Backend, Cell, Effort, Experiment, Results, Scenario, contender, contenders, scenario, scenarios, statistic,
+};
 use paxos_plot::Figure;
 
 #[global_allocator]
@@ -41,15 +48,48 @@ const IN_THE_BOOK: &str = "rate-3 regions conflict egalitarian egalitarian-tail 
 const EXPECTED: &str = "\
 # Which protocol wins where
 
-Each row is an expected result of [a scenario](comparison.md), and the numbers of `cargo paxos bench run --quick` that confirm it.
-`PAXOS_FULL=1 cargo test -p paxos-bench --test scenarios` checks each row, and with `UPDATE_GOLDEN=1` it writes this page. A row holds for the
-settings of its scenario, which `cargo paxos bench list SCENARIO` prints. With other settings, the order can be different.
+Each row is an expected result of [a scenario](comparison.md), with the numbers of `cargo paxos bench run --quick` and at least five runs. `±` is the
+distance to the farther end of the 95 % confidence interval, which is [too short with few runs](threats.md). A row holds for the settings of its
+scenario, which `cargo paxos bench list SCENARIO` prints. With other settings, the order can be different.
+
+`PAXOS_FULL=1 cargo test -p paxos-bench --test scenarios` checks each row with the first runs, and that their numbers have not changed. With
+`UPDATE_GOLDEN=1`, it makes the further runs of changed scenarios, and writes this page.
 ";
+
+/// The fewest runs of a row on this page. All of them take too long for CI, so each section ends with a checksum of its
+/// first runs. An update makes the further runs only if this has changed.
+const RUNS: u64 = 5;
+
+fn is_updating() -> bool {
+    env::var_os("UPDATE_GOLDEN").is_some()
+}
+
+/// The part of the page for a scenario. Adds the expected results that did not appear to `wrong`.
+fn section(scenario: &'static Scenario, results: Results, wrong: &mut Vec<String>) -> (String, Vec<Figure>) {
+    let (name, title, asks) = (&scenario.name, &scenario.title, &scenario.asks);
+    for measured in results.points.iter().filter(|measured| !measured.holds()) {
+        wrong.push(format!("{name}, {} at {}: {}", measured.cell.series, measured.cell.x, measured.why()));
+    }
+    for claim in scenario.shows(&results).claims {
+        println!("{name:8} {}: {}: {}", claim.says, claim.held, claim.found);
+        if !claim.held {
+            wrong.push(format!("{name}: {}: {}", claim.says, claim.found));
+        }
+    }
+    let shown = Experiment::new(scenario, results).shown;
+    let rows: Vec<_> = shown.claims.iter().map(|claim| format!("| {} | {} |\n", claim.says, claim.found)).collect();
+    let text = format!("\n## {title}\n\n`{name}`: {asks}\n\n| result | measured |\n|---|---|\n{}", rows.concat());
+    (if rows.is_empty() { String::new() } else { text }, shown.figures)
+}
+
+fn in_book(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/src").join(name)
+}
 
 /// Compares a file of the book with its expected text.
 fn compare(name: &str, text: &str, wrong: &mut Vec<String>) {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/src").join(name);
-    if env::var_os("UPDATE_GOLDEN").is_some() {
+    let file = in_book(name);
+    if is_updating() {
         fs::write(&file, text).expect("the file can be written");
     }
     if !fs::read_to_string(&file).is_ok_and(|found| found == text) {
@@ -63,35 +103,24 @@ const SHORT: [&str; 5] = ["crash", "members", "partial", "slow", "zones"];
 #[test]
 fn the_expected_results_appear() {
     let (mut wrong, mut drawn, mut page) = (Vec::new(), 0, EXPECTED.to_owned());
-    let full = ["PAXOS_FULL", "UPDATE_GOLDEN"].iter().any(|name| env::var_os(name).is_some());
+    let written = fs::read_to_string(in_book("expected.md")).unwrap_or_default();
+    let full = is_updating() || env::var_os("PAXOS_FULL").is_some();
     for scenario in scenarios().iter().filter(|scenario| full || SHORT.contains(&&*scenario.name)) {
-        let results = measure(scenario.cells(Effort::Quick), scenario.seeds.0);
-        for measured in results.points.iter().filter(|measured| !measured.holds()) {
-            wrong.push(format!(
-                "{}, {} at {}: {}",
-                scenario.name,
-                measured.cell.series,
-                measured.cell.x,
-                measured.why()
-            ));
-        }
-        let (claims, shown) = (scenario.shows(&results).claims, Experiment::new(scenario, results).shown);
-        let is_known = |figure: &Figure| scenario.figures().any(|name| name == figure.name);
-        assert!(shown.figures.iter().all(is_known), "{}", scenario.name);
-        for figure in shown.figures.iter().filter(|figure| IN_THE_BOOK.split(' ').any(|name| name == figure.name)) {
+        let mut results = measure(scenario.cells(Effort::Quick), scenario.seeds.0);
+        let (text, figures) = section(scenario, results.clone(), &mut wrong);
+        assert!(figures.iter().all(|figure| scenario.figures().any(|name| name == figure.name)), "{}", scenario.name);
+        for figure in figures.iter().filter(|figure| IN_THE_BOOK.split(' ').any(|name| name == figure.name)) {
             drawn += 1;
             compare(&format!("figures/{}.svg", figure.name), &figure.svg(), &mut wrong);
         }
-        let rows: Vec<_> = shown.claims.iter().map(|claim| format!("| {} | {} |\n", claim.says, claim.found)).collect();
-        if !rows.is_empty() {
-            let (name, title, asks) = (&scenario.name, &scenario.title, &scenario.asks);
-            page += &format!("\n## {title}\n\n`{name}`: {asks}\n\n| result | measured |\n|---|---|\n{}", rows.concat());
-        }
-        for claim in claims {
-            println!("{:8} {}: {} ({})", scenario.name, claim.says, claim.held, claim.found);
-            if !claim.held {
-                wrong.push(format!("{}: {}: {}", scenario.name, claim.says, claim.found));
-            }
+        let checksum = text.bytes().fold(0_u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
+        let end = format!("\n<!-- first runs: {checksum:08x} -->\n");
+        if let Some(kept) = written.split_once(&end).and_then(|(before, _)| Some(&before[before.rfind("\n## ")?..])) {
+            page.extend([kept, &end]);
+        } else if !text.is_empty() {
+            results.seeds = results.seeds.max(if is_updating() { RUNS } else { 0 });
+            results.measure(0..results.seeds, &AtomicBool::new(false), &|| {});
+            page.extend([section(scenario, results, &mut wrong).0, end]);
         }
     }
     if full {

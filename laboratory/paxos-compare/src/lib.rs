@@ -101,7 +101,7 @@ fn run_all(flags: &Run) -> anyhow::Result<ExitCode> {
         say(json!({ "report": page, "valid": valid, "scenarios": scenarios, "stopped": stopped }));
     } else {
         for claim in valid.iter().filter(|claim| !claim.held) {
-            say(format_args!("Condition not met: {} ({})", claim.says, claim.found));
+            say(format_args!("Condition not met: {}: {}", claim.says, claim.found));
         }
         say(format!("\nThe report is {}. Its data is in the same directory.", page.display()));
     }

@@ -18,7 +18,7 @@ pub(super) fn show(experiment: &Experiment) {
     }
     experiment.scenario.paper().into_iter().for_each(|paper| say(format!("  {paper}")));
     for Claim { says, held, found } in &experiment.shown.claims {
-        say(format!("  {:3}  {says} ({found})", if *held { "yes" } else { "no" }));
+        say(format!("  {:3}  {says}: {found}", if *held { "yes" } else { "no" }));
     }
     for measured in experiment.results.points.iter().filter(|measured| !measured.holds()) {
         say(format!("  {} at {}: {}", measured.cell.series, measured.cell.x, measured.why_in_short()));

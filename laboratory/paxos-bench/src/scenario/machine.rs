@@ -2,7 +2,10 @@
 
 use paxos_plot::{Axis, Bar, Bars, Series};
 
-use crate::{Cell, Claim, Machine, Measured, Metric, Results, Run, Setting, Statistic, median, statistics::statistic};
+use crate::{
+    Cell, Claim, Machine, Measured, Metric, Results, Run, Setting, Statistic, median,
+    statistics::{estimate, statistic},
+};
 
 /// The panel of the loads from which the simulator learns.
 const LOADS: &str = "loads";
@@ -39,15 +42,13 @@ pub(super) fn batches(results: &Results, machine: Option<&Machine>) -> Vec<Claim
         let again = |run: &Run| machine.with_costs_of(setting, run).predict(contender, &short, run.seed);
         let runs: Vec<Run> = measured.runs.iter().map(again).collect();
         let [messages, syncs] = [Metric::Messages, Metric::Syncs].map(|metric| {
-            let (simulated, real) = (median(metric)(&Vec::from_iter(&runs)), measured.number(&median(metric)));
-            let ratio = simulated / real;
-            (
-                (1.0 / FACTOR..=FACTOR).contains(&ratio),
-                format!("{} {simulated:.3} / {real:.3} = {ratio:.2}", metric.name()),
-            )
+            let [simulated, real] = [&runs, &measured.runs].map(|runs| estimate(runs, &median(metric)));
+            let (ratio, name) = (simulated.over(real), metric.name());
+            let found = format!("{name} {:.3} / {:.3} = {}", simulated.value, real.value, ratio.shown(2, runs.len()));
+            ((1.0 / FACTOR..=FACTOR).contains(&ratio.value), found)
         });
         let says = format!("{series}, pipeline {}: simulated / real is within a factor of {FACTOR}", setting.pipeline);
-        Claim::new(says, messages.0 && syncs.0, format!("for a write, {}, {}", messages.1, syncs.1))
+        Claim::new(says, messages.0 && syncs.0, format!("for a write, {}, {}", messages.1, syncs.1)).after(runs.len())
     };
     let is_compared = |it: &&Measured| it.cell.panel != LOADS && it.holds() && it.runs.iter().all(is_timed);
     results.points.iter().filter(is_compared).map(claim).collect()

@@ -25,7 +25,7 @@ const CHANGES: &[(&str, &str)] = &[
     ("workload.keys=1", "workload.keys=9 workload.private=true workload.local=true workload.zipf=1.5"),
     ("workload.keys=9", "workload.zipf=1.9 workload.conflict=100"),
     ("length=5s", "loss=10 delay=5ms"),
-    ("loss=5 length=3s", "timing.retry=100ms..200ms"),
+    ("loss=10 length=3s", "timing.retry=100ms..200ms"),
     ("workload.ask=1 batch=2", "pipeline=1"),
     ("workload.ask=1 workload.keys=1 pipeline=1", "batch=1"),
     ("costs.wire=2ms", "value=500 workload.payload=500"),

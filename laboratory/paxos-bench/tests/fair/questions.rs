@@ -70,6 +70,7 @@ fn a_place_that_is_named_twice_gets_two_nodes() {
     assert_eq!(nodes("Ireland+Montreal+Montreal nodes=3").unwrap(), [0, 1, 1]);
     assert_eq!(nodes("Ireland+Ireland+Montreal+Montreal+Singapore").unwrap(), [0, 0, 1, 1, 2]);
     assert_eq!(nodes("Ireland+Montreal nodes=5").unwrap(), [0, 1, 0, 1, 0]);
+    assert!(nodes("Ireland+Montreal+Ireland nodes=5").unwrap_err().contains("places of 3 nodes"));
     assert!(nodes("Ireland+Montreal+Montreal nodes=5").unwrap_err().contains("places of 3 nodes"));
 }
 
@@ -92,7 +93,7 @@ fn a_default_that_changes_a_figure_is_named_until_the_user_chooses() {
     for (question, words, option, chosen) in [
         (&*format!("{REGIONS} clients=10"), "which node", "with leader=2, in ca-central-1", "leader=1"),
         ("network=5ms slow-node=1:500 clients=3", "which node", "with leader=2", "leader=1"),
-        (&format!("{REGIONS} leader=2 pipeline=64 reads=90"), "how reads", "with read=logged", "read=confirmed"),
+        ("network=1ms clients=16 reads=90 length=400ms", "how reads", "with read=leased", "read=confirmed"),
         (in_step, "in step", "/s instead of", "workload.arrivals=closed"),
     ] {
         let found = warning(&compare("multi", question), words);
@@ -100,6 +101,18 @@ fn a_default_that_changes_a_figure_is_named_until_the_user_chooses() {
         assert_eq!(warning(&compare("multi", &format!("{question} {chosen}")), words), "");
     }
     assert_eq!(compare("multi,raft", "rate=2000 length=400ms").warnings(), [""; 0], "no default matters here");
+}
+
+/// A read that first waits for the confirmation of earlier reads takes a quarter longer here.
+#[test]
+fn a_confirmed_read_takes_no_longer_than_one_through_the_log() {
+    for protocol in ["multi", "raft"] {
+        let mean = |read| {
+            let changes = format!("{REGIONS} leader=2 pipeline=64 reads=90 read={read}");
+            row("custom", protocol, &changes).results.points[0].number(&*paxos_bench::statistic("mean"))
+        };
+        assert!(mean("confirmed") < 1.02 * mean("logged"), "{protocol}");
+    }
 }
 
 /// All clients are in California, and the first node is in Ireland.
