@@ -9,24 +9,29 @@
 set -euo pipefail
 sections=(builds store fail-over etcd slow-disks simulator libraries)
 rounds=${ROUNDS:-5}
-median='def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;'
+# For jq. Runs on a shared machine differ by a tenth or more, so a figure has two digits, and its range.
+statistics='def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;
+    def short: if . == 0 then 0 else (1 - (log10 | floor)) as $places | (. * pow(10; $places) | round)
+        | if $places < 0 then . * pow(10; -$places) else . / pow(10; $places) end end;
+    def spread: "\(median | short) (\(min | short) to \(max | short))";'
 
 measure-store() {
     local new=(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc)
     "${new[@]}" -subj /CN=ca -keyout "$work/ca.key" -out "$work/ca.pem"
     "${new[@]}" -subj /CN=node -keyout "$work/node.key" -out "$work/node.pem" -CA "$work/ca.pem" -CAkey "$work/ca.key" \
         -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1 -addext extendedKeyUsage=serverAuth,clientAuth
-    echo '| clients | writes/s | median, ms | 99 %, ms | writes/s with TLS |'
+    echo '| clients | writes/s | median, ms | 99 %, ms | writes/s with TLS, divided by those without |'
     for clients in 1 64 1024; do
         # The two kinds take turns, so that other work on the machine slows down both.
         for _ in $(seq "$rounds"); do
             load $clients >>"$work/plain-$clients"
             load $clients --cert-file "$work/node.pem" --key-file "$work/node.key" --trusted-ca-file "$work/ca.pem" >>"$work/tls-$clients"
         done
-        jq -rs --slurpfile tls "$work/tls-$clients" "$median"'
-            def rate: map(.operations_per_second) | median | round;
-            def ms(field): map(field) | median * 100 | round / 100;
-            "| \(.[0].clients) | \(rate) | \(ms(.p50_ms)) | \(ms(.p99_ms)) | \($tls | rate) |"' "$work/plain-$clients"
+        jq -rs --slurpfile tls "$work/tls-$clients" "$statistics"'
+            def rates: map(.operations_per_second);
+            def ms(field): map(field) | median | short;
+            ([($tls | rates), rates] | transpose | map(.[0] / .[1]) | spread) as $ratio
+            | "| \(.[0].clients) | \(rates | spread) | \(ms(.p50_ms)) | \(ms(.p99_ms)) | \($ratio) |"' "$work/plain-$clients"
     done
 }
 
@@ -43,7 +48,7 @@ load() {
 }
 
 measure-fail-over() {
-    paxos demo --kills 20 --json | jq -r "$median"'.fail_over_ms | "median \(median | round) ms, at most \(max | round) ms"'
+    paxos demo --kills 20 --json | jq -r "$statistics"'.fail_over_ms | "median \(median | round) ms, at most \(max | round) ms"'
 }
 
 measure-etcd() {
@@ -59,7 +64,7 @@ measure-slow-disks() {
             { slow 10 '--clients 1' && slow 10 '--clients 16' '--clients 1 --reads 100' &&
                 LEASES=--leases slow 10 '--clients 16' '--clients 1 --reads 100' && slow 60 '--clients 16'; } |
                 jq -sc 'map(1000 * .clients / .operations_per_second) | del(.[3])'
-        done | jq -rs "$median"'transpose | map(median * 10 | round / 10) | "| '$protocol' | \(join(" | ")) |"'
+        done | jq -rs "$statistics"'transpose | map(median | short) | "| '$protocol' | \(join(" | ")) |"'
     done
     measure-etcd --slow-syncs 10
 }
@@ -107,7 +112,6 @@ measure-builds() {
     echo '| command | seconds | processor seconds |'
     first cargo paxos demo
     first cargo test
-    first cargo test --workspace
     first cargo paxos bench compare --protocols multi,raft --quick
     first cargo build --release -p paxos-cli
     echo "The program has $(($(wc -c <"$work/target/release/paxos") / 1000000)) MB."
@@ -120,6 +124,13 @@ first() {
     rm -rf "$work/target"
     { time CARGO_TARGET_DIR=$work/target "$@" >"$work/log" 2>&1; } 2>"$work/time" || { tail -n 30 "$work/log" >&2; exit 1; }
     awk -v command="$*" '{ printf "| `%s` | %.0f | %.0f |\n", command, $1, $2 + $3 }' "$work/time"
+}
+
+# The milliseconds for a fixed piece of work. Other guests of a host slow it down, also when this machine is idle.
+pulse() {
+    local TIMEFORMAT=%R
+    for _ in 1 2 3 4 5; do { time awk 'BEGIN { for (i = 0; i < 5000000; i++) sum += i % 7 }'; } 2>&1; done |
+        tr , . | jq -s "$statistics"'median * 1000 | round'
 }
 
 program() { echo "${PAXOS:-${CARGO_TARGET_DIR:-target}/release/paxos}"; }
@@ -140,9 +151,14 @@ echo "$(nproc) cores of$(grep -m1 'model name' /proc/cpuinfo | cut -d: -f2), $(f
 for section; do
     echo -e "\n## $section (load average $(cut -d' ' -f1 /proc/loadavg))\n"
     if [[ -z ${PAXOS:-} && $section =~ store|fail-over|slow-disks|simulator ]]; then cargo build --quiet --release -p paxos-cli; fi
-    before=$(head -n 1 /proc/stat)
+    work_before=$(pulse) before=$(head -n 1 /proc/stat)
     "measure-$section"
     # A virtual machine can look idle while its host serves other guests.
     echo "$before $(head -n 1 /proc/stat)" | awk '{ for (i = 2; i <= 9; i++) all += $(i + NF / 2) - $i
         printf "The host has taken %.0f %% of the processor time.\n", 100 * ($(9 + NF / 2) - $9) / all }'
+    work_after=$(pulse)
+    echo "A fixed piece of work took $work_before ms before, and $work_after ms afterwards."
+    if ((5 * work_before > 6 * work_after || 5 * work_after > 6 * work_before)); then
+        echo "The machine has changed its speed by more than a fifth. Repeat this section: $0 $section"
+    fi
 done

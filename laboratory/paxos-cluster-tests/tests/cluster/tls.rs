@@ -1,7 +1,6 @@
 //! Nodes and clients with certificates.
 
 mod authority;
-mod cost;
 mod renewal;
 
 use std::{
