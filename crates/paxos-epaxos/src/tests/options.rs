@@ -79,10 +79,11 @@ fn a_node_that_returns_with_an_earlier_version_gets_whole_messages_again() {
     assert_eq!(cluster.text(3, 'x'), "ab");
 }
 
-/// Node 3 misses one command after the other, and each time its first `Fetch` is lost.
+/// Node 3 misses one command after the other, and each time its first `Fetch` is lost. With a pause, it then sees
+/// that nothing is missing.
 #[test]
 fn lost_fetches_do_not_add_up() {
-    let longest = |has_options, bytes| {
+    let longest = |has_options, bytes, has_pause| {
         let mut cluster = Cluster::new(3);
         cluster.restart(3, has_options);
         let waits = (1..=8).map(|commands| {
@@ -95,13 +96,16 @@ fn lost_fetches_do_not_add_up() {
                 cluster.deliver(|_, _, message| 2 < heartbeats || !matches!(message, Message::Fetch { .. }));
                 cluster.flying.clear();
             }
-            cluster.tick(Timer::Heartbeat, &ALL);
+            if has_pause {
+                cluster.tick(Timer::Heartbeat, &ALL);
+            }
             heartbeats
         });
         waits.max()
     };
-    assert_eq!([longest(true, 1), longest(true, 100_000)], [Some(3); 2]);
-    assert!(Some(64) <= longest(false, 1));
+    assert_eq!([longest(true, 1, false), longest(true, 100_000, true)], [Some(3); 2]);
+    assert!(Some(3) < longest(true, 100_000, false), "a node that catches up on large values stays patient");
+    assert!(Some(64) <= longest(false, 1, true));
 }
 
 /// The messages of `chain`, with which nothing is executed without a limit.
