@@ -116,7 +116,11 @@ pub const PATHS: &[(&str, Unit, &str)] = &[
         Unit::Range,
         "the range of the random election timeout. Without a leader, a node repeats its unfinished proposals after this time",
     ),
-    ("timing.retry", Unit::Range, "the range of the random pause after which a proposer of CASPaxos tries again"),
+    (
+        "timing.retry",
+        Unit::Range,
+        "the range of the random pause after which a proposer of CASPaxos tries again, or Egalitarian Paxos repeats a request",
+    ),
     (
         "timing.patience",
         Unit::Time,

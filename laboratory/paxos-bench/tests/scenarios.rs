@@ -51,6 +51,7 @@ const EXPECTED: &str = "\
 Each row is an expected result of [a scenario](comparison.md), with the numbers of `cargo paxos bench run --quick` and at least five runs. `±` is the
 distance to the farther end of the 95 % confidence interval, which is [too short with few runs](threats.md). A row holds for the settings of its
 scenario, which `cargo paxos bench list SCENARIO` prints. With other settings, the order can be different.
+Where two intervals overlap, these runs alone do not prove it: repeat them with more `--runs`.
 
 `PAXOS_FULL=1 cargo test -p paxos-bench --test scenarios` checks each row with the first runs, and that their numbers have not changed. With
 `UPDATE_GOLDEN=1`, it makes the further runs of changed scenarios, and writes this page.
