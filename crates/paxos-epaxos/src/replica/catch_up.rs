@@ -82,8 +82,8 @@ impl Fetching {
 
 impl<C: Command> Replica<C> {
     /// With `true`, a node waits long for the answer to a `Fetch` only while this answer may be large. Use this on a real
-    /// network. Otherwise, as in runs that version 0.3.0 has recorded, each lost request or answer doubles the wait for ever,
-    /// up to 64 heartbeats. All commands that depend on the missed one wait as long.
+    /// network. Otherwise, the node doubles its wait after each lost request or answer, up to 64 heartbeats, and never shortens
+    /// it. All commands that depend on the missed one wait as long. The default is `false`, so that earlier runs still replay.
     #[must_use]
     pub const fn with_quick_fetches(mut self, is_on: bool) -> Self {
         self.fetching.is_quick = is_on;
