@@ -1,12 +1,13 @@
 //! What the header of a script says about the processes.
 
 use paxos::{
+    messages::Tuning,
     process::NodeSet,
     quorums::{Quorums, Rule},
 };
 use paxos_run::Header;
 
-use crate::{Entry, Options, Protocol, Purpose, entry};
+use crate::{Entry, Options, Protocol, entry};
 
 impl Options {
     /// The options that `header` sets. The others have the same values as in `paxos node`, except that the store on
@@ -19,18 +20,12 @@ impl Options {
         let is_egalitarian = header.protocol == Protocol::Epaxos.world();
         let mut known = match find(&header.protocol) {
             Some((entry, _)) if is_egalitarian => [entry.options, &["pipeline", "batch_commands"]].concat(),
-            Some((entry, true)) if header.protocol == Protocol::Raft.world() => {
-                [LOG, STORE, entry.options, &["receipts", "early_answers"]].concat()
-            }
-            Some((entry, true)) if entry.purpose == Purpose::Log => [LOG, STORE, entry.options, &["receipts"]].concat(),
             Some((entry, true)) if entry.is_log() => [LOG, STORE, entry.options].concat(),
             Some((entry, false)) if entry.has_limits() => [LOG, entry.options].concat(),
             Some((entry, false)) => entry.options.to_vec(),
             _ => Vec::new(),
         };
-        if is_egalitarian || find(&header.protocol).is_some_and(|(entry, is_store)| is_store && entry.is_log()) {
-            known.push("short_waits");
-        }
+        known.extend(switches(&header.protocol));
         if let Some(name) = header.options.keys().find(|name| !known.contains(&name.as_str())) {
             return Err(format!("invalid option {name:?}: the options of {} are {known:?}", header.protocol));
         }
@@ -70,22 +65,46 @@ pub fn find(name: &str) -> Option<(&'static Entry, bool)> {
     store.map(|store| (store.entry(), true)).or_else(|| Some((entry(name)?, false)))
 }
 
-/// Whether the leaders of this cluster use [receipts](crate::Visitor::wants_receipts).
+/// The switches that `header` names.
+#[must_use]
+pub fn tuning<I>(header: &Header<I>) -> Tuning {
+    let set = header.options.iter().filter(|(_, value)| **value != 0);
+    Tuning::named(&set.map(|(name, _)| name.as_str()).collect::<Vec<_>>())
+}
+
+/// The options with which the header of a run of `protocol` records `tuning`. It names each switch, so that the run still
+/// replays when [`Tuning::SHIPPED`] has more.
+pub fn options_for(protocol: &str, tuning: Tuning) -> impl Iterator<Item = (String, u64)> {
+    tuning.names().filter(|name| switches(protocol).contains(name)).map(|name| (name.to_owned(), 1))
+}
+
+/// The switches that the processes of a protocol have.
+fn switches(protocol: &str) -> &'static [&'static str] {
+    match protocol {
+        "multi" | "kv" => &["receipts", "short_waits", "measured"],
+        "raft" => &["receipts", "early_answers", "short_waits"],
+        "kv-raft" => &["receipts", "early_answers", "short_waits", "measured"],
+        "epaxos" | "kv-epaxos" | "kv-basic" | "kv-fast" => &["short_waits"],
+        _ => &[],
+    }
+}
+
+/// Whether the [`tuning`] of this cluster has [`Tuning::receipts`].
 #[must_use]
 pub fn has_receipts<I>(header: &Header<I>) -> bool {
-    header.options.get("receipts").is_some_and(|value| *value != 0)
+    tuning(header).receipts
 }
 
-/// Whether the followers of this cluster give [early answers](crate::Visitor::wants_early_answers).
+/// Whether the [`tuning`] of this cluster has [`Tuning::early_answers`].
 #[must_use]
 pub fn has_early_answers<I>(header: &Header<I>) -> bool {
-    header.options.get("early_answers").is_some_and(|value| *value != 0)
+    tuning(header).early_answers
 }
 
-/// Whether the nodes of this cluster have [short waits](crate::Visitor::wants_short_waits).
+/// Whether the [`tuning`] of this cluster has [`Tuning::short_waits`].
 #[must_use]
 pub fn has_short_waits<I>(header: &Header<I>) -> bool {
-    header.options.get("short_waits").is_some_and(|value| *value != 0)
+    tuning(header).short_waits
 }
 
 /// The quorums of the acceptors. The registers of `cas` can have fewer acceptors than nodes. So can a log with the option

@@ -52,7 +52,8 @@ use paxos_kv::{Batch, Service, State, Store};
 use paxos_registers::{Egalitarian, Registers};
 use serde::Deserialize;
 
-pub use header::{acceptors, find, has_early_answers, has_receipts, has_short_waits};
+pub use header::{acceptors, find, has_early_answers, has_receipts, has_short_waits, options_for, tuning};
+pub use paxos::messages::{Tunable, Tuning};
 pub use visitor::{Decision, Graph, Log, Make, Register, Registered, StoreNode, Subject, Visitor, Word};
 
 /// A protocol without a store.
@@ -284,17 +285,21 @@ pub struct Options {
 /// their own values. Returns `None` if there is no such protocol.
 pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) -> Option<W::Output> {
     let Options { log, thrifty, leases, store: limits, answers } = *options;
-    let short = visitor.wants_short_waits();
+    let (tuning, of_store) = (visitor.tuning(), visitor::tuning_of_store(&visitor));
     Some(match name {
         "basic" => visitor.decision(basic::Replica::<V>::new),
         "fast" => visitor.decision(fast::Replica::<V>::new),
-        "multi" => {
-            visitor.log(move |id, quorums| multi::Replica::<V>::new(id, quorums, log).thrifty(thrifty).leased(leases))
-        }
+        "multi" => visitor.log(move |id, quorums| {
+            multi::Replica::<V>::new(id, quorums, log).thrifty(thrifty).leased(leases).tuned(tuning)
+        }),
         "small" => visitor.log(|id, quorums| small::Reads::new(small::Replica::<V>::new(id, quorums))),
-        "raft" => visitor.log(move |id, quorums| raft::Replica::<V>::new(id, quorums, log).leased(leases)),
+        "raft" => {
+            visitor.log(move |id, quorums| raft::Replica::<V>::new(id, quorums, log).leased(leases).tuned(tuning))
+        }
         "cas" => visitor.registers(cas::Replica::<char, cas::Edit, Vec<cas::Edit>>::new),
-        "epaxos" => visitor.graph(move |id, quorums| epaxos::Replica::new(id, quorums).retaining(log.retain)),
+        "epaxos" => {
+            visitor.graph(move |id, quorums| epaxos::Replica::new(id, quorums).retaining(log.retain).tuned(tuning))
+        }
         "log-basic" => visitor.log_without_leader(move |id, quorums| OfBasic::<V>::new(id, quorums, log)),
         "log-fast" => visitor.log_without_leader(move |id, quorums| OfFast::<V>::new(id, quorums, log)),
         "kv-cas" => visitor.store(move |id, quorums| match answers {
@@ -302,7 +307,7 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
             Some(answers) => Registers::new(id, quorums).remembering(answers),
         }),
         "kv-epaxos" => visitor.store(move |id, quorums| {
-            let mut store = Egalitarian::new(id, quorums).retaining(log.retain).with_quick_fetches(short);
+            let mut store = Egalitarian::new(id, quorums).retaining(log.retain).tuned(of_store);
             if 0 < limits.pipeline {
                 store = store.pipelining(limits.pipeline, limits.batch_commands).sending_once(Egalitarian::LONG);
             }
@@ -316,26 +321,22 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
 /// [`world`](Protocol::world) of a store on a log.
 pub fn enter_with<S: State, V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) -> Option<W::Output> {
     let Options { log, thrifty, leases, store, .. } = *options;
-    let (receipts, early, short) =
-        (visitor.wants_receipts(), visitor.wants_early_answers(), visitor.wants_short_waits());
+    let tuning = visitor::tuning_of_store(&visitor);
     Some(match name {
         "kv" => visitor.store(move |id, quorums| {
-            let replica = multi::Replica::new(id, quorums, log).thrifty(thrifty).leased(leases).with_receipts(receipts);
-            let replica = replica.with_overlapping_reads(short).changeable(Batch::CHANGES);
-            Service::<_, S>::of(replica, store).with_overlapping_reads(short).changeable()
+            let replica = multi::Replica::new(id, quorums, log).thrifty(thrifty).leased(leases);
+            Service::<_, S>::of(replica.changeable(Batch::CHANGES), store).changeable().tuned(tuning)
         }),
         "kv-raft" => visitor.store(move |id, quorums| {
-            let replica =
-                raft::Replica::new(id, quorums, log).leased(leases).with_receipts(receipts).with_early_answers(early);
-            let replica = replica.with_overlapping_reads(short).changeable(Batch::CHANGES);
-            Service::<_, S>::of(replica, store).with_overlapping_reads(short).changeable()
+            let replica = raft::Replica::new(id, quorums, log).leased(leases);
+            Service::<_, S>::of(replica.changeable(Batch::CHANGES), store).changeable().tuned(tuning)
         }),
-        "kv-basic" => visitor.store(move |id, quorums| {
-            Service::<_, S>::of(OfBasic::new(id, quorums, log), store).with_overlapping_reads(short)
-        }),
-        "kv-fast" => visitor.store(move |id, quorums| {
-            Service::<_, S>::of(OfFast::new(id, quorums, log), store).with_overlapping_reads(short)
-        }),
+        "kv-basic" => {
+            visitor.store(move |id, quorums| Service::<_, S>::of(OfBasic::new(id, quorums, log), store).tuned(tuning))
+        }
+        "kv-fast" => {
+            visitor.store(move |id, quorums| Service::<_, S>::of(OfFast::new(id, quorums, log), store).tuned(tuning))
+        }
         _ => return None,
     })
 }
@@ -369,6 +370,15 @@ mod tests {
             let recovers = enter(protocol.world(), &Options::default(), Recovers { life: 1 });
             assert_eq!(recovers, Some(protocol.recalls()), "{protocol:?}");
         }
+    }
+
+    #[test]
+    fn a_header_records_each_switch_of_a_real_node() {
+        let protocol = Protocol::Raft.world();
+        let mut header = paxos_run::Header::<()>::new(protocol, 3).unwrap();
+        header.options.extend(options_for(protocol, Tuning::SHIPPED));
+        assert_eq!(tuning(&header), Tuning::SHIPPED);
+        assert_eq!(Options::of(&header), Ok(Options::default()));
     }
 
     /// Returns the kind of a protocol without a store.

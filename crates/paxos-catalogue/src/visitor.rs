@@ -7,7 +7,7 @@ use paxos::{
     epaxos::{self, Note},
     members::{Configuration, Report},
     messages::{
-        Ballot, Observed, Slot, Timed,
+        Ballot, Observed, Slot, Timed, Tuning,
         multi::{self, SnapshotPart},
         single,
     },
@@ -27,18 +27,22 @@ pub trait Visitor<V: Word>: Sized {
     /// The result of the task.
     type Output;
 
-    /// Whether the leader of a store uses [receipts](paxos::multi::Replica::with_receipts), as in a real node.
+    /// The switches of the processes. A real node has [`Tuning::SHIPPED`], and a run has [those of its header](crate::tuning).
+    fn tuning(&self) -> Tuning {
+        Tuning::NONE
+    }
+
+    /// Adds [`Tuning::receipts`] to the [`tuning`](Self::tuning) of a store.
     fn wants_receipts(&self) -> bool {
         false
     }
 
-    /// Whether the store on Raft has [early answers](paxos::raft::Replica::with_early_answers), as in a real node.
+    /// Adds [`Tuning::early_answers`] to the [`tuning`](Self::tuning) of a store.
     fn wants_early_answers(&self) -> bool {
         false
     }
 
-    /// Whether a store on a log has [overlapping reads](paxos_kv::Service::with_overlapping_reads), and the store on Egalitarian
-    /// Paxos [quick fetches](paxos_registers::Egalitarian::with_quick_fetches), as in a real node.
+    /// Adds [`Tuning::short_waits`] to the [`tuning`](Self::tuning) of a store.
     fn wants_short_waits(&self) -> bool {
         false
     }
@@ -81,6 +85,15 @@ pub trait Visitor<V: Word>: Sized {
     fn any<P: Subject>(self, _make: impl Make<P>) -> Self::Output {
         panic!("this task does not support this kind of protocol")
     }
+}
+
+/// The tuning of the stores that `visitor` gets.
+pub(crate) fn tuning_of_store<V: Word>(visitor: &impl Visitor<V>) -> Tuning {
+    let mut tuning = visitor.tuning();
+    tuning.receipts |= visitor.wants_receipts();
+    tuning.early_answers |= visitor.wants_early_answers();
+    tuning.short_waits |= visitor.wants_short_waits();
+    tuning
 }
 
 /// A function that creates the process of a node.

@@ -2,6 +2,8 @@
 //!
 //! The node of the client checks the limits with its own store, before it passes the call on. A command in the log is always
 //! executed, so nodes with other limits reach the same state.
+//!
+//! Clients take turns: after each batch, a member does a limited amount of work for watches and long calls.
 
 use crate::{
     Call, Store,

@@ -16,7 +16,7 @@ use paxos_kv::{
     Ask, Batch, Options, Output, Reply, Service, State, Timer,
     members::{Changeable as _, Configuration},
 };
-use paxos_messages::{Slot, multi};
+use paxos_messages::{Slot, Tunable, multi};
 use paxos_multi::Replica;
 use paxos_process::{
     Awaited, BulkId, Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Outgoing, Past, Process, Wait,
@@ -82,11 +82,11 @@ pub struct Member<S: Hosted = Store> {
 }
 
 impl<S: Hosted> Member<S> {
-    /// Creates a node without data. With `keeps_history`, it never decides to compact the history.
+    /// Creates a node without data, with the [tuning](Tunable) of `replica`. With `keeps_history`, it never decides to compact the history.
     #[must_use]
     pub fn new(replica: Replica<Batch>, options: Options, keeps_history: bool) -> Self {
-        let overlap = replica.has_overlapping_reads();
-        let service = Service::of(replica.changeable(Batch::CHANGES), options).with_overlapping_reads(overlap);
+        let tuning = replica.tuning();
+        let service = Service::of(replica.changeable(Batch::CHANGES), options).tuned(tuning);
         Self::around(service.changeable(), keeps_history)
     }
 

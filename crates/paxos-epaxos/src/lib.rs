@@ -22,7 +22,7 @@
 //! Implement [`Command`] for your commands. [`Replica`] is one node, and contains the state of all keys. It is a
 //! [`Process`](paxos_process::Process), so write and sync its `records` first, and send `sends_after_sync` only then. After a
 //! restart, create a new replica and call `replay` for each record on disk. On a real network, call
-//! [`with_quick_fetches(true)`](Replica::with_quick_fetches). Otherwise, a node can stall for seconds after a few lost messages.
+//! [`tuned(Tuning::SHIPPED)`](Tunable::tuned). Otherwise, a node can stall for seconds after a few lost messages.
 //!
 //! # Files
 //!
@@ -106,7 +106,7 @@ mod replica;
 pub use command::{Access, Cell, Command, Content, Deps, Highest, Keys, Numbers};
 pub use message::{Effects, Event, Message, Output, Page, Record, Report, Request, Timer};
 pub use note::Note;
-pub use paxos_messages::{self as messages, CommandId};
+pub use paxos_messages::{self as messages, CommandId, Tunable, Tuning};
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 pub use replica::Replica;

@@ -17,7 +17,7 @@
 use std::process::ExitCode;
 
 use paxos_coordination::Member;
-use paxos_multi::Replica;
+use paxos_multi::{Replica, Tunable, Tuning};
 use paxos_server::{ending, etcd::Commands, tools::command_line};
 
 mod backup;
@@ -59,8 +59,7 @@ pub fn run(command: Commands) -> anyhow::Result<ExitCode> {
                     let replica = Replica::new(id, quorums, options.log)
                         .thrifty(options.thrifty)
                         .leased(options.leases)
-                        .with_overlapping_reads(true)
-                        .with_receipts(true);
+                        .tuned(Tuning::SHIPPED);
                     Member::new(replica, options.store, keeps_history).reporting_every(progress)
                 },
                 server::start,

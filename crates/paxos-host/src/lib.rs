@@ -3,14 +3,16 @@
 //! **This crate is internal, and promises importers nothing.** Use `paxos-node`, `paxos-kv` or `paxos-server`.
 //!
 //! A decision is a function, or a small state machine. It gets facts, and returns a value that says what to do. Threads,
-//! sockets and files only collect the facts and carry out the result. So `paxos-host-sim` runs the same decisions as a real
-//! node. The time is an argument: a `Duration` since any fixed moment.
+//! sockets and files only collect the facts and carry out the result. So `paxos-host-sim` and `paxos-sim` run the same decisions as a
+//! real node. The time is an argument: a `Duration` since any fixed moment.
 //!
 //! | question | modules |
 //! |---|---|
 //! | Is this node new, lost or removed? | [`start`] |
 //! | Whose data are these, and may two nodes connect? | [`peers`], [`cluster_id`] |
 //! | At which address is a member? | [`routes`], [`membership`] |
+//! | When does the disk sync, and when may a vote leave? | [`writer`] |
+//! | To which node does a leader hand over? | [`successor`] |
 //! | Can a node vote now? | [`readiness`] |
 //! | May the members change now? | [`changes`], [`reachability`] |
 //! | How does a client change them? | [`course`] |
@@ -50,3 +52,5 @@ pub mod readiness;
 pub mod routes;
 pub mod search;
 pub mod start;
+pub mod successor;
+pub mod writer;

@@ -4,7 +4,7 @@ use alloc::{collections::BTreeMap, vec::Vec};
 
 use paxos_learner::multi::Learner;
 use paxos_messages::{
-    Ballot, Slot, Slots,
+    Ballot, Slot, Slots, Tunable, Tuning,
     multi::{self, Entry, Output, Refusal, Request, Timer},
     single,
 };
@@ -159,6 +159,13 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         let undecided = self.undecided();
         self.retry(undecided, out);
         self.fill_holes(undecided, out);
+    }
+}
+
+/// This log has no switches, but a service on it has.
+impl<D, V> Tunable for Replica<D, V> {
+    fn tuned(self, _: Tuning) -> Self {
+        self
     }
 }
 

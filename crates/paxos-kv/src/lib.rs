@@ -6,7 +6,7 @@
 //! # Which types to use
 //!
 //! - [`Service`] is one node of the store. It is a [`Process`](paxos_process::Process) around the replica of a log,
-//!   such as `paxos_multi::Replica`. On a real network, call [`with_overlapping_reads(true)`](Service::with_overlapping_reads) on both.
+//!   such as `paxos_multi::Replica`. On a real network, call [`tuned(Tuning::SHIPPED)`](Tunable::tuned) on the service.
 //! - `client`, with the feature of the same name, sends commands to these nodes over the network.
 //! - `history`, with the feature of the same name, translates the operations of a client history for `paxos-judge`.
 //! - [`Command`] is a command in the log. It opens a session, or executes one operation: get, put, delete,
@@ -139,7 +139,7 @@ pub use one_key::Next;
 pub use options::Options;
 pub use part::{Actions, Timer};
 pub use paxos_members as members;
-pub use paxos_messages as messages;
+pub use paxos_messages::{self as messages, Tunable, Tuning};
 pub use paxos_process as process;
 pub use service::{Log, Service};
 pub use session::{MAX_SESSIONS, WINDOW};

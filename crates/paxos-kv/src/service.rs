@@ -62,7 +62,7 @@ pub struct Service<R, S: State = Store> {
     /// `None` if the members cannot change.
     pub(crate) report: Option<Reporter<R>>,
     /// The nodes that a change may rely on.
-    ready: Function<fn(&Report) -> NodeSet>,
+    pub(crate) ready: Function<fn(&Report) -> NodeSet>,
     machine: Machine<S>,
     part: S::Part,
     queue: Queue,

@@ -29,6 +29,7 @@ impl Overlap {
         self.0.is_some()
     }
 
+    // ANCHOR: reads
     /// Begins the next `round` for this read, if rounds overlap. Returns whether they do.
     pub(crate) fn ask(&mut self, read: u64, round: &mut u64) -> bool {
         let Some(asked) = &mut self.0 else { return false };
@@ -52,6 +53,7 @@ impl Overlap {
             asked.pop_front().map(|oldest| oldest.read)
         })
     }
+    // ANCHOR_END: reads
 }
 
 /// Adds nothing if rounds do not overlap, because saved searches contain hashes of such replicas.

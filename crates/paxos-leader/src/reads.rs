@@ -91,7 +91,6 @@ impl Reads {
         self.lease.as_ref().is_some_and(Lease::is_held)
     }
 
-    // ANCHOR: reads
     /// Adds a read. Returns true if this starts a new round, so that the leader must send a heartbeat.
     pub fn ask(&mut self, read: u64) -> bool {
         if self.overlap.ask(read, &mut self.round) {
@@ -133,7 +132,6 @@ impl Reads {
         self.since = self.round;
         !self.asking.is_empty()
     }
-    // ANCHOR_END: reads
 
     /// The same as [`confirm`](Self::confirm), for a log whose voters never change.
     pub fn answer<M, R, T, V>(

@@ -55,6 +55,7 @@ mod shared_slots;
 pub mod single;
 mod slots;
 mod timeouts;
+mod tuning;
 
 pub mod multi;
 
@@ -67,3 +68,4 @@ pub use phase::Phase;
 pub use shared_slots::SharedSlots;
 pub use slots::Slots;
 pub use timeouts::{Timed, Timeouts};
+pub use tuning::{Tunable, Tuning};

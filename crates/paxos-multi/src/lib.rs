@@ -36,6 +36,7 @@
 //! | `catch_up.rs`, `progress.rs` | missed values and snapshots, and which node has them: [`ProgressTracker`] |
 //! | `restart.rs` | replay of the records, and checkpoints |
 //! | `extensions.rs` | where the paper meets the extensions below |
+//! | `tuning.rs` | which of them a real node turns on: [`Tuning`] |
 //! | `reads.rs`, `replica/leases.rs` | reads that take no slot, [`Replica::with_overlapping_reads`], and reads without messages: [`Replica::leased`] |
 //! | `joined.rs` | one message and one record for commands that arrive together |
 //! | `replica/near.rs` | which nodes can become the leader at request: [`Replica::measured`] |
@@ -111,12 +112,13 @@ mod extensions;
 
 mod joined;
 mod reads;
+mod tuning;
 
 mod observed;
 
 pub use paxos_leader::Options;
 pub use paxos_members as members;
-pub use paxos_messages as messages;
+pub use paxos_messages::{self as messages, Tunable, Tuning};
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 pub use progress::ProgressTracker;

@@ -3,7 +3,7 @@
 use alloc::{string::String, vec, vec::Vec};
 
 use paxos_messages::{
-    Fact, Memory, Observed, Phase, Slot, Vote,
+    Fact, Memory, Observed, Phase, Slot, Tunable, Vote,
     multi::{Entry, Message, Output, Request, Timer, Until},
 };
 use paxos_process::Value;
@@ -56,10 +56,7 @@ impl<V: Value> Observed for Replica<V> {
 
     fn without_memory(&self, life: u64) -> Option<Self> {
         let leased = self.detector.is_leased();
-        let new = Self::without_memory(self.id, self.quorums, self.options, life)
-            .leased(leased)
-            .with_overlapping_reads(self.has_overlapping_reads())
-            .with_receipts(self.has_receipts());
+        let new = Self::without_memory(self.id, self.quorums, self.options, life).leased(leased).tuned(self.tuning());
         let new = Self { thrifty: self.thrifty.clone(), ..new };
         Some(self.members.commands().into_iter().fold(new, Self::changeable))
     }

@@ -11,9 +11,10 @@ mod job;
 mod thread;
 mod writer;
 
+use paxos_host::writer::Activity;
 use paxos_process::{Effects, Event, EventOf, NodeId, NodeSet, Outgoing, Past, Process};
 
-use self::writer::{Activity, Writer};
+use self::writer::Writer;
 pub(crate) use self::{job::Desk, thread::DiskThread};
 use crate::{Answers, Disk, Local, Observer, Outbox};
 
@@ -69,7 +70,7 @@ pub(crate) fn run<P: Process, D: Disk<P::Record, Error: Into<E>>, E>(
         writer.work(activity, process, &mut around)?; // sends the votes whose records are stable
         out.timers.iter().for_each(|operation| around.observer.timing(*operation));
         if around.observer.stepped(process) {
-            writer.raise_version()?;
+            writer.raise_version(process, &mut around)?;
         }
         around.local.timers(&mut out.timers, process);
 

@@ -71,7 +71,7 @@ pub(crate) struct Listener {
 
 /// The role of a caller that has finished the handshake. For a client or an operator, also the permit for its
 /// connection.
-type Admitted = (Role, Option<OwnedSemaphorePermit>);
+type Admitted = (Hello, Option<OwnedSemaphorePermit>);
 
 impl Listener {
     pub(crate) fn new(own: Own, peers: NodeSet, process: Arc<dyn Recipient>, keeps_file_limit: bool) -> Self {
@@ -136,11 +136,12 @@ impl Listener {
             self.count_plaintext(from);
         }
         let ended = match accepted {
-            Ok(((Role::Peer { id, membership, .. }, _), channel)) => {
+            Ok(((Hello { role: Role::Peer { id, membership, .. }, fields, .. }, _), channel)) => {
                 let (_limits_leases, longer_leases_end) = self.own.leases.connected(connection, &membership);
-                self.receive_messages(id, channel, longer_leases_end).await
+                let reads_last_sync = fields.is_some_and(|fields| fields.reads_last_sync());
+                self.receive_messages(id, reads_last_sync, channel, longer_leases_end).await
             }
-            Ok(((role, _place), channel)) => {
+            Ok(((Hello { role, .. }, _place), channel)) => {
                 self.process.serve(stats, connection, role == Role::Operator, channel, self.limits).await
             }
             Err(error) => Err(error),
@@ -221,7 +222,7 @@ impl Listener {
             Role::Client => Some(self.place(&self.clients, self.places.clients, "clients")?),
             Role::Operator => Some(self.place(&self.operators, self.places.operators, "operators")?),
         };
-        Ok((hello.role.clone(), place))
+        Ok((hello.clone(), place))
     }
 
     fn place(&self, of: &Arc<Semaphore>, most: usize, roles: &str) -> Result<OwnedSemaphorePermit, ReadError> {
@@ -235,6 +236,7 @@ impl Listener {
     async fn receive_messages(
         &self,
         peer: NodeId,
+        reads_last_sync: bool,
         channel: Channel<Stream>,
         begin: Option<Instant>,
     ) -> Result<(), ReadError> {
@@ -246,7 +248,7 @@ impl Listener {
         let Channel { mut stream, mut inbound, seal, .. } = channel;
         let (mut reader, mut writer) = stream.split();
         let pinged = Notify::new();
-        let heartbeats = self.send_heartbeats(peer, &pinged, &mut writer, Outbound::new(seal));
+        let heartbeats = self.send_heartbeats(peer, reads_last_sync, &pinged, &mut writer, Outbound::new(seal));
         let heard = |Heard { count, bytes, past }| {
             self.own.pasts.heard(peer, past);
             stats.peer(peer, |counts| {
@@ -284,6 +286,7 @@ impl Listener {
     async fn send_heartbeats(
         &self,
         peer: NodeId,
+        reads_last_sync: bool,
         pinged: &Notify,
         writer: &mut &Stream,
         mut out: Outbound,
@@ -298,7 +301,12 @@ impl Listener {
                 () = sleep(PAST_HEARTBEAT), if is_read => {}
                 () = pinged.notified() => {
                     let pong = Pong { sync: self.own.stats.pace().sync(), delay: self.delay };
-                    out.push(&(Past::NONE, pong)).expect("a pong is short");
+                    let pushed = if reads_last_sync {
+                        out.push(&(Past::NONE, pong, self.own.stats.last_sync()))
+                    } else {
+                        out.push(&(Past::NONE, pong))
+                    };
+                    pushed.expect("a pong is short");
                     out.write_to(writer).await?; // a past must not share its frame
                 }
             }

@@ -15,6 +15,8 @@ use crate::Disk;
 pub struct Stats {
     counts: Arc<Mutex<Counts>>,
     pace: Arc<Mutex<Pace>>,
+    /// When the running sync has begun.
+    sync_began: Arc<Mutex<Option<Instant>>>,
 }
 
 /// The values of the counters. When a node starts, `log_bytes` is the length of its log, and all other counters are 0.
@@ -96,7 +98,11 @@ impl Stats {
     #[must_use]
     pub fn new(peers: impl IntoIterator<Item = NodeId>) -> Self {
         let peers = peers.into_iter().map(|peer| (peer, PeerCounts::default())).collect();
-        Self { counts: Arc::new(Mutex::new(Counts { peers, ..Counts::default() })), pace: Arc::default() }
+        Self {
+            counts: Arc::new(Mutex::new(Counts { peers, ..Counts::default() })),
+            pace: Arc::default(),
+            sync_began: Arc::default(),
+        }
     }
 
     /// The current values.
@@ -111,10 +117,26 @@ impl Stats {
         self.pace().slowest()
     }
 
-    /// The connected peers whose last syncs took less than half of [`Syncs::LONG`]. A leader can hand over to them.
+    /// The connected peers whose last syncs took less than half of [`Syncs::LONG`].
     #[must_use]
     pub fn peers_with_working_disks(&self) -> NodeSet {
         self.pace().syncing_within(Syncs::LONG / 2)
+    }
+
+    /// What `peer` has reported as [`Delay::last_sync`], if it is connected.
+    #[must_use]
+    pub fn last_sync_of(&self, peer: NodeId) -> Option<Duration> {
+        self.pace().of_peer(peer).map(|delay| delay.last_sync)
+    }
+
+    /// The same for this node.
+    pub(crate) fn last_sync(&self) -> Duration {
+        let running = self.sync_began().map_or(Duration::ZERO, |began| began.elapsed());
+        self.pace().last_sync().max(running)
+    }
+
+    fn sync_began(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.sync_began.lock().expect("the lock is never poisoned")
     }
 
     /// Locks the measured delays, which the links, the disk and the clock share.
@@ -168,9 +190,11 @@ impl<R, D: Disk<R>> Disk<R> for Measured<D> {
 
     fn sync(&mut self) -> Result<(), D::Error> {
         let start = Instant::now();
+        *self.stats.sync_began() = Some(start);
         self.disk.sync()?;
         let time = start.elapsed();
         self.stats.pace().synced(time);
+        *self.stats.sync_began() = None;
         let mut counts = self.stats.lock();
         counts.syncs += 1;
         counts.sync_time += time;

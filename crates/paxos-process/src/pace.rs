@@ -36,6 +36,7 @@ pub struct Pace {
     /// The delays of the peers that answer now.
     peers: BTreeMap<NodeId, Delay>,
     sync: Duration,
+    last_sync: Duration,
     failed_ballots: u32,
 }
 
@@ -47,6 +48,8 @@ pub struct Delay {
     pub round_trip: Duration,
     /// The time for a sync.
     pub sync: Duration,
+    /// The time of the last sync, or of the running one if this is longer. Unlike `sync`, it shows a stall.
+    pub last_sync: Duration,
 }
 
 impl Pace {
@@ -58,9 +61,23 @@ impl Pace {
         };
     }
 
-    /// Notes the time of a sync of this node. A slow one counts at once, and is forgotten after a few quick ones.
+    /// Notes the time of a sync of this node. Two slow ones in a row count, and are forgotten after a few quick ones. A single one
+    /// was a stall, and the election after it must not wait for a disk that is quick again.
     pub fn synced(&mut self, time: Duration) {
-        self.sync = time.min(SLOWEST).max(self.sync / 4);
+        self.sync = time.min(self.last_sync).min(SLOWEST).max(self.sync / 4);
+        self.last_sync = time;
+    }
+
+    /// The time of the last sync of this node.
+    #[must_use]
+    pub const fn last_sync(&self) -> Duration {
+        self.last_sync
+    }
+
+    /// The delay of `peer`, if it is connected.
+    #[must_use]
+    pub fn of_peer(&self, peer: NodeId) -> Option<Delay> {
+        self.peers.get(&peer).copied()
     }
 
     /// The time that a sync of this node probably takes. The peers need it for [`measured`](Self::measured).
@@ -69,10 +86,10 @@ impl Pace {
         self.sync
     }
 
-    /// The connected peers whose syncs take less than `time`.
+    /// The connected peers whose last syncs took less than `time`.
     #[must_use]
     pub fn syncing_within(&self, time: Duration) -> NodeSet {
-        self.peers.iter().filter(|(_, delay)| delay.sync < time).map(|(peer, _)| *peer).collect()
+        self.peers.iter().filter(|(_, delay)| delay.last_sync < time).map(|(peer, _)| *peer).collect()
     }
 
     /// A timer has fired while it waited for this.
@@ -156,7 +173,7 @@ impl Delay {
     /// Each time counts up to two seconds. A longer one was probably an outage.
     #[must_use]
     pub fn new(round_trip: Duration, sync: Duration) -> Self {
-        Self { round_trip: round_trip.min(SLOWEST), sync: sync.min(SLOWEST) }
+        Self { round_trip: round_trip.min(SLOWEST), sync: sync.min(SLOWEST), last_sync: sync }
     }
 
     /// The shortest election timeout that works. An election takes two round trips and two syncs, and each of these syncs can
@@ -190,6 +207,16 @@ mod tests {
         assert_eq!(shortest(&mut pace, Wait::Leader), 200);
         pace.measured(NodeId(3), None);
         assert_eq!([Wait::Contact, Wait::Leader].map(|wait| shortest(&mut pace, wait)), [3_000, 5_000]);
+    }
+
+    #[test]
+    fn one_slow_sync_is_a_stall_and_two_are_a_slow_disk() {
+        let mut pace = Pace::default();
+        let after = |time| {
+            pace.synced(time * MS);
+            shortest(&mut pace, Wait::Contact)
+        };
+        assert_eq!([900, 1, 900, 900, 1, 1, 1].map(after), [200, 200, 200, 4_500, 1_125, 281, 200]);
     }
 
     #[test]

@@ -5,7 +5,8 @@ use core::time::Duration;
 /// Lets a process work while a slow disk syncs (Ongaro's dissertation, 2014, §10.2.1). Real nodes and the simulator use the
 /// same three rules:
 ///
-/// 1. **A driver waits for a quick disk**, because the inputs of this time make the next batch. It does not wait for a slow disk. See [`patience`](Self::patience).
+/// 1. **A driver waits for a quick disk**, because the inputs of this time make the next batch. It does not wait for a slow disk, and
+///    only briefly for one that stalls. See [`patience`](Self::patience).
 /// 2. **A slow disk pauses between two syncs**, if votes have missed the first one. See [`pause`](Self::pause).
 /// 3. **The work during a sync is limited.** A leader hands over when its disk [is behind](Self::is_behind), and a little later
 ///    every process [must wait](Self::must_wait). So a node with a hung disk does not look healthy for long.
@@ -26,15 +27,15 @@ impl Syncs {
         self.mean = (7 * self.mean + time.min(10 * QUICK)) / 8;
     }
 
-    /// How long the process waits for the next sync before it goes on. With `None`, it waits until the end, so it saves the
-    /// time to wake a second thread.
+    /// How long the process waits for the next sync before it goes on. It is never `None`, which would mean until the end: a
+    /// disk that has been quick until now can stall, and a follower that answers no heartbeats makes its leader step down.
     ///
     /// `is_urgent` is whether the sync delays a decision: another node waits for a vote, or this node decides alone. The
-    /// sync of a leader is not urgent, because its followers sync at the same time. So a leader never waits long, even if its
-    /// disk has been quick until now.
+    /// sync of a leader is not urgent, because its followers sync at the same time.
     #[must_use]
     pub fn patience(&self, is_urgent: bool) -> Option<Duration> {
-        if QUICK < self.mean { Some(Duration::ZERO) } else { (!is_urgent).then_some(QUICK) }
+        let of_quick_disk = if is_urgent { 10 * QUICK } else { QUICK };
+        Some(if QUICK < self.mean { Duration::ZERO } else { of_quick_disk })
     }
 
     /// If votes already wait when a sync ends, the next one begins with the next vote, but at the latest after this time.
@@ -70,13 +71,13 @@ mod tests {
     const MS: Duration = Duration::from_millis(1);
 
     #[test]
-    fn a_process_waits_only_for_a_quick_disk_and_a_leader_never_for_long() {
+    fn a_process_waits_only_for_a_quick_disk_and_never_for_long() {
         let mut syncs = Syncs::default();
         let mut after = |count, time| {
             (0..count).for_each(|_| syncs.synced(time));
             (syncs.patience(true), syncs.patience(false), !syncs.pause().is_zero())
         };
-        let (quick, slow) = ((None, Some(QUICK), false), (Some(Duration::ZERO), Some(Duration::ZERO), true));
+        let (quick, slow) = ((Some(20 * MS), Some(QUICK), false), (Some(Duration::ZERO), Some(Duration::ZERO), true));
         assert_eq!([after(50, MS / 2), after(1, 10 * MS), after(1, 10 * MS)], [quick, quick, slow]);
         assert_eq!([after(50, MS / 2), after(1, 60_000 * MS), after(5, MS / 2)], [quick, slow, quick]);
     }

@@ -4,8 +4,8 @@ use std::hash::Hash;
 
 use paxos_cas as cas;
 use paxos_catalogue::{
-    ENTRIES, Entry, Make, Options, Protocol, Purpose, Registered, StoreNode, Subject, Visitor, acceptors, find,
-    has_early_answers, has_receipts, has_short_waits,
+    ENTRIES, Entry, Make, Options, Protocol, Purpose, Registered, StoreNode, Subject, Tuning, Visitor, acceptors, find,
+    tuning,
 };
 use paxos_quorums::{Quorums, Rule};
 use paxos_sim::{Header, Invariant, Scriptable, Setting, World};
@@ -78,49 +78,39 @@ pub fn enter<W: InWorld>(header: &Header, what: W) -> Result<W::Output, String> 
         (true, false) => ".changeable(paxos_members::Commands::text())",
         (true, true) => ".changeable(Batch::CHANGES)",
     };
-    let (receipts, early_answers, short_waits) =
-        (has_receipts(header), has_early_answers(header), has_short_waits(header));
-    let replica = replica(entry, &options, &acceptors)
-        + if receipts { ".with_receipts(true)" } else { "" }
-        + if early_answers { ".with_early_answers(true)" } else { "" }
-        + if short_waits && entry.purpose == Purpose::Log { OVERLAPPING } else { "" }
-        + changeable;
-    let kind = if is_store { of_store(entry, &replica, &options, short_waits) } else { of_replica(entry, replica) };
-    let inside = Inside { what, setting, quorums, kind, receipts, early_answers, short_waits };
+    let replica = replica(entry, &options, &acceptors) + changeable;
+    let kind = if is_store { of_store(entry, &replica, &options) } else { of_replica(entry, replica) };
+    let inside = Inside::new(header, what, quorums, kind);
     Ok(paxos_catalogue::enter(name, &options, Correct(inside)).expect("the protocol is in the catalogue"))
 }
 
 /// Runs an operation in a simulated cluster, with the processes of any protocol.
 pub struct Inside<W> {
-    /// The operation.
-    pub what: W,
-    /// The settings of the cluster.
-    pub setting: Setting,
-    /// The quorums that the processes use.
-    pub quorums: Quorums,
-    /// The description of the processes.
-    pub kind: Kind,
-    /// Whether the leader of a store uses receipts.
-    pub receipts: bool,
-    /// Whether its followers answer heartbeats during a sync.
-    pub early_answers: bool,
-    /// Whether reads overlap, and fetches are quick.
-    pub short_waits: bool,
+    what: W,
+    setting: Setting,
+    quorums: Quorums,
+    kind: Kind,
+    tuning: Tuning,
+}
+
+impl<W> Inside<W> {
+    /// Will run `what` in the cluster of `header`. Its processes use `quorums`. `kind` describes them, except for their tuning.
+    pub fn new(header: &Header, what: W, quorums: Quorums, mut kind: Kind) -> Self {
+        let tuning = tuning(header);
+        if tuning != Tuning::NONE {
+            kind.make += &format!(".tuned(Tuning::named(&{:?}))", tuning.names().collect::<Vec<_>>());
+            kind.uses.push("paxos_sim::{Tunable, Tuning}");
+            kind.uses.sort_unstable();
+        }
+        Self { what, setting: header.setting(), quorums, kind, tuning }
+    }
 }
 
 impl<W: InWorld> Visitor<String> for Inside<W> {
     type Output = W::Output;
 
-    fn wants_receipts(&self) -> bool {
-        self.receipts
-    }
-
-    fn wants_early_answers(&self) -> bool {
-        self.early_answers
-    }
-
-    fn wants_short_waits(&self) -> bool {
-        self.short_waits
+    fn tuning(&self) -> Tuning {
+        self.tuning
     }
 
     fn any<P: Subject>(self, make: impl Make<P>) -> W::Output {
@@ -135,16 +125,8 @@ struct Correct<W>(Inside<W>);
 impl<W: InWorld> Visitor<String> for Correct<W> {
     type Output = W::Output;
 
-    fn wants_receipts(&self) -> bool {
-        self.0.receipts
-    }
-
-    fn wants_early_answers(&self) -> bool {
-        self.0.early_answers
-    }
-
-    fn wants_short_waits(&self) -> bool {
-        self.0.short_waits
+    fn tuning(&self) -> Tuning {
+        self.0.tuning
     }
 
     /// A script can have any length. The runs of the catalogue and of the page are short, and list all changes.
@@ -203,31 +185,27 @@ fn of_replica(entry: &Entry, replica: String) -> Kind {
     Kind::new(vec![entry.replica], process, replica)
 }
 
-/// The same call sets this option of a replica and of its store.
-const OVERLAPPING: &str = ".with_overlapping_reads(true)";
-
 /// The Rust code for a store on this replica, and its invariants.
-fn of_store(entry: &Entry, replica: &str, options: &Options, short_waits: bool) -> Kind {
+fn of_store(entry: &Entry, replica: &str, options: &Options) -> Kind {
     if entry.purpose == Purpose::Registers {
         return Kind::new(vec!["paxos_registers::Registers"], "Registers", "Registers::new(id, quorums)".to_owned());
     }
     let mut uses = vec!["paxos_kv::{Batch, Options, Service}", entry.replica];
     uses.sort_unstable();
     let changeable = if replica.contains(".changeable(") { ".changeable()" } else { "" };
-    let (quick, overlapping) = if short_waits { (".with_quick_fetches(true)", OVERLAPPING) } else { ("", "") };
     let kind = match entry.purpose {
         Purpose::Graph => {
             let limits = match (options.store.pipeline, options.store.batch_commands) {
                 (0, _) => String::new(),
                 (pipeline, batch) => format!(".pipelining({pipeline}, {batch}).sending_once(Egalitarian::LONG)"),
             };
-            let store = replica.replace("Replica", "Egalitarian") + &limits + quick;
+            let store = replica.replace("Replica", "Egalitarian") + &limits;
             Kind::new(vec!["paxos_registers::Egalitarian"], "Egalitarian", store)
         }
         _ => Kind::new(
             uses,
             "Service<Replica<Batch>>",
-            format!("Service::new({replica}, {:?}){overlapping}{changeable}", options.store),
+            format!("Service::new({replica}, {:?}){changeable}", options.store),
         ),
     };
     Kind {

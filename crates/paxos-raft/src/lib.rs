@@ -51,6 +51,7 @@
 //! | `progress.rs`, `catch_up.rs` | what the leader sends next to each follower, and snapshots |
 //! | `restart.rs`, `past.rs` | replay and checkpoints, and the numbers by which nodes notice an old copy of their data |
 //! | `extensions.rs` | where the paper meets the extensions below |
+//! | `tuning.rs` | which of them a real node turns on: [`Tuning`] |
 //! | `reads.rs`, `replica/leases.rs` | reads that add no entry, [`Replica::with_overlapping_reads`], and reads without messages: [`Replica::leased`] |
 //! | `replica/bookmark.rs` | the chosen entries after a restart without a leader: [`Replica::with_bookmark`] |
 //! | `replica/repeats.rs` | no copies of entries that still wait for a full link: [`Replica::with_receipts`] |
@@ -132,6 +133,7 @@ mod extensions;
 mod joined;
 mod reads;
 mod transfer;
+mod tuning;
 
 mod observed;
 
@@ -139,7 +141,7 @@ pub use log::Log;
 pub use message::{Effects, Event, Message, Position, Record, Term};
 pub use paxos_leader::Options;
 pub use paxos_members as members;
-pub use paxos_messages as messages;
+pub use paxos_messages::{self as messages, Tunable, Tuning};
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 pub use replica::Replica;

@@ -10,7 +10,7 @@ use paxos_kv::{
     Ask, Batch, Command, Failure, Fold, Found, Operation, Outcome, Output, Page, Query, Reply, Request, SessionId,
     Status,
 };
-use paxos_messages::{Fact, Memory, Observed, Phase, Slot, multi::Entry};
+use paxos_messages::{Fact, Memory, Observed, Phase, Slot, Tunable, Tuning, multi::Entry};
 use paxos_process::{BulkId, EffectsOf, Event, EventOf, MissingPast, NodeId, NodeSet, Past, Process, Wait};
 use paxos_quorums::Quorums;
 
@@ -263,6 +263,12 @@ impl Egalitarian {
             }
             self.line_up(key);
         }
+    }
+}
+
+impl Tunable for Egalitarian {
+    fn tuned(self, tuning: Tuning) -> Self {
+        Self { replica: self.replica.tuned(tuning), ..self }
     }
 }
 

@@ -93,6 +93,7 @@ pub use diagram::Diagram;
 pub use golden::golden;
 pub use invariants::{History, Invariant};
 pub use minimise::{Smaller, minimise, minimise_steps, minimise_within};
+pub use paxos_messages::{Tunable, Tuning};
 #[cfg(feature = "random")]
 pub use paxos_run::Recorder;
 pub use paxos_run::{Disk, Loopback, Scriptable, Setting};

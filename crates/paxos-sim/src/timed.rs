@@ -37,6 +37,7 @@ mod links;
 mod machine;
 mod network;
 mod old_copy;
+mod outage;
 mod pacing;
 mod shrink;
 mod store;
@@ -124,11 +125,17 @@ pub trait System {
         false
     }
 
-    /// Whether a node goes on while a slow disk syncs, as a real node does: see [`Syncs`](paxos_process::Syncs). But a simulated
-    /// leader does not hand over when its disk is behind. By default, it does so in all runs with [aims](Self::aims), because the
+    /// Whether a node goes on while a slow disk syncs, as a real node does: see [`Syncs`](paxos_process::Syncs). A leader then also
+    /// [hands over](Load::hand_over) when its disk is behind. By default, this happens in all runs with [aims](Self::aims), because the
     /// other runs must be lists of choices.
     fn works_during_syncs(&self) -> bool {
         !self.aims().is_empty()
+    }
+
+    /// The longest setting of the election timeout, if the run should judge its outages. This needs a log with a leader, and a load
+    /// with steady requests. While no fault lasts, a new slot must then be learned within an ordinary election.
+    fn election_timeout(&self) -> Option<Duration> {
+        None
     }
 
     /// The rules for storage on disk.
@@ -178,6 +185,11 @@ pub trait Load<P: Observed> {
     /// Appends requests that cannot wait for the next call of [`ask`](Self::ask), because they aim at the moment after an
     /// event.
     fn react(&mut self, _requests: &mut Vec<(NodeId, P::Request)>) {}
+
+    /// The request with which a leader hands over to `successor`. By default, there is none.
+    fn hand_over(&self, _successor: NodeId) -> Option<P::Request> {
+        None
+    }
 
     /// Called after each event of the run.
     fn see(&mut self, now: Duration, happening: &Happening<'_, P>);

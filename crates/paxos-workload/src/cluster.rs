@@ -47,6 +47,8 @@ pub struct Mix {
     pub without_snapshots: bool,
     /// The faults that aim at rare moments. The load then aims its requests too.
     pub aims: Vec<Aim>,
+    /// The run judges how long its outages last. This needs a log with a leader.
+    pub judges_outages: bool,
 }
 
 impl<F, L> Cluster<F, L> {
@@ -127,6 +129,16 @@ where
 
     fn aims(&self) -> &[Aim] {
         &self.mix.aims
+    }
+
+    /// Longer timers make elections rarer, so only the runs that test them have them.
+    fn measures_delays(&self) -> bool {
+        self.mix.aims.contains(&Aim::DiskStall)
+    }
+
+    fn election_timeout(&self) -> Option<Duration> {
+        let timeouts = self.mix.elections.values().map(|election| *election.end());
+        Some(timeouts.fold(*Timeouts::default().election.end(), Duration::max)).filter(|_| self.mix.judges_outages)
     }
 
     fn joins(&self) -> bool {

@@ -196,6 +196,10 @@ impl<M: StateMachine, N: OwnNode<Machine = M>> Load<N> for CustomLoad<M> {
         Some(now + Duration::from_millis(self.rng.random_range(1..=40)))
     }
 
+    fn hand_over(&self, successor: NodeId) -> Option<Request> {
+        Some(Request::Transfer(successor))
+    }
+
     fn see(&mut self, _: Duration, happening: &Happening<'_, N>) {
         match happening {
             Happening::Told(id, Output::Leads { .. }) => _ = self.leads.insert(*id),

@@ -33,7 +33,7 @@ mod operator;
 
 use std::{iter::successors, ops::Range, panic::RefUnwindSafe, sync::Arc};
 
-use paxos_kv::{Custom, NodePart, Program, Service, StateMachine};
+use paxos_kv::{Custom, NodePart, Program, Service, StateMachine, Tunable, Tuning};
 use paxos_multi::Replica;
 use paxos_sim::timed::simulate;
 use rand::{RngExt, SeedableRng};
@@ -53,13 +53,21 @@ pub struct Simulation<M: StateMachine> {
     command: Draw<M::Command>,
     query: Draw<Option<M::Query>>,
     invariants: Vec<Invariant<M>>,
+    tuning: Tuning,
+}
+
+/// By default, the simulated nodes have the tuning of real ones.
+impl<M: StateMachine> Tunable for Simulation<M> {
+    fn tuned(self, tuning: Tuning) -> Self {
+        Self { tuning, ..self }
+    }
 }
 
 impl<M: StateMachine> Simulation<M> {
     /// `command` turns a random number into a command. Equal numbers must give equal commands.
     pub fn new(command: impl Fn(u64) -> M::Command + Send + Sync + RefUnwindSafe + 'static) -> Self {
         let command = Arc::new(move |number| readable(command(number), "command", number));
-        Self { command, query: Arc::new(|_| None), invariants: Vec::new() }
+        Self { command, query: Arc::new(|_| None), invariants: Vec::new(), tuning: Tuning::SHIPPED }
     }
 
     /// Lets the clients send queries too. `query` turns a random number into one.
@@ -120,7 +128,8 @@ impl<M: StateMachine> Simulation<M> {
         // The clients have the same numbers for their commands in all runs.
         let (command, offset) = (Arc::clone(&self.command), rng.random::<u64>() >> 16);
         let command = Arc::new(move |number| command(number ^ offset));
-        let make = |id, quorums| Service::<_, Custom<M, P>>::of(Replica::new(id, quorums, OPTIONS), STORE);
+        let make =
+            |id, quorums| Service::<_, Custom<M, P>>::of(Replica::new(id, quorums, OPTIONS), STORE).tuned(self.tuning);
         let plain = own_cluster::<M, _>(3, make, command, Arc::clone(&self.query));
 
         // Some runs upgrade at once, and others a large state.

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use paxos_catalogue::{Make, Options, StoreNode, Visitor, enter};
+use paxos_catalogue::{Make, Options, StoreNode, Tuning, Visitor, enter};
 use paxos_kv::Service;
 use paxos_quorums::Quorums;
 use serde::{Deserialize, Serialize};
@@ -161,16 +161,8 @@ struct Order<'a> {
 impl Visitor<String> for Order<'_> {
     type Output = Result<Outcome, String>;
 
-    fn wants_receipts(&self) -> bool {
-        true
-    }
-
-    fn wants_early_answers(&self) -> bool {
-        true
-    }
-
-    fn wants_short_waits(&self) -> bool {
-        true
+    fn tuning(&self) -> Tuning {
+        Tuning::SHIPPED
     }
 
     fn store<P: StoreNode>(self, make: impl Make<P>) -> Self::Output {

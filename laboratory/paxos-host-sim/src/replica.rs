@@ -2,7 +2,7 @@
 
 use std::{any::Any, collections::BTreeMap, convert::Infallible, mem, rc::Rc, time::Duration};
 
-use paxos_catalogue::{Make, StoreNode, Visitor, enter_with};
+use paxos_catalogue::{Make, StoreNode, Tuning, Visitor, enter_with};
 use paxos_host::start::data::Records;
 use paxos_kv::{Output, Request, Store};
 use paxos_members::{Configuration, Report};
@@ -92,16 +92,8 @@ impl Recipe<'_> {
 impl Visitor<String> for Recipe<'_> {
     type Output = Box<dyn Replica>;
 
-    fn wants_receipts(&self) -> bool {
-        true
-    }
-
-    fn wants_early_answers(&self) -> bool {
-        true
-    }
-
-    fn wants_short_waits(&self) -> bool {
-        true
+    fn tuning(&self) -> Tuning {
+        Tuning::SHIPPED
     }
 
     fn store<R: StoreNode>(self, make: impl Make<R>) -> Self::Output {
@@ -111,7 +103,7 @@ impl Visitor<String> for Recipe<'_> {
             process = process.without_memory(seed).expect("the protocol has a recovery");
         }
         let bookmark = log.bookmark.iter().filter(|_| !log.records.is_empty()).map(typed);
-        process = bookmark.fold(process.measured(), R::with_bookmark);
+        process = bookmark.fold(process, R::with_bookmark);
         log.records.iter().for_each(|(record, _)| process.replay(typed(record)));
         (log.synced, log.is_syncing) = (log.records.len(), false);
         Box::new(Typed {

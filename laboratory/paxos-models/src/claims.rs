@@ -5,12 +5,13 @@ mod coordination;
 mod epaxos;
 mod log;
 mod members;
+mod shipped;
 
 use std::{io, path::Path};
 
 use paxos::cas::Edit;
 use paxos_check::{Checkable, Limits, Progress, Report, Verdict, check, check_with_file};
-use paxos_messages::{multi, single::Request};
+use paxos_messages::{Tunable, Tuning, multi, single::Request};
 use paxos_process::{NodeId, NodeSet, Process as _};
 use paxos_quorums::Quorums;
 use paxos_sim::{Bounds, Disk, Loopback, Setting, World};
@@ -20,6 +21,7 @@ pub use coordination::{Holder, coordination, late_expiry};
 pub use epaxos::epaxos;
 pub use log::{instances, multi, raft, small};
 pub use members::{Unanswered, changeable, members};
+pub use shipped::{Apart, shipped};
 
 use crate::changed::{Change, Changed};
 
@@ -37,8 +39,12 @@ pub enum Protocol {
     Quiet(Bounds<multi::Request<char>>),
     /// The same as `Quiet`, but the leader is thrifty: it sends its proposals only to as many acceptors as it needs.
     Thrifty(Bounds<multi::Request<char>>),
+    /// Multi-Paxos in a network that is [`Apart`].
+    Apart(Bounds<multi::Request<char>>),
     /// Multi-Paxos whose members change. The log begins with this many of the nodes: see [`changeable`].
     Changing(u8, Bounds<multi::Request<char>>),
+    /// The same as `Changing`, but the answers to heartbeats are not lost.
+    Answered(u8, Bounds<multi::Request<char>>),
     /// Multi-Paxos in one file, with its layer for reads.
     Small(Bounds<multi::Request<char>>),
     /// A log without a leader, in which Basic Paxos decides each slot.
@@ -47,6 +53,8 @@ pub enum Protocol {
     OfFast(Bounds<multi::Request<char>>),
     /// Raft.
     Raft(Bounds<multi::Request<char>>),
+    /// Raft in a network that is [`Apart`].
+    RaftApart(Bounds<multi::Request<char>>),
     /// Raft whose members change. The log begins with node 1 alone, and a change is its text.
     Joint(Bounds<multi::Request<String>>),
     /// CASPaxos.
@@ -69,6 +77,8 @@ pub struct Claim {
     pub setting: Setting,
     /// The protocol and the bounds.
     pub protocol: Protocol,
+    /// The switches of Multi-Paxos and Raft.
+    pub tuning: Tuning,
     /// The maximum number of choices in a run. `None` means that there is no maximum, so the search is exhaustive.
     pub depth: Option<usize>,
     /// The expected number of distinct states.
@@ -83,12 +93,17 @@ pub struct Claim {
 impl Claim {
     /// A search of all runs that is small enough for the tests. [`about`](Self::about) adds the description.
     const fn new(name: &'static str, setting: Setting, protocol: Protocol, states: usize) -> Self {
-        Self { name, what: "", setting, protocol, depth: None, states, quick: true, large: false }
+        Self { name, what: "", setting, protocol, tuning: Tuning::NONE, depth: None, states, quick: true, large: false }
     }
 
     /// Describes the runs of this claim.
     fn about(self, what: &'static str) -> Self {
         Self { what, ..self }
+    }
+
+    /// The same claim about replicas with the tuning of a real node.
+    fn shipped(self) -> Self {
+        Self { tuning: Tuning::SHIPPED, ..self }
     }
 
     /// The same claim about runs of at most `depth` choices.
@@ -127,7 +142,8 @@ impl Claim {
         use paxos::{instances, multi, raft, small};
         let limits = Limits { depth: self.depth.unwrap_or(usize::MAX), ..limits.clone() };
         let (search, options) = (Search { setting: self.setting, limits, file, tell }, multi::Options::default());
-        let log = |id, quorums| multi::Replica::new(id, quorums, options);
+        let log = |id, quorums| multi::Replica::new(id, quorums, options).tuned(self.tuning);
+        let raft = |id, quorums| raft::Replica::new(id, quorums, options).tuned(self.tuning);
         match &self.protocol {
             Protocol::Basic(bounds) => search.run("basic", bounds, paxos::basic::Replica::new),
             Protocol::Fast(bounds) => search.run("fast", bounds, paxos::fast::Replica::new),
@@ -137,7 +153,13 @@ impl Claim {
             }
             Protocol::Thrifty(bounds) => search
                 .run("multi, quiet, thrifty", bounds, |id, quorums| Changed(log(id, quorums).thrifty(true), Quiet)),
+            Protocol::Apart(bounds) => {
+                search.run("multi, apart", bounds, |id, quorums| Changed(log(id, quorums), Apart(id)))
+            }
             Protocol::Changing(first, bounds) => search.run("multi, changing", bounds, |id, _| changeable(id, *first)),
+            Protocol::Answered(first, bounds) => {
+                search.run("multi, changing, answered", bounds, |id, _| changeable(id, *first).0.tuned(self.tuning))
+            }
             Protocol::Small(bounds) => {
                 search.run("small", bounds, |id, quorums| small::Reads::new(small::Replica::new(id, quorums)))
             }
@@ -147,11 +169,14 @@ impl Claim {
             Protocol::OfFast(bounds) => {
                 search.run("log of fast", bounds, |id, quorums| instances::OfFast::new(id, quorums, options))
             }
-            Protocol::Raft(bounds) => {
-                search.run("raft", bounds, |id, quorums| raft::Replica::new(id, quorums, options))
+            Protocol::Raft(bounds) => search.run("raft", bounds, raft),
+            Protocol::RaftApart(bounds) => {
+                search.run("raft, apart", bounds, |id, quorums| Changed(raft(id, quorums), Apart(id)))
             }
             Protocol::Joint(bounds) => search.run("raft, changing", bounds, |id, _| {
-                raft::Replica::new(id, majority(1), options).changeable(raft::members::Commands::text())
+                raft::Replica::new(id, majority(1), options)
+                    .changeable(raft::members::Commands::text())
+                    .tuned(self.tuning)
             }),
             Protocol::Cas(bounds) => search.run("cas", bounds, Register::new),
             Protocol::Epaxos(start, bounds) => search.run_from("epaxos", bounds, &epaxos::after(start, self.setting)),
@@ -245,11 +270,11 @@ pub fn rivals(proposers: u8) -> Bounds<Request<char>> {
     Bounds::requests((1..=proposers.min(26)).map(request).collect())
 }
 
-/// All claims: those of Basic Paxos, Fast Paxos, Multi-Paxos and its changes, logs without a leader, Raft, CASPaxos,
-/// Egalitarian Paxos and the coordination service.
+/// All claims: those of Basic Paxos, Fast Paxos, Multi-Paxos and its changes, logs without a leader, Raft, the tuning of
+/// a real node, CASPaxos, Egalitarian Paxos and the coordination service.
 #[must_use]
 pub fn all() -> Vec<Claim> {
-    let all = [basic(), fast(), small(), multi(), members(), instances(), raft(), cas(), epaxos()].concat();
+    let all = [basic(), fast(), small(), multi(), members(), instances(), raft(), shipped(), cas(), epaxos()].concat();
     #[cfg(feature = "coordination")]
     let all = [all, coordination()].concat();
     all

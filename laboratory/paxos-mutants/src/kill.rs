@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use paxos_catalogue::StoreNode;
+use paxos_catalogue::{StoreNode, Tuning};
 use paxos_check::{Limits, Progress, Report, Verdict, check};
 use paxos_sim::{Invariant, write_path};
 
@@ -90,6 +90,10 @@ struct Searching<'a>(Search, &'a mut dyn FnMut(&Progress));
 
 impl Visitor<char> for Searching<'_> {
     type Output = Found;
+
+    fn tuning(&self) -> Tuning {
+        self.0.scenario.tuning
+    }
 
     /// Without this method, the checker would be compiled for six stores, also into the page of the book.
     fn store<P: StoreNode>(self, _: impl Make<P>) -> Found {

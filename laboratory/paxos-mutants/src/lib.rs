@@ -71,6 +71,7 @@
 //! | the node that the failure detector names is the leader, without promises | M13 |
 //! | a command is acknowledged when its slot is chosen, although the slot may contain another command | M17 |
 //! | a leader whose value was not chosen continues to report chosen slots in its old ballot | L7 |
+//! | with overlapping reads, an old answer confirms a new read, or one confirmation releases all reads | L12, L13 |
 //! | a node that has lost its disk comes back as if it were new | M19 |
 //! | a leader that is replaced reports its proposed commands as not done | S3 |
 //! | Raft: after a restart, a node knows its term, but not its vote | R1 |
@@ -81,6 +82,7 @@
 //! | Raft: a follower applies all that the leader reports as chosen, even entries that differ from the leader's | R6 |
 //! | Raft: the leader answers reads without a quorum | R7 |
 //! | Raft: a new leader answers reads before an entry of its own term is chosen | R8 |
+//! | Raft: an early answer claims entries that are not synced | R9 |
 //! | Raft: a leader changes the members before an entry of its own term is chosen | J1 |
 //! | Raft: a change of members counts only when it is applied | J2 |
 //! | Raft: in the joint phase, the new voters are enough | J3 |

@@ -253,7 +253,8 @@ fn references(layer: Layer, effort: Effort) -> Vec<String> {
             for mutant in Mutant::all().filter(|mutant| layer.blind_to(*mutant).is_none()) {
                 let situation = matches!(mutant.home(), Home::Clocks(_) | Home::Time(_)).then_some(mutant);
                 let situation = situation.or(Some(mutant).filter(|mutant| mutant.changes_members()));
-                let cluster = (mutant.protocol(), mutant.scenario().map(|scenario| scenario.nodes), situation);
+                let nodes = mutant.scenario().map(|scenario| scenario.nodes);
+                let cluster = (mutant.protocol(), nodes, mutant.tuning(), situation);
                 let is_tested = layer == Layer::Linearizability && mutant.home() == Home::Clients;
                 if !is_tested && clusters.insert(cluster) {
                     let death = death(mutant, false, layer, 0..seeds(mutant, layer, effort));

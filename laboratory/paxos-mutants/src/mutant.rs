@@ -5,6 +5,7 @@ mod entries;
 
 use std::{collections::BTreeMap, fmt, str::FromStr, sync::LazyLock};
 
+use paxos_catalogue::{Tuning, options_for};
 use paxos_mistakes::Mistake;
 use paxos_sim::{Header, Invariant, Setting};
 
@@ -100,6 +101,12 @@ impl Mutant {
         matches!(self.home(), Home::Clocks(_))
     }
 
+    /// The switches that the mistake needs. The correct replicas in place of the mutant have them too.
+    #[must_use]
+    pub fn tuning(self) -> Tuning {
+        self.scenario().map_or(Tuning::NONE, |scenario| scenario.tuning)
+    }
+
     /// Whether the mistake is about a change of members.
     #[must_use]
     pub fn changes_members(self) -> bool {
@@ -160,7 +167,8 @@ impl Scenario {
     pub fn header(&self, mutant: Option<Mutant>) -> Header {
         let Setting { quorums, disk, loopback } = self.setting();
         let options = self.window().into_iter().flat_map(|window| [("members", FIRST.into()), ("window", window)]);
-        let options = options.map(|(name, value)| (name.to_owned(), value)).collect();
+        let options = options.map(|(name, value)| (name.to_owned(), value));
+        let options = options.chain(options_for(self.protocol, self.tuning)).collect();
         let protocol = self.protocol.to_owned();
         let expect = mutant.and_then(Mutant::breaks);
         let mutant = mutant.map(|mutant| mutant.name().to_owned());

@@ -7,7 +7,7 @@ use std::{
     str::FromStr,
 };
 
-use paxos_messages::Observed;
+use paxos_messages::{Observed, Tuning};
 use paxos_multi::members::Members;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
@@ -36,6 +36,8 @@ pub struct Scenario {
     /// Whether a message from a node to itself is sent through the network like any other message. Then it can also
     /// arrive late or twice, so the search has more states.
     pub own_words_fly: bool,
+    /// The switches of the replicas.
+    pub tuning: Tuning,
 }
 
 /// The number of first members, if the members change.
@@ -76,6 +78,7 @@ impl Scenario {
             duplicates: 0,
             crash: Crash::Never,
             own_words_fly: false,
+            tuning: Tuning::NONE,
         }
     }
 

@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+use paxos_messages::Tuning;
 use paxos_models::simulated::graph_bounds;
 use paxos_process::NodeId;
 use paxos_sim::{Bounds, Choice, Invariant, Random, World};
@@ -37,6 +38,10 @@ struct Simulate(Scenario, Range<u64>);
 
 impl Visitor<char> for Simulate {
     type Output = Option<(u64, String)>;
+
+    fn tuning(&self) -> Tuning {
+        self.0.tuning
+    }
 
     fn any<P: Subject>(self, make: impl Make<P>) -> Self::Output {
         let Self(scenario, mut seeds) = self;

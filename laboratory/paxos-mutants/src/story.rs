@@ -3,6 +3,7 @@
 //! These scripts were not written for mutants. The tests of each protocol replay them and compare the results. If a
 //! mutant gives another result, these tests would also detect the same mistake in the real replica.
 
+use paxos_messages::Tuning;
 use paxos_sim::{Script, World};
 
 use crate::{Make, Mutant, Subject, Visitor, enter_wrong, stopped::unless_stopped};
@@ -18,12 +19,12 @@ pub struct Stories {
 }
 
 /// Replays the golden scripts of its protocol with `mutant`. There are none for a store or a disk, because all scripts
-/// for these belong to mutants.
+/// for these belong to mutants, and none for a mutant with a tuning.
 #[must_use]
 pub fn stories(mutant: Mutant) -> Stories {
     let protocol = mutant.protocol();
     let replays = |wrong, text| enter_wrong::<String, _>(protocol, wrong, Replays(text));
-    let texts = texts_of(protocol).iter();
+    let texts = texts_of(protocol).iter().filter(|_| mutant.tuning() == Tuning::NONE);
     let told: Vec<&str> = texts.copied().filter(|text| replays(None, *text)).collect();
     let differ = told.iter().filter(|text| !replays(Some(mutant), **text)).count();
     Stories { told: told.len(), differ }

@@ -1,7 +1,7 @@
 //! Replays the stored scripts of the mutants. With its mutant, each script must show a mistake. With the correct
 //! replica, it must show none.
 
-use paxos_catalogue::acceptors;
+use paxos_catalogue::{Tuning, acceptors, tuning};
 use paxos_sim::{Happening, Invariant, Script, ScriptError, World};
 
 use crate::{
@@ -78,6 +78,10 @@ struct Replay {
 
 impl Visitor<char> for Replay {
     type Output = Result<Tale, ScriptError>;
+
+    fn tuning(&self) -> Tuning {
+        tuning(&self.script.header)
+    }
 
     fn any<P: Subject>(self, make: impl Make<P>) -> Self::Output {
         let setting = self.script.header.setting();

@@ -16,6 +16,8 @@ mod members;
 mod raft;
 mod service;
 
+use paxos_messages::{Tunable, Tuning};
+
 use crate::{Mutant, Wrong, WrongCas, WrongEpaxos, WrongFast, WrongLog, WrongRaft};
 
 /// The name of a check, and whether it succeeds.
@@ -29,6 +31,7 @@ pub fn unit(wrong: Option<Mutant>) -> Vec<&'static str> {
 }
 
 fn checks(wrong: Option<Mutant>) -> Vec<Check> {
+    let is_tuned = wrong.is_some_and(|wrong| wrong.tuning() != Tuning::NONE);
     match wrong.map(Mutant::protocol) {
         Some("basic") => decision::checks(|id, quorums| Wrong::new(wrong, id, quorums)),
         Some("fast") => fast::checks(|id, quorums| WrongFast::new(wrong, id, quorums)),
@@ -40,10 +43,12 @@ fn checks(wrong: Option<Mutant>) -> Vec<Check> {
         Some("multi") if wrong.is_some_and(Mutant::changes_members) => {
             members::checks(|id, quorums, options| WrongLog::with_options(wrong, id, quorums, options))
         }
+        Some("multi") if is_tuned => log::overlapping(|id, quorums| WrongLog::new(wrong, id, quorums)),
         Some("multi") => log::checks(|id, quorums| WrongLog::new(wrong, id, quorums)),
         Some("raft") if wrong.is_some_and(Mutant::changes_members) => {
             raft::members(|id, quorums| WrongRaft::new(wrong, id, quorums))
         }
+        Some("raft") if is_tuned => raft::early(|id, quorums| WrongRaft::new(wrong, id, quorums)),
         Some("raft") => raft::checks(|id, quorums| WrongRaft::new(wrong, id, quorums)),
         Some("store") => disk::checks(wrong),
         Some("kv") => service::checks(wrong),
@@ -58,8 +63,10 @@ fn checks(wrong: Option<Mutant>) -> Vec<Check> {
                 epaxos::checks(paxos_epaxos::Replica::new),
                 log::checks(log),
                 log::leases(|id, quorums| log(id, quorums).leased(true)),
+                log::overlapping(|id, quorums| log(id, quorums).tuned(Tuning::SHIPPED)),
                 members::checks(paxos_multi::Replica::new),
                 raft::checks(raft),
+                raft::early(|id, quorums| raft(id, quorums).tuned(Tuning::SHIPPED)),
                 raft::members(|id, quorums| paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default())),
                 service::checks(None),
                 disk::checks(None),

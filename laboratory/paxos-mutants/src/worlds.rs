@@ -12,7 +12,7 @@
 
 use paxos_catalogue::{Decision, Graph, Log, Registered};
 use paxos_check::Checkable;
-use paxos_messages::{Ballot, Observed};
+use paxos_messages::{Ballot, Observed, Tunable, Tuning};
 use paxos_sim::Scriptable;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -25,6 +25,10 @@ pub(crate) struct OfMutants<W>(pub(crate) W);
 
 impl<V: Word, W: Visitor<V>> Visitor<V> for OfMutants<W> {
     type Output = W::Output;
+
+    fn tuning(&self) -> Tuning {
+        self.0.tuning()
+    }
 
     fn decision<P: Decision<V>>(self, make: impl Make<P>) -> W::Output {
         self.0.any(make)
@@ -95,13 +99,16 @@ fn enter_with<V: Word, W: Visitor<V>>(
     log: paxos_multi::Options,
     what: W,
 ) -> W::Output {
+    // A script names the switches with which it was written. Otherwise, a mutant has those that it needs.
+    let named = Some(what.tuning()).filter(|tuning| *tuning != Tuning::NONE);
+    let tuning = named.or(wrong.map(Mutant::tuning)).unwrap_or(Tuning::NONE);
     match protocol {
         "basic" => what.decision(move |id, quorums| Wrong::<V>::new(wrong, id, quorums)),
         "fast" => what.decision(move |id, quorums| WrongFast::<V>::new(wrong, id, quorums)),
         "cas" => what.registers(move |id, quorums| WrongCas::new(wrong, id, quorums)),
-        "epaxos" => what.graph(move |id, quorums| WrongEpaxos::new(wrong, id, quorums)),
-        "multi" => what.log(move |id, quorums| WrongLog::<V>::with_options(wrong, id, quorums, log)),
-        "raft" => what.log(move |id, quorums| WrongRaft::<V>::new(wrong, id, quorums)),
+        "epaxos" => what.graph(move |id, quorums| WrongEpaxos::new(wrong, id, quorums).tuned(tuning)),
+        "multi" => what.log(move |id, quorums| WrongLog::<V>::with_options(wrong, id, quorums, log).tuned(tuning)),
+        "raft" => what.log(move |id, quorums| WrongRaft::<V>::new(wrong, id, quorums).tuned(tuning)),
         _ => unreachable!("{protocol} has no mutants"),
     }
 }

@@ -5,7 +5,7 @@ mod members;
 mod rules;
 mod snapshot;
 
-use paxos_multi::{Options, Replica};
+use paxos_multi::{Options, Replica, Tunable, Tuning};
 use paxos_process::{NodeId, Value};
 use paxos_quorums::Quorums;
 
@@ -26,6 +26,6 @@ impl<V: Value> WrongLog<V> {
     #[must_use]
     pub fn with_options(wrong: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
         let replica = Replica::new(id, quorums, options).leased(wrong.is_some_and(Mutant::has_leases));
-        Self { wrong, quorums, replica, notes: Notes::new(options) }
+        Self { wrong, quorums, replica, notes: Notes::new(options) }.tuned(wrong.map_or(Tuning::NONE, Mutant::tuning))
     }
 }

@@ -5,7 +5,7 @@ mod rules;
 
 use paxos_process::{NodeId, Value};
 use paxos_quorums::Quorums;
-use paxos_raft::{Options, Replica};
+use paxos_raft::{Options, Replica, Tunable, Tuning};
 
 use self::rules::Notes;
 use crate::{Mutant, WrongReplica};
@@ -20,7 +20,8 @@ impl<V: Value> WrongRaft<V> {
         Self::with_options(wrong, id, quorums, Options::default())
     }
 
-    pub(crate) const fn with_options(wrong: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
+    pub(crate) fn with_options(wrong: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
         Self { wrong, quorums, replica: Replica::new(id, quorums, options), notes: Notes::new() }
+            .tuned(wrong.map_or(Tuning::NONE, Mutant::tuning))
     }
 }

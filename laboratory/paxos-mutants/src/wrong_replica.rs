@@ -9,7 +9,7 @@
 
 use std::{borrow::Borrow, collections::VecDeque, hash::Hash};
 
-use paxos_messages::{Fact, Memory, Observed, Phase, Slot};
+use paxos_messages::{Fact, Memory, Observed, Phase, Slot, Tunable, Tuning};
 use paxos_process::{BulkId, Effects, EffectsOf, Event, EventOf, Process, Value};
 use paxos_quorums::Quorums;
 
@@ -59,6 +59,12 @@ impl<R, N> WrongReplica<R, N> {
     #[must_use]
     pub const fn replica(&self) -> &R {
         &self.replica
+    }
+}
+
+impl<R: Tunable, N> Tunable for WrongReplica<R, N> {
+    fn tuned(self, tuning: Tuning) -> Self {
+        Self { replica: self.replica.tuned(tuning), ..self }
     }
 }
 

@@ -6,12 +6,18 @@
 
 use std::{collections::BTreeMap, env, fs, path::PathBuf, sync::atomic::AtomicBool, thread};
 
-use paxos_check::{Limits, Verdict, check};
+use paxos_check::{Checkable, Limits, Verdict, check};
+use paxos_messages::{Tunable, Tuning, multi::Request};
+use paxos_models::{
+    changed::Changed,
+    claims::{self, Apart, Protocol},
+};
 use paxos_mutants::{
-    Effort, Home, Kill, Layer, Mutant, WrongEpaxos, death_by, deaths, in_order, put, put_references, shortest_run,
-    spare, tell,
+    Effort, Home, Kill, Layer, Mutant, WrongEpaxos, WrongLog, WrongRaft, death_by, deaths, in_order, put,
+    put_references, shortest_run, spare, tell,
 };
 use paxos_process::NodeId;
+use paxos_quorums::Quorums;
 use paxos_sim::{Bounds, Invariant, Script, World};
 
 #[global_allocator]
@@ -177,8 +183,8 @@ fn stored_scripts_show_their_mistakes() {
             use Mutant::*;
             assert!(
                 [
-                    A1, A2, M7, M8, M9, M9b, F1, M14, M15, M16, M17, L6, R3, R4, R6, R7, R8, C2, G1, G7, G8, J1, J2,
-                    J3, E1, E2, E5, E10, E11
+                    A1, A2, M7, M8, M9, M9b, F1, M14, M15, M16, M17, L6, L12, L13, R3, R4, R6, R7, R8, C2, G1, G7, G8,
+                    J1, J2, J3, E1, E2, E5, E10, E11
                 ]
                 .contains(&mutant),
                 "{mutant}: a wrong acceptor, proposer or driver sends a message that the correct one does not send. So \
@@ -186,6 +192,23 @@ fn stored_scripts_show_their_mistakes() {
             );
         }
     }
+}
+
+/// A claim whose bounds exclude every stale read would hold with any rule for reads.
+#[test]
+fn the_claims_about_reads_find_stale_reads() {
+    fn finds<P: Checkable<Request = Request<char>>>(name: &str, make: impl Fn(NodeId, Quorums) -> P) -> bool {
+        let claim = claims::named(name).expect("a claim");
+        let (Protocol::Apart(bounds) | Protocol::RaftApart(bounds)) = &claim.protocol else { panic!("{name}") };
+        let world = World::new(claim.setting, |id| Changed(make(id, claim.setting.quorums), Apart(id)));
+        let verdict = check(&world, bounds, &Limits::default(), |_| {}).verdict;
+        matches!(verdict, Verdict::Violated { invariant: Invariant::FreshReads, .. })
+    }
+    for mutant in [Mutant::L12, Mutant::L13] {
+        assert!(finds("shipped-read-short", |id, quorums| WrongLog::new(Some(mutant), id, quorums)), "{mutant}");
+    }
+    let raft = |id, quorums| WrongRaft::new(Some(Mutant::R7), id, quorums).tuned(Tuning::SHIPPED);
+    assert!(finds("shipped-raft-read-short", raft));
 }
 
 /// C3: n2 reports that its change is made, but n1 continues from the value before it. The invariants must detect the

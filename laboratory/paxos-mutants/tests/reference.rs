@@ -9,7 +9,7 @@ use std::{
 
 use paxos_cas::Edit;
 use paxos_check::{Checkable, Limits, Verdict, check};
-use paxos_messages::{Fact, Memory, Observed, Phase, Slot};
+use paxos_messages::{Fact, Memory, Observed, Phase, Slot, Tunable};
 use paxos_mutants::{Home, Mutant, Subject as _, Wrong, WrongCas, WrongEpaxos, WrongFast, WrongLog, WrongRaft};
 use paxos_process::{Effects, EffectsOf, EventOf, NodeId, Process};
 use paxos_quorums::Quorums;
@@ -128,7 +128,7 @@ fn compare(mutant: Mutant, wrong: Option<Mutant>, depth: usize) -> bool {
         }),
         "multi" => search(mutant, depth, |id, quorums| {
             let replica = paxos_multi::Replica::<char>::new(id, quorums, paxos_multi::Options::default());
-            Both(replica, WrongLog::new(wrong, id, quorums))
+            Both(replica.tuned(mutant.tuning()), WrongLog::new(wrong, id, quorums).tuned(mutant.tuning()))
         }),
         _ if mutant.changes_members() => search(mutant, depth, |id, quorums| {
             let replica = paxos_raft::Replica::<String>::new(id, quorums, paxos_raft::Options::default());
@@ -136,7 +136,7 @@ fn compare(mutant: Mutant, wrong: Option<Mutant>, depth: usize) -> bool {
         }),
         _ => search(mutant, depth, |id, quorums| {
             let replica = paxos_raft::Replica::<char>::new(id, quorums, paxos_raft::Options::default());
-            Both(replica, WrongRaft::new(wrong, id, quorums))
+            Both(replica.tuned(mutant.tuning()), WrongRaft::new(wrong, id, quorums).tuned(mutant.tuning()))
         }),
     }
 }

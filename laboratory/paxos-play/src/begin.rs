@@ -2,8 +2,7 @@
 
 use paxos_board::{Board, Clients, Decides, Game, Kind, MOST_NODES, Offer, Rule};
 use paxos_catalogue::{
-    ENTRIES, Entry, Make, Options, Protocol, Purpose, Subject, Visitor, acceptors, find, has_early_answers,
-    has_receipts, has_short_waits,
+    ENTRIES, Entry, Make, Options, Protocol, Purpose, Subject, Tuning, Visitor, acceptors, find, tuning,
 };
 use paxos_judge::Explanation;
 use paxos_lab_log::{PROTOCOL, WRONG, Wrong};
@@ -121,16 +120,8 @@ impl Begin {
 impl Visitor<String> for Begin {
     type Output = Box<dyn Board>;
 
-    fn wants_receipts(&self) -> bool {
-        has_receipts(&self.header)
-    }
-
-    fn wants_early_answers(&self) -> bool {
-        has_early_answers(&self.header)
-    }
-
-    fn wants_short_waits(&self) -> bool {
-        has_short_waits(&self.header)
+    fn tuning(&self) -> Tuning {
+        tuning(&self.header)
     }
 
     fn any<P: Subject>(self, make: impl Make<P>) -> Box<dyn Board> {

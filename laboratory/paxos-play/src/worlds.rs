@@ -47,26 +47,12 @@ pub fn enter<W: InWorld>(header: &Header, correct: bool, what: W) -> Result<W::O
         } else {
             Kind::new(uses, "WrongLog<String>", make)
         };
-        return Ok(visit(
-            protocol,
-            wrong,
-            &options,
-            Inside { what, setting, quorums, kind, receipts: false, early_answers: false, short_waits: false },
-        ));
+        return Ok(visit(protocol, wrong, &options, Inside::new(header, what, quorums, kind)));
     }
     if let Some((uses, process)) = paxos_mutants::in_rust(protocol) {
         let make = format!("{}::new({rule}, id, quorums)", process.trim_end_matches("<String>"));
         let kind = Kind::new(uses.to_vec(), process, make);
-        let inside = Inside {
-            what,
-            setting,
-            quorums: setting.quorums,
-            kind,
-            receipts: false,
-            early_answers: false,
-            short_waits: false,
-        };
-        return Ok(paxos_mutants::enter_wrong(protocol, wrong, inside));
+        return Ok(paxos_mutants::enter_wrong(protocol, wrong, Inside::new(header, what, setting.quorums, kind)));
     }
     if protocol != "kv" {
         return Err(format!("{mutant} cannot run in a simulated cluster: see `{} mutants {mutant}`", called()));

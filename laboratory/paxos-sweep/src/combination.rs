@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, fmt, ops::RangeInclusive, time::Duration};
 
+use paxos_messages::Tuning;
+use paxos_mutants::Mutant;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
 use paxos_sim::timed::{Aim, Kind};
@@ -44,6 +46,12 @@ pub struct Faults {
 impl Combination {
     pub(crate) fn has(&self, feature: Feature) -> bool {
         self.features.contains(&feature)
+    }
+
+    /// The switches of the processes. A mutant of `paxos-mutants` has its own.
+    pub(crate) fn tuning(&self) -> Tuning {
+        let mutant = self.mutant.as_deref().and_then(|name| name.parse::<Mutant>().ok());
+        mutant.map_or(if self.has(Feature::Untuned) { Tuning::NONE } else { Tuning::SHIPPED }, Mutant::tuning)
     }
 
     /// The quorums of the first members.

@@ -25,11 +25,13 @@ pub enum Feature {
     Slips,
     /// The operator creates the cluster again, and other clusters at its former addresses.
     Clusters,
+    /// The replicas are as `new` creates them, without the tuning of a real node.
+    Untuned,
 }
 
 impl Feature {
     /// All features.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Leases,
         Self::Members,
         Self::Quorums,
@@ -40,6 +42,7 @@ impl Feature {
         Self::Updates,
         Self::Slips,
         Self::Clusters,
+        Self::Untuned,
     ];
 
     /// The name on the command line.
@@ -66,19 +69,22 @@ impl Feature {
             Self::Updates => ["updates", "runs with updates"],
             Self::Slips => ["slips", "runs with slips"],
             Self::Clusters => ["clusters", "runs with other clusters"],
+            Self::Untuned => ["untuned", "runs without tuning"],
         }
     }
 
     /// The features of a service.
     #[must_use]
     pub fn of(protocol: &str) -> &'static [Self] {
-        use Feature::{Clusters, Joined, Leases, Members, Quorums, Slips, Snapshots, Thrifty, Uneven, Updates};
+        use Feature::{
+            Clusters, Joined, Leases, Members, Quorums, Slips, Snapshots, Thrifty, Uneven, Untuned, Updates,
+        };
         match protocol {
             "own" | "etcd" => &[Leases, Members, Quorums, Thrifty, Joined, Snapshots, Uneven, Updates],
             "host" => &[Leases, Members, Quorums, Thrifty, Snapshots, Slips, Clusters],
             "host-raft" => &[Leases, Members, Quorums, Snapshots, Slips, Clusters],
-            "multi" | "kv" => &[Leases, Members, Quorums, Thrifty, Joined, Snapshots, Uneven],
-            "raft" | "kv-raft" => &[Leases, Members, Quorums, Joined, Snapshots, Uneven],
+            "multi" | "kv" => &[Leases, Members, Quorums, Thrifty, Joined, Snapshots, Uneven, Untuned],
+            "raft" | "kv-raft" => &[Leases, Members, Quorums, Joined, Snapshots, Uneven, Untuned],
             "kv-basic" => &[Quorums, Joined, Snapshots, Uneven],
             "kv-fast" => &[Joined, Snapshots, Uneven],
             "small" => &[Members, Quorums, Uneven],

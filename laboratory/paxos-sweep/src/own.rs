@@ -7,10 +7,10 @@ use std::{cell::Cell, rc::Rc};
 use paxos_kv::{
     Batch, Comparable, Custom, Fold, Options, Output, Request, Service, StateMachine, Timer, Upgrade, members::Function,
 };
-use paxos_messages::{Fact, Memory, Observed, Phase, Slot};
+use paxos_messages::{Fact, Memory, Observed, Phase, Slot, Tunable};
 use paxos_models::simulated::{Example, OwnNode};
 use paxos_multi::Replica;
-use paxos_process::{Awaited, BulkId, EffectsOf, Event, EventOf, MissingPast, NodeId, Past, Process};
+use paxos_process::{Awaited, BulkId, EffectsOf, Event, EventOf, MissingPast, NodeId, NodeSet, Past, Process, Wait};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use updating::Updating;
@@ -131,11 +131,11 @@ impl Node {
     /// The installed program with the records of `replica`. A service has no other state before its start.
     fn installed(&self, replica: Replica<Batch>) -> Running {
         let options = either!(&self.running, it => it.options());
+        let tuning = replica.tuning();
         if self.is_updated.0.get() {
-            let service = Service::of(replica.with_overlapping_reads(true), options);
-            Running::New(service.with_overlapping_reads(true).changeable())
+            Running::New(Service::of(replica, options).changeable().tuned(tuning))
         } else {
-            Running::Old(Service::of(replica, options).changeable())
+            Running::Old(Service::of(replica, options).changeable().tuned(tuning))
         }
     }
 }
@@ -187,6 +187,14 @@ impl Process for Node {
 
     fn awaited(&self, timer: Timer) -> Option<Awaited> {
         either!(&self.running, it => it.awaited(timer))
+    }
+
+    fn wait(&self, timer: Timer) -> Option<Wait> {
+        either!(&self.running, it => it.wait(timer))
+    }
+
+    fn is_quorum(&self, nodes: NodeSet) -> bool {
+        self.replica().is_quorum(nodes)
     }
 
     fn past(&self, node: NodeId) -> Past {

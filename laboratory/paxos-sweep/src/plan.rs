@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use paxos_host_sim::FAULTS;
+use paxos_messages::Tuning;
+use paxos_mutants::Mutant;
 use paxos_sim::timed::{Aim, Kind};
 use rand::{RngExt, seq::IndexedRandom};
 
@@ -17,7 +19,7 @@ pub struct Plan {
     /// One of [`SERVICES`], or the name of a store in scripts.
     pub protocol: Option<String>,
     /// The name of an [`Undone`] repair, or of a mutant of `paxos-mutants`. The latter is written for one small cluster, so it runs
-    /// without features and aimed faults.
+    /// without features. It has aimed faults only if it has the tuning of a real node.
     pub mutant: Option<String>,
     /// The number of first members.
     pub nodes: Option<u8>,
@@ -40,8 +42,8 @@ impl Plan {
     ///
     /// If they cannot. The error is for the user.
     pub fn check(&self) -> Result<(), String> {
-        if let Some(aim) = self.faults.iter().flat_map(|faults| &faults.aims).find(|_| self.is_plain()) {
-            return Err(format!("cannot use --faults {}: this mutant runs only with random faults", aim.word()));
+        if let Some(aim) = self.faults.iter().flat_map(|faults| &faults.aims).find(|aim| !self.may_aim(**aim)) {
+            return Err(format!("cannot use --faults {}: this mutant is written for a cluster without it", aim.word()));
         }
         if self.protocol.as_deref() == Some("small") && self.faults.iter().any(|it| it.aims.contains(&Aim::OldCopy)) {
             return Err("cannot use --faults old-copy: the small log has no rule that detects an old copy".to_owned());
@@ -92,12 +94,13 @@ impl Plan {
                 .to_owned()
         });
         let mut rng = stream(seed, 1);
-        let focus = FOCUS.choose(&mut rng).copied().flatten().filter(|_| !self.is_plain() && !is_host(&protocol));
+        let focus = FOCUS.choose(&mut rng).copied().flatten().filter(|aim| self.may_aim(*aim) && !is_host(&protocol));
         // Only a few services have these. With random numbers of their own, they do not affect the runs of the others.
         let drawn = Feature::ALL.map(|feature| match feature {
             Feature::Updates => stream(seed, 6).random_bool(0.7),
             Feature::Slips => stream(seed, 7).random_bool(0.8),
             Feature::Clusters => stream(seed, 8).random_bool(0.6),
+            Feature::Untuned => stream(seed, 11).random_bool(0.2),
             Feature::Members if is_host(&protocol) => rng.random_bool(0.75),
             _ => rng.random_bool(share(feature, focus)),
         });
@@ -126,9 +129,7 @@ impl Plan {
         let mut rng = stream(seed, 2);
         let mut aims = Aim::ALL.to_vec();
         aims.retain(|aim| {
-            // With random numbers of its own, this fault does not affect the runs without it.
-            let rng = if *aim == Aim::PowerCut { &mut stream(seed, 10) } else { &mut rng };
-            rng.random_bool(if focus.is_some() { 0.1 } else { 0.4 }) && !self.is_plain() || focus == Some(*aim)
+            rng.random_bool(if focus.is_some() { 0.1 } else { 0.3 }) && self.may_aim(*aim) || focus == Some(*aim)
         });
         if let Some(allowed) = &self.faults {
             aims.retain(|aim| allowed.aims.contains(aim));
@@ -155,6 +156,12 @@ impl Plan {
         Feature::ALL.iter().all(|feature| self.has(*feature) != Some(true) || Feature::of(protocol).contains(feature))
     }
 
+    /// The wrapper of a mutant does not report the past of its replica, so it cannot notice an old copy.
+    fn may_aim(&self, aim: Aim) -> bool {
+        let mutant = self.mutant.as_deref().and_then(|name| name.parse::<Mutant>().ok());
+        mutant.is_none_or(|mutant| mutant.tuning() != Tuning::NONE && aim != Aim::OldCopy)
+    }
+
     fn is_plain(&self) -> bool {
         self.mutant.as_deref().is_some_and(|name| name.parse::<Undone>().is_err())
     }
@@ -169,7 +176,7 @@ fn is_host(protocol: &str) -> bool {
 const fn share(feature: Feature, focus: Option<Aim>) -> f64 {
     match (feature, focus) {
         (Feature::Snapshots, _)
-        | (Feature::Leases, Some(_))
+        | (Feature::Leases, Some(Aim::Away | Aim::Stall))
         | (Feature::Members, Some(Aim::Away))
         | (Feature::Uneven, Some(Aim::Stall)) => 0.8,
         (Feature::Members | Feature::Uneven, Some(_)) => 0.3,
@@ -177,8 +184,9 @@ const fn share(feature: Feature, focus: Option<Aim>) -> f64 {
     }
 }
 
-/// The aimed fault on which a seed concentrates. These two need a cluster that works until their moment, so such a seed has only
+/// The aimed fault on which a seed concentrates. These need a cluster that works until their moment, so such a seed has only
 /// a few other faults.
-const FOCUS: [Option<Aim>; 4] = [None, None, Some(Aim::Away), Some(Aim::Stall)];
+const FOCUS: [Option<Aim>; 7] =
+    [None, None, None, Some(Aim::Away), Some(Aim::Stall), Some(Aim::HeldAnswers), Some(Aim::DiskStall)];
 /// The aimed faults of the host.
 const HOST_AIMS: [Aim; 2] = [Aim::OldCopy, Aim::PowerCut];

@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use paxos_catalogue::{Options, find};
+use paxos_catalogue::{Options, find, options_for};
 use paxos_sim::{Header, Invariant, timed::Violation};
 
 use crate::{
@@ -112,9 +112,6 @@ impl Combination {
                 ("retain", log.retain, retains),
                 ("thrifty", 1, thrifty),
                 ("leases", 1, leases),
-                ("receipts", 1, is_store && entry.purpose == paxos_catalogue::Purpose::Log),
-                ("early_answers", 1, name == "kv-raft"),
-                ("short_waits", 1, is_store),
             ];
             all.extend(rare.into_iter().filter_map(|(name, value, is_set)| is_set.then_some((name, value))));
         }
@@ -135,7 +132,8 @@ impl Combination {
             );
         }
         all.extend((0 < self.spare).then_some(("members", self.nodes.into())));
-        let options = all.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+        let options = all.into_iter().map(|(name, value)| (name.to_owned(), value));
+        let options = options.chain(options_for(name, self.tuning())).collect();
         Some(Header { mutant: self.mutant.clone(), options, ..Header::new(name, self.nodes).ok()? })
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use paxos_catalogue::{Decision, Graph, Log, Make, Options, Registered, StoreNode, Visitor, enter};
+use paxos_catalogue::{Decision, Graph, Log, Make, Options, Registered, StoreNode, Tunable, Tuning, Visitor, enter};
 use paxos_coordination::{MAX_REQUEST, Member};
 use paxos_kv::Batch;
 use paxos_models::{
@@ -22,7 +22,7 @@ use crate::{
     host::Host,
     own::{self, Updating},
     simulated::{Simulated, scripted, unscripted},
-    undone::{LastLeader, NoPast, PassedLease},
+    undone::{NoPast, PassedLease, WrongTimer},
 };
 
 /// Calls `task` with the cluster of `combination`.
@@ -58,14 +58,17 @@ impl Creating<'_> {
         let undone = mutant.as_deref().and_then(|name| name.parse::<Undone>().ok());
         let wrong =
             mutant.as_deref().filter(|_| undone.is_none()).map(|name| name.parse::<Mutant>().expect("a mutant"));
+        let tuning = self.combination.tuning();
         let member = move |id, quorums| -> Member {
-            let replica = replica(id, quorums, &options).with_receipts(undone.is_none());
-            Member::new(replica.with_overlapping_reads(undone.is_none()), options.store, false)
+            Member::new(replica(id, quorums, &options).tuned(tuning), options.store, false)
         };
         match (protocol.as_str(), undone, wrong) {
-            (_, Some(Undone::X1), _) => {
+            (_, Some(undone @ (Undone::X1 | Undone::X7)), _) => {
                 let make = |id, quorums, _| {
-                    Changed(replica::<String>(id, quorums, &options).with_changes(), LastLeader::default())
+                    Changed(
+                        replica::<String>(id, quorums, &options).tuned(tuning).with_changes(),
+                        WrongTimer::of(undone),
+                    )
                 };
                 (self.task)(&unscripted(mixed(self.combination, simulated::multi(nodes, make))));
             }
@@ -74,8 +77,9 @@ impl Creating<'_> {
                 (self.task)(&unscripted(mixed(self.combination, simulated::coordination_of(nodes, make))));
             }
             (_, Some(Undone::X3), _) => {
-                let make =
-                    |id, quorums, _| Changed(Egalitarian::new(id, quorums).retaining(options.log.retain), NoPast);
+                let make = |id, quorums, _| {
+                    Changed(Egalitarian::new(id, quorums).retaining(options.log.retain).tuned(tuning), NoPast)
+                };
                 (self.task)(&unscripted(mixed(self.combination, simulated::kv(nodes, options.store, make))));
             }
             ("host" | "host-raft", ..) => (self.task)(&Host { combination: self.combination, options, undone }),
@@ -89,7 +93,7 @@ impl Creating<'_> {
             ("own", ..) => {
                 let updates = self.combination.has(Feature::Updates);
                 let make = |id, quorums| {
-                    let replica = replica(id, quorums, &options).with_receipts(true).changeable(Batch::CHANGES);
+                    let replica = replica(id, quorums, &options).tuned(tuning).changeable(Batch::CHANGES);
                     own::Node::new(replica, options.store, !updates || nodes < id.0)
                 };
                 (self.task)(&unscripted(Updating(mixed(self.combination, simulated::custom_of(nodes, make)))));
@@ -115,16 +119,8 @@ impl Creating<'_> {
 impl Visitor<String> for Creating<'_> {
     type Output = ();
 
-    fn wants_receipts(&self) -> bool {
-        self.combination.mutant.is_none()
-    }
-
-    fn wants_early_answers(&self) -> bool {
-        self.combination.mutant.is_none()
-    }
-
-    fn wants_short_waits(&self) -> bool {
-        self.combination.mutant.is_none()
+    fn tuning(&self) -> Tuning {
+        self.combination.tuning()
     }
 
     fn decision<P: Decision<String>>(self, make: impl Make<P>) {
@@ -165,7 +161,11 @@ fn mixed<F, L>(combination: &Combination, cluster: Cluster<F, L>) -> Cluster<F, 
     } else {
         BTreeMap::new()
     };
-    let mix = Mix { joined, elections, without_snapshots: !snapshots, aims: combination.faults.aims.clone() };
+    // The clients of the key-value store can search for the leader for long, so a time without a decision says nothing there.
+    let has_steady_requests = ["multi", "raft", "etcd", "own"].contains(&combination.protocol.as_str());
+    let judges_outages = has_steady_requests && combination.mutant.as_deref().is_none_or(|name| name == "X7");
+    let mix =
+        Mix { joined, elections, without_snapshots: !snapshots, aims: combination.faults.aims.clone(), judges_outages };
     cluster.with(combination.quorums()).spare(combination.spare).mixed(mix)
 }
 

@@ -30,17 +30,19 @@ pub enum Undone {
     X5,
     /// The host: a tool compares no cluster IDs, and uses another cluster.
     X6,
+    /// Stalls: a follower that has lost its leader lets five timeouts pass, as if one slow sync were the speed of its disk.
+    X7,
 }
 
 impl Undone {
     /// All of them.
-    pub const ALL: [Self; 6] = [Self::X1, Self::X2, Self::X3, Self::X4, Self::X5, Self::X6];
+    pub const ALL: [Self; 7] = [Self::X1, Self::X2, Self::X3, Self::X4, Self::X5, Self::X6, Self::X7];
 
     /// The service in which the mutant has its mistake.
     #[must_use]
     pub const fn protocol(self) -> &'static str {
         match self {
-            Self::X1 => "multi",
+            Self::X1 | Self::X7 => "multi",
             Self::X2 => "etcd",
             Self::X3 => "epaxos",
             Self::X4 | Self::X5 | Self::X6 => "host",
@@ -62,17 +64,36 @@ impl FromStr for Undone {
     }
 }
 
-/// The change of [`Undone::X1`].
+/// The change of [`Undone::X1`] or of [`Undone::X7`]. With one type for both, the simulation is compiled only once.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct LastLeader {
+pub(crate) struct WrongTimer {
+    /// With X7: how many more election timeouts this node lets pass.
+    ignored: Option<u8>,
     /// The highest ballot of a heartbeat that this node has followed.
     followed: Option<Ballot>,
     /// Whether this node may have answered a leader before its start.
     has_just_started: bool,
 }
 
-impl Change<Replica<String>> for LastLeader {
+impl WrongTimer {
+    pub(crate) fn of(mutant: Undone) -> Self {
+        Self { ignored: (mutant == Undone::X7).then_some(0), ..Self::default() }
+    }
+}
+
+impl Change<Replica<String>> for WrongTimer {
     fn step(&mut self, replica: &mut Replica<String>, event: Event<String>, out: &mut Effects<String>) {
+        if let Some(ignored) = &mut self.ignored {
+            match event {
+                Event::Receive { message: Message::Heartbeat { .. }, .. } => *ignored = 5,
+                Event::Timeout(Timer::Election) if 0 < *ignored && replica.leads().is_none() => {
+                    *ignored -= 1;
+                    return out.set_timer(Timer::Election);
+                }
+                _ => {}
+            }
+            return replica.step(event, out);
+        }
         match event {
             Event::Start => self.has_just_started = true,
             Event::Timeout(Timer::Suspicion) => self.has_just_started = false,

@@ -105,11 +105,14 @@ fn the_host_holds_and_few_seeds_pass_a_limit_of_the_manual() {
 
 /// The first of these seeds in which `mutant` fails.
 fn kill(mutant: Undone) -> (Combination, Violation) {
-    let plan =
-        Plan { protocol: Some(mutant.protocol().to_owned()), mutant: Some(mutant.to_string()), ..Plan::default() };
+    kill_in(mutant.protocol(), &mutant.to_string())
+}
+
+fn kill_in(protocol: &str, mutant: &str) -> (Combination, Violation) {
+    let plan = Plan { protocol: Some(protocol.to_owned()), mutant: Some(mutant.to_owned()), ..Plan::default() };
     let fails = |run: Combination| run.run(Wanted::default()).violation.map(|violation| (run, violation));
     let (run, violation) =
-        seeds(Some(mutant.protocol())).map(|seed| plan.draw(seed)).find_map(fails).expect("the mutant survives");
+        seeds(Some(protocol)).map(|seed| plan.draw(seed)).find_map(fails).expect("the mutant survives");
     println!("{mutant}, seed {}: {violation}\n{run}", run.seed);
     (run, violation)
 }
@@ -133,6 +136,32 @@ fn a_node_that_runs_without_its_past_is_found() {
     let (run, violation) = kill(Undone::X3);
     assert_eq!(violation, Violation::Invariant(Invariant::DurableBeforeVote));
     assert_eq!(run.shrunk(&violation, &mut || true).faults.aims, [Aim::OldCopy]);
+}
+
+#[test]
+fn the_mistakes_in_the_switches_of_a_real_node_are_found() {
+    for mutant in ["L12", "L13"] {
+        assert_eq!(kill_in("multi", mutant).1, Violation::Invariant(Invariant::FreshReads));
+    }
+    assert_eq!(kill_in("raft", "R9").1, Violation::Invariant(Invariant::DurableBeforeVote));
+}
+
+#[test]
+fn a_long_outage_is_found() {
+    assert!(kill(Undone::X7).1.to_string().contains("an outage"));
+}
+
+/// Without other faults, no timer may be longer than its setting, and the limit for an outage is the shortest.
+#[test]
+fn a_stall_of_the_disks_costs_at_most_an_ordinary_election() {
+    for protocol in ["multi", "raft"] {
+        let faults = Some(Faults { kinds: Vec::new(), aims: vec![Aim::DiskStall] });
+        let plan = Plan { protocol: Some(protocol.to_owned()), faults, ..Plan::default() };
+        let runs = (0..).map(|seed| plan.draw(seed)).filter(|run| !run.faults.aims.is_empty());
+        for run in runs.take(if is_full() { 300 } else { 50 }) {
+            assert_eq!(run.run(Wanted::default()).violation, None, "cargo paxos sweep {}", run.flags());
+        }
+    }
 }
 
 #[test]

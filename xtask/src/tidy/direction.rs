@@ -33,8 +33,9 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Pure, "paxos-instances", "process quorums messages learner leader basic fast"),
     (Pure, "paxos-protocols", ALL_PURE),
     // The simulator and the checker need ballots and facts to state the invariants, but they need no protocol. The
-    // disks of the simulator contain the bytes of the real log, and the real recovery code reads them back.
-    (Driver, "paxos-sim", "process messages quorums members codec wal text run"),
+    // disks of the simulator contain the bytes of the real log, and the real recovery code reads them back. The writer
+    // of a real node decides when they sync.
+    (Driver, "paxos-sim", "process messages quorums members codec host wal text run"),
     // The recorder of runs writes the quorums of the cluster and the events of any process.
     (Driver, "paxos-run", "process messages quorums"),
     // A trace uses the same text formats as a simulated world and a script.

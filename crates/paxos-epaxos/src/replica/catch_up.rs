@@ -7,7 +7,7 @@ use alloc::{
 
 use core::hash::{Hash, Hasher};
 
-use paxos_messages::{CommandId, multi::Patience};
+use paxos_messages::{CommandId, Tunable, Tuning, multi::Patience};
 use paxos_process::{NodeId, NodeSet};
 
 use crate::{Command, Content, Deps, Effects, Message, Replica, Timer};
@@ -77,6 +77,12 @@ impl Fetching {
     /// Forgets the request, and how long answers have taken. Patience only saves copies of large answers.
     fn begin_again(&mut self) {
         (self.asked, self.patience) = (None, Patience::default());
+    }
+}
+
+impl<C: Command> Tunable for Replica<C> {
+    fn tuned(self, tuning: Tuning) -> Self {
+        self.with_quick_fetches(tuning.short_waits)
     }
 }
 

@@ -1,12 +1,14 @@
 //! What a node says about its vote and about the age of its state.
 
-use alloc::{collections::BTreeMap, format, string::String};
+use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use core::{fmt, time::Duration};
 
 use paxos_members::{Configuration, Report};
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 use serde::{Deserialize, Serialize};
+
+use crate::successor::Follower;
 
 /// Whether a node can vote now, what it knows, and how old this may be. `Display` says this in sentences.
 // Nodes of different versions exchange this type, so another field needs another question.
@@ -99,11 +101,15 @@ impl Readiness {
         followers.chain(self.obstacle.is_none().then_some(self.node)).collect()
     }
 
-    /// If this node leads: the voter among `nodes` that lags least, and can vote now.
+    /// If this node leads: the other voters that can vote now. `last_sync` has what each has reported about its disk.
     #[doc(hidden)]
-    pub fn successor(&self, nodes: NodeSet) -> Option<NodeId> {
-        let voters = self.members.as_ref().filter(|_| self.leads())?.members.voters().intersection(nodes);
-        voters.iter().filter_map(|node| Some((self.followers.get(&node)?.ok()?, node))).min().map(|(_, node)| node)
+    pub fn possible_successors(&self, last_sync: impl Fn(NodeId) -> Option<Duration>) -> Vec<Follower> {
+        let voters = self.members.as_ref().map(|now| now.members.voters()).unwrap_or_default();
+        let follower = |node| {
+            let lag = self.followers.get(&node)?.ok()?;
+            Some(Follower { node, lag, last_sync: last_sync(node).unwrap_or_default() })
+        };
+        voters.iter().filter_map(follower).collect()
     }
 
     /// Adds what the `leader` has measured. If the news of this node have waited in a queue, its own age is too low.

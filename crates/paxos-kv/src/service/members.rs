@@ -2,7 +2,8 @@
 
 use alloc::boxed::Box;
 
-use paxos_members::{Change, Changeable, Function, Members, Objection, Roles};
+use paxos_members::{Change, Changeable, Function, Members, Objection, Report, Roles};
+use paxos_messages::{Tunable, Tuning};
 
 use super::{Log, Service};
 use crate::{Batch, Reply, State};
@@ -12,6 +13,14 @@ impl<R: Log + Changeable, S: State> Service<R, S> {
     #[must_use]
     pub fn changeable(self) -> Self {
         Self { report: Some(Function(R::report)), ..self }
+    }
+}
+
+/// Tunes the replica too.
+impl<R: Log + Tunable, S: State> Tunable for Service<R, S> {
+    fn tuned(self, tuning: Tuning) -> Self {
+        let service = self.map_replica(|replica| replica.tuned(tuning)).with_overlapping_reads(tuning.short_waits);
+        if tuning.measured { service.measured() } else { Self { ready: Function(Report::ready), ..service } }
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{hash::Hash, ops::RangeInclusive, time::Duration};
 
 use paxos_messages::{
-    Ballot, Observed, Timed, Timeouts,
+    Ballot, Observed, Timed, Timeouts, Tunable, Tuning,
     multi::{Entry, Output, Request, Timer},
 };
 use paxos_multi::Options;
@@ -18,17 +18,14 @@ use serde::{Serialize, de::DeserializeOwned};
 #[test]
 fn multi_paxos_elects_and_keeps_a_leader() {
     grid("multi", |id, quorums, leased| {
-        paxos_multi::Replica::new(id, quorums, Options::default()).leased(leased).with_receipts(true)
+        paxos_multi::Replica::new(id, quorums, Options::default()).leased(leased).tuned(Tuning::SHIPPED)
     });
 }
 
 #[test]
 fn raft_elects_and_keeps_a_leader() {
     grid("raft", |id, quorums, leased| {
-        paxos_raft::Replica::new(id, quorums, Options::default())
-            .leased(leased)
-            .with_receipts(true)
-            .with_early_answers(true)
+        paxos_raft::Replica::new(id, quorums, Options::default()).leased(leased).tuned(Tuning::SHIPPED)
     });
 }
 

@@ -39,6 +39,8 @@
 //! Field 5 has the [`Testimony`]. If the caller sends it, the heartbeats of the node can contain its past.
 //! Field 12 has the entries of this testimony, if its protocol has any.
 //!
+//! Field 13 is empty. If the caller sends it, each pong of the node ends with the time of its last sync: see `ping.rs`.
+//!
 //! Field 9 has the [`Presence`] of a node whose members can change. A client sends no fields.
 //!
 //! If a node has leases, its membership text ends with its shortest election timeout: see `leases.rs`.
@@ -100,6 +102,7 @@ impl Fields {
             (TESTIMONY, testimony.as_ref().map(encoded)),
             (PRESENCE, presence.as_ref().map(encoded)),
             (ENTRIES, entries.as_ref().map(encoded)),
+            (LAST_SYNC, Some(Vec::new())),
         ];
         Self(fields.into_iter().filter_map(|(number, bytes)| Some((number, bytes?))).collect())
     }
@@ -140,6 +143,11 @@ impl Fields {
     /// Whether the other node knows messages that join several others.
     pub(super) fn knows_joined(&self) -> bool {
         self.0.contains_key(&JOINED)
+    }
+
+    /// Whether the other node reads the time of the last sync in a pong.
+    pub(crate) fn reads_last_sync(&self) -> bool {
+        self.0.contains_key(&LAST_SYNC)
     }
 
     /// Returns the data IDs that the other node has sent, if there are any.
@@ -328,6 +336,8 @@ const TESTIMONY: u8 = 5;
 const PRESENCE: u8 = 9;
 /// The number of the field with the entries of the testimony.
 const ENTRIES: u8 = 12;
+/// The number of the field that says that a node reads the time of the last sync in a pong.
+const LAST_SYNC: u8 = 13;
 
 #[cfg(test)]
 mod tests {

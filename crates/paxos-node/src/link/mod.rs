@@ -11,6 +11,8 @@
 //!
 //! `roster` has the peers of a node whose cluster can change its members, and their addresses.
 //! `fingerprint` tells a client what it has reached. `error` has the errors of all of them.
+//!
+//! Nodes and clients close a connection that delivers nothing. With TCP alone, they could wait for minutes.
 
 mod address;
 mod backoff;

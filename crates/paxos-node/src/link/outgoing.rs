@@ -300,9 +300,12 @@ impl Link {
                 if !payload.is_empty() {
                     let wrong = |_| ReadError::Wrong("the peer sent a message on a connection for heartbeats".into());
                     self.own.pasts.heard(self.peer, decode_first(&mut payload).map_err(wrong)?);
-                    if !payload.is_empty()
-                        && let Some(delay) = pings.end(&decode(payload).map_err(wrong)?, self.delay)
-                    {
+                    if payload.is_empty() {
+                        continue;
+                    }
+                    let pong = decode_first(&mut payload).map_err(wrong)?;
+                    let last_sync = if payload.is_empty() { None } else { Some(decode(payload).map_err(wrong)?) };
+                    if let Some(delay) = pings.end(&pong, last_sync, self.delay) {
                         self.own.stats.pace().measured(self.peer, Some(delay));
                     }
                 }

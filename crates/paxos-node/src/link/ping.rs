@@ -16,7 +16,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-/// The answer to a ping. In its frame, it follows an empty past.
+/// The answer to a ping. In its frame, it follows an empty past. [`Delay::last_sync`] comes after it, if the hello has asked for this.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Pong {
     /// The time that a sync of the sender takes.
@@ -61,13 +61,15 @@ impl Pings {
     }
 
     /// Returns the delay of the peer, from the second answered ping on. This node delays its own messages by `delay`.
-    pub(super) fn end(&self, pong: &Pong, delay: Duration) -> Option<Delay> {
+    pub(super) fn end(&self, pong: &Pong, last_sync: Option<Duration>, delay: Duration) -> Option<Delay> {
         let mut state = self.state();
         let last = state.sent.take()?.elapsed();
         self.is_answered.notify_one();
         // One late answer shows a pause or an outage, and not a slow link.
         let round_trip = last.min(state.round_trip.replace(last)?);
-        Some(Delay::new(round_trip.saturating_add(delay).saturating_add(pong.delay), pong.sync))
+        let mut measured = Delay::new(round_trip.saturating_add(delay).saturating_add(pong.delay), pong.sync);
+        measured.last_sync = last_sync.unwrap_or(pong.sync);
+        Some(measured)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

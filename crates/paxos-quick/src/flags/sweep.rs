@@ -35,10 +35,12 @@ Examples:
 
 The seed of a run selects all that no flag fixes: the service, the number of nodes, the features, and the faults. \
 Random faults are lost, duplicated and late messages, partitions of every shape, congested links, slow and paused nodes, \
-clocks that drift, crashes between any two effects, incomplete writes, and damaged or lost disks. Five faults aim at rare \
+clocks that drift, crashes between any two effects, incomplete writes, and damaged or lost disks. Seven faults aim at rare \
 moments: a node that is away while the members change (away), a leader that pauses for longer than its lease (stall), \
-nodes that pause together (freeze), a start with an old copy of a disk (old-copy), and a power cut while the disk of a \
-leader is behind (power-cut). Then all faults end, and the cluster must make progress again in time.
+nodes that pause together (freeze), a start with an old copy of a disk (old-copy), a power cut while the disk of a \
+leader is behind (power-cut), answers that reach a leader after the next election (held-answers), and disks that stall \
+together (disk-stall). Whenever no fault lasts, a log with a leader must decide again within an ordinary election. At last \
+all faults end, and the whole cluster must make progress again in time.
 
 The first violation ends the sweep, which prints the combination of this seed. The command then looks for a smaller run \
 with the same violation: first with fewer features and kinds of faults, then with fewer choices. It saves this run, and \
@@ -67,7 +69,7 @@ pub struct Sweep {
     pub spare: Option<u8>,
     /// Use exactly these features, separated by commas, or `none`: leases, members, quorums (other than majorities), thrifty,
     /// joined (messages), snapshots, uneven (election timeouts), updates (of a state machine), slips (wrong options and
-    /// old files), clusters (others at the same addresses)
+    /// old files), clusters (others at the same addresses), untuned (replicas without the switches of a real node)
     /// [default: each seed draws some]
     #[arg(long, value_name = "FEATURES", value_parser = any_case::<Features>)]
     pub with: Option<Features>,

@@ -1,4 +1,6 @@
 //! What a backup keeps of the records of a node: the state and the commands, but no ballots, terms or members.
+//!
+//! Both stay encoded, so `paxos backup` needs no type of the application.
 
 use std::collections::BTreeMap;
 

@@ -7,6 +7,7 @@ use std::{
 };
 
 use paxos_catalogue::StoreNode;
+use paxos_host::successor::{Reason, successor};
 use paxos_kv::{
     Ask, Inspection, Output, PeerConnection, Program, Reply, Request, Status,
     members::{Configuration, Objection},
@@ -170,8 +171,10 @@ impl<P: StoreNode> Answers<P> for Responder {
     }
 
     fn hand_over(&mut self) -> Option<Request> {
-        let own = self.monitor.readiness();
-        let to = own.successor(self.counts.get()?.peers_with_working_disks())?;
+        let (own, stats) = (self.monitor.readiness(), self.counts.get()?);
+        let voters = own.members.as_ref()?.voters(own.applied);
+        let is_quorum = |nodes| voters.is_phase1(nodes) && voters.is_phase2(nodes);
+        let to = successor(Reason::Disk(&is_quorum), &own.possible_successors(|node| stats.last_sync_of(node)))?.node;
         // A leader of Raft goes on leading for a moment, so the node can ask several times.
         if self.handed_over.replace(Instant::now()).is_none_or(|last| Syncs::LONG < last.elapsed()) {
             warn!(target: "paxos::node", node = %own.node, %to, "hands over its leadership, because its disk is too slow or hangs");

@@ -5,7 +5,9 @@
 
 use std::{sync::Arc, time::Duration};
 
+use paxos_host::successor::{Reason, successor};
 use paxos_kv::{Ask, Status};
+use paxos_process::NodeSet;
 use tokio::{
     runtime::Builder,
     time::{Instant, sleep, timeout},
@@ -43,7 +45,7 @@ pub(crate) fn stop(monitor: &Monitor, handle: Arc<dyn Access>, election: Duratio
 /// If this node leads, makes another node the leader. Returns when this node knows the new leader and has answered the
 /// clients whose commands it has proposed, or when no other node can lead.
 async fn hand_over(monitor: &Monitor, handle: &dyn Access, election: Duration) {
-    let mut asked = Vec::new();
+    let mut asked = NodeSet::EMPTY;
     let begin = Instant::now();
     let mut next = Instant::now();
     loop {
@@ -51,23 +53,22 @@ async fn hand_over(monitor: &Monitor, handle: &dyn Access, election: Duration) {
         let own = monitor.readiness();
         let node = own.node;
         let leads = status.is_some_and(|status| status.leads);
-        let voters = own.members.map_or(own.connected, |now| now.members.voters().intersection(own.connected));
+        let voters = own.members.as_ref().map_or(own.connected, |now| now.members.voters().intersection(own.connected));
         let is_over = |status: Status| asked.is_empty() || (status.leader.is_some() && status.under_way == 0);
         if voters.is_empty() || (!leads && status.is_some_and(is_over)) {
             return;
         }
-        let mut peers = own.followers;
-        peers.retain(|peer, verdict| voters.contains(*peer) && matches!(verdict, Ok(_) | Err(Obstacle::Unmeasured)));
-        if leads && peers.is_empty() && asked.is_empty() {
+        let followers = own.possible_successors(|peer| handle.stats().last_sync_of(peer));
+        let is_unmeasured = |peer| own.followers.get(&peer) == Some(&Err(Obstacle::Unmeasured));
+        if leads && followers.is_empty() && !voters.iter().any(is_unmeasured) && asked.is_empty() {
             return;
         }
         // A follower that has just fallen behind would stop the writes for longer than an election does.
-        let settled = peers.into_iter().filter(|(_, verdict)| is_settled(*verdict, begin.elapsed()));
-        let best = settled.min_by_key(|(peer, verdict)| (asked.contains(peer), verdict.ok()));
-        if let Some((to, _)) = best.filter(|_| leads && next <= Instant::now()) {
+        let best = successor(Reason::Stop(asked), &followers).filter(|best| is_settled(Ok(best.lag), begin.elapsed()));
+        if let Some(to) = best.map(|best| best.node).filter(|_| leads && next <= Instant::now()) {
             info!(target: "paxos::node", %node, %to, "hands over its leadership before it stops");
             let _ = handle.ask(Ask::Transfer(to).into()); // there is no answer
-            asked.push(to);
+            asked.insert(to);
             next = Instant::now() + election / 2;
         }
         sleep(BETWEEN_LOOKS).await;

@@ -5,7 +5,7 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use paxos_catalogue::{Make, StoreNode, Visitor, enter, enter_with};
+use paxos_catalogue::{Make, StoreNode, Tuning, Visitor, enter, enter_with};
 use paxos_host::start::{
     Answers, Disk, Guide, Next, Options, Plan, Question, REPLACEMENT_TIMEOUT, Refusal, Sighting, Step, after_run,
     is_replaced, start,
@@ -55,16 +55,8 @@ impl Host {
 impl Visitor<String> for Host {
     type Output = Result<(), NodeError>;
 
-    fn wants_receipts(&self) -> bool {
-        true
-    }
-
-    fn wants_early_answers(&self) -> bool {
-        true
-    }
-
-    fn wants_short_waits(&self) -> bool {
-        true
+    fn tuning(&self) -> Tuning {
+        Tuning::SHIPPED
     }
 
     fn store<R: StoreNode>(self, make: impl Make<R>) -> Self::Output {

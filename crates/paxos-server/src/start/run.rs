@@ -9,7 +9,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use paxos_catalogue::StoreNode;
+use paxos_catalogue::{StoreNode, Tuning, options_for};
 use paxos_host::start::{End, Run};
 use paxos_kv::{AfterSlot, members::Configuration};
 use paxos_messages::{Timed as _, Timeouts};
@@ -47,9 +47,9 @@ impl Host {
         let known = known(settings, &run)?;
         let survey = ProgramSurvey::new(settings, !records.is_empty())?;
         let (bookmark, found) = BookmarkFile::open(&settings.data, !records.is_empty()).map_err(NodeError::disk)?;
-        // A recording has neither of these settings, so its replay would differ.
+        // A recording has no bookmark, so its replay would differ.
         if settings.config.record.is_none() {
-            process = found.into_iter().fold(process.measured(), R::with_bookmark);
+            process = found.into_iter().fold(process, R::with_bookmark);
         }
         let recovery = Recovery::after::<R>(&records);
         if recovery.goes_on() {
@@ -160,14 +160,9 @@ fn durations<R: StoreNode>(settings: &Settings, leases: Leases) -> Durations<R::
 /// Records the run if the user has asked for this. The node has recovered this many `records`.
 fn recording(settings: &Settings, records: usize, then: Reactions) -> Result<Recording<Reactions>, NodeError> {
     let Some(file) = &settings.config.record else { return Ok(Recording::off(settings.id, then)) };
-    let options = [
-        ("thrifty", settings.config.thrifty),
-        ("leases", settings.config.leases),
-        ("receipts", settings.protocol.has_leader()),
-        ("early_answers", settings.protocol == Protocol::Raft),
-        ("short_waits", settings.protocol != Protocol::Cas),
-    ];
+    let options = [("thrifty", settings.config.thrifty), ("leases", settings.config.leases)];
     let options = options.into_iter().filter(|(_, set)| *set).map(|(name, _)| (name.to_owned(), 1));
+    let options = options.chain(options_for(settings.protocol.world(), Tuning::SHIPPED));
     let pipeline = ("pipeline".to_owned(), settings.options().store.pipeline as u64);
     let is_named =
         settings.protocol == Protocol::Epaxos || settings.protocol.has_log() && settings.config.pipeline.is_some();

@@ -20,11 +20,18 @@ pub enum Aim {
     /// The disk of the leader becomes slow, so that the leader delivers commands that its own disk lacks. Then this node loses its
     /// power, or all nodes do. Without a leader, this hits the node that has proposed last, or any node.
     PowerCut,
+    /// The messages to the leader are held back, and a little later its own messages are lost. The held ones arrive just after its
+    /// successor has had a slot chosen. So the old leader gets answers from a time at which it did lead.
+    HeldAnswers,
+    /// The disks of several nodes end no sync for up to some seconds, as on shared storage. Often these are all nodes, all except
+    /// the leader, or only the leader.
+    DiskStall,
 }
 
 impl Aim {
     /// All kinds.
-    pub const ALL: &[Self] = &[Self::Away, Self::Stall, Self::Freeze, Self::OldCopy, Self::PowerCut];
+    pub const ALL: &[Self] =
+        &[Self::Away, Self::Stall, Self::Freeze, Self::OldCopy, Self::PowerCut, Self::HeldAnswers, Self::DiskStall];
 
     /// The name on a command line.
     #[must_use]
@@ -45,6 +52,8 @@ impl Aim {
             Self::Freeze => ["freeze", "pauses of several nodes"],
             Self::OldCopy => ["old-copy", "old copies"],
             Self::PowerCut => ["power-cut", "power cuts during a sync"],
+            Self::HeldAnswers => ["held-answers", "answers held across an election"],
+            Self::DiskStall => ["disk-stall", "stalls of disks"],
         }
     }
 }

@@ -10,7 +10,7 @@ use super::{
     conditions::MILLISECOND,
     delay::exponential,
     engine::Engine,
-    machine::{Away, Due},
+    machine::{Away, Due, Held},
 };
 use crate::Choice;
 
@@ -42,7 +42,27 @@ impl<S: System> Engine<'_, S> {
                 self.nodes[position].slow_disk = (end, self.rng.random_range(span / 64..=span / 4));
                 self.agenda.enter(end, Due::PowerCut(position));
             }
-            (Aim::Away | Aim::Stall, None) => {
+            (Aim::HeldAnswers, Some(leader)) => {
+                end += span;
+                let cut = self.now + self.rng.random_range(0..=span / 8);
+                let links: Vec<_> = self.all().without(leader).iter().map(|to| (leader, to)).collect();
+                self.agenda.enter(cut, Due::Cut(links.clone()));
+                self.agenda.enter(end, Due::Heal(links));
+                self.agenda.enter(end, Due::Release);
+                self.held = Some(Held { leader, packets: Vec::new(), is_replaced: false });
+            }
+            (Aim::DiskStall, leader) => {
+                // A node stops working after two seconds, so some stalls are longer.
+                end += self.rng.random_range(span / 8..=3 * span);
+                let leader: NodeSet = leader.into_iter().collect();
+                let spared = [NodeSet::EMPTY, leader, self.all().difference(leader), self.companions(self.all())];
+                for id in self.all().difference(spared[self.rng.random_range(0..spared.len())]) {
+                    let position = self.position(id);
+                    self.nodes[position].stalled_until = end;
+                }
+                self.counts.add_aim(aim);
+            }
+            (Aim::Away | Aim::Stall | Aim::HeldAnswers, None) => {
                 return self.agenda.enter(self.now + span / 16 + 1, Due::Aim(aim));
             }
             (Aim::Freeze, _) => {
@@ -65,7 +85,7 @@ impl<S: System> Engine<'_, S> {
 
     /// A node loses its power if it works during a sync now. Often the other nodes share its power supply.
     pub(super) fn cut_power(&mut self, position: usize) {
-        if self.nodes[position].background.is_some_and(|sync| !sync.has_ended) {
+        if self.nodes[position].sync.is_some_and(|sync| !sync.is_awaited && !sync.has_ended) {
             let hits_all = self.rng.random_bool(0.5);
             (0..self.nodes.len()).filter(|node| hits_all || *node == position).for_each(|node| self.fail(node));
             self.counts.add_aim(Aim::PowerCut);
@@ -120,6 +140,25 @@ impl<S: System> Engine<'_, S> {
         }
     }
 
+    /// Call this after each event. `decider` has just learned a new slot. If it has replaced a leader whose messages are held, these
+    /// arrive after a moment, in which a client can ask the old leader.
+    pub(super) fn watch_held(&mut self, decider: Option<NodeId>) {
+        if let Some((held, decider)) = self.held.as_mut().zip(decider)
+            && held.leader != decider
+            && !std::mem::replace(&mut held.is_replaced, true)
+        {
+            let later = self.now + self.rng.random_range(0..=self.span() / 16);
+            self.agenda.enter(later, Due::Release);
+            self.counts.add_aim(Aim::HeldAnswers);
+        }
+    }
+
+    pub(super) fn release_held(&mut self) {
+        for (packet, bytes) in self.held.take().into_iter().flat_map(|held| held.packets) {
+            self.agenda.enter(self.now, Due::Deliver(packet, bytes));
+        }
+    }
+
     fn pause(&mut self, id: NodeId, until: Time) {
         let position = self.position(id);
         self.nodes[position].paused_until = until;
@@ -144,7 +183,7 @@ impl<S: System> Engine<'_, S> {
     }
 
     /// The newest voters that were chosen.
-    fn voters(&self) -> NodeSet {
+    pub(super) fn voters(&self) -> NodeSet {
         let history = self.world.history();
         let first = || history.first_members().map(|first| first.quorums);
         history.voters.of(Slot::END).or_else(first).map_or(self.all(), |quorums| quorums.members())

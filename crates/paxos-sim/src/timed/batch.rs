@@ -8,6 +8,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
+use paxos_host::writer::Activity;
 use paxos_process::{Awaited, NodeId, Overdue, Process, Silence};
 use rand::{Rng, RngExt};
 
@@ -93,7 +94,7 @@ impl<S: System> Engine<'_, S> {
     /// Starts the next batch of a node, if the node is idle and has work.
     pub(super) fn go(&mut self, position: usize) {
         let node = &self.nodes[position];
-        if node.is_busy || node.inbox.is_empty() || self.now < node.paused_until || self.must_wait_for_disk(position) {
+        if node.is_busy || node.inbox.is_empty() || self.now < node.paused_until || node.writer.must_wait(self.time()) {
             return;
         }
         if self.system.sends_together() && self.now < self.cores.begin(self.now) {
@@ -122,9 +123,10 @@ impl<S: System> Engine<'_, S> {
             if self.nodes[position].life != life {
                 return; // it has crashed
             }
+            self.report_votes(position);
         }
         self.release();
-        self.finish_steps(position, begins, false);
+        self.finish_steps(position, begins, Activity::Busy);
     }
 
     /// Moves the events of the next batch to the front of the inbox, and returns their number.
@@ -249,10 +251,11 @@ impl<S: System> Engine<'_, S> {
     /// A node has ended a batch. It continues with the next one, or it is idle.
     pub(super) fn rest(&mut self, position: usize) {
         let node = &mut self.nodes[position];
-        node.is_busy = node.background.is_some_and(|sync| sync.has_ended) && node.paused_until <= self.now;
+        node.is_busy = node.sync.is_some_and(|sync| sync.has_ended) && node.paused_until <= self.now;
         if node.is_busy {
             return self.end_batch(position);
         }
+        self.advise(position);
         self.go(position);
         self.plan_sync(position);
     }

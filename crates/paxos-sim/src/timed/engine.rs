@@ -8,8 +8,9 @@ use std::{
 };
 
 use chacha20::ChaCha8Rng;
+use paxos_host::writer::Writer;
 use paxos_messages::Observed;
-use paxos_process::{NodeId, NodeSet, Pace, Process, Silence, Syncs};
+use paxos_process::{NodeId, NodeSet, Pace, Process, Silence};
 use rand::{RngExt, SeedableRng};
 
 use super::{
@@ -18,7 +19,8 @@ use super::{
     conditions::MILLISECOND,
     cores::Cores,
     delay::{exponential, heavy_tail, per_mille},
-    machine::{Due, Machine, NewEvents, Work, position},
+    machine::{Due, Held, Machine, NewEvents, Work, position},
+    outage::Excused,
     store::Store,
 };
 use crate::{Choice, ChoiceOf, Disk, Happening, Invariant, Packet, Step, StepOf, Watch, World};
@@ -59,6 +61,8 @@ pub struct Engine<'a, S: System> {
     pub(super) lost_disks: usize,
     /// A node that has returned behind a partition, and the end of this partition.
     pub(super) returned: Option<(NodeId, Time)>,
+    pub(super) held: Option<Held<S::Process>>,
+    pub(super) excused: Excused,
     pub(super) mended: Option<(Time, usize)>,
     pub(super) violation: Option<Violation>,
 }
@@ -91,10 +95,9 @@ impl<'a, S: System> Engine<'a, S> {
             collected: None,
             is_busy: false,
             is_done: false,
-            is_syncing: false,
-            background: None,
-            syncs: Syncs::default(),
-            pause: None,
+            writer: Writer::new(id, system.works_during_syncs()),
+            sync: None,
+            stalled_until: 0,
             slow_disk: (0, 0),
             awaits_quiet: false,
             paused_until: 0,
@@ -114,8 +117,6 @@ impl<'a, S: System> Engine<'a, S> {
             witnessed: BTreeMap::new(),
             blank: system.make(id),
             store: (!system.is_measurement()).then(|| Store::new(system.storage())),
-            unsynced: 0,
-            unsynced_since: 0,
             work: Work::default(),
         };
         let mut engine = Self {
@@ -141,6 +142,8 @@ impl<'a, S: System> Engine<'a, S> {
             has_rule,
             lost_disks: 0,
             returned: None,
+            held: None,
+            excused: Excused::default(),
             mended: None,
             violation: None,
         };
@@ -221,6 +224,11 @@ impl<'a, S: System> Engine<'a, S> {
         self.now
     }
 
+    /// The same as [`now`](Self::now), for the rules that a simulated node shares with a real one.
+    pub(super) const fn time(&self) -> Duration {
+        Duration::from_nanos(self.now)
+    }
+
     /// The nodes and the messages in flight.
     #[must_use]
     pub const fn world(&self) -> &World<S::Process> {
@@ -288,6 +296,7 @@ impl<'a, S: System> Engine<'a, S> {
             Due::Strike(kind, mean) => self.strike(kind, mean),
             Due::Aim(aim) => self.aim(aim),
             Due::PowerCut(position) => self.cut_power(position),
+            Due::Release => self.release_held(),
             Due::Return(away) => self.come_back(away),
             Due::Cut(links) => links.into_iter().for_each(|(from, to)| self.apply_if_possible(Choice::Cut(from, to))),
             Due::Heal(links) => links.into_iter().for_each(|(from, to)| self.apply_if_possible(Choice::Heal(from, to))),
@@ -322,6 +331,9 @@ impl<'a, S: System> Engine<'a, S> {
 
     /// Lets the aimed faults and the load react to an event.
     fn react(&mut self) {
+        let decider = self.new.decider.take();
+        self.judge_outage(decider.is_some());
+        self.watch_held(decider);
         self.watch_returned();
         let mut requests = Vec::new();
         self.load.react(&mut requests);

@@ -3,6 +3,7 @@
 
 use std::{mem::take, time::Duration};
 
+use paxos_host::writer::{Activity, Writer};
 use paxos_messages::{Memory, Observed};
 use paxos_process::{NodeSet, Process};
 
@@ -38,10 +39,11 @@ impl<S: System> Engine<'_, S> {
         let found = node.store.as_mut().map_or(Found::Log { kept: 0, records: Vec::new() }, |store| {
             store.crash(self.conditions.disk, may_be_refused, &mut self.rng, &mut self.counts)
         });
-        (node.life, node.failing, node.unsynced) = (node.life + 1, None, 0);
-        (node.is_busy, node.is_done, node.is_syncing, node.awaits_quiet) = (false, false, false, false);
+        (node.life, node.failing) = (node.life + 1, None);
+        (node.is_busy, node.is_done, node.awaits_quiet) = (false, false, false);
         (node.paused_until, node.closed, node.silence, node.pace, node.collected) = Default::default();
-        (node.background, node.syncs, node.pause, node.slow_disk) = Default::default();
+        (node.sync, node.slow_disk) = Default::default();
+        node.writer = Writer::new(id, self.system.works_during_syncs());
         node.new_timers.clear();
         node.witnessed.clear();
         let unread = take(&mut node.inbox).into_iter();
@@ -138,7 +140,7 @@ impl<S: System> Engine<'_, S> {
         self.apply_if_possible(Choice::Restart(id));
         self.reconnect();
         self.leaves = self.leaves.max(self.cores.begin(self.now));
-        self.finish_steps(position, self.leaves, false);
+        self.finish_steps(position, self.leaves, Activity::Busy);
         let node = &mut self.nodes[position];
         if 0 < node.loops && self.mended.is_none() {
             node.loops -= 1;
@@ -160,6 +162,7 @@ impl<S: System> Engine<'_, S> {
             self.apply_if_possible(Choice::Heal(from, to));
         }
         self.heal();
+        self.release_held();
         for position in 0..self.nodes.len() {
             let node = &mut self.nodes[position];
             (node.slow, node.slow_disk, node.failing, node.paused_until) = Default::default();

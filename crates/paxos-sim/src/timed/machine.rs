@@ -1,11 +1,15 @@
 //! A node of the simulation, the events that are planned for it, and the events of a choice from which the engine plans
 //! the next ones.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
 
 use paxos_codec::encoded_len;
+use paxos_host::writer::Writer;
 use paxos_messages::{Fact, Observed, Slot};
-use paxos_process::{NodeId, NodeSet, Pace, Past, Silence, Syncs};
+use paxos_process::{NodeId, NodeSet, Pace, Past, Silence};
 use paxos_wal::Image;
 use serde::Serialize;
 
@@ -51,6 +55,8 @@ pub(super) enum Due<P: Observed> {
     Aim(Aim),
     /// The second part of [`Aim::PowerCut`].
     PowerCut(usize),
+    /// The end of [`Aim::HeldAnswers`].
+    Release,
     /// A node that is away may return.
     Return(Away),
     /// Links are cut, and lose all messages.
@@ -77,13 +83,10 @@ pub(super) struct Machine<P: Observed> {
     pub(super) is_busy: bool,
     /// Whether it has completed the batch during a pause, which still lasts.
     pub(super) is_done: bool,
-    /// Whether it syncs its disk at the end of the batch.
-    pub(super) is_syncing: bool,
-    /// The sync during which it goes on.
-    pub(super) background: Option<Background>,
-    pub(super) syncs: Syncs,
-    /// During the [pause](Syncs::pause) of its disk: the end of the pause, and the number of votes that waited at its beginning.
-    pub(super) pause: Option<(Time, usize)>,
+    pub(super) writer: Writer,
+    pub(super) sync: Option<RunningSync>,
+    /// No sync of its disk ends before this time.
+    pub(super) stalled_until: Time,
     /// The end of a slow period of its disk, and the additional time for each sync until then.
     pub(super) slow_disk: (Time, Time),
     /// Whether [`Due::Quiet`] is planned.
@@ -119,22 +122,26 @@ pub(super) struct Machine<P: Observed> {
     pub(super) blank: P,
     /// The bytes on its disk, unless the run is only a [measurement](System::is_measurement).
     pub(super) store: Option<Store>,
-    /// The size of the records that are not synced.
-    pub(super) unsynced: u64,
-    /// The time at which the first of these records was written.
-    pub(super) unsynced_since: Time,
     pub(super) work: Work,
 }
 
-/// A sync during which its node goes on.
+/// A sync whose end its node has not seen yet.
 #[derive(Clone, Copy)]
-pub(super) struct Background {
-    pub(super) begin: Time,
+pub(super) struct RunningSync {
+    /// How long it takes.
     pub(super) time: Time,
-    /// The size of its records.
-    pub(super) bytes: u64,
-    /// Whether the disk is done. The node notices this between two batches.
+    /// Whether the batch of the node lasts until its end. Otherwise the node goes on.
+    pub(super) is_awaited: bool,
+    /// If the node goes on: whether the disk is done. The node notices this between two batches.
     pub(super) has_ended: bool,
+}
+
+/// The messages to a leader that [`Aim::HeldAnswers`] holds back, with their sizes.
+pub(super) struct Held<P: Observed> {
+    pub(super) leader: NodeId,
+    pub(super) packets: Vec<(Packet<P::Message>, usize)>,
+    /// Whether another node has had a slot chosen, so that the messages will soon arrive.
+    pub(super) is_replaced: bool,
 }
 
 /// A node that is away.
@@ -206,11 +213,23 @@ pub(super) struct NewEvents<P: Observed> {
     pub(super) proposer: Option<NodeId>,
     /// A node that has just opened a ballot.
     pub(super) opener: Option<NodeId>,
+    /// The highest slot that a node has learned.
+    newest: Option<Slot>,
+    /// A node that has just learned such a slot as the first one.
+    pub(super) decider: Option<NodeId>,
 }
 
 impl<P: Observed<Record: Serialize>> NewEvents<P> {
     pub(super) const fn new() -> Self {
-        Self { sent: Vec::new(), answers: Vec::new(), are_held: false, proposer: None, opener: None }
+        Self {
+            sent: Vec::new(),
+            answers: Vec::new(),
+            are_held: false,
+            proposer: None,
+            opener: None,
+            newest: None,
+            decider: None,
+        }
     }
 
     /// Observes a choice while it is made: collects what leaves the node, writes records to the stores, and counts
@@ -249,10 +268,7 @@ impl<P: Observed<Record: Serialize>> NewEvents<P> {
                     Some(store) => store.append(&encoded(record)),
                     None => Image::RECORD_HEADER + encoded_len(record).expect("a record fits into a payload"),
                 };
-                if node.unsynced == 0 {
-                    node.unsynced_since = now;
-                }
-                node.unsynced += bytes as u64;
+                node.writer.add_records(Duration::from_nanos(now), bytes as u64);
                 node.work.written += bytes as u64;
             }
             Happening::Synced(id) => {
@@ -271,7 +287,13 @@ impl<P: Observed<Record: Serialize>> NewEvents<P> {
                     Kind::Proposed
                 }
                 Fact::Voted { .. } | Fact::VotedAll { .. } => Kind::Voted,
-                Fact::Learned { .. } => Kind::Learned,
+                Fact::Learned { slot, .. } => {
+                    if self.newest < Some(*slot) {
+                        self.newest = Some(*slot);
+                        self.decider = Some(*id);
+                    }
+                    Kind::Learned
+                }
                 Fact::Installed { .. } => Kind::Installed,
                 Fact::Answered { .. } => Kind::Answered,
                 Fact::All(_) | Fact::Depends { .. } | Fact::Executed { .. } => return,

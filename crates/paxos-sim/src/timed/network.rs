@@ -141,6 +141,9 @@ impl<S: System> Engine<'_, S> {
     /// A message reaches its receiver, unless the receiver is down or the link does not work.
     pub(super) fn arrive(&mut self, packet: PacketOf<S>, bytes: usize) {
         let (from, to) = (self.position(packet.from), self.position(packet.to));
+        if let Some(held) = self.held.as_mut().filter(|held| held.leader == packet.to) {
+            return held.packets.push((packet, bytes));
+        }
         let blocked = self.blocked[from * self.nodes.len() + to];
         if self.now < blocked {
             return self.agenda.enter(blocked, Due::Deliver(packet, bytes));

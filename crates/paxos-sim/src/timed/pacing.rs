@@ -4,7 +4,7 @@ use std::{ops::RangeInclusive, time::Duration};
 
 use paxos_process::{Delay, Pace, Process};
 
-use super::{System, engine::Engine};
+use super::{System, agenda::Time, engine::Engine};
 
 impl<S: System> Engine<'_, S> {
     /// The range for the length of a timer that is set now.
@@ -31,10 +31,19 @@ impl<S: System> Engine<'_, S> {
     fn ping(&mut self, from: usize) {
         for to in (0..self.nodes.len()).filter(|to| *to != from) {
             let (peer, sync) = (self.nodes[to].id, self.nodes[to].pace.sync());
-            let round_trip = self.conditions.latency[from][to].saturating_add(self.conditions.latency[to][from]);
-            let is_cut = self.links.is_cut(from, to, self.now) || self.links.is_cut(to, from, self.now);
-            let answers = self.world.is_up(peer) && !is_cut && round_trip <= self.now / 2;
-            self.nodes[from].pace.measured(peer, answers.then(|| Delay::new(Duration::from_nanos(round_trip), sync)));
+            let delay =
+                self.answers(from, to).then(|| Delay::new(Duration::from_nanos(self.round_trip(from, to)), sync));
+            self.nodes[from].pace.measured(peer, delay);
         }
+    }
+
+    /// Whether the second node answers the pings of the first one.
+    pub(super) fn answers(&self, from: usize, to: usize) -> bool {
+        let is_cut = self.links.is_cut(from, to, self.now) || self.links.is_cut(to, from, self.now);
+        self.world.is_up(self.nodes[to].id) && !is_cut && self.round_trip(from, to) <= self.now / 2
+    }
+
+    fn round_trip(&self, from: usize, to: usize) -> Time {
+        self.conditions.latency[from][to].saturating_add(self.conditions.latency[to][from])
     }
 }

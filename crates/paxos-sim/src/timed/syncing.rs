@@ -1,37 +1,42 @@
-//! When a node syncs its disk, and whether it goes on meanwhile. A real node has these rules in `drive/writer.rs` of
-//! `paxos-node`.
+//! The disk of a node. It gets its jobs from the same [`Writer`](paxos_host::writer::Writer) as that of a real node.
+//!
+//! The world keeps the records and the votes. It replaces a long log in one step, so the writer never hears of one.
 
 use std::time::Duration;
 
-use paxos_messages::Observed;
-use paxos_process::{NodeSet, Process, QUIET, Syncs};
+use paxos_host::{
+    successor::{Follower, Reason, successor},
+    writer::{Activity, Appended, Done, Job, Order},
+};
+use paxos_process::{NodeSet, Process};
 use rand::RngExt;
 
 use super::{
-    Kind, System,
+    Kind, Load, System,
     agenda::{Time, nanoseconds},
     engine::Engine,
-    machine::{Background, Due, Machine},
+    machine::{self, Due, RunningSync},
     store::{Store, encoded},
 };
-use crate::{Choice, Step};
-
-impl<P: Observed> Machine<P> {
-    fn measure_sync(&mut self, time: Time) {
-        self.pace.synced(Duration::from_nanos(time));
-        self.syncs.synced(Duration::from_nanos(time));
-    }
-}
+use crate::{Choice, Loopback, Step};
 
 impl<S: System> Engine<'_, S> {
     /// The node has processed a batch since `begins`. Now it begins a sync if this is necessary.
-    pub(super) fn finish_steps(&mut self, position: usize, begins: Time, must_sync: bool) {
-        let node = &mut self.nodes[position];
-        let votes = self.world.waiting(node.id).count();
-        node.pause.take_if(|(end, waited)| *end <= self.now || *waited < votes);
-        let is_full = self.system.works_during_syncs() && Syncs::MANY / 4 <= node.unsynced;
-        let is_due = node.background.is_none() && (must_sync || is_full || 0 < votes && node.pause.is_none());
-        let end = if is_due { self.begin_sync(position) } else { self.leaves };
+    pub(super) fn finish_steps(&mut self, position: usize, begins: Time, activity: Activity) {
+        self.report_votes(position);
+        self.nodes[position].writer.end_batch(activity);
+        let (now, mut end) = (self.time(), self.leaves);
+        while let Some(order) = self.nodes[position].writer.next(now) {
+            let node = &mut self.nodes[position];
+            match order {
+                Order::Append => {
+                    let decides_alone = self.world.process(node.id).is_quorum(NodeSet::only(node.id));
+                    node.writer.appended(now, Appended { decides_alone, ..Appended::default() });
+                }
+                Order::Run(Job::Sync, patience) => end = self.begin_sync(position, patience.map(nanoseconds)),
+                _ => unreachable!("{order:?}: votes leave only after a sync, and the log is never long"),
+            }
+        }
         let node = &mut self.nodes[position];
         node.work.busy += self.leaves - begins;
         self.cores.end(self.leaves);
@@ -39,26 +44,29 @@ impl<S: System> Engine<'_, S> {
         self.leaves = self.now;
     }
 
+    /// Tells the writer of the votes that have begun to wait. Call this after each step, before the records of the next one.
+    pub(super) fn report_votes(&mut self, position: usize) {
+        let (now, node) = (self.time(), &mut self.nodes[position]);
+        for vote in self.world.waiting(node.id).skip(node.writer.votes()) {
+            node.writer.add_vote(now, vote.to);
+        }
+    }
+
     /// Returns the time at which the node goes on.
-    fn begin_sync(&mut self, position: usize) -> Time {
+    fn begin_sync(&mut self, position: usize, patience: Option<Time>) -> Time {
         let (node, begin) = (&mut self.nodes[position], self.leaves);
-        let ((least, most), bytes) = (self.conditions.costs.sync, std::mem::take(&mut node.unsynced));
+        let ((least, most), bytes) = (self.conditions.costs.sync, node.writer.unstable_bytes());
         let usual = if least < most { self.rng.random_range(least..=most) } else { least };
         let slow = if self.now < node.slow_disk.0 { node.slow_disk.1 } else { 0 };
-        let time = node.slowness.0 * node.slowness.1 * (usual + bytes * self.hardware.written / 1_000) + slow;
-        let (id, alone) = (node.id, NodeSet::only(node.id));
-        let is_urgent = self.world.waiting(id).any(|vote| vote.to != alone) || self.world.process(id).is_quorum(alone);
-        let patience = node.syncs.patience(is_urgent).filter(|_| self.system.works_during_syncs()).map(nanoseconds);
+        let stall = node.stalled_until.saturating_sub(begin);
+        let time = node.slowness.0 * node.slowness.1 * (usual + bytes * self.hardware.written / 1_000) + slow + stall;
         node.work.syncing += time;
         node.work.syncs += 1;
-        node.pause = None;
         let computes_until = begin + time.min(node.slowness.0 * self.hardware.flush);
-        let patience = patience.filter(|patience| *patience < time && self.world.has_unsynced(id));
-        node.is_syncing = patience.is_none();
-        if node.is_syncing {
-            node.measure_sync(time);
-        } else {
-            node.background = Some(Background { begin, time, bytes, has_ended: false });
+        let patience = patience.filter(|patience| *patience < time);
+        node.sync = Some(RunningSync { time, is_awaited: patience.is_none(), has_ended: false });
+        if patience.is_some() {
+            let id = node.id;
             node.store.iter_mut().for_each(Store::begin_sync);
             self.agenda.enter(begin + time, Due::Synced(position, node.life));
             self.take_step(Step::BeginSync(id));
@@ -70,7 +78,7 @@ impl<S: System> Engine<'_, S> {
     /// The disk has ended a sync during which its node has gone on.
     pub(super) fn on_synced(&mut self, position: usize) {
         let node = &mut self.nodes[position];
-        node.background.iter_mut().for_each(|sync| sync.has_ended = true);
+        node.sync.iter_mut().for_each(|sync| sync.has_ended = true);
         if !node.is_busy {
             self.rest(position);
         }
@@ -78,20 +86,19 @@ impl<S: System> Engine<'_, S> {
 
     /// Call this between two batches. If a sync has ended, the node sends the votes that have waited for it.
     pub(super) fn end_sync(&mut self, position: usize) {
-        let node = &mut self.nodes[position];
-        if std::mem::take(&mut node.is_syncing) {
-            self.sync(position);
-        } else if let Some(sync) = node.background.take_if(|sync| sync.has_ended) {
-            node.measure_sync(sync.time);
-            self.sync(position);
-            let node = &mut self.nodes[position];
-            let (end, votes) = (self.now + nanoseconds(node.syncs.pause()), self.world.waiting(node.id).count());
-            node.unsynced_since = self.now;
-            if 0 < votes {
-                node.pause = Some((end, votes));
-                self.agenda.enter(end, Due::Quiet(position, node.life));
-            }
+        let (now, node) = (self.time(), &mut self.nodes[position]);
+        let Some(sync) = node.sync.take_if(|sync| sync.is_awaited || sync.has_ended) else { return };
+        let time = Duration::from_nanos(sync.time);
+        node.pace.synced(time);
+        node.writer.ended(now, Done::Synced(time));
+        let released = if let Some(Order::Send(count)) = node.writer.next(now) { count } else { 0 };
+        // With `Loopback::AtOnce`, one choice has several steps, and the writer does not learn the order of their votes and records.
+        let is_compared = self.world.setting().loopback == Loopback::InFlight;
+        assert!(!is_compared || released == self.world.covered(node.id), "a sync releases the votes that it covers");
+        if let Some(end_of_pause) = node.writer.next_turn(now).filter(|_| 0 < node.writer.votes()) {
+            self.agenda.enter(nanoseconds(end_of_pause), Due::Quiet(position, node.life));
         }
+        self.sync(position);
     }
 
     fn sync(&mut self, position: usize) {
@@ -115,12 +122,25 @@ impl<S: System> Engine<'_, S> {
         }
     }
 
-    /// Whether the disk of a node is so far behind that the node handles no event.
-    pub(super) fn must_wait_for_disk(&self, position: usize) -> bool {
-        let node = &self.nodes[position];
-        node.background.is_some_and(|sync| {
-            Syncs::must_wait(Duration::from_nanos(self.now.saturating_sub(sync.begin)), sync.bytes + node.unsynced)
-        })
+    /// Call this between two batches. A leader whose disk is behind gets the request to hand over. Its heartbeats make sure that
+    /// it has batches.
+    pub(super) fn advise(&mut self, position: usize) {
+        let (now, id) = (self.time(), self.nodes[position].id);
+        if !self.nodes[position].writer.advice(now).hand_over || self.new.proposer != Some(id) {
+            return;
+        }
+        let follower = |peer: usize| {
+            let node = &self.nodes[peer];
+            let last_sync = node.pace.last_sync().max(node.writer.job_time(now).unwrap_or_default());
+            // The replica itself refuses a successor that lags too much.
+            let follower = Follower { node: node.id, lag: Duration::ZERO, last_sync };
+            (peer != position && self.answers(position, peer) && self.voters().contains(node.id)).then_some(follower)
+        };
+        let followers: Vec<_> = (0..self.nodes.len()).filter_map(follower).collect();
+        let best = successor(Reason::Disk(&|nodes| self.world.process(id).is_quorum(nodes)), &followers);
+        if let Some(request) = best.and_then(|best| self.load.hand_over(best.node)) {
+            self.nodes[position].inbox.push_back(machine::Job::Request(request, 0));
+        }
     }
 
     /// If a node is idle and has unsynced records, plans their sync.
@@ -140,15 +160,14 @@ impl<S: System> Engine<'_, S> {
             Some(_) => {
                 self.nodes[position].is_busy = true;
                 self.leaves = self.cores.begin(self.now);
-                self.finish_steps(position, self.leaves, true);
+                self.finish_steps(position, self.leaves, Activity::Idle);
             }
         }
     }
 
-    /// When an idle node begins its next sync: after the pause of its disk, or a moment after a record that no vote waits for.
+    /// When an idle node begins its next sync.
     fn idle_until(&self, position: usize) -> Option<Time> {
         let node = &self.nodes[position];
-        let can_sync = !node.is_busy && node.background.is_none() && self.world.has_unsynced(node.id);
-        can_sync.then(|| node.pause.map_or(node.unsynced_since + nanoseconds(QUIET), |(end, _)| end))
+        node.writer.next_turn(self.time()).filter(|_| !node.is_busy && node.sync.is_none()).map(nanoseconds)
     }
 }

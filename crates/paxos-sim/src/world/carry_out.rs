@@ -111,6 +111,13 @@ impl<P: Observed + Clone + Hash> World<P> {
         node.into_iter().flat_map(|node| node.held.iter().map(|held| &held.outgoing))
     }
 
+    /// How many of these messages leave at the end of the next sync.
+    #[cfg(feature = "random")]
+    pub(crate) fn covered(&self, id: NodeId) -> usize {
+        let node = &self.nodes[self.known(id)];
+        node.syncing.map_or(node.held.len(), |(_, messages)| messages)
+    }
+
     /// The process that a replay of the disk of a node gives.
     pub(crate) fn disk(&self, id: NodeId) -> &P {
         &self.nodes[self.known(id)].disk

@@ -96,6 +96,10 @@ impl<P: StoreNode> Load<P> for Gauges {
         None
     }
 
+    fn hand_over(&self, successor: NodeId) -> Option<P::Request> {
+        Some(paxos_kv::Request::Transfer(successor))
+    }
+
     fn see(&mut self, now: Duration, happening: &Happening<'_, P>) {
         let now = now.as_nanos() as Time;
         match happening {

@@ -231,6 +231,10 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
         next
     }
 
+    fn hand_over(&self, successor: NodeId) -> Option<P::Request> {
+        Some(paxos_kv::Request::Transfer(successor))
+    }
+
     fn see(&mut self, now: Duration, happening: &Happening<'_, P>) {
         match happening {
             Happening::Told(_, Output::Answer { token, reply }) => match self.waiting.remove(token) {

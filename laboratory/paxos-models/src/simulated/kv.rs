@@ -279,6 +279,10 @@ impl<P: Observed<Request: From<Request>, Output = Output> + Clone + Hash> Load<P
         Some(next)
     }
 
+    fn hand_over(&self, successor: NodeId) -> Option<P::Request> {
+        Some(Request::Transfer(successor).into())
+    }
+
     fn see(&mut self, now: Duration, happening: &Happening<'_, P>) {
         let Happening::Told(id, output) = happening else { return };
         match output {

@@ -149,6 +149,10 @@ where
         }
     }
 
+    fn hand_over(&self, successor: NodeId) -> Option<P::Request> {
+        Some(Request::Transfer(successor))
+    }
+
     fn see(&mut self, _: Duration, happening: &Happening<'_, P>) {
         match happening {
             Happening::Told(id, Output::Leads { .. }) => {

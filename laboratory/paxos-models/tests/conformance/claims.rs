@@ -19,7 +19,7 @@ use paxos_sim::{Invariant, World};
 use crate::is_full;
 
 /// The maximum number of states of a claim that is searched without `PAXOS_FULL`.
-const SMALL: usize = 50_000;
+const SMALL: usize = 60_000;
 
 #[test]
 fn the_small_claims_hold_with_their_number_of_states() {

@@ -1,5 +1,6 @@
 //! All mutants, each with the place where its mistake can be seen.
 
+use paxos_messages::Tuning;
 use paxos_sim::Invariant::{
     Agreement, ChosenStaysChosen, DurableBeforeVote, FreshReads, LogsArePrefixes, OneValuePerBallot,
     OnlyChosenIsLearned, PromisesOnlyGrow, SameOrder, Visibility,
@@ -42,6 +43,8 @@ const LATE: Asks = &[(1, "campaign"), (3, "campaign"), (1, "propose a"), (3, "pr
 const BACK: Asks = &[(3, "campaign"), (3, "propose a"), (1, "campaign"), (1, "campaign")];
 /// Node 2 gets `b` chosen after node 1 was elected. Then a client reads at node 1.
 const OUTDATED: Asks = &[(1, "campaign"), (2, "campaign"), (2, "propose b"), (1, "read 1")];
+/// The requests of `OUTDATED`, but a client has also read at node 1 before the second election.
+const READS_TWICE: Asks = &[(1, "campaign"), (1, "read 1"), (2, "campaign"), (2, "propose b"), (1, "read 2")];
 
 /// Node 1 makes itself the only voter.
 const ALONE: Asks = &[(1, "campaign"), (1, "propose members 1: n1")];
@@ -75,6 +78,11 @@ const fn changing(nodes: u8, requests: Asks) -> Scenario {
 
 const fn raft(requests: Asks) -> Scenario {
     Scenario::log("raft", requests)
+}
+
+/// The same cluster, with the tuning of a real node.
+const fn shipped(scenario: Scenario) -> Scenario {
+    Scenario { tuning: Tuning::SHIPPED, ..scenario }
 }
 
 const fn epaxos(nodes: u8, requests: Asks) -> Scenario {
@@ -176,6 +184,9 @@ mutants! {
     L7 => World(log(LATE), OnlyChosenIsLearned),
     L8 => Story(Scenario { crash: Crash::AnyMoment, ..log(FAR) }, OneValuePerBallot),
     L9 => World(log(OUTDATED), FreshReads),
+    // Reads whose rounds overlap, as in a real node.
+    L12 => World(shipped(log(OUTDATED)), FreshReads),
+    L13 => World(shipped(log(READS_TWICE)), FreshReads),
     // A change of the members of Multi-Paxos.
     G1 => World(changing(3, ALONE), OnlyChosenIsLearned),
     G2 => World(changing(4, AWAY), OnlyChosenIsLearned),
@@ -196,6 +207,11 @@ mutants! {
     R6 => World(raft(&[(3, "campaign"), (3, "propose a"), (1, "campaign"), (1, "read 1")]), OnlyChosenIsLearned),
     R7 => World(raft(&[(1, "campaign"), (2, "campaign"), (1, "read 1")]), FreshReads),
     R8 => World(raft(&[(1, "campaign"), (2, "campaign"), (2, "read 1")]), FreshReads),
+    // The early answers of a real node. The read makes the leader send a heartbeat.
+    R9 => World(
+        Scenario { crash: Crash::AnyMoment, ..shipped(raft(&[(1, "campaign"), (1, "propose a"), (1, "read 1")])) },
+        DurableBeforeVote
+    ),
     // A change of the members of Raft.
     J1 => World(Scenario { crash: Crash::Synced, ..raft(ELECTED_AGAIN) }, OnlyChosenIsLearned),
     J2 => World(raft(&[(1, "campaign"), (1, "propose members 1: n1"), (2, "campaign")]), ChosenStaysChosen),

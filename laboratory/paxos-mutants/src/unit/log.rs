@@ -80,6 +80,20 @@ pub(super) fn leases<P: Like<Replica<char>>>(make: impl Fn(NodeId, Quorums) -> P
     ]
 }
 
+/// The checks for a leader whose reads overlap. Each of its two reads has begun a round.
+pub(super) fn overlapping<P: Like<Replica<char>>>(make: impl Fn(NodeId, Quorums) -> P) -> Vec<Check> {
+    let mut leader = Bench::new(&make, 3).elected(None);
+    leader.request(Request::Read(1)).request(Request::Read(2));
+    let mut answered = |round| {
+        leader.receive(2, Message::Alive { ballot: OWN, round, learned: NONE });
+        leader.out.outputs.clone()
+    };
+    vec![
+        ("an_old_answer_confirms_no_read", answered(0).is_empty()),
+        ("an_answer_confirms_only_earlier_reads", answered(1) == [Output::Readable(1)]),
+    ]
+}
+
 fn election<P: Like<Replica<char>>>(node: &impl Fn() -> Bench<P>) -> Vec<Check> {
     let leads = |output: &Output<char>| matches!(output, Output::Leads { .. });
     let mut candidate = node();

@@ -6,7 +6,7 @@ use paxos_messages::{
 };
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
-use paxos_raft::{Message, Position, Record, Replica, Term};
+use paxos_raft::{Event, Message, Position, Record, Replica, Term};
 
 use super::{
     Check,
@@ -67,6 +67,17 @@ pub(super) fn checks<P: Like<Replica<char>> + Observed>(make: impl Fn(NodeId, Qu
         ("entries_of_old_terms_are_not_counted", !leader.receive(2, appended(1)).outputs(chosen)),
         ("a_read_waits_for_a_quorum", !leader.receive(2, appended(2)).request(Request::Read(2)).outputs(readable)),
     ]
+}
+
+/// The check for a follower with early answers. Its disk has `a`, and still syncs `b`.
+pub(super) fn early<P: Like<Replica<char>>>(make: impl Fn(NodeId, Quorums) -> P) -> Vec<Check> {
+    let mut follower = Bench::new(&make, 3);
+    follower.receive(2, append(1, Position::ORIGIN, Some('a'), 0));
+    let message = append(1, at(1, 1), Some('b'), 0);
+    follower.node.step(Event::Receive { from: NodeId(2), message }, &mut follower.out);
+    let stable = Message::Appended { term: Term(1), matched: Slot(1), round: 0 };
+    let claims_stable = follower.receive(2, append(1, at(1, 1), None, 0)).sends(|message| *message == stable);
+    vec![("an_early_answer_claims_only_stable_entries", claims_stable)]
 }
 
 /// Checks of a change of members. n2 and n3 are the old voters that leave.

@@ -34,13 +34,22 @@ pub struct Notes<V> {
     proposed: BTreeMap<Slot, Entry<V>>,
     /// The last ballot in which this node led. `None` after a node has refused this ballot.
     led: Option<Led>,
+    /// The reads that L13 has not answered yet.
+    reads: Vec<u64>,
     /// The options of the replica. A node that has lost its disk needs them again.
     options: Options,
 }
 
 impl<V> Notes<V> {
     pub(super) const fn new(options: Options) -> Self {
-        Self { votes: BTreeMap::new(), delivered: BTreeSet::new(), proposed: BTreeMap::new(), led: None, options }
+        Self {
+            votes: BTreeMap::new(),
+            delivered: BTreeSet::new(),
+            proposed: BTreeMap::new(),
+            led: None,
+            reads: Vec::new(),
+            options,
+        }
     }
 }
 
@@ -62,6 +71,10 @@ impl<V: Value> Rules<Replica<V>> for WrongLog<V> {
             (Some(Mutant::M16), Event::Request(Request::Read(read))) if self.replica.serves() => {
                 out.emit(Output::Readable(read)); // without asking a quorum whether it still leads
                 Vec::new()
+            }
+            (Some(Mutant::L13), Event::Request(Request::Read(read))) => {
+                self.notes.reads.push(read);
+                vec![Event::Request(Request::Read(read))]
             }
             (Some(Mutant::L11), Event::Start) => {
                 vec![Event::Start, Event::Timeout(Timer::Suspicion)] // ends the wait at once
@@ -119,6 +132,7 @@ impl<V: Value> Rules<Replica<V>> for WrongLog<V> {
                 }
             }
             Some(Mutant::L7) => self.goes_on_saying(out),
+            Some(Mutant::L13) => self.release_all_reads(out),
             _ => {}
         }
     }
@@ -178,6 +192,11 @@ impl<V: Value> WrongLog<V> {
                 out.send(NodeSet::only(from), Message::Alive { ballot, round, learned });
                 return events;
             }
+            (Mutant::L12, Message::Alive { round, .. }) => {
+                if let Some(Message::Heartbeat { round: newest, .. }) = self.replica.early_heartbeat() {
+                    *round = newest; // the answer may be to any earlier heartbeat
+                }
+            }
             (Mutant::L10, Message::Prepare { .. }) => {
                 events.push(Event::Timeout(Timer::Suspicion)); // ends the wait at once
             }
@@ -199,6 +218,22 @@ impl<V: Value> WrongLog<V> {
             && self.notes.delivered.insert(slot)
         {
             out.emit(Output::Chosen { slot, value: vote.value.clone() });
+        }
+    }
+
+    /// L13: when one read is confirmed, all waiting reads are answered.
+    fn release_all_reads(&mut self, out: &mut Effects<V>) {
+        let waiting = &mut self.notes.reads;
+        for output in std::mem::take(&mut out.outputs) {
+            match output {
+                Output::Readable(read) | Output::Unreadable { read, .. } if !waiting.contains(&read) => {}
+                Output::Readable(_) => out.outputs.extend(waiting.drain(..).map(Output::Readable)),
+                Output::Unreadable { read, .. } => {
+                    waiting.retain(|other| *other != read);
+                    out.emit(output);
+                }
+                _ => out.emit(output),
+            }
         }
     }
 

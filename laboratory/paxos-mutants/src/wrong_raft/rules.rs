@@ -25,6 +25,8 @@ pub struct Notes {
     matched: (Term, BTreeMap<NodeId, Slot>),
     /// A term in which this node is a candidate, and the nodes that have voted for it.
     votes: (Term, NodeSet),
+    /// A term, and the slot after the entries that this node has taken from its leader. They may not be stable.
+    taken: (Term, Slot),
 }
 
 impl Notes {
@@ -34,6 +36,7 @@ impl Notes {
             delivered: Slot(0),
             matched: (Term(0), BTreeMap::new()),
             votes: (Term(0), NodeSet::EMPTY),
+            taken: (Term(0), Slot(0)),
         }
     }
 
@@ -81,6 +84,7 @@ impl<V: Value> Rules<Replica<V>> for WrongRaft<V> {
     fn says(&mut self, out: &mut Effects<V>) {
         match self.wrong {
             Some(Mutant::R3 | Mutant::R6) => self.deliver_chosen(out),
+            Some(Mutant::R9) => self.claim_unsynced(out),
             Some(Mutant::J1) => self.ends_joint_phase(out),
             _ => {}
         }
@@ -138,6 +142,22 @@ impl<V: Value> WrongRaft<V> {
                 self.notes.chosen = self.notes.chosen.max(*chosen); // even if its own entries differ
             }
             _ => {}
+        }
+    }
+
+    /// R9: an answer that does not wait for the disk claims as much as the last one that does.
+    fn claim_unsynced(&mut self, out: &mut Effects<V>) {
+        for sent in &out.sends_after_sync {
+            if let Message::Appended { term, matched, .. } = sent.message {
+                self.notes.taken = self.notes.taken.max((term, matched));
+            }
+        }
+        for sent in &mut out.sends {
+            if let Message::Appended { term, matched, .. } = &mut sent.message
+                && *term == self.notes.taken.0
+            {
+                *matched = self.notes.taken.1;
+            }
         }
     }
 

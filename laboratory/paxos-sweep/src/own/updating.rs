@@ -120,6 +120,10 @@ impl Load<Node> for Updater {
         self.restarted.take()
     }
 
+    fn hand_over(&self, successor: NodeId) -> Option<Request> {
+        Some(Request::Transfer(successor))
+    }
+
     fn see(&mut self, now: Duration, happening: &Happening<'_, Node>) {
         if let Happening::Told(_, Output::Answer { reply: Reply::Failed(Failure::Unreadable), .. }) = happening {
             self.refusals += 1;

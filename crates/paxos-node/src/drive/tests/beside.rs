@@ -15,6 +15,7 @@ const LEAD: &[Do] = &[Do::Record(1), Do::Vote(NodeSet::only(ME), 1)];
 const END_SYNC: Do = Do::Send(PEER, 8);
 /// A record of this number is half as long as [`Syncs::MANY`].
 const LARGE: u8 = 50;
+const NEWER: u8 = 60;
 
 #[derive(Default)]
 struct Outside {
@@ -25,6 +26,8 @@ struct Outside {
     is_long: Mutex<bool>,
     /// The number of pieces of a new log that are missing. With `None`, the disk writes it at once.
     pieces: Option<Mutex<u8>>,
+    /// Whether the disk gives up the new log after its first piece, and wants a snapshot instead.
+    is_full: bool,
     /// Whether the process is stopped only when it has sent vote 2. Otherwise it is stopped after its requests.
     stops_after_vote: bool,
 }
@@ -60,7 +63,12 @@ impl Outside {
                     });
                 }
                 let thread = DiskThread::start(ME, scope, &work, &wake).unwrap();
-                run(&mut Scripted::default(), &desk, Some(&thread), Around::new(ME, &mut &outside, &mut local, &mut ()))
+                run(
+                    &mut Scripted::default(),
+                    &desk,
+                    Some(&thread),
+                    Around::new(ME, &mut &outside, &mut local, &mut Raises),
+                )
             });
             (start.elapsed() < Syncs::LONG).then(|| (result, outside.calls.lock().unwrap().clone()))
         };
@@ -109,6 +117,20 @@ impl Disk<u8> for &Outside {
         Ok((*missing == 0).then_some(0))
     }
 
+    fn has_checkpoint(&self) -> bool {
+        !self.is_full
+    }
+
+    /// A real disk also says this only once. Here, the wish is lost unless the loop asks right after the piece.
+    fn wants_snapshot(&mut self) -> bool {
+        self.is_full && self.calls.lock().unwrap().last().is_some_and(|call| call == "piece")
+    }
+
+    fn raise_version(&mut self) -> Result<(), &'static str> {
+        self.note("raise".into());
+        Ok(())
+    }
+
     fn end_checkpoint(&mut self) -> Result<(), &'static str> {
         self.note("replace".into());
         Ok(())
@@ -121,7 +143,16 @@ impl Outbox<u8> for &Outside {
     }
 }
 
-/// The process hands over by sending 77.
+/// Asks for a higher format when the process has made the record [`NEWER`].
+struct Raises;
+
+impl Observer<Scripted> for Raises {
+    fn stepped(&mut self, process: &Scripted) -> bool {
+        process.records.last() == Some(&NEWER)
+    }
+}
+
+/// The process hands over by sending 77, and makes a snapshot by sending 99.
 struct HandsOver;
 
 impl Answers<Scripted> for HandsOver {
@@ -134,6 +165,10 @@ impl Answers<Scripted> for HandsOver {
 
     fn hand_over(&mut self) -> Option<Vec<Do>> {
         Some(vec![Do::Send(PEER, 77)])
+    }
+
+    fn snapshot(&self) -> Option<Vec<Do>> {
+        Some(vec![Do::Send(PEER, 99)])
     }
 
     fn answered(&mut self, _: u8, _: &mut dyn FnMut(u64, u8)) {}
@@ -176,6 +211,22 @@ fn a_new_log_replaces_the_old_one_only_when_both_have_all_appended_records() {
     let (_, mut calls) = Outside::run(make, DURING_SYNC);
     calls.retain(|call| !call.starts_with("send"));
     assert_eq!(calls, ["append 1", "sync", "checkpoint [1]", "piece", "append 3", "sync", "piece", "replace"]);
+}
+
+#[test]
+fn a_disk_that_gives_up_its_new_log_gets_a_snapshot_and_no_further_piece() {
+    let make = || Outside { is_long: true.into(), pieces: Some(9.into()), is_full: true, ..Outside::default() };
+    // These records make the process wait for the first round, and begin the second one at once.
+    let many = [vec![Do::Record(LARGE); 4], vec![END_SYNC]].concat();
+    let (_, calls) = Outside::run(make, &[LEAD, &many, &[], &[]]);
+    let count = |call| calls.iter().filter(|it| *it == call).count();
+    assert_eq!((count("piece"), count("send 99 to {n2}")), (1, 1), "{calls:?}");
+}
+
+#[test]
+fn the_format_is_raised_after_the_running_sync_and_before_the_next_record() {
+    let (_, calls) = Outside::run(Outside::default, &[LEAD, &[Do::Record(NEWER)], &[Do::Record(2), END_SYNC]]);
+    assert_eq!(calls[..5], ["append 1", "send 8 to {n2}", "sync", "raise", "append 60"]);
 }
 
 #[test]

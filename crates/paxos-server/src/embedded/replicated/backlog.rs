@@ -1,4 +1,5 @@
-//! The executed commands that some reader has not got yet. All readers share one copy of each.
+//! The executed commands that some reader has not got yet. All readers share one copy of each, and a node never
+//! waits for them.
 
 use std::collections::{BTreeSet, VecDeque};
 

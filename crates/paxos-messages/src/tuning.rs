@@ -1,0 +1,54 @@
+//! The improvements that a real node turns on.
+
+/// The improvements of a process that change when it sends a message. None of them changes what is chosen.
+///
+/// A recorded run must replay with later versions. So each improvement is a switch that `new` leaves off, and that the header of
+/// a run names. Each process uses the switches that it has, and the nodes of a cluster need not agree on them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub struct Tuning {
+    /// A leader repeats values that are lost, but not values that still wait for a full link.
+    pub receipts: bool,
+    /// A follower of Raft answers heartbeats while its disk syncs.
+    pub early_answers: bool,
+    /// A read does not wait for the confirmation of earlier reads. Egalitarian Paxos soon asks again for a missed command.
+    pub short_waits: bool,
+    /// A process does not guess from the number of slots whether a node lags too much for a transfer or a change of members.
+    /// The caller decides this. A real node measures the lag in time.
+    pub measured: bool,
+}
+
+impl Tuning {
+    /// No improvement, as after `new`. This never changes.
+    pub const NONE: Self = Self { receipts: false, early_answers: false, short_waits: false, measured: false };
+
+    /// What a real node turns on. A later version can add to it.
+    pub const SHIPPED: Self = Self { receipts: true, early_answers: true, short_waits: true, measured: true };
+
+    /// Turns on the switches with these [names](Self::names). Ignores other names.
+    #[must_use]
+    pub fn named(names: &[&str]) -> Self {
+        let mut tuning = Self::NONE;
+        for (name, is_on) in tuning.switches() {
+            *is_on = names.contains(&name);
+        }
+        tuning
+    }
+
+    /// The switches that are on, as the header of a run names them.
+    pub fn names(mut self) -> impl Iterator<Item = &'static str> {
+        self.switches().map(|(name, is_on)| is_on.then_some(name)).into_iter().flatten()
+    }
+
+    const fn switches(&mut self) -> [(&'static str, &mut bool); 4] {
+        let Self { receipts, early_answers, short_waits, measured } = self;
+        [("receipts", receipts), ("early_answers", early_answers), ("short_waits", short_waits), ("measured", measured)]
+    }
+}
+
+/// A replica, a service or a simulation that takes a [`Tuning`].
+pub trait Tunable {
+    /// Turns on the switches of `tuning`, and turns off all others. Call this before the first record or event.
+    #[must_use]
+    fn tuned(self, tuning: Tuning) -> Self;
+}

@@ -1,0 +1,25 @@
+//! The switches of a replica, as one value.
+
+use paxos_messages::{Tunable, Tuning};
+use paxos_process::Value;
+
+use crate::{Replica, replica::near::Near};
+
+impl<V: Value> Tunable for Replica<V> {
+    fn tuned(mut self, tuning: Tuning) -> Self {
+        self.near = if tuning.measured { Near::Measured } else { Near::Guessed };
+        self.with_receipts(tuning.receipts).with_overlapping_reads(tuning.short_waits)
+    }
+}
+
+impl<V: Value> Replica<V> {
+    /// The switches of this replica that are on.
+    #[must_use]
+    pub fn tuning(&self) -> Tuning {
+        let mut tuning = Tuning::NONE;
+        tuning.receipts = self.has_receipts();
+        tuning.short_waits = self.has_overlapping_reads();
+        tuning.measured = self.near == Near::Measured;
+        tuning
+    }
+}

@@ -1,0 +1,66 @@
+//! Judges how long a log stays without a decision after its faults: see [`System::election_timeout`].
+
+use std::time::Duration;
+
+use super::{Aim, Kind, Load, System, Violation, agenda::Time, engine::Engine, machine::Machine};
+
+/// The last moment at which a new slot was learned, or at which a fault lasted.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Excused {
+    at: Time,
+    /// The number of ballots that were opened until then.
+    ballots: u64,
+    /// Whether a slot was learned after the end of all faults. From then on, the load may have no more requests.
+    is_final: bool,
+}
+
+impl<S: System> Engine<'_, S> {
+    /// Call this after each event. `has_decided` is whether a new slot was learned.
+    pub(super) fn judge_outage(&mut self, has_decided: bool) {
+        let Some(timeout) = self.system.election_timeout().filter(|_| !self.excused.is_final) else { return };
+        let ballots = self.counts.of(Kind::Opened);
+        if has_decided || self.has_fault() {
+            self.excused = Excused { at: self.now, ballots, is_final: has_decided && self.mended.is_some() };
+            return;
+        }
+        // A leader needs a timeout to step down, and another node needs one to begin. Each ballot can fail, and cost one more.
+        let timeouts = 2 + u32::try_from(ballots - self.excused.ballots).unwrap_or(u32::MAX - 2);
+        let outage = Duration::from_nanos(self.now - self.excused.at);
+        if outage < timeout {
+            return;
+        }
+        let allowed = timeout * timeouts * self.stretch() + BETWEEN_REQUESTS;
+        if allowed < outage && self.violation.is_none() {
+            let (since, allowed) = (Duration::from_nanos(self.excused.at).as_millis(), allowed.as_millis());
+            let what = format!("an outage: no fault and no decision since {since} ms, for more than {allowed} ms");
+            self.violation = Some(Violation::Complaint(what));
+        }
+    }
+
+    /// How many times as long as their settings the timers may be. They rightly adapt to silent nodes and to failed ballots, but
+    /// a stall of the disks says nothing about the time after it.
+    fn stretch(&self) -> u32 {
+        let has_other_faults = self.system.aims() != [Aim::DiskStall] || !self.conditions.faults().is_empty();
+        let failed_ballots = self.nodes.iter().map(|node| node.pace.failed_ballots()).max().unwrap_or(0);
+        if self.system.measures_delays() && has_other_faults { 2 << failed_ballots } else { 1 }
+    }
+
+    /// Whether a fault lasts now.
+    fn has_fault(&self) -> bool {
+        let conditions = &self.conditions;
+        let is_unreliable = self.mended.is_none() && 0 < conditions.loss + conditions.late + conditions.timers_late;
+        let running = self.survivors().difference(self.load.stopped());
+        let is_hit = |node: &Machine<S::Process>| {
+            let until = node.paused_until.max(node.slow.0).max(node.slow_disk.0).max(node.stalled_until);
+            self.now < until || running.contains(node.id) && !self.world.is_up(node.id)
+        };
+        is_unreliable
+            || self.held.is_some()
+            || self.nodes.iter().any(is_hit)
+            || self.blocked.iter().any(|until| self.now < *until)
+            || !self.world.cut_links().is_empty()
+    }
+}
+
+/// The longest time in which a load may have no request.
+const BETWEEN_REQUESTS: Duration = Duration::from_millis(100);
