@@ -20,7 +20,7 @@ use std::time::Duration;
 use examples::Cluster;
 use paxos::{
     messages::{Ballot, multi::Timer as LogTimer},
-    multi::{self, Replica},
+    multi::Replica,
 };
 use paxos_kv::{
     Ask, Batch, Custom, NodePart, Operation, Options, PartEffects, Request, Service, SessionId, StateMachine, Timer,
@@ -164,7 +164,7 @@ type Node = Service<Replica<Batch>, Custom<Lock, Clerk>>;
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut cluster = Cluster::<Node>::new(|id, quorums| {
         let options = Options { batch_commands: 1, ..Options::default() };
-        Service::of(Replica::new(id, quorums, multi::Options::default()), options)
+        Service::of(Replica::shipped(id, quorums), options)
     })?;
     // The leader proposes commands that no client has requested.
     cluster.invariants.retain(|invariant| *invariant != Invariant::Validity);

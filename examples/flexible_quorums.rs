@@ -18,7 +18,7 @@ use paxos::{
         Slot,
         multi::{Entry, Message, Request, Timer},
     },
-    multi::{Options, Replica},
+    multi::Replica,
     process::{NodeId, NodeSet},
     quorums::Quorums,
 };
@@ -53,7 +53,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// Checks whether a leader can get a command chosen while three nodes are unreachable, and whether three nodes can
 /// elect another leader. Returns the result as a sentence.
 fn who_may_be_away(quorums: Quorums) -> String {
-    let mut cluster = Cluster::of(quorums, |id, quorums| Replica::new(id, quorums, Options::default()));
+    let mut cluster = Cluster::of(quorums, Replica::shipped);
     cluster.quiet.extend(["Prepare", "Promise"]);
     cluster.ask(1, Request::Campaign).settle();
 
@@ -89,7 +89,7 @@ fn who_may_be_away(quorums: Quorums) -> String {
 /// Heartbeats are not counted, because the leader sends them in any case.
 fn messages(quorums: Quorums, thrifty: bool) -> (usize, usize) {
     let setting = Setting { disk: Disk::AtOnce, loopback: Loopback::AtOnce, quorums };
-    let make = |id| Replica::new(id, quorums, Options::default()).thrifty(thrifty);
+    let make = |id| Replica::shipped(id, quorums).thrifty(thrifty);
     let (mut world, leader) = (World::new(setting, make), NodeId(1));
     let mut step = |choice| {
         let mut travelled = 0;

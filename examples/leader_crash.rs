@@ -25,11 +25,11 @@ use paxos::{
         Slot,
         multi::{Entry, Request, Timer},
     },
-    multi::{Options, Replica},
+    multi::Replica,
 };
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let mut cluster = Cluster::new(|id, quorums| Replica::new(id, quorums, Options::default()))?;
+    let mut cluster = Cluster::new(Replica::shipped)?;
     println!("n1 is elected, and red is chosen in s0.");
     cluster.fire(1, Timer::Election).settle();
     cluster.ask(1, Request::Propose("red")).settle();

@@ -26,7 +26,7 @@ use paxos::{
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("Multi-Paxos");
-    let mut paxos = Cluster::new(|id, quorums| multi::Replica::new(id, quorums, multi::Options::default()))?;
+    let mut paxos = Cluster::new(multi::Replica::shipped)?;
     until_n3_asks(&mut paxos);
     let leader = paxos.node(3);
     assert!(leader.serves(), "any node that has asked a quorum may lead");
@@ -34,7 +34,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("n3 leads. A promise reported b in the election.");
 
     println!("\nRaft");
-    let mut raft = Cluster::new(|id, quorums| raft::Replica::new(id, quorums, raft::Options::default()))?;
+    let mut raft = Cluster::new(raft::Replica::shipped)?;
     until_n3_asks(&mut raft);
     // ANCHOR: raft
     assert_eq!(raft.node(3).leads(), None, "its log is too short");

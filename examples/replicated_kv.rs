@@ -15,7 +15,7 @@
 use examples::Cluster;
 use paxos::{
     messages::multi::Timer,
-    multi::{self, Replica},
+    multi::Replica,
 };
 use paxos_kv::{Ask, Batch, Command, Operation, Options, Query, Request, Service, SessionId};
 
@@ -24,9 +24,7 @@ type Store = Service<Replica<Batch>>;
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     // Each batch contains one command, so each command has a slot of its own.
     let options = Options { batch_commands: 1, ..Options::default() };
-    let mut cluster = Cluster::<Store>::new(|id, quorums| {
-        Service::new(Replica::new(id, quorums, multi::Options::default()), options)
-    })?;
+    let mut cluster = Cluster::<Store>::new(|id, quorums| Service::new(Replica::shipped(id, quorums), options))?;
     println!("n1 is elected. A client opens a session. This changes the state, so it is a command in the log.");
     cluster.fire(1, Timer::Election).settle();
     cluster.ask(1, Request::client(1, Ask::Execute(Command::Open { nonce: 7 }))).settle();

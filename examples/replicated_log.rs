@@ -20,13 +20,13 @@ use paxos::{
         Slot,
         multi::{Entry, Request, Timer},
     },
-    multi::{Options, Replica},
+    multi::Replica,
 };
 
 const COMMANDS: [&str; 5] = ["red", "green", "blue", "cyan", "pink"];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let mut cluster = Cluster::new(|id, quorums| Replica::new(id, quorums, Options::default()))?;
+    let mut cluster = Cluster::new(Replica::shipped)?;
 
     // ANCHOR: elect
     println!("n1 receives no heartbeats. It asks whether the others receive any, and then for promises for all slots.");

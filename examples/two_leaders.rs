@@ -18,11 +18,11 @@ use paxos::{
         Slot,
         multi::{Entry, Request, Timer},
     },
-    multi::{Options, Replica},
+    multi::Replica,
 };
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let mut cluster = Cluster::new(|id, quorums| Replica::new(id, quorums, Options::default()))?;
+    let mut cluster = Cluster::new(Replica::shipped)?;
     println!("n1 is elected. Then it is cut off, and does not notice this.");
     cluster.fire(1, Timer::Election).settle();
     cluster.isolate(1);

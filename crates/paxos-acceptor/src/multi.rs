@@ -19,7 +19,7 @@ use paxos_messages::{
     Ballot, Phase, SharedSlots, Slot, Vote,
     multi::{Effects, Entry, Event, Message, Output, Record, Request, Timer},
 };
-use paxos_process::{NodeId, NodeSet, Process, Value};
+use paxos_process::{NodeId, NodeSet, OUT_OF_ORDER, Process, Value};
 
 pub use self::pages::PAGE;
 
@@ -180,7 +180,11 @@ impl<V: Value> Acceptor<V> {
 
     /// A record shows a vote in this ballot.
     fn has_voted(&mut self, ballot: Ballot) {
-        assert!(self.promised <= Some(ballot), "PromisesOnlyGrow: voted in {ballot} after {:?}", self.promised);
+        assert!(
+            self.promised <= Some(ballot),
+            "PromisesOnlyGrow: voted in {ballot} after {:?}. {OUT_OF_ORDER}",
+            self.promised
+        );
         (self.promised, self.voted) = (Some(ballot), Some(ballot));
     }
 
@@ -238,7 +242,11 @@ impl<V: Value> Process for Acceptor<V> {
     fn replay(&mut self, record: Record<V>) {
         match record {
             Record::Promised(ballot) => {
-                assert!(self.promised < Some(ballot), "PromisesOnlyGrow: promised {ballot} after {:?}", self.promised);
+                assert!(
+                    self.promised < Some(ballot),
+                    "PromisesOnlyGrow: promised {ballot} after {:?}. {OUT_OF_ORDER}",
+                    self.promised
+                );
                 self.promised = Some(ballot);
             }
             Record::Accepted(slot, vote) => {

@@ -324,19 +324,20 @@ pub fn enter_with<S: State, V: Word, W: Visitor<V>>(name: &str, options: &Option
     let tuning = visitor::tuning_of_store(&visitor);
     Some(match name {
         "kv" => visitor.store(move |id, quorums| {
-            let replica = multi::Replica::new(id, quorums, log).thrifty(thrifty).leased(leases);
+            let replica =
+                multi::Replica::new(id, quorums, log).thrifty(thrifty).leased(leases).with_equal_snapshots(true);
             Service::<_, S>::of(replica.changeable(Batch::CHANGES), store).changeable().tuned(tuning)
         }),
         "kv-raft" => visitor.store(move |id, quorums| {
-            let replica = raft::Replica::new(id, quorums, log).leased(leases);
+            let replica = raft::Replica::new(id, quorums, log).leased(leases).with_equal_snapshots(true);
             Service::<_, S>::of(replica.changeable(Batch::CHANGES), store).changeable().tuned(tuning)
         }),
-        "kv-basic" => {
-            visitor.store(move |id, quorums| Service::<_, S>::of(OfBasic::new(id, quorums, log), store).tuned(tuning))
-        }
-        "kv-fast" => {
-            visitor.store(move |id, quorums| Service::<_, S>::of(OfFast::new(id, quorums, log), store).tuned(tuning))
-        }
+        "kv-basic" => visitor.store(move |id, quorums| {
+            Service::<_, S>::of(OfBasic::new(id, quorums, log).with_equal_snapshots(true), store).tuned(tuning)
+        }),
+        "kv-fast" => visitor.store(move |id, quorums| {
+            Service::<_, S>::of(OfFast::new(id, quorums, log).with_equal_snapshots(true), store).tuned(tuning)
+        }),
         _ => return None,
     })
 }

@@ -86,7 +86,7 @@ impl<S: Hosted> Member<S> {
     #[must_use]
     pub fn new(replica: Replica<Batch>, options: Options, keeps_history: bool) -> Self {
         let tuning = replica.tuning();
-        let service = Service::of(replica.changeable(Batch::CHANGES), options).tuned(tuning);
+        let service = Service::of(replica.changeable(Batch::CHANGES).with_equal_snapshots(true), options).tuned(tuning);
         Self::around(service.changeable(), keeps_history)
     }
 

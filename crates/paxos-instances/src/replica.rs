@@ -75,6 +75,13 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         }
     }
 
+    /// Declares whether all nodes make the same bytes for the snapshot of a slot, also after a restart. Only then can a transfer go on
+    /// with another sender, or after a restart. With `true` and other bytes, a node can install a mixture of two snapshots.
+    #[must_use]
+    pub fn with_equal_snapshots(self, are_equal: bool) -> Self {
+        Self { learner: self.learner.with_equal_snapshots(are_equal), ..self }
+    }
+
     /// The ID of this node.
     #[must_use]
     pub const fn id(&self) -> NodeId {

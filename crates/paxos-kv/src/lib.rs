@@ -7,6 +7,7 @@
 //!
 //! - [`Service`] is one node of the store. It is a [`Process`](paxos_process::Process) around the replica of a log,
 //!   such as `paxos_multi::Replica`. On a real network, call [`tuned(Tuning::SHIPPED)`](Tunable::tuned) on the service.
+//!   Its snapshots have the same bytes on all nodes, so call `with_equal_snapshots(true)` on the replica.
 //! - `client`, with the feature of the same name, sends commands to these nodes over the network.
 //! - `history`, with the feature of the same name, translates the operations of a client history for `paxos-judge`.
 //! - [`Command`] is a command in the log. It opens a session, or executes one operation: get, put, delete,

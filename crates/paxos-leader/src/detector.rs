@@ -20,6 +20,8 @@
 //! The third case (*constrained election*) does not depend on the detector. In Multi-Paxos, a node can be elected even
 //! if it has missed the newest slots. In Raft, it cannot.
 
+use core::hash::{Hash, Hasher};
+
 use paxos_messages::multi::Timer;
 use paxos_process::{Awaited, Effects, NodeId, NodeSet, Wait};
 use paxos_quorums::{Joint, Quorums};
@@ -51,6 +53,17 @@ pub struct Detector {
     followed: NodeSet,
     /// True if this node was asked to start an election, but may not vote for itself yet.
     eager: bool,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    first_probe: FirstProbe,
+}
+
+/// Whether a node probes at its start, and not only after a timeout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct FirstProbe(bool);
+
+/// Adds nothing, because saved searches contain hashes of detectors.
+impl Hash for FirstProbe {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 impl Detector {
@@ -59,7 +72,19 @@ impl Detector {
     pub const fn new(id: NodeId, quorums: Quorums) -> Self {
         let (quorums, [willing, alive, followed]) = (Joint::only(quorums), [NodeSet::EMPTY; 3]);
         let [leased, started, eager] = [false; 3];
-        Self { id, quorums, leader: None, round: 0, willing, alive, leased, started, followed, eager }
+        Self {
+            id,
+            quorums,
+            leader: None,
+            round: 0,
+            willing,
+            alive,
+            leased,
+            started,
+            followed,
+            eager,
+            first_probe: FirstProbe(false),
+        }
     }
 
     /// Call this when the voters of the log change.
@@ -82,6 +107,17 @@ impl Detector {
     #[must_use]
     pub const fn is_leased(&self) -> bool {
         self.leased
+    }
+
+    /// Sets whether the node probes at its start.
+    pub const fn set_probing_at_start(&mut self, is_on: bool) {
+        self.first_probe = FirstProbe(is_on);
+    }
+
+    /// Whether the node should probe right after [`start`](Self::start). With leases, it must first wait for those that it has granted.
+    #[must_use]
+    pub const fn probes_at_start(&self) -> bool {
+        self.first_probe.0 && !self.leased
     }
 
     /// Call this when the node starts. With leases, the node then does not vote until the shortest election timeout is

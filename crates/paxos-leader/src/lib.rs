@@ -16,6 +16,8 @@
 //!
 //! After a restart there is nothing to replay. Create new values.
 //!
+//! [`Driver`] runs a whole replica of either log on your own disk and network.
+//!
 //! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
 //! `paxos-node`.
 //!
@@ -43,6 +45,7 @@
 extern crate alloc;
 
 mod detector;
+mod driver;
 mod lease;
 mod overlap;
 mod reads;
@@ -51,6 +54,7 @@ mod renamed;
 mod together;
 
 pub use detector::Detector;
+pub use driver::{Driver, Io};
 pub use paxos_messages as messages;
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;

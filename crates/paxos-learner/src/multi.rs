@@ -12,6 +12,7 @@ mod catch_up;
 mod held;
 mod log;
 mod members;
+mod transfers;
 mod votes;
 
 use alloc::vec::Vec;
@@ -20,7 +21,7 @@ use paxos_messages::{
     Ballot, Bytes, SharedSlots, Slot, Vote,
     multi::{Effects, Entry, Event, Message, Output, Record, Request, Timer},
 };
-use paxos_process::{NodeId, NodeSet, Process, Value};
+use paxos_process::{NodeId, Process, Value};
 use paxos_quorums::Quorums;
 
 pub use self::log::PAGE;
@@ -51,7 +52,8 @@ use self::{
 /// - **Messages without `step`**: [`proposal`](Self::proposal), [`proposals`](Self::proposals), [`vote`](Self::vote),
 ///   [`votes`](Self::votes), [`mark_chosen_below`](Self::mark_chosen_below), [`learn_chosen`](Self::learn_chosen).
 /// - **Faster catching up**: [`is_behind`](Self::is_behind), [`fetch`](Self::fetch), [`is_fetching`](Self::is_fetching),
-///   [`turn_page`](Self::turn_page), [`page_end`](Self::page_end), [`progress`](Self::progress).
+///   [`turn_page`](Self::turn_page), [`page_end`](Self::page_end), [`progress`](Self::progress),
+///   [`with_equal_snapshots`](Self::with_equal_snapshots), [`has_equal_snapshots`](Self::has_equal_snapshots).
 /// - **A shorter log**: [`first`](Self::first), [`learned_by_all`](Self::learned_by_all).
 /// - **Less work for a leader**: [`voters`](Self::voters), [`is_chosen_in`](Self::is_chosen_in).
 /// - **Changes of members**: [`set_voters`](Self::set_voters), [`receive`](Self::receive),
@@ -87,6 +89,20 @@ impl<V: Value> Learner<V> {
             goal: Slot(0),
             fetching: None,
         }
+    }
+
+    /// Declares whether all nodes make the same bytes for the snapshot of a slot, also after a restart. Only then can a transfer go on
+    /// with another sender, or after a restart. With `true` and other bytes, a node can install a mixture of two snapshots.
+    #[must_use]
+    pub const fn with_equal_snapshots(mut self, are_equal: bool) -> Self {
+        self.log.transfers.are_equal = are_equal;
+        self
+    }
+
+    /// Whether its snapshots are declared to be [equal](Self::with_equal_snapshots).
+    #[must_use]
+    pub const fn has_equal_snapshots(&self) -> bool {
+        self.log.transfers.are_equal
     }
 
     /// The first slot that this learner has not learned.
@@ -167,11 +183,10 @@ impl<V: Value> Learner<V> {
                 self.turn_page(from, out);
             }
             Message::Snapshot(part) | Message::SnapshotAndMembers(part, _) => {
-                self.snapshot(part, Record::Snapshot, out);
-                self.turn_page(from, out);
+                self.receive_part(from, part, Record::Snapshot, out);
             }
             Message::Fetch { from: slot, partial } => {
-                self.log.page(NodeSet::only(from), slot, partial, Message::Snapshot, out);
+                self.log.page(from, slot, partial, Message::Snapshot, out);
             }
             _ => {} // messages for other roles
         }
@@ -237,7 +252,12 @@ impl<V: Value> Process for Learner<V> {
             Record::AcceptedAll(proposals) => self.proposals(&proposals, true),
             Record::Chosen(ballot, upto) => self.mark_chosen_below(ballot, upto, out),
             Record::Learned(slot, value) => self.learn_chosen(slot, value, out),
-            Record::Snapshot(part) | Record::SnapshotAndMembers(part, _) => self.snapshot(part, Record::Snapshot, out),
+            Record::Snapshot(part) | Record::SnapshotAndMembers(part, _) => {
+                if part.offset == 0 {
+                    self.log.forget_partial(); // the transfer has begun again
+                }
+                self.snapshot(part, Record::Snapshot, out);
+            }
             // A mark confirms the votes of one ballot. This record confirms the last vote in each slot.
             Record::Settled(upto) => {
                 while let Some(vote) = self.proposed.get(self.learned()).filter(|_| self.learned() < upto) {

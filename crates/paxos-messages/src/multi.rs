@@ -307,18 +307,30 @@ pub enum Request<V> {
     /// Check that this node still leads, for the read with this number. The answer is [`Output::Readable`] or
     /// [`Output::Unreadable`].
     Read(u64),
-    /// The state of the application after all slots below `upto`. This node no longer needs these slots in its log.
+    /// The state of the application after all slots below `upto`. This node no longer needs these slots in its log. The file gets
+    /// shorter with the next checkpoint.
+    ///
+    /// The request is ignored, without an output, if this node has not delivered all these slots since its start, if it already has
+    /// a snapshot of them, or if the state is too large.
     Compact {
-        /// The first slot that is not in the state. All slots below it must have been delivered to the application.
+        /// The first slot that is not in the state.
         upto: Slot,
-        /// The state, at most 1 GiB. Every node must produce the same bytes for the same slot, because one node can
-        /// continue a transfer that another has started. `encode_long` of `paxos-codec` writes such bytes.
+        /// The state, at most 1 GiB. Its bytes may differ between the nodes, unless the replicas have `with_equal_snapshots(true)`.
+        ///
+        /// If they also differ after a restart, and your network can deliver messages of a node after those from its next start,
+        /// Multi-Paxos needs a checkpoint right after this request. Then no node sends two snapshots of one slot.
         state: Bytes,
     },
-    /// Try to become the leader.
+    /// Open a ballot at once, without the probe that asks whether there is a leader. This replaces a working leader, and if this node
+    /// is behind, the log can stop until it has caught up. To save the first timeout without harm, use `probing_at_start` of
+    /// the replica instead.
+    ///
+    /// A leader ignores this request. So does a node that does not vote, and with leases a follower that receives heartbeats.
     Campaign,
     /// Hand over the leadership to the node with this ID. In Multi-Paxos, the leader stops at once, and the other node
     /// starts an election. In Raft, the leader first makes sure that the other node has the whole log.
+    ///
+    /// The request is ignored unless this node leads, and the other one is a voter that has answered lately and is not far behind.
     Transfer(NodeId),
 }
 // ANCHOR_END: request

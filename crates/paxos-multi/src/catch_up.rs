@@ -13,6 +13,13 @@ use paxos_process::{NodeId, NodeSet, Value};
 use crate::Replica;
 
 impl<V: Value> Replica<V> {
+    /// Declares whether all nodes make the same bytes for the snapshot of a slot, also after a restart. Only then can a transfer go on
+    /// with another sender, or after a restart. With `true` and other bytes, a node can install a mixture of two snapshots.
+    #[must_use]
+    pub fn with_equal_snapshots(self, are_equal: bool) -> Self {
+        Self { learner: self.learner.with_equal_snapshots(are_equal), ..self }
+    }
+
     /// Selects the node that this leader asks for missing values: one that has learned more slots than this leader, or,
     /// if there is none, one that has elected it. The next call selects another node, because the selected one may have
     /// stopped.

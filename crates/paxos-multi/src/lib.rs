@@ -17,12 +17,11 @@
 //!
 //! # How to use it
 //!
-//! [`Replica`] is one node. It is a [`Process`](paxos_process::Process), so write and sync its `records` first, and
-//! send `sends_after_sync` only then. After a restart, create a new replica and call `replay` for each record on disk.
-//! `paxos-node` does this for you.
+//! [`Replica::shipped`] creates one node. A [`Driver`] runs it on your own disk and network, and `paxos-node` runs it on ours. If you
+//! write a driver yourself, follow the rules of [`Process`](paxos_process::Process).
 //!
 //! A node that has lost its disk must not start as a new node. Use [`Replica::without_memory`], which follows the
-//! recovery rule of [`Recovery`].
+//! recovery rule of [`Recovery`], and call [`tuned`](Tunable::tuned) on it.
 //!
 //! # Files
 //!
@@ -55,34 +54,40 @@
 //! paxos-multi = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
-//! This cluster has one node. The node also sends messages to itself, by the same rules as to other nodes:
+//! This cluster has one node, which keeps its records in memory. `docs/src/bare-replica.md` in the repository leads through three nodes
+//! with files, a restart and a snapshot.
 //!
 //! ```
+//! use std::{convert::Infallible, time::Duration};
+//!
 //! use paxos_multi::{
-//!     Options, Replica,
-//!     messages::{Slot, multi::{Effects, Entry, Event, Output, Request, Timer}},
-//!     process::{NodeId, NodeSet, Process},
+//!     Driver, Io, Replica,
+//!     messages::{Slot, multi::{Entry, Message, Output, Record, Request}},
+//!     process::{NodeId, NodeSet},
 //!     quorums::Quorums,
 //! };
 //!
-//! let quorums = Quorums::majority(NodeSet::first(1))?;
-//! let (mut replica, mut out) = (Replica::new(NodeId(1), quorums, Options::default()), Effects::new());
+//! struct Memory(Vec<Record<u64>>);
 //!
-//! let mut told = Vec::new();
-//! for event in [Event::Start, Event::Timeout(Timer::Election), Event::Request(Request::Propose("blue"))] {
-//!     replica.step(event, &mut out);
-//!     while !(out.sends.is_empty() && out.sends_after_sync.is_empty()) {
-//!         let mut now = std::mem::take(&mut out.sends); // these messages may leave at once
-//!         out.records.clear(); // a real driver writes and syncs the records here ...
-//!         now.append(&mut out.sends_after_sync); // ... and only then sends the votes
-//!         for sent in now {
-//!             replica.step(Event::Receive { from: NodeId(1), message: sent.message }, &mut out);
-//!         }
+//! impl Io<Replica<u64>> for Memory {
+//!     type Error = Infallible;
+//!
+//!     fn send(&mut self, _to: NodeId, _message: &Message<u64>) {} // there is no other node
+//!     fn append(&mut self, record: &Record<u64>) -> Result<(), Infallible> {
+//!         self.0.push(record.clone());
+//!         Ok(())
 //!     }
-//!     told.append(&mut out.outputs);
+//!     fn sync(&mut self) -> Result<(), Infallible> {
+//!         Ok(())
+//!     }
 //! }
-//! let blue = Output::Chosen { slot: Slot(0), value: Entry::Command("blue") };
-//! assert!(matches!(told[..], [Output::Leads { .. }, ref chosen] if *chosen == blue));
+//!
+//! let (id, mut io) = (NodeId(1), Memory(Vec::new()));
+//! let replica = Replica::shipped(id, Quorums::majority(NodeSet::first(1))?).probing_at_start(true);
+//! let mut driver = Driver::new(id, replica, []); // after a restart, pass the stored records
+//! driver.request(Request::Propose(7));
+//! let Ok(outputs) = driver.tick(Duration::ZERO, &mut io);
+//! assert_eq!(outputs.last(), Some(&Output::Chosen { slot: Slot(0), value: Entry::Command(7) }));
 //! # Ok::<(), paxos_multi::quorums::QuorumError>(())
 //! ```
 //!
@@ -116,7 +121,7 @@ mod tuning;
 
 mod observed;
 
-pub use paxos_leader::Options;
+pub use paxos_leader::{Driver, Io, Options};
 pub use paxos_members as members;
 pub use paxos_messages::{self as messages, Tunable, Tuning};
 pub use paxos_process as process;

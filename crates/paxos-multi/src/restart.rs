@@ -8,11 +8,24 @@ use paxos_process::{Process, Value};
 use crate::Replica;
 
 impl<V: Value> Replica<V> {
+    /// With `true`, this node asks at its start whether the others have a leader. If a quorum has none, it campaigns, and so saves an
+    /// election timeout. Unlike `Request::Campaign`, this leaves a working leader alone. With leases, it has no effect.
+    ///
+    /// Nodes that start together and all probe can interrupt each other once. So set this on one node.
+    #[must_use]
+    pub const fn probing_at_start(mut self, is_on: bool) -> Self {
+        self.detector.set_probing_at_start(is_on);
+        self
+    }
+
     /// Starts the node, also after a restart. The application gets the stored snapshot and all chosen values after it.
     pub(crate) fn on_start(&mut self, out: &mut Effects<V>) {
         self.learner.tell(out);
         self.detector.start(out);
         self.start_recovery(out);
+        if self.detector.probes_at_start() && !self.abstains() {
+            self.probe(out);
+        }
     }
 
     /// Passes a record from the disk to the roles that need it.

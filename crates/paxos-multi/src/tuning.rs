@@ -1,9 +1,10 @@
 //! The switches of a replica, as one value.
 
 use paxos_messages::{Tunable, Tuning};
-use paxos_process::Value;
+use paxos_process::{NodeId, Value};
+use paxos_quorums::Quorums;
 
-use crate::{Replica, replica::near::Near};
+use crate::{Options, Replica, replica::near::Near};
 
 impl<V: Value> Tunable for Replica<V> {
     fn tuned(mut self, tuning: Tuning) -> Self {
@@ -13,6 +14,13 @@ impl<V: Value> Tunable for Replica<V> {
 }
 
 impl<V: Value> Replica<V> {
+    /// Creates the node that real clusters run: it has the default [`Options`], and [`Tuning::SHIPPED`]. For other options, call
+    /// [`tuned`](Tunable::tuned) after [`new`](Self::new). After a restart, replay the records of the node before you use it.
+    #[must_use]
+    pub fn shipped(id: NodeId, quorums: Quorums) -> Self {
+        Self::new(id, quorums, Options::default()).tuned(Tuning::SHIPPED)
+    }
+
     /// The switches of this replica that are on.
     #[must_use]
     pub fn tuning(&self) -> Tuning {

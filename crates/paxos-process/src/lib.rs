@@ -53,6 +53,8 @@
 //!    nodes connect, each sends the other one this value, before any message. The driver ends a process whose own past
 //!    [lacks](Past::lacks) it, or that reports a [`missing_past`](Process::missing_past). When a peer has lost its disk and
 //!    recovers, the driver forgets the earlier messages of this peer.
+//! 9. **A checkpoint contains all records so far.** So the driver takes it after it has appended them, and never between a step and
+//!    the append.
 //!
 //! # Example
 //!
@@ -161,6 +163,9 @@ pub trait Process {
 
     /// Returns a short list of records. A new process that replays them has the same durable state, so they can replace
     /// a long log.
+    ///
+    /// The list includes the effect of all steps so far, also of records that still wait in `out`. So take it only when all records are
+    /// appended, as they are after [`turn()`]. If they were appended after the checkpoint, the next replay would get them twice, and panic.
     ///
     /// The new process must answer all later events like one that has replayed the whole log. So the records must also
     /// say what the process has removed and why, and whether it is recovering. This includes changes by other methods than
@@ -292,6 +297,11 @@ pub type EventOf<P> = Event<<P as Process>::Message, <P as Process>::Timer, <P a
 /// The effects of a process.
 pub type EffectsOf<P> =
     Effects<<P as Process>::Message, <P as Process>::Record, <P as Process>::Timer, <P as Process>::Output>;
+
+/// The end of the panic of a replica that finds a record out of order.
+#[doc(hidden)]
+pub const OUT_OF_ORDER: &str = "The log has a record twice, or in the wrong order. A driver causes this if it takes a checkpoint after a \
+    step, and appends the records of this step afterwards";
 
 #[cfg(test)]
 mod tests;

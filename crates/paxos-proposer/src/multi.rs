@@ -22,7 +22,7 @@ use paxos_messages::{
     Ballot, Slot,
     multi::{Effects, Event, Message, Output, Record, Request, Timer},
 };
-use paxos_process::{NodeId, NodeSet, Process, Value};
+use paxos_process::{NodeId, NodeSet, OUT_OF_ORDER, Process, Value};
 use paxos_quorums::Quorums;
 
 use self::{election::Election, lead::Lead, voters::Voters};
@@ -243,7 +243,11 @@ impl<V: Value> Process for Proposer<V> {
         match record {
             Record::Round(ballot) => {
                 assert!(ballot.node == self.id, "the log of {} holds {ballot}, a ballot of another node", self.id);
-                assert!(self.opened < Some(ballot), "opened {ballot} after {:?}: ballots are used once", self.opened);
+                assert!(
+                    self.opened < Some(ballot),
+                    "opened {ballot} after {:?}: ballots are used once. {OUT_OF_ORDER}",
+                    self.opened
+                );
                 self.opened = Some(ballot);
             }
             Record::Recalled(highest, _) => self.heard_of(highest),

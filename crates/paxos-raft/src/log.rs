@@ -216,6 +216,11 @@ impl<V: Value> Log<V> {
         self.incoming.partial()
     }
 
+    /// Drops the received parts.
+    pub(crate) fn forget_partial(&mut self) {
+        self.incoming = Incoming::new();
+    }
+
     /// Adds a part of a snapshot, if it continues the parts before it. Returns whether it was added.
     pub fn take(&mut self, part: &SnapshotPart) -> bool {
         self.incoming.take(part)

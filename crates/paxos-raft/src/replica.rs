@@ -17,7 +17,7 @@ use paxos_messages::{
 use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Past, Process, Value, Wait};
 use paxos_quorums::Quorums;
 
-use crate::{Effects, Event, Leading, Log, Message, Options, Record, Term};
+use crate::{Effects, Event, Leading, Log, Message, Options, Record, Term, catch_up};
 
 /// A node of Raft. It is a follower, a candidate or the leader.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -50,6 +50,8 @@ pub struct Replica<V> {
     pub(crate) bookmark: bookmark::Bookmark,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) stable: early::Stable,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) origin: catch_up::Origin,
 }
 
 /// The role of a node in its term (Figure 4).
@@ -65,6 +67,9 @@ pub(crate) enum Role {
 impl<V: Value> Replica<V> {
     /// Creates a node of the cluster that `quorums` describes. After a restart, replay the records of the node before
     /// you use it.
+    ///
+    /// On a real network, use [`shipped`](Self::shipped). This replica repeats large commands, and its reads wait longer. But it sends the
+    /// same messages in every version, so choose it for scripts, recorded runs and small searches.
     ///
     /// An entry is chosen when a phase-2 quorum has stored it. To be elected, a candidate needs the votes of a phase-1
     /// quorum, and the remaining nodes must not be a phase-1 quorum. Otherwise one term could have two leaders, and two
@@ -87,6 +92,7 @@ impl<V: Value> Replica<V> {
             receipts: Receipts::OFF,
             bookmark: bookmark::Bookmark::NONE,
             stable: early::Stable::OFF,
+            origin: catch_up::Origin::NONE,
         }
     }
 

@@ -2,32 +2,49 @@
 
 use alloc::vec::Vec;
 
-use paxos_process::Value;
+use paxos_process::{OUT_OF_ORDER, Value};
 
 use crate::{Effects, Record, Replica, Term};
 
 impl<V: Value> Replica<V> {
+    /// With `true`, this node asks at its start whether the others have a leader. If a quorum has none, it campaigns, and so saves an
+    /// election timeout. Unlike `Request::Campaign`, this leaves a working leader alone. With leases, it has no effect.
+    ///
+    /// Nodes that start together and all probe can interrupt each other once. So set this on one node.
+    #[must_use]
+    pub const fn probing_at_start(mut self, is_on: bool) -> Self {
+        self.detector.set_probing_at_start(is_on);
+        self
+    }
+
     /// Starts the node, also after a restart. The application gets the stored snapshot.
     pub(crate) fn on_start(&mut self, out: &mut Effects<V>) {
         self.log.tell(out);
         self.learn_from_bookmark(out);
         self.detector.start(out);
+        if self.detector.probes_at_start() {
+            self.ask_for_pre_votes(out);
+        }
     }
 
     /// Applies a record from the disk.
     pub(crate) fn restore(&mut self, record: Record<V>) {
         match record {
             Record::Term(term) => {
-                assert!(self.term < term, "{term} is recorded after {}", self.term);
+                assert!(self.term < term, "{term} is recorded after {}. {OUT_OF_ORDER}", self.term);
                 (self.term, self.voted) = (term, None);
             }
             Record::Voted(term, node) => {
                 let first = self.term < term || self.term == term && self.voted.is_none_or(|voted| voted == node);
-                assert!(first, "a vote in {term} for {node} is recorded after one in {}", self.term);
+                assert!(first, "a vote in {term} for {node} is recorded after one in {}. {OUT_OF_ORDER}", self.term);
                 (self.term, self.voted) = (term, Some(node));
             }
             Record::Appended(slot, term, entry) => {
-                assert!(self.chosen <= slot && term <= self.term, "{slot} of {term} is recorded in {}", self.term);
+                assert!(
+                    self.chosen <= slot && term <= self.term,
+                    "{slot} of {term} is recorded in {}. {OUT_OF_ORDER}",
+                    self.term
+                );
                 self.log.write(slot, term, entry);
                 self.notify_written(slot);
             }

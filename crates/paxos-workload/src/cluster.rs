@@ -45,6 +45,8 @@ pub struct Mix {
     pub elections: BTreeMap<NodeId, RangeInclusive<Duration>>,
     /// The load asks for no snapshots.
     pub without_snapshots: bool,
+    /// Each node of a log encodes its snapshots differently, and they have several parts.
+    pub unlike: bool,
     /// The faults that aim at rare moments. The load then aims its requests too.
     pub aims: Vec<Aim>,
     /// The run judges how long its outages last. This needs a log with a leader.

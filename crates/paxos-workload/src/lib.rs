@@ -128,8 +128,10 @@ impl<M: StateMachine> Simulation<M> {
         // The clients have the same numbers for their commands in all runs.
         let (command, offset) = (Arc::clone(&self.command), rng.random::<u64>() >> 16);
         let command = Arc::new(move |number| command(number ^ offset));
-        let make =
-            |id, quorums| Service::<_, Custom<M, P>>::of(Replica::new(id, quorums, OPTIONS), STORE).tuned(self.tuning);
+        let make = |id, quorums| {
+            Service::<_, Custom<M, P>>::of(Replica::new(id, quorums, OPTIONS).with_equal_snapshots(true), STORE)
+                .tuned(self.tuning)
+        };
         let plain = own_cluster::<M, _>(3, make, command, Arc::clone(&self.query));
 
         // Some runs upgrade at once, and others a large state.

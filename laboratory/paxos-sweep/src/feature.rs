@@ -27,11 +27,13 @@ pub enum Feature {
     Clusters,
     /// The replicas are as `new` creates them, without the tuning of a real node.
     Untuned,
+    /// Each node encodes its snapshots differently.
+    Unlike,
 }
 
 impl Feature {
     /// All features.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Leases,
         Self::Members,
         Self::Quorums,
@@ -43,6 +45,7 @@ impl Feature {
         Self::Slips,
         Self::Clusters,
         Self::Untuned,
+        Self::Unlike,
     ];
 
     /// The name on the command line.
@@ -70,6 +73,7 @@ impl Feature {
             Self::Slips => ["slips", "runs with slips"],
             Self::Clusters => ["clusters", "runs with other clusters"],
             Self::Untuned => ["untuned", "runs without tuning"],
+            Self::Unlike => ["unlike", "runs with unlike snapshots"],
         }
     }
 
@@ -77,14 +81,16 @@ impl Feature {
     #[must_use]
     pub fn of(protocol: &str) -> &'static [Self] {
         use Feature::{
-            Clusters, Joined, Leases, Members, Quorums, Slips, Snapshots, Thrifty, Uneven, Untuned, Updates,
+            Clusters, Joined, Leases, Members, Quorums, Slips, Snapshots, Thrifty, Uneven, Unlike, Untuned, Updates,
         };
         match protocol {
             "own" | "etcd" => &[Leases, Members, Quorums, Thrifty, Joined, Snapshots, Uneven, Updates],
             "host" => &[Leases, Members, Quorums, Thrifty, Snapshots, Slips, Clusters],
             "host-raft" => &[Leases, Members, Quorums, Snapshots, Slips, Clusters],
-            "multi" | "kv" => &[Leases, Members, Quorums, Thrifty, Joined, Snapshots, Uneven, Untuned],
-            "raft" | "kv-raft" => &[Leases, Members, Quorums, Joined, Snapshots, Uneven, Untuned],
+            "multi" => &[Leases, Members, Quorums, Thrifty, Joined, Snapshots, Uneven, Untuned, Unlike],
+            "raft" => &[Leases, Members, Quorums, Joined, Snapshots, Uneven, Untuned, Unlike],
+            "kv" => &[Leases, Members, Quorums, Thrifty, Joined, Snapshots, Uneven, Untuned],
+            "kv-raft" => &[Leases, Members, Quorums, Joined, Snapshots, Uneven, Untuned],
             "kv-basic" => &[Quorums, Joined, Snapshots, Uneven],
             "kv-fast" => &[Joined, Snapshots, Uneven],
             "small" => &[Members, Quorums, Uneven],

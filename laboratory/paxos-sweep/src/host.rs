@@ -49,7 +49,7 @@ impl Simulated for Host<'_> {
                 Undone::X4 => Mutant::OneMeasurement,
                 Undone::X5 => Mutant::KeptSession,
                 Undone::X6 => Mutant::TrustingTool,
-                Undone::X1 | Undone::X2 | Undone::X3 | Undone::X7 => panic!("{undone} is not a mutant of the host"),
+                _ => panic!("{undone} is not a mutant of the host"),
             }),
         });
         let mut counts = Counts::new();

@@ -17,7 +17,7 @@
 //! - `combination.rs` defines one run, `plan.rs` draws it, and `run.rs` runs it.
 //! - `systems.rs` creates its simulated cluster, and `simulated.rs` hides the type of this cluster. `host.rs` is one too.
 //! - `smaller.rs` makes a run that fails smaller.
-//! - `undone.rs` has seven mutants, with which the tests show that a sweep finds such mistakes.
+//! - `undone.rs` has nine mutants, with which the tests show that a sweep finds such mistakes.
 
 mod combination;
 mod feature;

@@ -101,6 +101,7 @@ impl Plan {
             Feature::Slips => stream(seed, 7).random_bool(0.8),
             Feature::Clusters => stream(seed, 8).random_bool(0.6),
             Feature::Untuned => stream(seed, 11).random_bool(0.2),
+            Feature::Unlike => stream(seed, 12).random_bool(0.3),
             Feature::Members if is_host(&protocol) => rng.random_bool(0.75),
             _ => rng.random_bool(share(feature, focus)),
         });

@@ -82,6 +82,13 @@ impl Creating<'_> {
                 };
                 (self.task)(&unscripted(mixed(self.combination, simulated::kv(nodes, options.store, make))));
             }
+            (_, Some(Undone::X8), _) => {
+                self.log(|id, quorums| replica(id, quorums, &options).tuned(tuning).with_equal_snapshots(true))
+            }
+            (_, Some(Undone::X9), _) => self.log(|id, quorums| {
+                let replica = paxos_raft::Replica::new(id, quorums, options.log).leased(options.leases);
+                replica.tuned(tuning).with_equal_snapshots(true)
+            }),
             ("host" | "host-raft", ..) => (self.task)(&Host { combination: self.combination, options, undone }),
             ("etcd", ..) => {
                 let updates = self.combination.has(Feature::Updates);
@@ -93,7 +100,10 @@ impl Creating<'_> {
             ("own", ..) => {
                 let updates = self.combination.has(Feature::Updates);
                 let make = |id, quorums| {
-                    let replica = replica(id, quorums, &options).tuned(tuning).changeable(Batch::CHANGES);
+                    let replica = replica(id, quorums, &options)
+                        .tuned(tuning)
+                        .with_equal_snapshots(true)
+                        .changeable(Batch::CHANGES);
                     own::Node::new(replica, options.store, !updates || nodes < id.0)
                 };
                 (self.task)(&unscripted(Updating(mixed(self.combination, simulated::custom_of(nodes, make)))));
@@ -164,8 +174,14 @@ fn mixed<F, L>(combination: &Combination, cluster: Cluster<F, L>) -> Cluster<F, 
     // The clients of the key-value store can search for the leader for long, so a time without a decision says nothing there.
     let has_steady_requests = ["multi", "raft", "etcd", "own"].contains(&combination.protocol.as_str());
     let judges_outages = has_steady_requests && combination.mutant.as_deref().is_none_or(|name| name == "X7");
-    let mix =
-        Mix { joined, elections, without_snapshots: !snapshots, aims: combination.faults.aims.clone(), judges_outages };
+    let mix = Mix {
+        joined,
+        elections,
+        without_snapshots: !snapshots,
+        unlike: combination.has(Feature::Unlike),
+        aims: combination.faults.aims.clone(),
+        judges_outages,
+    };
     cluster.with(combination.quorums()).spare(combination.spare).mixed(mix)
 }
 

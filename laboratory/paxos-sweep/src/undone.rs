@@ -32,17 +32,23 @@ pub enum Undone {
     X6,
     /// Stalls: a follower that has lost its leader lets five timeouts pass, as if one slow sync were the speed of its disk.
     X7,
+    /// Unlike snapshots: a follower of Multi-Paxos continues a transfer with the parts of another sender.
+    X8,
+    /// The same with Raft.
+    X9,
 }
 
 impl Undone {
     /// All of them.
-    pub const ALL: [Self; 7] = [Self::X1, Self::X2, Self::X3, Self::X4, Self::X5, Self::X6, Self::X7];
+    pub const ALL: [Self; 9] =
+        [Self::X1, Self::X2, Self::X3, Self::X4, Self::X5, Self::X6, Self::X7, Self::X8, Self::X9];
 
     /// The service in which the mutant has its mistake.
     #[must_use]
     pub const fn protocol(self) -> &'static str {
         match self {
-            Self::X1 | Self::X7 => "multi",
+            Self::X1 | Self::X7 | Self::X8 => "multi",
+            Self::X9 => "raft",
             Self::X2 => "etcd",
             Self::X3 => "epaxos",
             Self::X4 | Self::X5 | Self::X6 => "host",

@@ -15,7 +15,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// The seeds for one service, or for all.
 fn seeds(protocol: Option<&str>) -> Range<u64> {
     0..match protocol {
-        Some("multi") | None => 800,
+        Some("multi" | "raft") | None => 800,
         Some("etcd" | "host" | "host-raft") => 300,
         Some("own") => 100,
         Some(_) => 40,
@@ -144,6 +144,15 @@ fn the_mistakes_in_the_switches_of_a_real_node_are_found() {
         assert_eq!(kill_in("multi", mutant).1, Violation::Invariant(Invariant::FreshReads));
     }
     assert_eq!(kill_in("raft", "R9").1, Violation::Invariant(Invariant::DurableBeforeVote));
+}
+
+#[test]
+fn joined_parts_of_two_snapshots_are_found() {
+    for mutant in [Undone::X8, Undone::X9] {
+        let (run, violation) = kill(mutant);
+        assert!(violation.to_string().contains("parts of two snapshots"), "{violation}");
+        assert_eq!(Combination { mutant: None, ..run }.run(Wanted::default()).violation, None);
+    }
 }
 
 #[test]

@@ -107,7 +107,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (
         Both,
         "paxos-sweep",
-        "process messages quorums catalogue small multi kv registers coordination judge sim models mutants host-sim",
+        "process messages quorums catalogue small multi raft kv registers coordination judge sim models mutants host-sim",
     ),
     (Both, "paxos-host-sim", "process messages quorums members catalogue host kv sim"),
     (Both, "paxos-lenses", ANYTHING),

@@ -6,7 +6,7 @@ use paxos_messages::{
 };
 use paxos_process::{NodeId, NodeSet, Value};
 
-use super::{Learner, PAGE, held::Held};
+use super::{Learner, PAGE, held::Held, transfers::asks_to_begin_again};
 
 /// The values that this node has requested: all slots below `until`, or the first `bytes` bytes of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -39,6 +39,9 @@ impl<V: Value> Learner<V> {
     pub fn fetch(&mut self, whom: NodeSet, out: &mut Effects<V>) {
         let patience = self.fetching.take().map_or_else(Patience::default, |page| page.patience);
         if self.is_behind() && !whom.is_empty() {
+            if self.log.is_foreign_to(whom) {
+                self.log.forget_partial(); // another node can have other bytes for the same snapshot
+            }
             let (until, progress) = (self.learned(), self.progress());
             self.fetching = Some(Fetching { until, bytes: progress.1, progress, patience });
             self.next_page(whom, out);
@@ -89,6 +92,9 @@ impl<V: Value> Learner<V> {
     pub fn turn_page(&mut self, from: NodeId, out: &mut Effects<V>) {
         let Some(page) = self.fetching else { return };
         let ((learned, bytes), whom) = (self.progress(), NodeSet::only(from));
+        if self.is_behind() && self.log.is_foreign_to(whom) {
+            return; // a late answer must not end the transfer from another node
+        }
         if !self.is_behind() || page.until <= learned || page.bytes <= bytes {
             return self.fetch(whom, out);
         }
@@ -100,6 +106,32 @@ impl<V: Value> Learner<V> {
         };
         if is_more_missing {
             self.next_page(whom, out);
+        }
+    }
+
+    /// Handles a part of a snapshot by the rules of `transfers.rs`.
+    pub(super) fn receive_part(
+        &mut self,
+        from: NodeId,
+        part: SnapshotPart,
+        record: impl FnOnce(SnapshotPart) -> Record<V>,
+        out: &mut Effects<V>,
+    ) {
+        let sender = NodeSet::only(from);
+        if asks_to_begin_again(&part) {
+            if self.log.partial().is_some() && !self.log.is_foreign_to(sender) {
+                self.log.forget_partial();
+                self.fetch(sender, out);
+            }
+            return;
+        }
+        if part.offset == 0 && self.learned() < part.upto && !self.has_equal_snapshots() {
+            self.log.forget_partial();
+        }
+        if !self.log.is_foreign_to(sender) {
+            self.snapshot(part, record, out);
+            self.log.transfers.set_sender(self.log.partial().map(|_| from));
+            self.turn_page(from, out);
         }
     }
 

@@ -11,9 +11,9 @@ use paxos_messages::{
     Bytes, SharedSlots, Slot, Vote,
     multi::{Effects, Entry, Incoming, Message, Output, PART, Record, SnapshotPart, Snapshots, next_parts},
 };
-use paxos_process::{NodeSet, Value};
+use paxos_process::{NodeId, NodeSet, Value};
 
-use super::held::Held;
+use super::{held::Held, transfers::Transfers};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
@@ -31,6 +31,8 @@ pub(super) struct Log<V> {
     incoming: Incoming,
     /// The slot after the last learned value.
     pub(super) end: Slot,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(super) transfers: Transfers,
 }
 
 impl<V: Value> Log<V> {
@@ -43,6 +45,7 @@ impl<V: Value> Log<V> {
             retain,
             incoming: Incoming::new(),
             end: Slot(0),
+            transfers: Transfers::NONE,
         }
     }
 
@@ -131,16 +134,25 @@ impl<V: Value> Log<V> {
     /// limited, so the other node must ask again for the rest. `message` wraps a part of a snapshot.
     pub(super) fn page(
         &mut self,
-        to: NodeSet,
+        receiver: NodeId,
         from: Slot,
         partial: Option<(Slot, u64)>,
         message: impl Fn(SnapshotPart) -> Message<V>,
         out: &mut Effects<V>,
     ) {
+        let to = NodeSet::only(receiver);
         if from < self.first
             && let Some((upto, state, offset)) = self.snapshots.select(partial)
         {
-            next_parts(upto, state, offset).for_each(|part| out.send(to, message(part)));
+            if self.transfers.may_send(receiver, upto, state.len(), offset) {
+                next_parts(upto, state, offset).for_each(|part| out.send(to, message(part)));
+            } else {
+                // The other node must begin again: see `transfers.rs`.
+                out.send(
+                    to,
+                    message(SnapshotPart { upto, total: state.len() as u64, offset: 0, part: Bytes::default() }),
+                );
+            }
             return self.snapshots.read(upto);
         }
         self.snapshots.read_log(from);
@@ -164,6 +176,17 @@ impl<V: Value> Log<V> {
     /// The slot of the snapshot that is being received, and the number of bytes that have arrived.
     pub(super) fn partial(&self) -> Option<(Slot, u64)> {
         self.incoming.partial()
+    }
+
+    /// Drops the received parts.
+    pub(super) fn forget_partial(&mut self) {
+        self.incoming = Incoming::new();
+        self.transfers.set_sender(None);
+    }
+
+    /// Whether there are received parts that none of `nodes` may continue.
+    pub(super) fn is_foreign_to(&self, nodes: NodeSet) -> bool {
+        self.partial().is_some() && !self.transfers.may_continue(nodes)
     }
 
     /// The size of the snapshot that is being received.

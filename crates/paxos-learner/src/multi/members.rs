@@ -4,7 +4,7 @@ use paxos_messages::{
     Bytes, Slot,
     multi::{Effects, Message, Record, SnapshotPart},
 };
-use paxos_process::{NodeId, NodeSet, Value};
+use paxos_process::{NodeId, Value};
 
 use super::Learner;
 
@@ -23,18 +23,18 @@ impl<V: Value> Learner<V> {
             Some(members) => Message::SnapshotAndMembers(part, members),
             None => Message::Snapshot(part),
         };
-        self.log.page(NodeSet::only(to), from, partial, message, out);
+        self.log.page(to, from, partial, message, out);
     }
 
     /// Handles a [`Message::SnapshotAndMembers`] like [`receive`](Self::receive), but the record keeps the members.
     pub fn receive_snapshot(&mut self, from: NodeId, part: SnapshotPart, members: Bytes, out: &mut Effects<V>) {
-        self.snapshot(part, |part| Record::SnapshotAndMembers(part, members), out);
-        self.turn_page(from, out);
+        self.receive_part(from, part, |part| Record::SnapshotAndMembers(part, members), out);
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use paxos_process::NodeSet;
     use paxos_quorums::Quorums;
 
     use super::*;

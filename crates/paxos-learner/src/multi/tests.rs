@@ -6,7 +6,7 @@ use alloc::{collections::VecDeque, vec, vec::Vec};
 
 use chacha20::ChaCha8Rng;
 use paxos_messages::multi::{PART, PARTS, SnapshotPart};
-use paxos_process::{NodeId, Outgoing};
+use paxos_process::{NodeId, NodeSet, Outgoing};
 use rand::{RngExt, SeedableRng};
 
 use super::*;

@@ -69,7 +69,7 @@ pub struct Sweep {
     pub spare: Option<u8>,
     /// Use exactly these features, separated by commas, or `none`: leases, members, quorums (other than majorities), thrifty,
     /// joined (messages), snapshots, uneven (election timeouts), updates (of a state machine), slips (wrong options and
-    /// old files), clusters (others at the same addresses), untuned (replicas without the switches of a real node)
+    /// old files), clusters (others at the same addresses), untuned (replicas without the switches of a real node), unlike (snapshots with other bytes on each node)
     /// [default: each seed draws some]
     #[arg(long, value_name = "FEATURES", value_parser = any_case::<Features>)]
     pub with: Option<Features>,

@@ -4,8 +4,8 @@
 use std::{collections::BTreeMap, hash::Hash, sync::Arc, time::Duration};
 
 use paxos_messages::{
-    Fact, Observed, Slot,
-    multi::{Entry, Output, Request},
+    Bytes, Fact, Observed, Slot,
+    multi::{Entry, Output, PART, Request},
 };
 use paxos_multi::Options;
 use paxos_process::{NodeId, NodeSet};
@@ -60,6 +60,14 @@ pub struct MultiLoad {
     successor: Option<NodeId>,
     /// The nodes that believe that they lead, although another leader has just delivered a slot.
     rivals: NodeSet,
+    /// With [`Mix::unlike`]: the snapshots that the nodes make next. All nodes make them at the same slots.
+    compactions: Vec<(NodeId, Slot)>,
+    complaint: Option<String>,
+}
+
+/// A snapshot in two parts, each of whose bytes shows which node has made it.
+fn unlike_state(node: NodeId) -> Bytes {
+    vec![b'a' + node.0 % 26; PART + 1].into()
 }
 
 impl MultiLoad {
@@ -80,6 +88,8 @@ impl MultiLoad {
             is_restless: true,
             successor: None,
             rivals: NodeSet::EMPTY,
+            compactions: Vec::new(),
+            complaint: None,
         }
     }
 
@@ -122,9 +132,7 @@ where
         }
         let node = random_node(self.members, &mut self.rng);
         match self.rng.random_range(0..20) {
-            0..3 if !self.mix.without_snapshots => {
-                // All nodes must have the same state after the same slots. So the state is a text that depends only on
-                // the slot.
+            0..3 if !self.mix.without_snapshots && !self.mix.unlike => {
                 if let Some(upto) = self.delivered.get(&node).copied() {
                     requests.push((node, Request::Compact { upto, state: format!("to {upto}").as_bytes().into() }));
                 }
@@ -143,6 +151,9 @@ where
             self.asked += 1;
             requests.push((successor, Request::Propose(format!("c{}at{successor}", self.asked))));
         }
+        for (node, upto) in std::mem::take(&mut self.compactions) {
+            requests.push((node, Request::Compact { upto, state: unlike_state(node) }));
+        }
         for rival in std::mem::take(&mut self.rivals) {
             self.asked += 1;
             requests.push((rival, Request::Read(self.asked)));
@@ -159,6 +170,11 @@ where
                 self.successor = Some(*id).filter(|_| !self.mix.aims.is_empty() && !self.leads.is_empty());
                 self.leads.insert(*id);
             }
+            Happening::Told(id, Output::Installed { upto, state }) if self.mix.unlike => {
+                if state.as_slice().first() != state.as_slice().last() {
+                    self.complaint = Some(format!("{id} has joined parts of two snapshots of the slots below {upto}"));
+                }
+            }
             Happening::Told(id, Output::Follows { .. }) => self.leads = self.leads.without(*id),
             Happening::Crashed(id, _) => {
                 self.leads = self.leads.without(*id);
@@ -166,6 +182,9 @@ where
             }
             Happening::Fact(id, Fact::Learned { slot, value }) => {
                 self.delivered.insert(*id, slot.next());
+                if self.mix.unlike && slot.next().0 % 16 == 0 {
+                    self.compactions.push((*id, slot.next()));
+                }
                 if !self.mix.aims.is_empty() && self.leads.contains(*id) {
                     self.rivals = self.leads.without(*id);
                 }
@@ -182,6 +201,10 @@ where
 
     fn mended(&mut self, _: Duration) {
         self.mended = true;
+    }
+
+    fn complaint(&mut self, _: &World<P>) -> Option<String> {
+        self.complaint.take()
     }
 
     fn stopped(&self) -> NodeSet {

@@ -57,7 +57,7 @@ fn a_learner_that_is_far_behind_gets_a_snapshot() {
     }
 }
 
-/// An interrupted transfer continues with the missing parts and repeats no others, wherever it was interrupted.
+/// With equal snapshots, an interrupted transfer continues with the missing parts and repeats no others, wherever it was interrupted.
 #[test]
 fn an_interrupted_transfer_continues() {
     let (parts, state) = (2 * PARTS + 3, Bytes::from(vec![7; PART * (2 * PARTS + 3)]));
@@ -67,10 +67,52 @@ fn an_interrupted_transfer_continues() {
         let come = behind.log.partial().map_or(0, |(_, bytes)| bytes);
         assert_eq!(come, (PART * (broken - 1)) as u64);
         // In between, the node restarts from a checkpoint.
-        let mut again = restored(behind.checkpoint());
+        let mut again = restored(behind.checkpoint()).with_equal_snapshots(true);
         assert_eq!(exchange(&mut again, &mut ahead, |_| false), parts - (broken - 1), "only missing parts are sent");
         assert_eq!(again.learned(), Slot(5));
     }
+}
+
+/// The sender restarts, and makes its snapshot again with other bytes. Each of its first answers can be lost.
+#[test]
+fn a_sender_that_has_restarted_continues_no_transfer() {
+    let state = |byte| Bytes::from(vec![byte; 3 * PART]);
+    for lost in 0..=4 {
+        let (mut behind, mut restarted) = (learner(), compacted(5, 5, state(2)));
+        exchange(&mut behind, &mut compacted(5, 5, state(1)), |part| 1 < part);
+        exchange(&mut behind, &mut restarted, |answer| answer == lost);
+        exchange(&mut behind, &mut restarted, |_| false);
+        assert!(told(&behind) == [Output::Installed { upto: Slot(5), state: state(2) }], "answer {lost} is lost");
+    }
+}
+
+#[test]
+fn parts_of_another_sender_are_joined_neither_live_nor_in_a_replay() {
+    let (mut learner, mut records) = (learner(), Vec::new());
+    let other = NodeId(3);
+    let parts = [
+        (LEADER, 0, b"a"),
+        (other, 1, b"Y"),
+        (LEADER, 1, b"b"),
+        (other, 0, b"X"),
+        (LEADER, 1, b"b"),
+        (other, 1, b"Y"),
+        (other, 2, b"Z"),
+    ];
+    for (from, offset, bytes) in parts {
+        records.extend(receive(&mut learner, from, Message::Snapshot(part(Slot(4), 3, offset, bytes))).records);
+    }
+    let installed = [Output::Installed { upto: Slot(4), state: b"XYZ"[..].into() }];
+    assert_eq!(told(&learner), installed);
+    assert_eq!(told(&restored(records)), installed);
+}
+
+#[test]
+fn a_receiver_that_has_restarted_begins_again() {
+    let (mut behind, mut ahead) = (learner(), compacted(5, 5, Bytes::from(vec![7; 3 * PART])));
+    exchange(&mut behind, &mut ahead, |part| 2 < part);
+    assert_eq!(exchange(&mut behind.clone(), &mut ahead, |_| false), 1);
+    assert_eq!(exchange(&mut restored(behind.checkpoint()), &mut ahead, |_| false), 3);
 }
 
 /// If the sender has another snapshot than before, newer or older, the transfer starts again with this snapshot. The
@@ -105,8 +147,8 @@ fn a_snapshot_replaces_only_its_own_slots() {
     assert_eq!((learner.first(), learner.learned()), (Slot(4), Slot(5)));
 }
 
-/// A part is accepted only if it continues the part before it and fits into the snapshot. A repeated first part does
-/// not start the transfer again.
+/// A part is accepted only if it continues the part before it and fits into the snapshot. With equal snapshots, a
+/// repeated first part does not start the transfer again.
 #[test]
 fn a_learner_accepts_only_the_next_part_of_a_snapshot() {
     let taken = |learner: &mut Learner<u64>, total, offset, bytes: &[u8]| {
@@ -115,7 +157,7 @@ fn a_learner_accepts_only_the_next_part_of_a_snapshot() {
     let mut learner = learner();
     assert!(!taken(&mut learner, 5, 1, b"x"), "the first part is missing");
     assert!(!taken(&mut learner, 1, 0, b"xx"), "the part is longer than the snapshot");
-    let mut learner = self::learner();
+    let mut learner = self::learner().with_equal_snapshots(true);
     assert!(taken(&mut learner, 5, 0, b"ab"));
     for (total, offset, bytes) in [(5, 0, &b"ab"[..]), (5, 1, b"bc"), (5, 3, b"de"), (5, 2, b"cdef"), (6, 2, b"cd")] {
         assert!(!taken(&mut learner, total, offset, bytes), "{total} {offset} {bytes:?}");

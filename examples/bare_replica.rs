@@ -1,0 +1,122 @@
+//! Three bare replicas, each with its own file. One of them is down for a while, restarts, and needs a snapshot.
+//! `docs/src/bare-replica.md` leads through this program. Your nodes would be three programs, with sockets and a real clock.
+
+use std::{collections::HashMap, error::Error, path::Path, time::Duration};
+
+use paxos_codec::{decode, decode_long, encode, encode_long};
+use paxos_multi::{
+    Driver, Io, Replica,
+    messages::multi::{Entry, Message, Output, Record, Request},
+    process::{NodeId, NodeSet, Process},
+    quorums::Quorums,
+};
+use paxos_wal::Wal;
+
+type Result<T> = std::result::Result<T, Box<dyn Error>>;
+/// A key and its new value.
+type Put = (String, u64);
+
+// ANCHOR: io
+struct Machine {
+    file: Wal,
+    outbox: Vec<(NodeId, Message<Put>)>,
+}
+
+impl Io<Replica<Put>> for Machine {
+    type Error = Box<dyn Error>;
+
+    fn send(&mut self, to: NodeId, message: &Message<Put>) {
+        self.outbox.push((to, message.clone()));
+    }
+
+    fn append(&mut self, record: &Record<Put>) -> Result<()> {
+        Ok(self.file.append(&bytes(record)?)?)
+    }
+
+    fn sync(&mut self) -> Result<()> {
+        Ok(self.file.sync()?)
+    }
+}
+// ANCHOR_END: io
+
+struct Node {
+    driver: Driver<Replica<Put>>,
+    machine: Machine,
+    map: HashMap<String, u64>,
+}
+
+impl Node {
+    // ANCHOR: start
+    fn start(id: NodeId, folder: &Path) -> Result<Self> {
+        let (file, found) = Wal::open(folder.join(id.to_string()))?;
+        let records: Vec<_> = found.records.iter().map(|record| Ok(decode(record)?)).collect::<Result<_>>()?;
+        println!("{id} starts with {} records", records.len());
+        let driver = Driver::new(id, Replica::shipped(id, Quorums::majority(NodeSet::first(3))?), records);
+        Ok(Self { driver, machine: Machine { file, outbox: Vec::new() }, map: HashMap::new() })
+    }
+    // ANCHOR_END: start
+
+    // ANCHOR: tick
+    fn tick(&mut self, now: Duration) -> Result<()> {
+        let id = self.driver.process().id();
+        for output in self.driver.tick(now, &mut self.machine)? {
+            match output {
+                Output::Chosen { slot, value } => {
+                    if let Entry::Command((key, value)) = value {
+                        self.map.insert(key, value);
+                    }
+                    if slot.next().0 % 20 == 0 {
+                        let state = encode_long(&self.map)?.into();
+                        self.driver.request(Request::Compact { upto: slot.next(), state });
+                    }
+                }
+                Output::Installed { upto, state } => {
+                    self.map = decode_long(state.as_slice())?;
+                    println!("{id} installs a snapshot of the slots below {upto}");
+                }
+                Output::Leads { .. } => println!("{id} leads"),
+                _ => {}
+            }
+        }
+        if 2_000 < self.machine.file.len_bytes() {
+            let records = self.driver.process().checkpoint().iter().map(bytes).collect::<Result<Vec<_>>>()?;
+            self.machine.file.checkpoint(records.iter().map(Vec::as_slice))?;
+        }
+        Ok(())
+    }
+    // ANCHOR_END: tick
+}
+
+fn bytes(record: &Record<Put>) -> Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    encode(record, &mut bytes)?;
+    Ok(bytes)
+}
+
+fn main() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut nodes = NodeSet::first(3).iter().map(|id| Node::start(id, folder.path())).collect::<Result<Vec<_>>>()?;
+    for step in 0..300_u64 {
+        match step {
+            60 => drop(nodes.pop()), // n3 crashes
+            200 => nodes.push(Node::start(NodeId(3), folder.path())?),
+            _ => {}
+        }
+        for position in 0..nodes.len() {
+            let node = &mut nodes[position];
+            if node.driver.process().serves() && step < 150 {
+                node.driver.request(Request::Propose((format!("key {}", step % 7), step)));
+            }
+            node.tick(Duration::from_millis(10 * step))?;
+            let from = node.driver.process().id();
+            for (to, message) in std::mem::take(&mut node.machine.outbox) {
+                if let Some(receiver) = nodes.get_mut(usize::from(to.0) - 1) {
+                    receiver.driver.receive(from, message);
+                }
+            }
+        }
+    }
+    assert!(nodes.iter().all(|node| node.map == nodes[0].map && node.map["key 2"] == 149));
+    println!("all three nodes have the same {} keys", nodes[0].map.len());
+    Ok(())
+}
