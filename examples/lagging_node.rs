@@ -18,7 +18,7 @@ use paxos::{
         Slot,
         multi::{Request, Timer},
     },
-    multi::{Options, Replica},
+    multi::{Options, Replica, Tunable, Tuning},
 };
 
 /// After a snapshot, a node keeps this many of the older slots for members that have not learned them.
@@ -26,7 +26,7 @@ const RETAIN: u64 = 0;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let options = Options { retain: RETAIN, ..Options::default() };
-    let mut cluster = Cluster::new(|id, quorums| Replica::new(id, quorums, options))?;
+    let mut cluster = Cluster::new(|id, quorums| Replica::new(id, quorums, options).tuned(Tuning::SHIPPED))?;
     println!("n1 leads. n3 is cut off, and three commands are chosen without it.");
     cluster.fire(1, Timer::Election).settle();
     cluster.isolate(3);

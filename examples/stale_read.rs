@@ -14,10 +14,7 @@
 //! log.
 
 use examples::Cluster;
-use paxos::{
-    messages::multi::Timer,
-    multi::Replica,
-};
+use paxos::{messages::multi::Timer, multi::Replica};
 use paxos_kv::{Ask, Batch, Command, Found, Operation, Options, Query, Request, Service, SessionId};
 
 type Store = Service<Replica<Batch>>;

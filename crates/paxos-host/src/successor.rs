@@ -37,12 +37,15 @@ pub fn successor(reason: Reason<'_>, followers: &[Follower]) -> Option<Follower>
     match reason {
         Reason::Stop(asked) => followers.min_by_key(|follower| (asked.contains(follower.node), delay(follower))),
         Reason::Disk(is_quorum) => {
-            let working = followers.filter(|follower| follower.last_sync < Syncs::LONG / 2);
+            let working = followers.filter(|follower| follower.last_sync < TOO_SLOW);
             let nodes = working.clone().map(|follower| follower.node).collect();
             working.min_by_key(delay).filter(|_| is_quorum(nodes))
         }
     }
 }
+
+/// A disk works if its last sync is shorter than this.
+pub(crate) const TOO_SLOW: Duration = Syncs::LONG.checked_div(2).unwrap();
 
 #[cfg(test)]
 mod tests {

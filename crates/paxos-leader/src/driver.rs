@@ -27,6 +27,12 @@ pub trait Io<P: Process> {
     ///
     /// If it is not certain that they are stable.
     fn sync(&mut self) -> Result<(), Self::Error>;
+
+    /// Whether one message or record may hold all commands of a tick, up to the window of the log. This is faster for many small
+    /// commands. By default, each holds one command, or one part of a snapshot.
+    fn takes_joined(&self) -> bool {
+        false
+    }
 }
 
 /// Runs a replica, or another process, on your own [`Io`]. It owns the timers and the messages of the node to itself.
@@ -34,6 +40,8 @@ pub trait Io<P: Process> {
 /// Give it the messages and requests that have arrived, and then call [`tick`](Self::tick). It builds on [`turn`], so no vote
 /// leaves before its record is stable. The process waits for each sync, and its timers do not adapt to slow disks or links. So
 /// the election timeout must be several times as long as a sync and a round trip.
+///
+/// The nodes do not compare their [pasts](paxos_process::Past). So never start one from an old copy of its disk.
 pub struct Driver<P: Process> {
     process: P,
     /// The inputs since the last tick.
@@ -78,7 +86,7 @@ impl<P: Process<Timer: Timed>> Driver<P> {
         Self { process, inputs: Vec::new(), out: Effects::new(), chores, has_started: false, has_failed: false }
     }
 
-    /// Sets other timeouts. With leases, all nodes must have the same ones.
+    /// Sets other timeouts. With leases, the shortest election timeout must be the same on all nodes.
     #[must_use]
     pub fn with_timeouts(mut self, timeouts: Timeouts) -> Self {
         self.chores.timeouts = timeouts;
@@ -183,9 +191,13 @@ impl<P: Process<Timer: Timed>, I: Io<P>> Environment<P> for Around<'_, P, I> {
     type Error = I::Error;
 
     fn send(&mut self, messages: &mut Vec<Outgoing<P::Message>>) {
-        let id = self.chores.id;
+        let (id, takes_joined) = (self.chores.id, self.io.takes_joined());
         for Outgoing { to, message } in messages.drain(..) {
-            to.without(id).iter().for_each(|other| self.io.send(other, &message));
+            let mut send = |message: &P::Message| to.without(id).iter().for_each(|other| self.io.send(other, message));
+            match P::parts(&message).filter(|_| !takes_joined) {
+                Some(parts) => parts.for_each(|part| send(&part)),
+                None => send(&message),
+            }
             if to.contains(id) {
                 self.chores.own.push(Event::Receive { from: id, message });
             }
@@ -197,7 +209,10 @@ impl<P: Process<Timer: Timed>, I: Io<P>> Environment<P> for Around<'_, P, I> {
     }
 
     fn append(&mut self, records: &mut Vec<P::Record>) -> Result<(), I::Error> {
-        records.drain(..).try_for_each(|record| self.io.append(&record))
+        records.drain(..).try_for_each(|record| match P::record_parts(&record).filter(|_| !self.io.takes_joined()) {
+            Some(mut parts) => parts.try_for_each(|part| self.io.append(&part)),
+            None => self.io.append(&record),
+        })
     }
 
     fn sync(&mut self) -> Result<(), I::Error> {

@@ -316,9 +316,6 @@ pub enum Request<V> {
         /// The first slot that is not in the state.
         upto: Slot,
         /// The state, at most 1 GiB. Its bytes may differ between the nodes, unless the replicas have `with_equal_snapshots(true)`.
-        ///
-        /// If they also differ after a restart, and your network can deliver messages of a node after those from its next start,
-        /// Multi-Paxos needs a checkpoint right after this request. Then no node sends two snapshots of one slot.
         state: Bytes,
     },
     /// Open a ballot at once, without the probe that asks whether there is a leader. This replaces a working leader, and if this node
@@ -330,7 +327,8 @@ pub enum Request<V> {
     /// Hand over the leadership to the node with this ID. In Multi-Paxos, the leader stops at once, and the other node
     /// starts an election. In Raft, the leader first makes sure that the other node has the whole log.
     ///
-    /// The request is ignored unless this node leads, and the other one is a voter that has answered lately and is not far behind.
+    /// The request is ignored unless this node leads, and the other one is a voter that has answered lately and needs no snapshot.
+    /// Clients wait until it has caught up, so name a node that is not far behind.
     Transfer(NodeId),
 }
 // ANCHOR_END: request

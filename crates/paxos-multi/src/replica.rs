@@ -62,8 +62,8 @@ impl<V: Value> Replica<V> {
     /// Creates a node of the cluster that `quorums` describes. Call this at the first start of a node, and after each
     /// restart. After a restart, replay the records of the node before you use it.
     ///
-    /// On a real network, use [`shipped`](Self::shipped). This replica repeats large commands, and its reads wait longer. But it sends the
-    /// same messages in every version, so choose it for scripts, recorded runs and small searches.
+    /// On a real network, use [`shipped`](Self::shipped). This replica repeats large commands, and its reads wait longer. But it gets no
+    /// improvement of its timing in later versions, so choose it for scripts, recorded runs and small searches.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums, options: Options) -> Self {
         Self {

@@ -27,7 +27,7 @@ use crate::{
 ///
 /// ```no_run
 /// # use std::hash::{BuildHasher, RandomState};
-/// # use paxos_multi::{Options, Replica};
+/// # use paxos_multi::{Options, Replica, Tunable, Tuning};
 /// # use paxos_node::{Beginning, Config, Identity, Matching, NodeData, Peers};
 /// # use paxos_process::NodeId;
 /// # use paxos_quorums::Quorums;
@@ -38,8 +38,9 @@ use crate::{
 /// loop {
 ///     let data = NodeData::open("data", identity.clone(), beginning)?;
 ///     let log: Replica<String> = match data.is_lost() {
-///         false => Replica::new(id, quorums, Options::default()),
-///         true => Replica::without_memory(id, quorums, Options::default(), RandomState::new().hash_one(id)),
+///         false => Replica::shipped(id, quorums),
+///         true => Replica::without_memory(id, quorums, Options::default(), RandomState::new().hash_one(id))
+///             .tuned(Tuning::SHIPPED),
 ///     };
 ///     let (node, known) = data.start(Peers::default(), config(), log, ())?;
 ///     node.join()?; // until the node is stopped, or a peer shows that it has lost its data

@@ -59,6 +59,7 @@ macro_rules! test_log {
             with_leases_a_node_does_not_probe_at_its_start
             a_lease_ends_before_a_late_tick_answers_a_read
             a_waiting_heartbeat_prevents_an_election_at_a_late_tick
+            each_command_of_a_tick_has_its_own_message_and_record
             no_vote_leaves_after_a_failed_sync
             a_restart_delivers_the_snapshot_and_all_later_slots_again
             the_replay_of_a_checkpoint_before_the_append_names_its_cause
@@ -235,6 +236,15 @@ fn a_waiting_heartbeat_prevents_an_election_at_a_late_tick<P: Log>() {
     assert_eq!(cluster.tick(N2), Ok(Vec::new()), "n2 still follows n1");
     cluster.now += 500 * MS;
     assert_eq!(cluster.tick(N2), Ok(vec![Output::Follows { leader: None }]));
+}
+
+fn each_command_of_a_tick_has_its_own_message_and_record<P: Log>() {
+    let mut cluster = Cluster::<P>::new(With::default());
+    (0..3).for_each(|command| cluster.node(N1).request(Request::Propose(command)));
+    cluster.tick(N1).unwrap();
+    let Machine { records, outbox, .. } = &cluster.machines[&N1];
+    assert!(6 <= outbox.len() && outbox.iter().all(|(_, message)| P::parts(message).is_none()));
+    assert!(records.iter().all(|record| P::record_parts(record).is_none()));
 }
 
 fn no_vote_leaves_after_a_failed_sync<P: Log>() {

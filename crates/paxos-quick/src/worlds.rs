@@ -205,7 +205,7 @@ fn of_store(entry: &Entry, replica: &str, options: &Options) -> Kind {
         _ => Kind::new(
             uses,
             "Service<Replica<Batch>>",
-            format!("Service::new({replica}, {:?}){changeable}", options.store),
+            format!("Service::new({replica}.with_equal_snapshots(true), {:?}){changeable}", options.store),
         ),
     };
     Kind {

@@ -68,8 +68,8 @@ impl<V: Value> Replica<V> {
     /// Creates a node of the cluster that `quorums` describes. After a restart, replay the records of the node before
     /// you use it.
     ///
-    /// On a real network, use [`shipped`](Self::shipped). This replica repeats large commands, and its reads wait longer. But it sends the
-    /// same messages in every version, so choose it for scripts, recorded runs and small searches.
+    /// On a real network, use [`shipped`](Self::shipped). This replica repeats large commands, and its reads wait longer. But it gets no
+    /// improvement of its timing in later versions, so choose it for scripts, recorded runs and small searches.
     ///
     /// An entry is chosen when a phase-2 quorum has stored it. To be elected, a candidate needs the votes of a phase-1
     /// quorum, and the remaining nodes must not be a phase-1 quorum. Otherwise one term could have two leaders, and two

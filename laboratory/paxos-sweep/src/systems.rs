@@ -83,7 +83,7 @@ impl Creating<'_> {
                 (self.task)(&unscripted(mixed(self.combination, simulated::kv(nodes, options.store, make))));
             }
             (_, Some(Undone::X8), _) => {
-                self.log(|id, quorums| replica(id, quorums, &options).tuned(tuning).with_equal_snapshots(true))
+                self.log(|id, quorums| replica(id, quorums, &options).tuned(tuning).with_equal_snapshots(true));
             }
             (_, Some(Undone::X9), _) => self.log(|id, quorums| {
                 let replica = paxos_raft::Replica::new(id, quorums, options.log).leased(options.leases);

@@ -8,7 +8,7 @@ use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 use serde::{Deserialize, Serialize};
 
-use crate::successor::Follower;
+use crate::successor::{Follower, TOO_SLOW};
 
 /// Whether a node can vote now, what it knows, and how old this may be. `Display` says this in sentences.
 // Nodes of different versions exchange this type, so another field needs another question.
@@ -101,13 +101,14 @@ impl Readiness {
         followers.chain(self.obstacle.is_none().then_some(self.node)).collect()
     }
 
-    /// If this node leads: the other voters that can vote now. `last_sync` has what each has reported about its disk.
+    /// If this node leads: the other voters that can vote now. `last_sync` has what each has reported about its disk. A disk
+    /// without a report does not count as working.
     #[doc(hidden)]
     pub fn possible_successors(&self, last_sync: impl Fn(NodeId) -> Option<Duration>) -> Vec<Follower> {
         let voters = self.members.as_ref().map(|now| now.members.voters()).unwrap_or_default();
         let follower = |node| {
             let lag = self.followers.get(&node)?.ok()?;
-            Some(Follower { node, lag, last_sync: last_sync(node).unwrap_or_default() })
+            Some(Follower { node, lag, last_sync: last_sync(node).unwrap_or(TOO_SLOW) })
         };
         voters.iter().filter_map(follower).collect()
     }

@@ -6,7 +6,7 @@ use paxos_messages::{
 };
 use paxos_process::{NodeId, NodeSet, Value};
 
-use super::{Learner, PAGE, held::Held, transfers::asks_to_begin_again};
+use super::{Learner, PAGE, held::Held, transfers::is_opening};
 
 /// The values that this node has requested: all slots below `until`, or the first `bytes` bytes of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -82,6 +82,7 @@ impl<V: Value> Learner<V> {
             page.patience.is_over(before != progress)
         });
         if is_lost {
+            let whom = self.log.transfers.ask_sender_again().unwrap_or(whom);
             self.fetch(whom, out);
         }
     }
@@ -117,22 +118,23 @@ impl<V: Value> Learner<V> {
         record: impl FnOnce(SnapshotPart) -> Record<V>,
         out: &mut Effects<V>,
     ) {
-        let sender = NodeSet::only(from);
-        if asks_to_begin_again(&part) {
+        let (sender, is_opening) = (NodeSet::only(from), is_opening(&part));
+        if is_opening && part.part.is_empty() {
             if self.log.partial().is_some() && !self.log.is_foreign_to(sender) {
                 self.log.forget_partial();
                 self.fetch(sender, out);
             }
             return;
         }
-        if part.offset == 0 && self.learned() < part.upto && !self.has_equal_snapshots() {
+        if part.offset == 0 && self.learned() < part.upto && (is_opening || !self.has_equal_snapshots()) {
             self.log.forget_partial();
         }
-        if !self.log.is_foreign_to(sender) {
-            self.snapshot(part, record, out);
-            self.log.transfers.set_sender(self.log.partial().map(|_| from));
-            self.turn_page(from, out);
+        if self.log.is_foreign_to(sender) {
+            return;
         }
+        self.snapshot(part, record, out);
+        self.log.transfers.set_sender(self.log.partial().map(|_| from));
+        if is_opening { self.fetch(sender, out) } else { self.turn_page(from, out) }
     }
 
     /// Adds a part of a snapshot. After the last part, the snapshot replaces all slots below its `upto`. `record` wraps

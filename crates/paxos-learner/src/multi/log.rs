@@ -76,6 +76,9 @@ impl<V: Value> Log<V> {
         });
         self.end = end;
         self.incoming.forget_to(end); // a snapshot up to here is no longer needed
+        if self.partial().is_none() {
+            self.transfers.set_sender(None);
+        }
         self.check_invariants();
     }
 
@@ -144,14 +147,9 @@ impl<V: Value> Log<V> {
         if from < self.first
             && let Some((upto, state, offset)) = self.snapshots.select(partial)
         {
-            if self.transfers.may_send(receiver, upto, state.len(), offset) {
-                next_parts(upto, state, offset).for_each(|part| out.send(to, message(part)));
-            } else {
-                // The other node must begin again: see `transfers.rs`.
-                out.send(
-                    to,
-                    message(SnapshotPart { upto, total: state.len() as u64, offset: 0, part: Bytes::default() }),
-                );
+            match self.transfers.opening(receiver, upto, state, offset) {
+                Some(part) => out.send(to, message(part)),
+                None => next_parts(upto, state, offset).for_each(|part| out.send(to, message(part))),
             }
             return self.snapshots.read(upto);
         }

@@ -5,7 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use paxos_host::successor::{Reason, successor};
+use paxos_host::successor::{Follower, Reason, successor};
 use paxos_kv::{Ask, Status};
 use paxos_process::NodeSet;
 use tokio::{
@@ -58,13 +58,18 @@ async fn hand_over(monitor: &Monitor, handle: &dyn Access, election: Duration) {
         if voters.is_empty() || (!leads && status.is_some_and(is_over)) {
             return;
         }
-        let followers = own.possible_successors(|peer| handle.stats().last_sync_of(peer));
+        let mut followers = own.possible_successors(|peer| handle.stats().last_sync_of(peer));
         let is_unmeasured = |peer| own.followers.get(&peer) == Some(&Err(Obstacle::Unmeasured));
         if leads && followers.is_empty() && !voters.iter().any(is_unmeasured) && asked.is_empty() {
             return;
         }
-        // A follower that has just fallen behind would stop the writes for longer than an election does.
-        let best = successor(Reason::Stop(asked), &followers).filter(|best| is_settled(Ok(best.lag), begin.elapsed()));
+        // A follower that has just fallen behind would stop the writes for longer than an election does. The best one gets some time
+        // to show that it has not.
+        let has_caught_up = |follower: &Follower| is_settled(Ok(follower.lag), begin.elapsed());
+        if election / 2 <= begin.elapsed() {
+            followers.retain(has_caught_up);
+        }
+        let best = successor(Reason::Stop(asked), &followers).filter(has_caught_up);
         if let Some(to) = best.map(|best| best.node).filter(|_| leads && next <= Instant::now()) {
             info!(target: "paxos::node", %node, %to, "hands over its leadership before it stops");
             let _ = handle.ask(Ask::Transfer(to).into()); // there is no answer

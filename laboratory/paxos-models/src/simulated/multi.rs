@@ -62,12 +62,14 @@ pub struct MultiLoad {
     rivals: NodeSet,
     /// With [`Mix::unlike`]: the snapshots that the nodes make next. All nodes make them at the same slots.
     compactions: Vec<(NodeId, Slot)>,
+    /// The number of these snapshots so far.
+    snapshots: u64,
     complaint: Option<String>,
 }
 
-/// A snapshot in two parts, each of whose bytes shows which node has made it.
-fn unlike_state(node: NodeId) -> Bytes {
-    vec![b'a' + node.0 % 26; PART + 1].into()
+/// A snapshot in two parts. Each of its bytes differs from those of the last snapshots, also of the same node.
+fn unlike_state(number: u64) -> Bytes {
+    vec![b'a' + (number % 26) as u8; PART + 1].into()
 }
 
 impl MultiLoad {
@@ -89,6 +91,7 @@ impl MultiLoad {
             successor: None,
             rivals: NodeSet::EMPTY,
             compactions: Vec::new(),
+            snapshots: 0,
             complaint: None,
         }
     }
@@ -152,7 +155,8 @@ where
             requests.push((successor, Request::Propose(format!("c{}at{successor}", self.asked))));
         }
         for (node, upto) in std::mem::take(&mut self.compactions) {
-            requests.push((node, Request::Compact { upto, state: unlike_state(node) }));
+            self.snapshots += 1;
+            requests.push((node, Request::Compact { upto, state: unlike_state(self.snapshots) }));
         }
         for rival in std::mem::take(&mut self.rivals) {
             self.asked += 1;
@@ -170,10 +174,10 @@ where
                 self.successor = Some(*id).filter(|_| !self.mix.aims.is_empty() && !self.leads.is_empty());
                 self.leads.insert(*id);
             }
-            Happening::Told(id, Output::Installed { upto, state }) if self.mix.unlike => {
-                if state.as_slice().first() != state.as_slice().last() {
-                    self.complaint = Some(format!("{id} has joined parts of two snapshots of the slots below {upto}"));
-                }
+            Happening::Told(id, Output::Installed { upto, state })
+                if self.mix.unlike && state.as_slice().first() != state.as_slice().last() =>
+            {
+                self.complaint = Some(format!("{id} has joined parts of two snapshots of the slots below {upto}"));
             }
             Happening::Told(id, Output::Follows { .. }) => self.leads = self.leads.without(*id),
             Happening::Crashed(id, _) => {

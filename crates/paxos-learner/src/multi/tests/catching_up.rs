@@ -26,9 +26,9 @@ fn exchange(behind: &mut Learner<u64>, ahead: &mut Learner<u64>, mut lose: impl 
     sent
 }
 
-/// A learner that has learned `slots` slots, and has a snapshot of those below `upto`.
+/// A learner that has learned `slots` slots, and has a snapshot of those below `upto`. Its snapshots are declared equal.
 fn compacted(slots: u64, upto: u64, state: Bytes) -> Learner<u64> {
-    let mut learner = knowing(slots);
+    let mut learner = knowing(slots).with_equal_snapshots(true);
     step(&mut learner, Event::Request(Request::Compact { upto: Slot(upto), state }));
     learner
 }
@@ -73,17 +73,52 @@ fn an_interrupted_transfer_continues() {
     }
 }
 
+/// A learner with a snapshot of three parts with this byte. Other nodes can have other bytes.
+fn unlike(byte: u8) -> Learner<u64> {
+    compacted(5, 5, Bytes::from(vec![byte; 3 * PART])).with_equal_snapshots(false)
+}
+
+fn has_installed(learner: &Learner<u64>, byte: u8) -> bool {
+    told(learner) == [Output::Installed { upto: Slot(5), state: vec![byte; 3 * PART].into() }]
+}
+
 /// The sender restarts, and makes its snapshot again with other bytes. Each of its first answers can be lost.
 #[test]
 fn a_sender_that_has_restarted_continues_no_transfer() {
-    let state = |byte| Bytes::from(vec![byte; 3 * PART]);
-    for lost in 0..=4 {
-        let (mut behind, mut restarted) = (learner(), compacted(5, 5, state(2)));
-        exchange(&mut behind, &mut compacted(5, 5, state(1)), |part| 1 < part);
+    for lost in 0..=5 {
+        let (mut behind, mut restarted) = (learner(), unlike(2));
+        exchange(&mut behind, &mut unlike(1), |part| 2 < part);
         exchange(&mut behind, &mut restarted, |answer| answer == lost);
         exchange(&mut behind, &mut restarted, |_| false);
-        assert!(told(&behind) == [Output::Installed { upto: Slot(5), state: state(2) }], "answer {lost} is lost");
+        assert!(has_installed(&behind, 2), "answer {lost} is lost");
     }
+}
+
+/// The restarted sender gets a late copy of the first request, and its answer is lost. Parts from before the restart are late too.
+#[test]
+fn late_messages_from_before_a_restart_join_no_parts() {
+    let (mut behind, mut earlier, mut restarted) = (learner(), unlike(1), unlike(2));
+    exchange(&mut behind, &mut earlier, |part| 1 < part);
+    let late = receive(&mut earlier, ME, Message::Fetch { from: Slot(0), partial: behind.log.partial() }).sends;
+    receive(&mut restarted, ME, Message::Fetch { from: Slot(0), partial: None });
+    exchange(&mut behind, &mut restarted, |answer| 2 < answer);
+    for sent in late {
+        assert!(receive(&mut behind, LEADER, sent.message).records.is_empty());
+    }
+    exchange(&mut behind, &mut restarted, |_| false);
+    assert!(has_installed(&behind, 2));
+}
+
+#[test]
+fn a_receiver_asks_its_sender_a_few_times_before_it_begins_again_with_another_node() {
+    let mut behind = learner();
+    exchange(&mut behind, &mut unlike(1), |part| 2 < part);
+    let mut out = Effects::new();
+    (0..100).for_each(|_| behind.fetch_again(NodeSet::only(NodeId(3)), &mut out));
+    let asked = out.sends.iter().map(|sent| {
+        (sent.to == NodeSet::only(LEADER), matches!(sent.message, Message::Fetch { partial: Some(_), .. }))
+    });
+    assert_eq!(asked.take(4).collect::<Vec<_>>(), [(true, true), (true, true), (true, true), (false, false)]);
 }
 
 #[test]
@@ -109,10 +144,10 @@ fn parts_of_another_sender_are_joined_neither_live_nor_in_a_replay() {
 
 #[test]
 fn a_receiver_that_has_restarted_begins_again() {
-    let (mut behind, mut ahead) = (learner(), compacted(5, 5, Bytes::from(vec![7; 3 * PART])));
+    let (mut behind, mut ahead) = (learner(), unlike(1));
     exchange(&mut behind, &mut ahead, |part| 2 < part);
-    assert_eq!(exchange(&mut behind.clone(), &mut ahead, |_| false), 1);
-    assert_eq!(exchange(&mut restored(behind.checkpoint()), &mut ahead, |_| false), 3);
+    assert_eq!(exchange(&mut behind.clone(), &mut ahead, |_| false), 2);
+    assert_eq!(exchange(&mut restored(behind.checkpoint()), &mut ahead, |_| false), 4);
 }
 
 /// If the sender has another snapshot than before, newer or older, the transfer starts again with this snapshot. The
