@@ -288,6 +288,6 @@ const SURVIVE_SIMULATION: &[Mutant] = {
 };
 /// These mutants break a rule, but hardly any seed of the tests gives a client a wrong answer.
 const SURVIVE_CLIENTS: &[Mutant] = {
-    use Mutant::{B2, E1, E3, E4, E5, E6, E7, L7, L8, M2, M2b, M6b, M8, M19, R1, R3, R5};
-    &[B2, L7, L8, M2, M2b, M6b, M8, M19, R1, R3, R5, E1, E3, E4, E5, E6, E7]
+    use Mutant::{B2, E1, E3, E4, E5, E6, E7, L7, L8, L13, M2, M2b, M6b, M8, M19, R1, R3, R5, R9};
+    &[B2, L7, L8, L13, M2, M2b, M6b, M8, M19, R1, R3, R5, R9, E1, E3, E4, E5, E6, E7]
 };

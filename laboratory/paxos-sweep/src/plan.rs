@@ -157,8 +157,12 @@ impl Plan {
         Feature::ALL.iter().all(|feature| self.has(*feature) != Some(true) || Feature::of(protocol).contains(feature))
     }
 
-    /// The wrapper of a mutant does not report the past of its replica, so it cannot notice an old copy.
+    /// The wrapper of a mutant does not report the past of its replica, so it cannot notice an old copy. With stalls of the disks, X2
+    /// would lengthen all timers, which is another mistake.
     fn may_aim(&self, aim: Aim) -> bool {
+        if self.mutant.as_deref() == Some("X2") {
+            return aim != Aim::DiskStall;
+        }
         let mutant = self.mutant.as_deref().and_then(|name| name.parse::<Mutant>().ok());
         mutant.is_none_or(|mutant| mutant.tuning() != Tuning::NONE && aim != Aim::OldCopy)
     }

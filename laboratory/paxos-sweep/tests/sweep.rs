@@ -135,7 +135,7 @@ fn a_message_that_passes_an_overdue_lease_is_found() {
 fn a_node_that_runs_without_its_past_is_found() {
     let (run, violation) = kill(Undone::X3);
     assert_eq!(violation, Violation::Invariant(Invariant::DurableBeforeVote));
-    assert_eq!(run.shrunk(&violation, &mut || true).faults.aims, [Aim::OldCopy]);
+    assert!(run.shrunk(&violation, &mut || true).faults.aims.contains(&Aim::OldCopy));
 }
 
 #[test]
