@@ -21,6 +21,7 @@ mod incoming;
 mod observed;
 mod patience;
 mod proposals;
+mod refusal;
 mod snapshots;
 
 use paxos_process::{BulkId, NodeId};
@@ -30,6 +31,7 @@ pub use self::{
     incoming::{Incoming, PART, PARTS, SnapshotPart},
     patience::Patience,
     proposals::Proposals,
+    refusal::Refusal,
     snapshots::{Snapshots, next_parts},
 };
 use crate::{Ballot, Bytes, Phase, Slot, Vote};
@@ -382,18 +384,6 @@ pub enum Output<V> {
     },
 }
 // ANCHOR_END: output
-
-/// Why a node refuses a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub enum Refusal {
-    /// This node is not the leader, or it was elected a moment ago and cannot answer reads yet. The field contains the
-    /// leader, if it is another node and is known.
-    NotLeader(Option<NodeId>),
-    /// Too many commands are in progress, or the leader was elected a moment ago and is not ready. Try again in a
-    /// moment. `Options::window` of `paxos-multi` and `paxos-raft` is the number of commands that can be in progress.
-    Busy,
-}
 
 /// An event for a role or replica of a replicated log.
 pub type Event<V> = paxos_process::Event<Message<V>, Timer, Request<V>>;

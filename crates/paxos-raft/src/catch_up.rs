@@ -3,43 +3,12 @@
 //! A snapshot replaces the changes of members in its slots, so its parts carry their result. Without it,
 //! a node that installs the snapshot would count the votes of the first members.
 
-use core::hash::{Hash, Hasher};
-
 use paxos_messages::{Bytes, Slot, multi::SnapshotPart};
 use paxos_process::{NodeId, NodeSet, Value};
 
 use crate::{Effects, Message, Position, Record, Replica, Term};
 
-/// From whom the received parts of a snapshot are. Two snapshots of one slot can have other bytes, such as two encodings of a hash
-/// map. But a term has one leader, which leads it only until it restarts, and never replaces its snapshot of a slot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Origin {
-    /// Whether all snapshots of a slot have the same bytes. Then the term is unused.
-    are_equal: bool,
-    /// The term in which the parts have arrived. It is unknown after a restart.
-    term: Option<Term>,
-}
-
-impl Origin {
-    pub(crate) const NONE: Self = Self { are_equal: false, term: None };
-}
-
-/// Adds nothing without a transfer of several parts, because saved searches contain hashes of replicas.
-impl Hash for Origin {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.term.iter().for_each(|term| term.hash(state));
-    }
-}
-
 impl<V: Value> Replica<V> {
-    /// Declares whether all nodes make the same bytes for the snapshot of a slot, also after a restart. Only then can a transfer go on
-    /// with another sender, or after a restart. With `true` and other bytes, a node can install a mixture of two snapshots.
-    #[must_use]
-    pub const fn with_equal_snapshots(mut self, are_equal: bool) -> Self {
-        self.origin.are_equal = are_equal;
-        self
-    }
-
     /// The application has made a snapshot of all slots below `upto`.
     pub(crate) fn on_compact(&mut self, upto: Slot, state: Bytes) {
         if upto <= self.chosen {
@@ -82,16 +51,14 @@ impl<V: Value> Replica<V> {
     ) {
         self.follow(from, out);
         let (to, term, upto) = (NodeSet::only(from), self.term, part.upto);
-        if !self.origin.are_equal && self.origin.term != Some(term) {
-            self.log.forget_partial();
-        }
+        self.forget_foreign_parts();
         if self.chosen < upto && self.can_read(members.as_ref()) && self.take(last, &part, members.as_ref()) {
             out.persist(record_of(last, part, members));
             if self.chosen == upto {
                 self.log.tell(out);
             }
         }
-        self.origin.term = Some(term).filter(|_| !self.origin.are_equal && self.log.partial().is_some());
+        self.note_origin();
         if upto <= self.chosen {
             let round = 0;
             return out.send_after_sync(to, Message::Appended { term, matched: self.chosen, round });

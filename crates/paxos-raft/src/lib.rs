@@ -55,6 +55,7 @@
 //! | `reads.rs`, `replica/leases.rs` | reads that add no entry, [`Replica::with_overlapping_reads`], and reads without messages: [`Replica::leased`] |
 //! | `replica/bookmark.rs` | the chosen entries after a restart without a leader: [`Replica::with_bookmark`] |
 //! | `replica/repeats.rs` | no copies of entries that still wait for a full link: [`Replica::with_receipts`] |
+//! | `replica/origin.rs` | no mixture of two snapshots: [`Replica::with_equal_snapshots`] |
 //! | `replica/early.rs` | answers to heartbeats while the disk syncs: [`Replica::with_early_answers`] |
 //! | `joined.rs` | one message and one record for commands that arrive together |
 //! | `transfer.rs` | handing over to another leader |

@@ -5,6 +5,7 @@ pub(crate) mod bookmark;
 pub(crate) mod change;
 pub(crate) mod early;
 pub(crate) mod leases;
+pub(crate) mod origin;
 mod repeats;
 
 use alloc::vec::Vec;
@@ -17,7 +18,7 @@ use paxos_messages::{
 use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Past, Process, Value, Wait};
 use paxos_quorums::Quorums;
 
-use crate::{Effects, Event, Leading, Log, Message, Options, Record, Term, catch_up};
+use crate::{Effects, Event, Leading, Log, Message, Options, Record, Term};
 
 /// A node of Raft. It is a follower, a candidate or the leader.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -51,7 +52,7 @@ pub struct Replica<V> {
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) stable: early::Stable,
     #[cfg_attr(feature = "serde", serde(skip))]
-    pub(crate) origin: catch_up::Origin,
+    pub(crate) origin: origin::Origin,
 }
 
 /// The role of a node in its term (Figure 4).
@@ -92,7 +93,7 @@ impl<V: Value> Replica<V> {
             receipts: Receipts::OFF,
             bookmark: bookmark::Bookmark::NONE,
             stable: early::Stable::OFF,
-            origin: catch_up::Origin::NONE,
+            origin: origin::Origin::NONE,
         }
     }
 

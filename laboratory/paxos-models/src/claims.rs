@@ -1,5 +1,6 @@
 //! The claims: all searches of the model checker that the workspace relies on, with their expected results.
 
+mod cas;
 #[cfg(feature = "coordination")]
 mod coordination;
 mod epaxos;
@@ -16,6 +17,7 @@ use paxos_process::{NodeId, NodeSet, Process as _};
 use paxos_quorums::Quorums;
 use paxos_sim::{Bounds, Disk, Loopback, Setting, World};
 
+pub use cas::cas;
 #[cfg(feature = "coordination")]
 pub use coordination::{Holder, coordination, late_expiry};
 pub use epaxos::epaxos;
@@ -382,37 +384,5 @@ pub fn fast() -> Vec<Claim> {
         claim("fast-retry-short", short(quorums(3)), retry, 281_535)
             .about("3-node Fast Paxos: 2 different values, 1 retry *")
             .up_to(12),
-    ]
-}
-
-/// The claims of CASPaxos.
-///
-/// # Panics
-///
-/// Never, because a majority is a quorum.
-#[must_use]
-pub fn cas() -> Vec<Claim> {
-    use paxos::cas::{
-        JUDGED,
-        Request::{Change, Collect},
-    };
-    let append = |text: &str| Change(JUDGED, Edit::Append(text.to_owned()));
-    let once = asks(&[(1, append("a"))]);
-    let twice = asks(&[(1, append("a")), (1, append("b"))]);
-    let rivals = asks(&[(1, append("a")), (2, append("b"))]);
-    // `ahead: 1` keeps the requests in this order, because a register can be removed only after its deletion. The
-    // messages of all three requests can still arrive at any time, also after the register was removed.
-    let delete = Change(JUDGED, Edit::Delete);
-    let forgotten = Bounds { ahead: 1, ..asks(&[(1, append("a")), (1, delete), (1, Collect(JUDGED))]) };
-    let claim = |name, setting, bounds, states| Claim::new(name, setting, Protocol::Cas(bounds), states);
-    vec![
-        claim("cas-crash-short", short_crash(majority(3)), one_crash(3, once), 1_763)
-            .about("3-node register: 1 change, 1 crash *"),
-        claim("cas-twice-short", short(majority(3)), twice, 1_893).about("3-node register: 2 changes at 1 node *"),
-        claim("cas-rivals-short", short(majority(3)), rivals, 96_362)
-            .about("3-node register: 2 nodes, 1 change each *")
-            .up_to(13),
-        claim("cas-forget-short", short(majority(3)), forgotten, 14_723)
-            .about("3-node register: 1 change, 1 deletion, 1 removal *"),
     ]
 }

@@ -19,8 +19,7 @@ use super::{
     conditions::MILLISECOND,
     cores::Cores,
     delay::{exponential, heavy_tail, per_mille},
-    machine::{Due, Held, Machine, NewEvents, Work, position},
-    outage::Excused,
+    machine::{Due, Excused, Held, Machine, NewEvents, Work, position},
     store::Store,
 };
 use crate::{Choice, ChoiceOf, Disk, Happening, Invariant, Packet, Step, StepOf, Watch, World};

@@ -136,6 +136,16 @@ pub(super) struct RunningSync {
     pub(super) has_ended: bool,
 }
 
+/// The last moment at which a new slot was learned, or at which a fault lasted.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Excused {
+    pub(super) at: Time,
+    /// The number of ballots that were opened until then.
+    pub(super) ballots: u64,
+    /// Whether a slot was learned after the end of all faults. From then on, the load may have no more requests.
+    pub(super) is_final: bool,
+}
+
 /// The messages to a leader that [`Aim::HeldAnswers`] holds back, with their sizes.
 pub(super) struct Held<P: Observed> {
     pub(super) leader: NodeId,

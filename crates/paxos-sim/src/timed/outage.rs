@@ -2,17 +2,11 @@
 
 use std::time::Duration;
 
-use super::{Aim, Kind, Load, System, Violation, agenda::Time, engine::Engine, machine::Machine};
-
-/// The last moment at which a new slot was learned, or at which a fault lasted.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Excused {
-    at: Time,
-    /// The number of ballots that were opened until then.
-    ballots: u64,
-    /// Whether a slot was learned after the end of all faults. From then on, the load may have no more requests.
-    is_final: bool,
-}
+use super::{
+    Aim, Kind, Load, System, Violation,
+    engine::Engine,
+    machine::{Excused, Machine},
+};
 
 impl<S: System> Engine<'_, S> {
     /// Call this after each event. `has_decided` is whether a new slot was learned.
