@@ -3,6 +3,7 @@
 
 use std::{collections::HashMap, error::Error, path::Path, time::Duration};
 
+// ANCHOR: use
 use paxos_codec::{decode, decode_long, encode, encode_long};
 use paxos_multi::{
     Driver, Io, Replica,
@@ -11,6 +12,7 @@ use paxos_multi::{
     quorums::Quorums,
 };
 use paxos_wal::Wal;
+// ANCHOR_END: use
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 /// A key and its new value.
@@ -43,6 +45,8 @@ struct Node {
     driver: Driver<Replica<Put>>,
     machine: Machine,
     map: HashMap<String, u64>,
+    /// The length of the file after its last checkpoint.
+    checkpointed: u64,
 }
 
 impl Node {
@@ -52,7 +56,7 @@ impl Node {
         let records: Vec<_> = found.records.iter().map(|record| Ok(decode(record)?)).collect::<Result<_>>()?;
         println!("{id} starts with {} records", records.len());
         let driver = Driver::new(id, Replica::shipped(id, Quorums::majority(NodeSet::first(3))?), records);
-        Ok(Self { driver, machine: Machine { file, outbox: Vec::new() }, map: HashMap::new() })
+        Ok(Self { driver, machine: Machine { file, outbox: Vec::new() }, map: HashMap::new(), checkpointed: 0 })
     }
     // ANCHOR_END: start
 
@@ -78,9 +82,11 @@ impl Node {
                 _ => {}
             }
         }
-        if 2_000 < self.machine.file.len_bytes() {
+        // A checkpoint contains the snapshot, so it waits until the file has doubled.
+        if 2 * self.checkpointed + 1_000 < self.machine.file.len_bytes() {
             let records = self.driver.process().checkpoint().iter().map(bytes).collect::<Result<Vec<_>>>()?;
             self.machine.file.checkpoint(records.iter().map(Vec::as_slice))?;
+            self.checkpointed = self.machine.file.len_bytes();
         }
         Ok(())
     }

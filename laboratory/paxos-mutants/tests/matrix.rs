@@ -183,8 +183,8 @@ fn stored_scripts_show_their_mistakes() {
             use Mutant::*;
             assert!(
                 [
-                    A1, A2, M7, M8, M9, M9b, F1, M14, M15, M16, M17, L6, L12, L13, R3, R4, R6, R7, R8, C2, G1, G7, G8,
-                    J1, J2, J3, E1, E2, E5, E10, E11
+                    A1, A2, M7, M8, M9, M9b, F1, M14, M15, M16, M17, L6, L12, L13, R3, R4, R6, R7, R8, R9, C2, G1, G7,
+                    G8, J1, J2, J3, E1, E2, E5, E10, E11
                 ]
                 .contains(&mutant),
                 "{mutant}: a wrong acceptor, proposer or driver sends a message that the correct one does not send. So \

@@ -2,7 +2,7 @@
 
 use paxos_messages::{
     Slot,
-    multi::{Effects, Message, PART, PARTS, Patience, Record, SnapshotPart},
+    multi::{Effects, Incoming, Message, PART, PARTS, Patience, Record, SnapshotPart},
 };
 use paxos_process::{NodeId, NodeSet, Value};
 
@@ -118,6 +118,9 @@ impl<V: Value> Learner<V> {
         record: impl FnOnce(SnapshotPart) -> Record<V>,
         out: &mut Effects<V>,
     ) {
+        if part.offset == 0 && !Incoming::new().take(&part) {
+            return; // a part that can begin no snapshot must not end a transfer
+        }
         let (sender, is_opening) = (NodeSet::only(from), is_opening(&part));
         if is_opening && part.part.is_empty() {
             if self.log.partial().is_some() && !self.log.is_foreign_to(sender) {
