@@ -100,12 +100,15 @@ fn cargo_test_needs_no_c_compiler() {
     assert!(compiles_c(&["--package", "paxos-cluster-tests"]), "TLS needs C, so this test must find it there");
 }
 
-/// Only the node, which gets TLS, and the crates above it are built again.
+/// Only the node, which gets TLS, and the crates above it are built again. `paxos-proof` has a build of proc-macro2 of its own,
+/// with line numbers. Cargo keeps this one apart from the one that the macros use.
 #[test]
 fn all_tests_reuse_the_build_of_cargo_test() {
     let [first, all] = [&[][..], &["--workspace"]].map(|options| tree_with(options, "{p} {f}"));
     let advice = "half 2.7 adds a feature to zerocopy: for that one, run `cargo update half --precise 2.6.0`";
-    assert_eq!(built_again(&first, &all), ["hdrhistogram", "paxos-node", "paxos-server"], "{advice}");
+    assert_eq!(built_again(&first, &all), ["hdrhistogram", "paxos-node", "paxos-server", "proc-macro2"], "{advice}");
+    let for_macros = first.iter().find(|line| line.starts_with("proc-macro2 "));
+    assert!(for_macros.is_some_and(|line| all.contains(line)), "the macros must keep their build of proc-macro2");
 }
 
 /// The packages that have other features in the second build. Cargo builds them again, and then also all packages that use them.

@@ -119,6 +119,8 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // The tests of all crates may use paxos-testbed, so it needs only its attribute.
     (Both, "paxos-testbed", "needs"),
     (Both, "paxos-needs", ""),
+    // The proof reads these crates as text. It depends on them so that rustc has checked them before.
+    (Both, "paxos-proof", "basic small"),
     (Both, "paxos-cluster-tests", "quick node"),
     (Both, "examples", ANYTHING),
     // An example of a program outside this project that needs only one role.

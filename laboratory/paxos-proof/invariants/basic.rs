@@ -1,0 +1,221 @@
+//! The invariants of Basic Paxos. Together they are inductive: if all of them hold before a step, they hold after it.
+//!
+//! This is Rust, but only the prover reads it. A mistake here can make the proof fail, but cannot make a false claim
+//! "proved". So you may change it freely.
+//!
+//! - `all(|b: Ballot| …)` and `exists(…)` range over all values of the types. `implies(x, y)` is `!x || y`.
+//! - A `#[history]` is true if some fact so far has passed its test. `claims/basic.rs` has more of them.
+//! - An `#[invariant]` with a `Node` must hold for each node. Its `memory` is the replica, and its `disk` is the replica that
+//!   a restart would give. `lost` is true if a record since the last restart will not survive the next crash.
+//! - `#[uses]` names the invariants that the proof of this one needs. `#[shown]` is the text for a counterexample.
+//!
+//! `a` is an acceptor, `b`, `c` and `d` are ballots, `v` and `w` are values, and `q` is a quorum. The notion "has left" and
+//! the form of `ProposalsAreSafe` are from Padon, Losa, Sagiv and Shoham, *Paxos Made EPR* (OOPSLA 2017).
+
+// ---- The history ----
+
+#[history]
+#[shown("Prepare {b} was sent")]
+fn opened(b: Ballot) -> bool {
+    ever(|fact| matches!(fact, Fact::Sent(_, Message::Prepare { ballot }) if ballot == b))
+}
+
+#[history]
+#[shown("{a} has sent Promise {b}")]
+fn reported_nothing(a: NodeId, b: Ballot) -> bool {
+    ever(|fact| fact == Fact::Sent(a, Message::Promise { ballot: b, accepted: None }))
+}
+
+#[history]
+#[shown("{a} has sent Promise {b} voted {v} in {c}")]
+fn reported(a: NodeId, b: Ballot, c: Ballot, v: V) -> bool {
+    ever(|fact| fact == Fact::Sent(a, Message::Promise { ballot: b, accepted: Some(Vote { ballot: c, value: v }) }))
+}
+
+/// An acceptor has left a ballot when it has sent a promise of a higher one.
+#[history]
+#[shown("{a} has left {c}")]
+fn has_left(a: NodeId, c: Ballot) -> bool {
+    ever(|fact| matches!(fact, Fact::Sent(from, Message::Promise { ballot, .. }) if from == a && c < ballot))
+}
+
+#[history]
+#[shown("Accept {b} {v} was sent")]
+fn proposed(b: Ballot, v: V) -> bool {
+    ever(|fact| matches!(fact, Fact::Sent(_, Message::Accept { ballot, value }) if ballot == b && value == v))
+}
+
+#[history]
+#[shown("Learn {v} was sent")]
+fn announced(v: V) -> bool {
+    ever(|fact| matches!(fact, Fact::Sent(_, Message::Learn { value }) if value == v))
+}
+
+fn is_chosen(v: V) -> bool {
+    exists(|b: Ballot| is_chosen_in(b, v))
+}
+
+/// Acceptor `a` has left each ballot below `b`, and has not voted between `vote` and `b`.
+fn has_no_vote_between(a: NodeId, vote: Option<Vote<V>>, b: Ballot) -> bool {
+    all(|d: Ballot, w: V| {
+        implies(d < b, has_left(a, d) && implies(voted(a, d, w), vote.is_some_and(|vote| d <= vote.ballot)))
+    })
+}
+
+// ---- The invariants of the messages ----
+
+/// A proposal excludes all other values in all lower ballots.
+#[invariant]
+#[uses(HighestVoteIsKnown, PromisesTellTheTruth, VotesWereProposed, OneValuePerBallot, PromisesAreKept, MemoryIsOnDisk)]
+#[shown("{v} is proposed in {b}, but the quorum {q} can still choose {w} in {c}.")]
+// ANCHOR: safe
+fn ProposalsAreSafe() -> bool {
+    all(|b: Ballot, v: V, c: Ballot, w: V, q: Quorum2| {
+        implies(proposed(b, v) && c < b && w != v, never_chooses(q, c, w))
+    })
+}
+
+fn never_chooses(q: Quorum2, c: Ballot, w: V) -> bool {
+    exists(|a: NodeId| q.contains(a) && has_left(a, c) && !voted(a, c, w))
+}
+// ANCHOR_END: safe
+
+#[invariant]
+#[uses(BallotsAreUsedOnce)]
+#[shown("Both {v} and {w} are proposed in {b}.")]
+fn OneValuePerBallot() -> bool {
+    all(|b: Ballot, v: V, w: V| implies(proposed(b, v) && proposed(b, w), v == w))
+}
+
+#[invariant]
+fn VotesWereProposed() -> bool {
+    all(|a: NodeId, b: Ballot, v: V| implies(voted(a, b, v), proposed(b, v)))
+}
+
+/// A promise reports a real proposal of a lower ballot, and hides no later vote.
+#[invariant]
+#[uses(PromisesAreKept, VotesAreRemembered, AVoteIsAPromise, MemoryIsOnDisk)]
+#[shown("The promise of {b} by {a} does not report its last vote below this ballot.")]
+fn PromisesTellTheTruth() -> bool {
+    all(|a: NodeId, b: Ballot| implies(reported_nothing(a, b), opened(b) && has_no_vote_between(a, None, b)))
+        && all(|a: NodeId, b: Ballot, c: Ballot, v: V| {
+            let is_last = has_no_vote_between(a, Some(Vote { ballot: c, value: v }), b);
+            implies(reported(a, b, c, v), opened(b) && proposed(c, v) && c < b && is_last)
+        })
+}
+
+#[invariant]
+#[uses(CountedVotesWereCast, VotesWereProposed, ProposalsHaveAnOrigin)]
+#[shown("{v} is learned, but no quorum has voted for it in one ballot.")]
+fn OnlyChosenIsLearned() -> bool {
+    all(|v: V| implies(announced(v) || learned(v), is_chosen(v)))
+}
+
+/// After the answer `NothingChosen`, no lower ballot can choose a value.
+#[invariant]
+#[uses(HighestVoteIsKnown, PromisesTellTheTruth, PromisesAreKept, MemoryIsOnDisk)]
+#[shown("A node reports that nothing is chosen below {b}, but the quorum {q} can still choose {w} in {c}.")]
+fn NothingMeansNothing() -> bool {
+    all(|b: Ballot, c: Ballot, w: V, q: Quorum2| implies(found_nothing(b) && c < b, never_chooses(q, c, w)))
+}
+
+/// A proposal has a requested value, and an opened ballot. This is never the fast ballot of Fast Paxos.
+#[invariant]
+#[uses(HighestVoteIsKnown, PromisesTellTheTruth, Bookkeeping)]
+fn ProposalsHaveAnOrigin() -> bool {
+    !opened(Ballot::FAST) && all(|b: Ballot, v: V| implies(proposed(b, v), opened(b) && requested(v)))
+}
+
+// ---- The invariants of each node ----
+
+/// The disk has each promise that was sent, or a higher one.
+#[invariant]
+#[uses(MemoryIsOnDisk, AVoteIsAPromise)]
+#[shown("The node has left {c}, but its disk has no higher promise.")]
+fn PromisesAreKept(node: Node) -> bool {
+    all(|c: Ballot| implies(has_left(node.id, c), Some(c) < node.disk.acceptor.promised))
+}
+
+/// The disk has each vote that was sent, or a higher one.
+#[invariant]
+#[uses(MemoryIsOnDisk, AVoteIsAPromise)]
+#[shown("The node has voted in {b}, but its disk has neither this vote nor a higher one.")]
+fn VotesAreRemembered(node: Node) -> bool {
+    let stored = node.disk.acceptor.accepted;
+    all(|b: Ballot, v: V| implies(voted(node.id, b, v), stored.is_some_and(|vote| b <= vote.ballot)))
+}
+
+/// A stored vote was proposed, and is not above the promise.
+#[invariant]
+#[uses(MemoryIsOnDisk)]
+fn AVoteIsAPromise(node: Node) -> bool {
+    is_vote_promised(node.memory.acceptor) && is_vote_promised(node.disk.acceptor)
+}
+
+fn is_vote_promised(acceptor: Acceptor<V>) -> bool {
+    acceptor.accepted.is_none_or(|vote| proposed(vote.ballot, vote.value) && Some(vote.ballot) <= acceptor.promised)
+}
+
+/// Unless a record is lost, a restart gives the same promise, vote and last ballot.
+#[invariant]
+#[uses(AVoteIsAPromise)]
+fn MemoryIsOnDisk(node: Node) -> bool {
+    let Node { memory, disk, lost, .. } = node;
+    disk.proposer.opened <= memory.proposer.opened
+        && (lost || memory.acceptor == disk.acceptor && memory.proposer.opened == disk.proposer.opened)
+}
+
+/// An opened ballot is on the disk of its owner, and has no proposal during its election.
+#[invariant]
+#[uses(MemoryIsOnDisk, ProposalsHaveAnOrigin, Bookkeeping)]
+fn BallotsAreUsedOnce(node: Node) -> bool {
+    let Node { id, memory, disk, .. } = node;
+    let is_electing = matches!(memory.proposer.stage, Stage::Electing { .. });
+    all(|b: Ballot| implies(opened(b) && b.node == id, Some(b) <= disk.proposer.opened))
+        && memory.proposer.opened.is_none_or(|b| b.node == id && b != Ballot::FAST)
+        && disk.proposer.opened.is_none_or(|b| b.node == id && b != Ballot::FAST)
+        && all(|v: V| implies(is_electing, memory.proposer.opened.is_none_or(|b| !proposed(b, v))))
+}
+
+/// During an election, no acceptor that has promised has a vote between `highest` and the ballot.
+#[invariant]
+#[uses(PromisesTellTheTruth, PromisesAreKept, MemoryIsOnDisk, Bookkeeping)]
+fn HighestVoteIsKnown(node: Node) -> bool {
+    match (node.memory.proposer.stage, node.memory.proposer.opened) {
+        (Stage::Electing { promised_by, highest }, Some(b)) => {
+            all(|a: NodeId| implies(promised_by.contains(a), has_no_vote_between(a, highest, b)))
+                && highest.is_none_or(|vote| proposed(vote.ballot, vote.value) && vote.ballot < b)
+        }
+        _ => true,
+    }
+}
+
+/// A learner counts only real votes, and keeps only a chosen value.
+#[invariant]
+#[uses(OnlyChosenIsLearned, VotesWereProposed, ProposalsHaveAnOrigin, Bookkeeping)]
+fn CountedVotesWereCast(node: Node) -> bool {
+    let learner = node.memory.learner;
+    all(|a: NodeId, b: Ballot, v: V| {
+        let voters = learner.voters.get(&Vote { ballot: b, value: v });
+        implies(voters.is_some_and(|voters| voters.contains(a)), voted(a, b, v))
+    }) && learner.learned.is_none_or(|v| is_chosen(v))
+}
+
+/// The fields of a node fit each other, and a restart gives an idle proposer and an empty learner.
+#[invariant]
+fn Bookkeeping(node: Node) -> bool {
+    let Replica { proposer, learner, .. } = node.memory;
+    let restarted = node.disk;
+    proposer.id == node.id
+        && (proposer.stage == Stage::Idle || proposer.opened.is_some())
+        && (proposer.outbid.is_none() || proposer.opened < proposer.outbid)
+        && !matches!(proposer.pending, PendingRequest::Propose(v) if !requested(v))
+        && !matches!(proposer.stage, Stage::Proposing { elected_by } if !proposer.quorums.is_phase1(elected_by))
+        && (learner.learned.is_none() || learner.voters.is_empty())
+        && restarted.proposer.id == node.id
+        && restarted.proposer.stage == Stage::Idle
+        && restarted.proposer.pending == PendingRequest::Nothing
+        && restarted.proposer.outbid.is_none()
+        && restarted.learner.learned.is_none()
+        && restarted.learner.voters.is_empty()
+}

@@ -1,0 +1,192 @@
+//! Tests the interpreter and its library: each step of a compiled replica must be one that they allow.
+//!
+//! The interpreter gets the same symbolic state as in the proof. The real state gives the symbols their values. Then some
+//! path must have true facts, the real effects and the real next state.
+
+mod runs;
+mod tree;
+
+use std::sync::LazyLock;
+
+use paxos_messages::{multi, single};
+
+use self::runs::{Method, Sample, samples};
+use self::tree::{Tree, describes, fill};
+use crate::finite::{Atom, Finite, Model, atom};
+use crate::trusted::machine::library::{Library, library};
+use crate::trusted::machine::{Driver, Machine, Round, WORLD};
+use crate::trusted::path::{Path, explore};
+use crate::trusted::program::Program;
+use crate::trusted::protocol::{BASIC, Protocol, SMALL};
+use crate::trusted::solver::symbols;
+use crate::trusted::stop::{Line, Outcome, Stop};
+use crate::trusted::term::{Sort, Term};
+use crate::trusted::value::Value;
+
+#[test]
+fn each_step_of_basic_paxos_is_allowed() {
+    check(&BASIC, &OF_BASIC, &["propose", "refused", "stop", "refuse", "learn", "replay", "checkpoint"]);
+}
+
+#[test]
+fn each_step_of_the_small_log_is_allowed() {
+    let functions = ["take_over", "on_accepted", "send_heartbeat", "learn_own_votes", "on_alive", "on_learn", "replay"];
+    check(&SMALL, &OF_SMALL, &functions);
+}
+
+#[test]
+fn a_mistake_in_the_library_is_caught() {
+    // Each function on the left gets the rule of the one on the right.
+    let of_basic = [
+        ("Option.filter(_)", "Option.as_ref()"),
+        ("Option.is_none_or(_)", "Option.is_some_and(_)"),
+        ("NodeSet.insert(_)", "NodeSet.contains(_)"),
+        ("BTreeMap.clear()", "Effects.set_timer(_)"),
+        ("Effects.send(_, _)", "Effects.send_after_sync(_, _)"),
+    ];
+    let of_small = [
+        ("Iterator.max_by_key(_)", "Iterator.min_by_key(_)"),
+        ("BTreeMap.remove(_)", "BTreeMap.get(_)"),
+        ("Option.take()", "Option.as_ref()"),
+        ("Slot.next()", "Slot.0"),
+    ];
+    for (protocol, samples, mistakes) in [(&BASIC, &OF_BASIC, &of_basic[..]), (&SMALL, &OF_SMALL, &of_small)] {
+        let program = read(protocol);
+        for (function, other) in mistakes {
+            let mut wrong = library();
+            assert!(wrong.insert(function, wrong[other]).is_some(), "the library has no {function}");
+            let is_caught = samples.iter().any(|sample| allowing_path(&program, &wrong, sample).is_none());
+            assert!(is_caught, "no step shows that {function} is not {other}");
+        }
+    }
+}
+
+static OF_BASIC: LazyLock<Vec<Sample>> = LazyLock::new(basic_samples);
+static OF_SMALL: LazyLock<Vec<Sample>> = LazyLock::new(small_samples);
+
+fn basic_samples() -> Vec<Sample> {
+    use single::Request::{Learn, Propose};
+    samples(paxos_basic::Replica::new, &[Propose(1), Propose(2), Learn], &[single::Timer::Retry], true, 25)
+}
+
+fn small_samples() -> Vec<Sample> {
+    use multi::Timer::{Election, Heartbeat};
+    let requests = [1, 2, 3].map(multi::Request::Propose);
+    samples(paxos_small::Replica::new, &requests, &[Heartbeat, Election], false, 4)
+}
+
+/// The samples must also reach these functions, or the comparison would show little.
+fn check(protocol: &'static Protocol, samples: &[Sample], functions: &[&str]) {
+    let program = read(protocol);
+    let library = library();
+    let mut lines = Vec::new();
+    for sample in samples {
+        let path = allowing_path(&program, &library, sample);
+        lines.extend(path.unwrap_or_else(|| panic!("no path of the interpreter does this: {}", sample.text)));
+    }
+    println!("{} different steps", samples.len());
+    for function in functions {
+        assert!(lines.iter().any(|line| &*line.function == *function), "no step has reached `{function}`");
+    }
+}
+
+fn read(protocol: &'static Protocol) -> Program {
+    Program::read(protocol, &crate::read(protocol, &[]).unwrap()).unwrap()
+}
+
+/// The lines of a path that does what the compiled code has done.
+fn allowing_path(program: &Program, library: &Library, sample: &Sample) -> Option<Vec<Line>> {
+    let state = program.any("Replica", "state").unwrap();
+    let (name, arguments) = match &sample.method {
+        Method::Step(_) => ("step", vec![program.any("Event", "input").unwrap(), Value::Handle("Effects", [].into())]),
+        Method::Replay(_) => ("replay", vec![program.any("Record", "input").unwrap()]),
+        Method::Checkpoint(_) => ("checkpoint", Vec::new()),
+    };
+    let mut model = Model::new();
+    fill(&mut model, &describes(&state, &sample.before), true);
+    if let Method::Step(input) | Method::Replay(input) = &sample.method {
+        fill(&mut model, &describes(&arguments[0], input), true);
+    }
+    let real = Real { sample, finite: sample.finite(), model };
+    let mut found = None;
+    let run = |path: &mut Path| {
+        let mut machine = Machine::new(program, library, &real, path, state.clone());
+        let result = machine.call_method(&WORLD, name, arguments.clone())?;
+        let mut conditions = real.conditions(&machine).ok_or(Stop::End)?;
+        conditions.push(Term::truth(machine.effects.len() == sample.effects.len()));
+        conditions.push(describes(&machine.get(&WORLD)?, &sample.after));
+        if let Method::Checkpoint(records) = &sample.method {
+            conditions.push(describes(&result, records));
+        }
+        if real.can_hold(&conditions, &Model::new()) {
+            found = Some(machine.lines);
+        }
+        Ok(())
+    };
+    explore(run).unwrap_or_else(|stop| panic!("{stop:?} in {}", sample.text));
+    found
+}
+
+/// Follows only the paths that fit a real step, and runs their loops round by round.
+struct Real<'a> {
+    sample: &'a Sample,
+    finite: Finite,
+    model: Model,
+}
+
+impl Real<'_> {
+    /// The facts of the path, and that its effects so far are real. `None` if it has too many.
+    fn conditions(&self, machine: &Machine<'_>) -> Option<Vec<Term>> {
+        let mut conditions = machine.path.facts().to_vec();
+        let mut rest: Vec<&(_, Tree)> = self.sample.effects.iter().collect();
+        for effect in &machine.effects {
+            let (_, real) = rest.remove(rest.iter().position(|(kind, _)| *kind == effect.kind)?);
+            conditions.push(describes(&effect.value, real));
+        }
+        Some(conditions)
+    }
+
+    /// Whether the symbols that the path has made can get values for which all conditions hold.
+    fn can_hold(&self, conditions: &[Term], chosen: &Model) -> bool {
+        let rest = Term::all(conditions.iter().map(|condition| self.evaluate(condition, chosen)));
+        let open = symbols(&rest.conjuncts()[..1]).into_values().find(|symbol| symbol.parts().is_empty());
+        let Some(symbol) = open else { return rest.is(true) };
+        let choose = |number: &u64| Model::from([(atom(&symbol).unwrap(), *number)]);
+        self.finite.domain(symbol.sort()).iter().any(|number| self.can_hold(rest.conjuncts(), &choose(number)))
+    }
+
+    fn evaluate(&self, term: &Term, chosen: &Model) -> Term {
+        let known = |atom: &Atom, sort: Sort| match self.model.get(atom) {
+            _ if atom.0.starts_with("new!") => chosen.get(atom).copied(),
+            Some(number) => Some(*number),
+            None => Some(self.finite.domain(sort)[0]),
+        };
+        self.finite.expand(term, &known)
+    }
+}
+
+impl Driver for Real<'_> {
+    /// The real step has not panicked.
+    fn require(&self, _: &Machine<'_>, _: &Line, condition: Term) -> Outcome<()> {
+        if self.follows(&condition) { Ok(()) } else { Err(Stop::End) }
+    }
+
+    /// Each round must add a real effect, so the loop ends. To leave out other rounds can only make the test fail.
+    fn repeat(&self, machine: &mut Machine<'_>, _: &Line, round: Round<'_>) -> Outcome<()> {
+        for _ in 0..=self.sample.effects.len() {
+            let before = machine.effects.len();
+            if !round(machine)? {
+                return Ok(());
+            }
+            let fits = self.conditions(machine).is_some_and(|conditions| self.can_hold(&conditions, &Model::new()));
+            if !fits || machine.effects.len() == before {
+                break;
+            }
+        }
+        Err(Stop::End)
+    }
+
+    fn follows(&self, fact: &Term) -> bool {
+        !self.evaluate(fact, &Model::new()).is(false)
+    }
+}

@@ -1,0 +1,109 @@
+//! Reads the text of `{:?}`. The fields of the roles are private, so this is the only view of a real state.
+
+use std::iter::Peekable;
+use std::vec::IntoIter;
+
+use crate::finite::{Model, atom};
+use crate::trusted::term::{Operator, Sort, Term};
+use crate::trusted::value::{Collection, Fields, Table, Value, find};
+
+/// `name`, `name(parts)`, `name { parts }`, `[parts]` or `{parts}`.
+#[derive(Default)]
+pub(super) struct Tree {
+    name: String,
+    /// The name of a field, or the key in a map.
+    key: Option<Box<Self>>,
+    parts: Vec<Self>,
+}
+
+impl Tree {
+    pub(super) fn parse(text: &str) -> Self {
+        let spaced: String = text
+            .chars()
+            .map(|it| if it.is_ascii_punctuation() && it != '_' { format!(" {it} ") } else { it.into() })
+            .collect();
+        Self::read(&mut spaced.split_whitespace().collect::<Vec<_>>().into_iter().peekable())
+    }
+
+    fn read(words: &mut Peekable<IntoIter<&str>>) -> Self {
+        let name = words.next_if(|word| word.starts_with(char::is_alphanumeric)).unwrap_or_default();
+        let mut tree = Self { name: name.into(), ..Self::default() };
+        if words.next_if(|word| "({[".contains(word)).is_none() {
+            assert!(!name.is_empty(), "unexpected {:?}", words.peek());
+            return tree;
+        }
+        while words.next_if(|word| ")}]".contains(word)).is_none() {
+            let mut part = Self::read(words);
+            if words.next_if_eq(&":").is_some() {
+                part = Self { key: Some(Box::new(part)), ..Self::read(words) };
+            }
+            tree.parts.push(part);
+            words.next_if_eq(&",");
+        }
+        tree
+    }
+
+    /// The highest number of a ballot or a slot in this tree.
+    pub(super) fn highest(&self, sort: Sort) -> u64 {
+        let own = if self.name == format!("{sort:?}") { self.number() } else { 0 };
+        self.parts.iter().chain(self.key.as_deref()).map(|part| part.highest(sort)).fold(own, u64::max)
+    }
+
+    /// The number that `finite.rs` has for this leaf.
+    fn number(&self) -> u64 {
+        match (self.name.as_str(), self.parts.as_slice()) {
+            ("Ballot", [round, node]) => (round.number() - 1) * 3 + node.number(),
+            ("NodeId" | "Slot" | "Command", [inner]) => inner.number(),
+            ("false" | "Noop", []) => 0,
+            ("true", []) => 1,
+            (name, _) => name.trim_start_matches('n').parse().unwrap_or_else(|_| panic!("{name} is no number")),
+        }
+    }
+
+    fn leaves(&self) -> Vec<u64> {
+        if self.name == "Vote" { self.parts.iter().map(Self::number).collect() } else { vec![self.number()] }
+    }
+}
+
+/// The formula "this symbolic value is the real one".
+pub(super) fn describes(value: &Value, tree: &Tree) -> Term {
+    let fields = |fields: &Fields| Term::all(fields.iter().zip(&tree.parts).map(|((_, it), part)| describes(it, part)));
+    match value {
+        Value::Term(term) => term.equals(&Term::literal(term.sort(), tree.number())),
+        Value::Struct(_, parts) => fields(parts),
+        Value::Enum(_, variants) => {
+            find(variants, &tree.name).map_or_else(|| Term::truth(false), |it| it.when.and(&fields(&it.fields)))
+        }
+        Value::Table(kind, table) => describes_table(*kind, table, tree),
+        Value::List(items) if items.len() != tree.parts.len() => Term::truth(false),
+        Value::List(items) => Term::all(items.iter().zip(&tree.parts).map(|(item, part)| describes(item, part))),
+        other => panic!("{} is no data", other.type_name()),
+    }
+}
+
+fn describes_table(kind: Collection, table: &Table, tree: &Tree) -> Term {
+    let Some(any) = table.any_row().unwrap() else { return Term::truth(tree.parts.is_empty()) };
+    let mut conditions = Vec::new();
+    let mut is_other = any.has.clone();
+    for part in &tree.parts {
+        let mut numbers = part.key.as_deref().unwrap_or(part).leaves().into_iter();
+        let key = any.key.map_terms(&mut |leaf| Term::literal(leaf.sort(), numbers.next().unwrap())).unwrap();
+        let row = table.at(&key).unwrap().unwrap();
+        conditions.push(row.has);
+        conditions.extend((kind == Collection::Map).then(|| describes(&row.item, part)));
+        is_other = is_other.and(&any.key.equals(&key).unwrap().not());
+    }
+    Term::all(conditions).and(&is_other.not().for_all(&any.key.leaves().unwrap()))
+}
+
+/// Gives the atoms of a description the values that make it true. All other keys are missing by default.
+pub(super) fn fill(model: &mut Model, description: &Term, truth: bool) {
+    match (description.operator(), description.parts()) {
+        (Operator::And, parts) => parts.iter().for_each(|part| fill(model, part, truth)),
+        (Operator::Not, [inner]) => fill(model, inner, !truth),
+        (Operator::Equal, [symbol, number]) => _ = model.insert(atom(symbol).unwrap(), number.as_literal().unwrap()),
+        (Operator::Symbol(_), _) => _ = model.insert(atom(description).unwrap(), truth.into()),
+        (Operator::ForAll(_) | Operator::Literal(1), _) => {}
+        _ => panic!("{description} describes no value"),
+    }
+}

@@ -1,0 +1,201 @@
+//! Tells the reader why a goal is not proved: a state of three nodes in which the invariants hold, and a step that breaks one.
+
+mod notation;
+mod search;
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+use self::notation::Notation;
+use crate::trusted::cluster::{Aim, Case};
+use crate::trusted::induction::{Critic, Goal};
+use crate::trusted::machine::EffectKind;
+use crate::trusted::program::{Program, Role, Texts};
+use crate::trusted::protocol::Action;
+use crate::trusted::solver::Z3;
+use crate::trusted::stop::{Line, Outcome};
+use crate::trusted::term::{Sort, Term};
+use crate::trusted::value::{Step, Value};
+
+pub(crate) struct Explainer<'a> {
+    pub(crate) program: &'a Program,
+    pub(crate) texts: &'a Texts,
+    pub(crate) z3: Z3,
+}
+
+/// A goal that is not proved.
+pub(crate) struct Failure {
+    pub(crate) name: String,
+    pub(crate) text: String,
+}
+
+impl Critic for Explainer<'_> {
+    type Report = Failure;
+
+    fn counterexample(&mut self, goal: &Goal<'_>) -> Outcome<Option<Failure>> {
+        let mut text = String::new();
+        let notation = if let Some(notation) = search::smallest(&mut self.z3, self.program, goal, true)? {
+            notation
+        } else if let Some(notation) = search::smallest(&mut self.z3, self.program, goal, false)? {
+            let [first, second] = [Sort::Quorum1, Sort::Quorum2].map(|sort| notation.quorums(sort));
+            _ = writeln!(text, "The quorums are {first} in phase 1, and {second} in phase 2.");
+            notation
+        } else {
+            return Ok(None);
+        };
+        if let Some(world) = goal.world.as_ref().filter(|_| !self.program.protocol.actions.is_empty()) {
+            text += &self.history(&notation, world)?;
+            if let Some(case) = goal.case {
+                text += &state(&notation, &world.field("me")?, case)?;
+            }
+            if goal.is_of_other {
+                text += &state(&notation, &world.field("other")?, goal.case.expect("only a case has two nodes"))?;
+            }
+        }
+        if let Some(case) = goal.case {
+            text += &self.story(&notation, case)?;
+        }
+        text += &self.conclusion(&notation, goal);
+        if goal.world.is_some() && !self.program.protocol.actions.is_empty() {
+            text += UNREACHABLE;
+        }
+        Ok(Some(Failure { name: name(goal), text }))
+    }
+
+    fn give_up(&mut self, goal: &Goal<'_>) -> Failure {
+        let mut text = "z3 has found no proof within its limits, and no counterexample with three nodes.\n".to_owned();
+        if let Some(case) = goal.case {
+            text += &format!("The case has these lines:\n{}", self.lines(&case.story.lines));
+        }
+        text += "If the code is safe, add the missing invariant to `#[uses]`, or state a `#[lemma]`.\n";
+        Failure { name: name(goal), text }
+    }
+}
+
+impl Explainer<'_> {
+    fn history(&self, notation: &Notation, world: &Value) -> Outcome<String> {
+        let mut facts = String::new();
+        for function in self.program.statements.iter().filter(|statement| statement.role == Role::History) {
+            let Value::Table(_, table) = world.field("history")?.field(&function.name)? else { continue };
+            let variables = Value::tuple(self.program.variables(&function.code)?).leaves()?;
+            for row in notation.rows(&table)? {
+                let names = variables.iter().filter_map(notation::name_of);
+                let values: Vec<_> = names.zip(row.key.leaves()?).collect();
+                let sentence = notation.sentence(function, &values);
+                // An acceptor that has left several ballots needs only one line.
+                match sentence.rsplit_once(' ') {
+                    Some((start, ballot)) if start.ends_with("has left") && facts.contains(start) => {
+                        facts.insert_str(facts.len() - 1, &format!(", {ballot}"));
+                    }
+                    _ => _ = writeln!(facts, "    {sentence}"),
+                }
+            }
+        }
+        Ok(if facts.is_empty() {
+            "Suppose that all invariants hold, and that nothing was sent.\n".into()
+        } else {
+            format!("Suppose that all invariants hold, and that:\n{facts}")
+        })
+    }
+
+    fn story(&self, notation: &Notation, case: &Case) -> Outcome<String> {
+        let me = notation.term(&Term::symbol("me.id", Sort::Node, &[]));
+        let story = &case.story;
+        let mut text = match (case.before.as_ref().and_then(|it| it.during.as_ref()), &story.event, story.action) {
+            (Some(function), ..) => format!("Then {me} continues at the loop in `{function}`:\n"),
+            (None, Some(event), _) => format!("Then {me} {}:\n", notation.event(event)?),
+            (None, None, Action::Restart) => format!("Then {me} crashes and restarts.\n"),
+            (None, None, Action::Checkpoint) => format!("Then {me} replaces its records by a checkpoint:\n"),
+            (None, None, Action::Begin | Action::Step) => "All nodes are new:\n".into(),
+        };
+        text += &self.lines(&story.lines);
+        for effect in &story.effects {
+            let verb = match effect.kind {
+                EffectKind::Send => "sends",
+                EffectKind::Persist => "writes",
+                EffectKind::SendAfterSync => "sends, after the sync,",
+                EffectKind::Emit => "reports",
+            };
+            _ = writeln!(text, "{me} {verb} {}.", notation.value(&effect.value)?);
+        }
+        if let Aim::Invariants(after) = &case.aim
+            && story.effects.iter().any(|effect| effect.kind == EffectKind::Persist)
+            && notation.holds(&after.world.field("me")?.field("lost")?.term(Sort::Bool)?)
+        {
+            _ = writeln!(text, "{me} will crash before its disk has all of this.");
+        }
+        Ok(text)
+    }
+
+    /// The lines that have run, without those that only route an event or check a state. A long list also leaves out `replay`.
+    fn lines(&self, lines: &[Line]) -> String {
+        let is_rule = |line: &&Line| !["step", "receive", "check_invariants"].contains(&&*line.function);
+        let mut shown: Vec<(&Line, &str)> =
+            lines.iter().filter(is_rule).map(|line| (line, self.source(line))).collect();
+        shown.retain(|(_, source)| !["check_invariants", "assert!"].iter().any(|word| source.contains(word)));
+        let mut seen = BTreeSet::new();
+        shown.retain(|(line, _)| seen.insert(*line));
+        if LONG < shown.len() {
+            shown.retain(|(line, _)| &*line.function != "replay");
+        }
+        let mut text = String::new();
+        let mut file = "";
+        for (line, source) in shown {
+            if line.file != file {
+                file = line.file;
+                _ = writeln!(text, "    {file}");
+            }
+            _ = writeln!(text, "    {:>5}  {source}", line.number);
+        }
+        text
+    }
+
+    fn source(&self, line: &Line) -> &str {
+        let text = self.texts[line.file].lines().nth(line.number - 1).unwrap_or_default();
+        text.split(" // ").next().unwrap_or(text).trim()
+    }
+
+    fn conclusion(&self, notation: &Notation, goal: &Goal<'_>) -> String {
+        match (goal.statement, goal.case.map(|case| &case.aim)) {
+            (Some(statement), _) if statement.sentence.is_some() => {
+                format!("{}\n", notation.sentence(statement, &goal.witnesses))
+            }
+            (Some(statement), _) => {
+                let values = goal.witnesses.iter().map(|(name, value)| format!("{name} = {}", notation.term(value)));
+                let values = values.collect::<Vec<_>>().join(", ");
+                format!("Now {} is false{}{values}.\n", statement.name, if values.is_empty() { "" } else { " for " })
+            }
+            (None, Some(Aim::NoPanic(line, _))) => format!("Now the node panics at {line}: {}\n", self.source(line)),
+            (None, _) => String::new(),
+        }
+    }
+}
+
+fn name(goal: &Goal<'_>) -> String {
+    goal.statement.map_or("NoPanic", |statement| &statement.name).to_owned()
+}
+
+/// The fields of a node. Of its roles, only those are shown that act in the case.
+fn state(notation: &Notation, node: &Value, case: &Case) -> Outcome<String> {
+    let id = notation.value(&node.field("id")?)?;
+    let Value::Struct(_, fields) = node.field("memory")? else { return Ok(String::new()) };
+    let is_lost = notation.holds(&node.field("lost")?.term(Sort::Bool)?);
+    let mut text = format!("{id} has this state{}:\n", if is_lost { ", but its disk is behind" } else { "" });
+    for (name, value) in fields.iter().filter(|(name, _)| !notation::HIDDEN.contains(&&**name)) {
+        let acts = case.story.lines.is_empty() || case.story.lines.iter().any(|line| line.file.contains(&**name));
+        if matches!(value, Value::Struct(..)) && !acts {
+            continue;
+        }
+        let in_memory = notation.value(value)?;
+        let on_disk = notation.value(&node.field("disk")?.part(&Step::Field(name.clone()))?)?;
+        _ = writeln!(text, "    {name}: {in_memory}");
+        if (is_lost || case.story.action != Action::Step) && in_memory != on_disk {
+            _ = writeln!(text, "    {name} after a restart: {on_disk}");
+        }
+    }
+    Ok(text)
+}
+
+const UNREACHABLE: &str = "\nThe first state may be unreachable. To search for a whole run, use `cargo paxos check`.\n";
+
+const LONG: usize = 10;

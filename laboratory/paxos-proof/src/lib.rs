@@ -1,0 +1,174 @@
+//! `cargo xtask prove`: proves that the source of Basic Paxos and of the small log is safe, for any number of nodes, ballots and
+//! slots. The chapter `docs/src/choosing-the-value.md` teaches the idea, and `README.md` lists what is trusted.
+//!
+//! The prover reads the files as they are. It runs each path of `step`, `replay` and `checkpoint` on a state about which it
+//! knows only the invariants, and asks the program z3 whether they still hold afterwards. Read it in this order:
+//!
+//! | where | what | trusted |
+//! |---|---|---|
+//! | `claims/` | what is proved | yes |
+//! | `invariants/` | why it is true | no: z3 checks them |
+//! | `src/trusted/` | the interpreter, the model of the network and the disks, and the induction | yes |
+//! | `src/counterexample.rs` | the report of a failure | no |
+//! | `src/wrong.rs`, `src/comparison.rs` | the tests of the trusted part: wrong rules, and steps of the compiled code | no |
+//!
+//! # What it does not do
+//!
+//! - It proves no progress, and nothing about `paxos-multi`, the drivers, or the layers and checkpoints of `paxos-small`.
+//! - It knows only the Rust that the proved files use, and refuses the rest.
+//! - It cannot grade an exercise, because a safe change can break an invariant.
+
+mod trusted;
+
+mod counterexample;
+mod finite;
+mod wrong;
+
+#[cfg(test)]
+mod comparison;
+
+use std::fmt::Write as _;
+use std::fs;
+use std::path::Path;
+
+use self::counterexample::{Explainer, Failure};
+use self::trusted::induction::{self, Verdict};
+use self::trusted::program::{Program, Role, Statement, Texts};
+use self::trusted::protocol::{BALLOTS, BASIC, Protocol, SMALL};
+use self::trusted::solver::{Solver, Z3, axioms};
+use self::trusted::stop::Stop;
+pub use self::wrong::{Edit, WRONG_RULES, WrongRule};
+
+/// What to prove.
+#[derive(Clone, Default)]
+pub struct Task {
+    /// `basic` or `small`.
+    pub protocol: String,
+    /// Invariants that are neither assumed nor proved.
+    pub without: Vec<String>,
+    /// Changes of the text that the prover reads.
+    pub edits: Vec<Edit>,
+    /// The invariant to try first.
+    pub first: Option<&'static str>,
+}
+
+/// The end of a proof. Each has the text for the user.
+#[derive(Debug)]
+pub enum Report {
+    /// All claims are proved.
+    Proved(String),
+    /// A claim or an invariant is not proved.
+    NotProved {
+        /// Its name, or `NoPanic` for an assertion of the source.
+        name: String,
+        /// The counterexample, or that z3 has given up.
+        text: String,
+    },
+    /// The proof could not be tried.
+    Error(String),
+}
+
+impl Report {
+    /// The exit code of `cargo xtask prove`.
+    pub const fn code(&self) -> u8 {
+        match self {
+            Self::Proved(_) => 0,
+            Self::NotProved { .. } => 1,
+            Self::Error(_) => 2,
+        }
+    }
+
+    /// What the command prints.
+    pub fn text(&self) -> &str {
+        let (Self::Proved(text) | Self::NotProved { text, .. } | Self::Error(text)) = self;
+        text
+    }
+}
+
+/// Proves a protocol, and what it assumes about ballots.
+pub fn prove(task: &Task) -> Report {
+    match try_to_prove(task) {
+        Ok(report) => report,
+        Err(text) => Report::Error(format!("error: {text}\n")),
+    }
+}
+
+fn try_to_prove(task: &Task) -> Result<Report, String> {
+    let Some(protocol) = [&BASIC, &SMALL].into_iter().find(|protocol| protocol.name == task.protocol) else {
+        return Err(format!("there is no proof of {:?}: expected `basic` or `small`", task.protocol));
+    };
+    let texts = read(protocol, &task.edits)?;
+    let ballots = Program::read(&BALLOTS, &texts).map_err(advice)?;
+    let program = Program::read(protocol, &texts).map_err(advice)?;
+    let all_of_ballots = ballots.statements.iter().collect();
+    let selected = select(&program, task)?;
+    let mut solver = Solver::start(axioms()).map_err(advice)?;
+    let mut table = String::new();
+    for (program, statements) in [(&ballots, all_of_ballots), (&program, selected)] {
+        let mut explainer = Explainer { program, texts: &texts, z3: Z3::start().map_err(advice)? };
+        match induction::prove(program, &statements, &mut solver, &mut explainer).map_err(advice)? {
+            Verdict::Proved(counts) => {
+                for (name, count) in counts.iter().filter(|(_, count)| 0 < *count) {
+                    _ = writeln!(table, "    {name:24}{count:5}");
+                }
+            }
+            Verdict::NotProved(Failure { name, text }) => {
+                return Ok(Report::NotProved { text: format!("not proved: {name}\n\n{text}"), name });
+            }
+        }
+    }
+    Ok(Report::Proved(format!("proved: {}, with this many cases for each claim and invariant\n{table}", protocol.name)))
+}
+
+fn read(protocol: &Protocol, edits: &[Edit]) -> Result<Texts, String> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let mut texts = Texts::new();
+    for file in protocol.files.iter().chain(BALLOTS.files) {
+        let text =
+            fs::read_to_string(root.join(file.path)).map_err(|error| format!("cannot read {}: {error}", file.path))?;
+        texts.insert(file.path, text.replace("\r\n", "\n"));
+    }
+    for Edit { file, old, new } in edits {
+        let Some(text) = texts.get_mut(file).filter(|text| text.matches(old).count() == 1) else {
+            return Err(format!(
+                "the edit does not fit: {file} must have `{old}` exactly once. Undo your own changes first"
+            ));
+        };
+        *text = text.replace(old, new);
+    }
+    Ok(texts)
+}
+
+/// The statements without the removed invariants, and with the one to try first at the beginning.
+fn select<'a>(program: &'a Program, task: &Task) -> Result<Vec<&'a Statement>, String> {
+    let invariants = program.statements.iter().filter(|it| matches!(it.role, Role::OfMessages | Role::OfNode));
+    let names: Vec<&str> = invariants.map(|statement| &*statement.name).collect();
+    if let Some(name) = task.without.iter().find(|name| !names.contains(&name.as_str())) {
+        return Err(format!("there is no invariant {name:?}: expected one of {}", names.join(", ")));
+    }
+    let is_kept = |statement: &&Statement| !task.without.iter().any(|name| **name == *statement.name);
+    let mut statements: Vec<&Statement> = program.statements.iter().filter(is_kept).collect();
+    statements.sort_by_key(|statement| task.first != Some(&statement.name));
+    Ok(statements)
+}
+
+/// The error, and what to do about it.
+fn advice(stop: Stop) -> String {
+    match stop {
+        Stop::Unknown { what, line } => format!(
+            "{}the prover does not know {what}.\nNothing is proved. Write it with the Rust that these files already use, or add a \
+             rule to laboratory/paxos-proof/src/trusted.",
+            line.map(|line| format!("{line}: ")).unwrap_or_default()
+        ),
+        Stop::Solver(what) => {
+            format!(
+                "{what}\nNothing is proved. The proof needs z3 4.8.12 or later on the PATH: `apt install z3` or `brew install z3`."
+            )
+        }
+        Stop::Return | Stop::Impure | Stop::End | Stop::Again => {
+            format!(
+                "the prover has stopped with {stop:?}, which is a mistake in it. Nothing is proved. Please report this."
+            )
+        }
+    }
+}

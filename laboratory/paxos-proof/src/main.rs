@@ -1,0 +1,73 @@
+//! The program behind `cargo xtask prove`.
+
+use std::process::ExitCode;
+
+use paxos_proof::{Report, Task, WRONG_RULES, prove};
+
+fn main() -> ExitCode {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    if arguments.iter().any(|argument| argument == "--help" || argument == "-h") {
+        print!("{USAGE}");
+        return ExitCode::SUCCESS;
+    }
+    let tasks = match tasks(&arguments) {
+        Ok(tasks) => tasks,
+        Err(error) => {
+            eprint!("error: {error}\n\n{USAGE}");
+            return ExitCode::from(2);
+        }
+    };
+    for task in &tasks {
+        let report = prove(task);
+        match &report {
+            Report::Error(text) => eprint!("{text}"),
+            Report::Proved(text) | Report::NotProved { text, .. } => print!("{text}"),
+        }
+        if report.code() != 0 {
+            return ExitCode::from(report.code());
+        }
+    }
+    ExitCode::SUCCESS
+}
+
+fn tasks(arguments: &[String]) -> Result<Vec<Task>, String> {
+    let Some((protocol, options)) = arguments.split_first() else {
+        return Ok(["basic", "small"].map(|name| Task { protocol: name.into(), ..Task::default() }).into());
+    };
+    if !["basic", "small"].contains(&protocol.as_str()) {
+        return Err(format!("invalid protocol {protocol:?}: expected `basic` or `small`"));
+    }
+    let rules = || WRONG_RULES.iter().filter(|rule| rule.protocol == protocol);
+    let mut task = Task { protocol: protocol.clone(), ..Task::default() };
+    for option in options.chunks(2) {
+        match option {
+            [flag, name] if flag == "--without" => task.without.push(name.clone()),
+            [flag, name] if flag == "--wrong" => {
+                let Some(rule) = rules().find(|rule| rule.name == name) else {
+                    let names: Vec<&str> = rules().map(|rule| rule.name).collect();
+                    return Err(format!("{protocol} has no wrong rule {name:?}: expected one of {}", names.join(", ")));
+                };
+                task.edits.push(rule.edit);
+                task.first = Some(rule.breaks);
+            }
+            _ => return Err(format!("invalid option `{}`", option.join(" "))),
+        }
+    }
+    Ok(vec![task])
+}
+
+const USAGE: &str = "\
+Usage: cargo xtask prove [basic|small [OPTIONS]]
+
+Proves that the source of Basic Paxos, of the small log, or of both is safe. It needs the program z3.
+
+Options:
+  --without INVARIANT  leave out an invariant of laboratory/paxos-proof/invariants
+  --wrong RULE         break one rule, without changing a file: see laboratory/paxos-proof/src/wrong.rs
+
+Examples:
+  cargo xtask prove basic --without ProposalsAreSafe
+  cargo xtask prove basic --wrong M3c
+
+Exit code: 0 if all is proved, 1 if an invariant is not, 2 if z3 is missing or the source has Rust that the prover does not know.
+";
