@@ -73,6 +73,7 @@ impl Finite {
         match (&**name, arguments.as_slice()) {
             ("in Quorum1" | "in Quorum2", [node, quorum]) if self.has_majorities => Some((node != quorum).into()),
             ("is member", _) => Some(1),
+            ("command", [value]) => Some(*value),
             ("owner of", [ballot]) => Some((ballot + 2) % 3 + 1),
             ("fast ballot" | "no-op", []) => Some(0),
             _ => None,

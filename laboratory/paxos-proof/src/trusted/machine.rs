@@ -109,7 +109,7 @@ impl<'a> Machine<'a> {
 
     pub(crate) fn set(&mut self, place: &Place, value: Value) -> Outcome<()> {
         self.check_impure()?;
-        // rustc turns `&mut &mut T` into `&mut T` silently. So this could mean the reference, or its target.
+        // A reference keeps its target. So references cannot form a circle.
         let is_reference = matches!(self.get(place)?, Value::Reference(_));
         let cell = &mut self.cells[place.cell];
         if is_reference || !cell.is_mutable {

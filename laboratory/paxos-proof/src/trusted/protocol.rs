@@ -100,7 +100,7 @@ pub(crate) const SMALL: Protocol = Protocol {
     ],
     sorts: &[
         ("bool", Sort::Bool),
-        // The code never looks into an entry. So a value is any entry, and the commands are some of them.
+        // The code never looks into an entry. So commands and entries can share a sort.
         ("V", Sort::Value),
         ("Entry", Sort::Value),
         ("NodeId", Sort::Node),

@@ -22,7 +22,7 @@ fn unknown_statements_are_refused_with_their_line() {
         ("let mut copy = ballot; self.promised.map(move |it| copy = it);", "`move |it| copy = it`"),
         ("self.promised = self.promised.max({ self.promised = None; None });", "changes the receiver"),
         ("let mut old = self.accepted.clone(); let f = |_| old; old = None; self.promised.map(f);", "have changed"),
-        ("return; fn refuse() {}", "`fn refuse() {}`"),
+        ("return; fn refuse() {}", "an item inside a function"),
         ("#[cfg(any())] out.persist(Record::Promised(ballot));", "`#[cfg(any())]`"),
         ("let r#ballot = Ballot::FAST;", "`r#ballot`"),
         ("let _: Box<[Record<V>]> = self.checkpoint().into_iter().collect();", "`Box<[Record<V>]>`"),
@@ -40,7 +40,7 @@ fn unknown_statements_are_refused_with_their_line() {
 #[test]
 fn items_that_change_the_meaning_of_names_are_refused() {
     for (item, words) in [
-        ("macro_rules! assert { ($($any:tt)*) => {} }", "`macro_rules! assert"),
+        ("macro_rules! assert { ($($any:tt)*) => {} }", "`macro_rules!`"),
         ("const current: Option<Ballot> = None;", "`const current"),
         ("use Stage::Idle as None;", "the import of"),
         ("use paxos_messages::*;", "the import of"),
@@ -93,4 +93,57 @@ fn loops_and_iterators_hide_nothing() {
         let report = prove(&Task { protocol: "small".into(), edits, first: Some("MemoryIsOnDisk"), ..Task::default() });
         assert!(report.code() == code && report.text().contains(words), "{new}: {}", report.text());
     }
+}
+
+/// Each edit gives the acceptor code that breaks its promises, but that a careless interpreter would not see.
+#[needs("z3")]
+#[test]
+fn hidden_code_is_not_proved() {
+    let import = "use alloc::vec::Vec;";
+    let last = "accepted: self.accepted.clone() });";
+    let step = "impl<V: Value> Acceptor<V> { pub fn step(&mut self, _: Event<V>, _: &mut Effects<V>) { self.promised = None; } }";
+    let mut proved = Vec::new();
+    for (anchor, addition) in [
+        // An `impl` applies everywhere, also from a function that is never called.
+        (import, format!("fn unused() {{ {step} }}")),
+        (last, format!("assert!(true, \"{{}}\", {{ {step} 0 }});")),
+        // `max` returns one of its references, and not a copy.
+        (last, "let mut it = Some(&mut self.promised).max(None).expect(\"\"); it.take();".into()),
+        // rustc removes one `&mut`, so `old` is a copy.
+        (
+            last,
+            "let kept = self.promised; self.promised = None; let mut it = &mut self.promised;
+            let it: &Option<Ballot> = &mut it; let old = *it; self.promised = kept; self.promised = old.clone();"
+                .into(),
+        ),
+    ] {
+        if basic_with(ACCEPTOR, anchor, format!("{anchor} {addition}").leak()).code() == 0 {
+            proved.push(addition);
+        }
+    }
+    assert!(proved.is_empty(), "{proved:#?}");
+}
+
+#[needs("z3")]
+#[test]
+fn the_code_cannot_change_the_claims() {
+    let harm = Edit { file: ACCEPTOR, old: "filter(|promised| vote.ballot < *promised)", new: "filter(|_| false)" };
+    for file in [ACCEPTOR, "laboratory/paxos-proof/invariants/basic.rs"] {
+        let old = if file == ACCEPTOR { "use alloc::vec::Vec;" } else { "// ---- The history ----" };
+        let new = format!("{old}\nfn implies(_: bool, _: bool) -> bool {{ true }}").leak();
+        let report =
+            prove(&Task { protocol: "basic".into(), edits: vec![harm, Edit { file, old, new }], ..Task::default() });
+        assert!(report.code() == 2 && report.text().contains("the name `implies`"), "{}", report.text());
+    }
+}
+
+/// For rustc, a command never equals a no-op, even if the command is a no-op of an inner type.
+#[needs("z3")]
+#[test]
+fn a_command_is_not_its_content() {
+    let new = "let inner: Entry<V> = Entry::Noop; if self.lead.is_none() || Entry::Command(inner) != Entry::Noop {";
+    let edits = vec![Edit { file: "crates/paxos-small/src/replica.rs", old: "if self.lead.is_none() {", new }];
+    let first = Some("LeaderKnowsNothingNewer");
+    let report = prove(&Task { protocol: "small".into(), edits, first, ..Task::default() });
+    assert_eq!(report.code(), 1, "{}", report.text());
 }

@@ -34,7 +34,7 @@ pub(super) fn any(program: &Program, prefix: &str) -> Outcome<Value> {
 }
 
 pub(super) fn clear(machine: &mut Machine<'_>) -> Outcome<()> {
-    let empty = Value::Table(Collection::Set, Table::default());
+    let empty = Value::Table(Collection::Set, Table::EMPTY);
     functions(machine.program).try_for_each(|function| machine.set(&place(function), empty.clone()))
 }
 

@@ -129,6 +129,10 @@ impl Machine<'_> {
                 }
             }
             Kind::Deref(inner) => match self.run(inner, scope)? {
+                // rustc can have removed one of the two references silently.
+                Value::Reference(target) if matches!(self.get(&target)?, Value::Reference(_)) => {
+                    return unknown("a reference to a mutable reference");
+                }
                 Value::Reference(target) => return Ok(target),
                 shared => shared,
             },

@@ -48,8 +48,8 @@ impl Call<'_> {
     fn table(&self, index: usize, wanted: Collection) -> Outcome<&Table> {
         match &self.arguments[index] {
             Value::Table(kind, table) if *kind == wanted => Ok(table),
-            // `collect` cannot know what an iterator without a row becomes. It is empty in any case.
-            Value::Table(Collection::Map, table) if *table == Table::default() => Ok(table),
+            // `collect` cannot know what an iterator without a row becomes. So this has no methods.
+            Value::Handle("EmptyCollection", _) => Ok(&Table::EMPTY),
             other => unknown(format!("`{}` as this argument", other.type_name())),
         }
     }

@@ -21,8 +21,7 @@ impl Program {
             line: Some(line(error.span().start().line)),
         })?;
         if file.content == Content::Code {
-            check_spelling(|check| parsed.attrs.iter().for_each(|it| check.visit_attribute(it)))
-                .map_err(|it| it.at(&line(1)))?;
+            check_spelling(file.path, |check| parsed.attrs.iter().for_each(|it| check.visit_attribute(it)))?;
         }
         let mut defined = Vec::new();
         for item in parsed.items.iter().filter(|item| is_read(file, item)) {
@@ -37,7 +36,7 @@ impl Program {
 
     fn add_item(&mut self, file: &File, reader: &Reader, item: &syn::Item) -> Outcome<()> {
         if file.content != Content::Statements {
-            check_spelling(|check| check.visit_item(item))?;
+            check_spelling(file.path, |check| check.visit_item(item))?;
         }
         match item {
             syn::Item::Use(import) if import.leading_colon.is_none() => self.check_import(reader, &import.tree, ""),
@@ -50,7 +49,7 @@ impl Program {
                 check_name(&function.sig.ident)?;
                 self.add_function(reader, &function.sig, &function.block)
             }
-            syn::Item::Impl(block) => self.add_methods(reader, block),
+            syn::Item::Impl(block) if file.content != Content::Statements => self.add_methods(reader, block),
             _ => match defined_type(item) {
                 Some(name) if file.types.contains(&name.as_str()) => self.add_type(reader, &name, item),
                 _ => reader.refuse(item),
@@ -156,6 +155,10 @@ impl Program {
 
     fn add_statement(&mut self, reader: &Reader, function: &syn::ItemFn) -> Outcome<()> {
         let name: Name = function.sig.ident.to_string().into();
+        // The invariants are not trusted, so they must not replace a function of the library.
+        if is_taken(&name) || self.protocol.has_type(&name) {
+            return unknown(format!("a function with the name `{name}`"));
+        }
         let code = Rc::new(reader.function(&function.sig, &function.block)?);
         let mut role = None;
         let mut sentence = None;
@@ -240,13 +243,17 @@ fn names_in(attribute: &syn::Attribute) -> Outcome<Vec<Name>> {
 /// With one of these names, rustc could call another function than the interpreter does.
 fn check_name(name: &syn::Ident) -> Outcome<()> {
     let name = name.to_string();
-    if name.starts_with(char::is_uppercase) || TAKEN.split_whitespace().any(|taken| taken == name) {
+    if name.starts_with(char::is_uppercase) || is_taken(&name) {
         return unknown(format!("a function with the name `{name}`"));
     }
     Ok(())
 }
 
-/// The functions of the prelude, the methods of its traits that these types have, and those of `Process`.
+fn is_taken(name: &str) -> bool {
+    TAKEN.split_whitespace().any(|taken| taken == name)
+}
+
+/// The functions of the prelude, the methods of its traits that these types have, those of `Process`, and those of the claims.
 const TAKEN: &str = "drop size_of size_of_val align_of align_of_val clone clone_from eq ne cmp partial_cmp lt le gt ge max min
     clamp into try_into as_ref as_mut into_iter step replay checkpoint step_all parts record_parts bulk awaited wait is_quorum
-    past past_in missing_past";
+    past past_in missing_past all exists implies ever SLOT";

@@ -248,7 +248,7 @@ impl Reader {
         if call.path.is_ident("assert") || call.path.is_ident("debug_assert") {
             let arguments = call.parse_body_with(Punctuated::<syn::Expr, Token![,]>::parse_terminated);
             let Some(condition) = arguments.iter().flatten().next() else { return self.refuse(call) };
-            check_spelling(|check| check.visit_expr(condition))?;
+            check_spelling(self.file, |check| check.visit_expr(condition))?;
             return Ok(Kind::Assert(self.expr(condition)?));
         }
         let parts = |input: ParseStream<'_>| {
@@ -260,7 +260,7 @@ impl Reader {
         };
         let parsed = call.parse_body_with(parts).ok().filter(|_| call.path.is_ident("matches"));
         let Some((value, pattern, guard)) = parsed else { return self.refuse(call) };
-        check_spelling(|check| {
+        check_spelling(self.file, |check| {
             check.visit_pat(&pattern);
             guard.iter().chain([&value]).for_each(|expr| check.visit_expr(expr));
         })?;

@@ -1,15 +1,18 @@
-//! Refuses attributes and names with which rustc would see other code than the prover does.
+//! Refuses attributes, names and nested items with which rustc would see other code than the prover does.
 
+use proc_macro2::{Span, TokenStream, TokenTree};
 use quote::ToTokens;
+use syn::spanned::Spanned as _;
 use syn::visit::Visit;
 
-use crate::trusted::stop::{Outcome, unknown};
+use crate::trusted::stop::{Line, Outcome, Stop};
 
-/// Checks each attribute and name that `visit` reaches.
-pub(crate) fn check_spelling(visit: impl FnOnce(&mut Spelling)) -> Outcome<()> {
+/// Checks everything that `visit` reaches, also in functions that the proof never calls.
+pub(crate) fn check_spelling(file: &'static str, visit: impl FnOnce(&mut Spelling)) -> Outcome<()> {
     let mut spelling = Spelling { refused: None };
     visit(&mut spelling);
-    spelling.refused.map_or(Ok(()), |text| unknown(format!("`{text}`")))
+    let Some((what, span)) = spelling.refused else { return Ok(()) };
+    Err(Stop::Unknown { what, line: Some(Line { file, number: span.start().line, function: "".into() }) })
 }
 
 /// The tokens without spaces.
@@ -18,25 +21,49 @@ pub(crate) fn text_of(tokens: &dyn ToTokens) -> String {
 }
 
 pub(crate) struct Spelling {
-    refused: Option<String>,
+    refused: Option<(String, Span)>,
 }
 
 impl Visit<'_> for Spelling {
     fn visit_attribute(&mut self, attribute: &syn::Attribute) {
         let is_harmless = HARMLESS.iter().any(|name| attribute.path().is_ident(name));
         if !is_harmless && !SERDE.contains(&text_of(&attribute.meta).as_str()) {
-            self.refused = Some(text_of(attribute));
+            self.refused = Some((format!("`{}`", text_of(attribute)), attribute.span()));
         }
     }
 
     /// For rustc, `r#vote` is `vote`, and some letters outside of ASCII have two spellings.
     fn visit_ident(&mut self, name: &syn::Ident) {
-        let name = name.to_string();
-        if !name.is_ascii() || name.starts_with("r#") {
-            self.refused = Some(name);
+        let text = name.to_string();
+        if !text.is_ascii() || text.starts_with("r#") {
+            self.refused = Some((format!("`{text}`"), name.span()));
+        }
+    }
+
+    /// An `impl` applies to the whole program, wherever it stands.
+    fn visit_stmt(&mut self, statement: &syn::Stmt) {
+        match statement {
+            syn::Stmt::Item(item) => self.refused = Some(("an item inside a function".into(), item.span())),
+            _ => syn::visit::visit_stmt(self, statement),
+        }
+    }
+
+    fn visit_macro(&mut self, call: &syn::Macro) {
+        if !MACROS.iter().any(|name| call.path.is_ident(name)) || has_impl(call.tokens.clone()) {
+            self.refused = Some((format!("this `{}!`", text_of(&call.path)), call.span()));
         }
     }
 }
+
+fn has_impl(tokens: TokenStream) -> bool {
+    tokens.into_iter().any(|token| match token {
+        TokenTree::Ident(word) => word == "impl",
+        TokenTree::Group(group) => has_impl(group.stream()),
+        TokenTree::Punct(_) | TokenTree::Literal(_) => false,
+    })
+}
+
+const MACROS: &[&str] = &["assert", "debug_assert", "format", "matches", "write"];
 
 const HARMLESS: &[&str] = &["allow", "derive", "doc", "expect", "inline", "must_use", "non_exhaustive"];
 

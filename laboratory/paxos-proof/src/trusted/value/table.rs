@@ -7,7 +7,7 @@ use crate::trusted::stop::{Outcome, unknown};
 use crate::trusted::term::Term;
 
 /// A new collection has no row, because the interpreter does not know the types of its keys and items.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Table(Option<Rc<Row>>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +19,8 @@ pub(crate) struct Row {
 }
 
 impl Table {
+    pub(crate) const EMPTY: Self = Self(None);
+
     /// The key of the row must consist of new variables. They now belong to this table.
     pub(crate) fn of(row: Row) -> Self {
         Self(Some(Rc::new(row)))
@@ -54,13 +56,13 @@ impl Table {
 
     /// Gives each row the item that `item` computes.
     pub(crate) fn map(&self, item: impl FnOnce(&Row) -> Outcome<Value>) -> Outcome<Self> {
-        let Some(row) = self.any_row()? else { return Ok(Self::default()) };
+        let Some(row) = self.any_row()? else { return Ok(Self::EMPTY) };
         Ok(Self::of(Row { item: item(&row)?, ..row }))
     }
 
     /// Keeps the rows for which `keeps` holds.
     pub(crate) fn filter(&self, keeps: impl FnOnce(&Row) -> Outcome<Term>) -> Outcome<Self> {
-        let Some(row) = self.any_row()? else { return Ok(Self::default()) };
+        let Some(row) = self.any_row()? else { return Ok(Self::EMPTY) };
         Ok(Self::of(Row { has: row.has.and(&keeps(&row)?), ..row }))
     }
 
@@ -92,7 +94,7 @@ impl Table {
     }
 
     pub(super) fn map_terms(&self, change: &mut dyn FnMut(&Term) -> Term) -> Outcome<Self> {
-        let Some(row) = &self.0 else { return Ok(Self::default()) };
+        let Some(row) = &self.0 else { return Ok(Self::EMPTY) };
         Ok(Self::of(Row { key: row.key.clone(), has: change(&row.has), item: row.item.map_terms(change)? }))
     }
 }

@@ -12,7 +12,7 @@ use crate::trusted::value::Collection::{Iterator, Map, Set};
 use crate::trusted::value::{Row, Step, Table, Value};
 
 pub(super) const RULES: &[(&str, Rule)] = &[
-    ("BTreeMap::new()", |_, _| Ok(Value::Table(Map, Table::default()))),
+    ("BTreeMap::new()", |_, _| Ok(Value::Table(Map, Table::EMPTY))),
     ("BTreeMap.get(_)", |machine, call| call.table(0, Map)?.get(&call.data(machine, 1)?)),
     ("BTreeMap.contains_key(_)", |machine, call| Ok(call.table(0, Map)?.has(&call.data(machine, 1)?)?.into())),
     ("BTreeMap.is_empty()", |_, call| Ok(call.table(0, Map)?.has_rows()?.not().into())),
@@ -120,7 +120,7 @@ fn or_default(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
         && let Value::Table(Map, map) = machine.get(place)?
         && let Some(Row { has, item: old @ Value::Table(Set, _), .. }) = map.at(key)?
     {
-        let item = Value::if_else(&has, &old, &Value::Table(Set, Table::default()))?;
+        let item = Value::if_else(&has, &old, &Value::Table(Set, Table::EMPTY))?;
         machine.set(place, Value::Table(Map, map.insert(key, &item)?))?;
         return Ok(Value::Reference(place.then(Step::Key(Rc::new(key.clone())))));
     }
@@ -146,10 +146,10 @@ fn mapped(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Table> {
 }
 
 fn filter_map(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let Some(row) = mapped(machine, call)?.any_row()? else { return Ok(Value::Table(Iterator, Table::default())) };
+    let Some(row) = mapped(machine, call)?.any_row()? else { return Ok(Value::Table(Iterator, Table::EMPTY)) };
     let kept =
         row.item.content()?.map(|(is_some, item)| Table::of(Row { key: row.key, has: row.has.and(&is_some), item }));
-    Ok(Value::Table(Iterator, kept.unwrap_or_default()))
+    Ok(Value::Table(Iterator, kept.unwrap_or(Table::EMPTY)))
 }
 
 /// Any item whose rank no other one beats. A real iterator is finite, so it has such an item unless it is empty.
@@ -167,7 +167,7 @@ fn best(machine: &mut Machine<'_>, call: &Call<'_>, is_beaten: fn(&Value, &Value
 
 /// Only if each item keeps its key, no two items can replace each other.
 fn collect(_: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let Some(row) = call.table(0, Iterator)?.any_row()? else { return Ok(Value::Table(Map, Table::default())) };
+    let Some(row) = call.table(0, Iterator)?.any_row()? else { return Ok(Value::Handle("EmptyCollection", [].into())) };
     match &row.item {
         Value::Term(node) if node.sort() == Sort::Node && row.item == row.key => {
             Ok(Value::Table(Set, Table::of(Row { item: Value::unit(), ..row })))

@@ -53,10 +53,9 @@ fn map_or(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     }
 }
 
-fn max(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let left = call.data(machine, 0)?;
-    let right = call.data(machine, 1)?;
-    Value::if_else(&right.less(&left)?, &left, &right)
+fn max(_: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+    let (left, right) = (&call.arguments[0], &call.arguments[1]);
+    Value::if_else(&right.less(left)?, left, right)
 }
 
 fn expect(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {

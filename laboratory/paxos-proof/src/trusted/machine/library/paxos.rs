@@ -4,13 +4,13 @@ use super::collections::listed;
 use super::{Call, Machine, Rule};
 use crate::trusted::machine::{Effect, EffectKind};
 use crate::trusted::stop::{Outcome, unknown};
-use crate::trusted::term::{Sort, Term};
+use crate::trusted::term::{Operator, Sort, Term};
 use crate::trusted::value::Collection::Set;
 use crate::trusted::value::{Row, Table, Value};
 
 pub(super) const RULES: &[(&str, Rule)] = &[
-    ("NodeSet::EMPTY", |_, _| Ok(Value::Table(Set, Table::default()))),
-    ("NodeSet::only(_)", |machine, call| with(&Table::default(), &node(machine, call, 0)?)),
+    ("NodeSet::EMPTY", |_, _| Ok(Value::Table(Set, Table::EMPTY))),
+    ("NodeSet::only(_)", |machine, call| with(&Table::EMPTY, &node(machine, call, 0)?)),
     ("NodeSet.with(_)", |machine, call| with(call.table(0, Set)?, &node(machine, call, 1)?)),
     ("NodeSet.without(_)", |machine, call| {
         Ok(Value::Table(Set, call.table(0, Set)?.remove(&node(machine, call, 1)?)?))
@@ -32,7 +32,9 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("Slot.0", |_, call| Ok(call.arguments[0].clone())),
     ("Slot.next()", next),
     ("Entry::Noop", |_, _| Ok(Term::symbol("no-op", Sort::Value, &[]).into())),
-    ("Entry::Command(_)", |machine, call| Ok(call.term(machine, 0, Sort::Value)?.into())),
+    ("Entry::Command(_)", |machine, call| {
+        Ok(Term::symbol("command", Sort::Value, &[call.term(machine, 0, Sort::Value)?]).into())
+    }),
     // Any node can receive any message, and any timer can fire at any time. So receivers and timers do not matter.
     ("Effects.send(_, _)", |machine, call| effect(machine, EffectKind::Send, &call.arguments[2])),
     ("Effects.send_after_sync(_, _)", |machine, call| effect(machine, EffectKind::SendAfterSync, &call.arguments[2])),
@@ -135,10 +137,12 @@ fn emit_all(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     Ok(Value::unit())
 }
 
-/// The receiver must come from a field. A literal could have another type than `u64`.
+/// The receiver must be the round of a ballot. Any other number could have another type than `u64`.
 fn checked_add(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let number = call.term(machine, 0, Sort::Number)?;
-    if number.as_literal().is_some() || machine.program.protocol.sort("u64") != Some(Sort::Number) {
+    if !matches!(number.operator(), Operator::Variable { .. })
+        || machine.program.protocol.sort("u64") != Some(Sort::Number)
+    {
         return unknown("this addition");
     }
     let sum = number.plus(&call.term(machine, 1, Sort::Number)?);
