@@ -7,6 +7,7 @@
 //! - `excerpts` copies code, scripts and output from their files into the pages of the book.
 //! - `book` builds the book in `docs/`, and installs mdbook, the one tool that it needs.
 //! - `page` checks the page of `paxos play`: its types, its style, and its behaviour in a browser.
+//! - `prove` proves that the source of Basic Paxos and of the small log is safe.
 //! - `released` checks that programs which use the last release of the libraries still compile.
 //! - `systems` checks that the workspace compiles for Windows and macOS.
 //! - `ci` runs everything that must pass before a change is merged, in the order that finds mistakes soonest.
@@ -22,6 +23,7 @@ mod files;
 mod markdown;
 mod one_file;
 mod page;
+mod prove;
 mod released;
 mod systems;
 mod wasm;
@@ -39,6 +41,7 @@ fn main() -> ExitCode {
         ["excerpts"] => excerpts::run(root()),
         ["book"] => book::run(root()),
         ["page"] => page::run(root()),
+        ["prove", options @ ..] => return prove::run(root(), options),
         ["systems"] => systems::run(root()),
         ["ci"] => ci::run(root(), ci::Length::Short),
         ["ci", "--long"] => ci::run(root(), ci::Length::Long),

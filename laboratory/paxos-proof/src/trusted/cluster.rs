@@ -164,7 +164,7 @@ impl<'a> Cluster<'a> {
                 EffectKind::Persist => {}
                 EffectKind::Send => history::add(machine, &Term::truth(true), &history::sent(&me, value))?,
                 EffectKind::SendAfterSync => {
-                    history::add(machine, &is_lost(machine)?.not(), &history::sent(&me, value))?
+                    history::add(machine, &is_lost(machine)?.not(), &history::sent(&me, value))?;
                 }
                 EffectKind::Emit => history::add(machine, &Term::truth(true), &history::reported(value))?,
             }

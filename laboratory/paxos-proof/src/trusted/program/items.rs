@@ -39,7 +39,7 @@ impl Program {
             check_spelling(file.path, |check| check.visit_item(item))?;
         }
         match item {
-            syn::Item::Use(import) if import.leading_colon.is_none() => self.check_import(reader, &import.tree, ""),
+            syn::Item::Use(import) if import.leading_colon.is_none() => self.check_import(&import.tree, ""),
             syn::Item::Mod(module) if module.content.is_none() => {
                 let path = format!("{}/{}.rs", file.path.trim_end_matches(".rs"), module.ident);
                 if self.protocol.files.iter().any(|file| file.path == path) { Ok(()) } else { reader.refuse(item) }
@@ -58,10 +58,10 @@ impl Program {
     }
 
     /// Only types and traits may be imported, with their own names.
-    fn check_import(&self, reader: &Reader, tree: &syn::UseTree, module: &str) -> Outcome<()> {
+    fn check_import(&self, tree: &syn::UseTree, module: &str) -> Outcome<()> {
         match tree {
-            syn::UseTree::Path(path) => self.check_import(reader, &path.tree, &format!("{module}::{}", path.ident)),
-            syn::UseTree::Group(group) => group.items.iter().try_for_each(|it| self.check_import(reader, it, module)),
+            syn::UseTree::Path(path) => self.check_import(&path.tree, &format!("{module}::{}", path.ident)),
+            syn::UseTree::Group(group) => group.items.iter().try_for_each(|it| self.check_import(it, module)),
             syn::UseTree::Name(name)
                 if self.protocol.modules.contains(&module.trim_start_matches("::"))
                     && text_of(name).starts_with(char::is_uppercase) =>
@@ -172,8 +172,8 @@ impl Program {
                 ("invariant", 0) => role = Some(Role::OfMessages),
                 ("invariant", 1) => role = Some(Role::OfNode),
                 ("shown", _) => {
-                    sentence =
-                        Some(attribute.parse_args::<syn::LitStr>().or_else(|_| reader.refuse(attribute))?.value())
+                    let text = attribute.parse_args::<syn::LitStr>().or_else(|_| reader.refuse(attribute))?;
+                    sentence = Some(text.value());
                 }
                 ("uses", _) => uses.extend(names_in(attribute)?),
                 ("not_during", 1) => not_during = names_in(attribute)?.pop(),
