@@ -107,7 +107,15 @@ impl<'a> Machine<'a> {
         self.cells[place.cell].value.at(&place.steps)
     }
 
+    /// Only the world can get a new value. With a local variable, the interpreter would have to know whether a closure has
+    /// moved it, and whether rustc has replaced a reference to it by the reference in it.
     pub(crate) fn set(&mut self, place: &Place, value: Value) -> Outcome<()> {
+        self.change(place, value)?;
+        if place.cell == WORLD.cell { Ok(()) } else { unknown("a change of a local variable") }
+    }
+
+    /// Like `set`, but also for a local variable. This only serves a `Vec` that grows.
+    fn change(&mut self, place: &Place, value: Value) -> Outcome<()> {
         self.check_impure()?;
         // A reference keeps its target. So references cannot form a circle.
         let is_reference = matches!(self.get(place)?, Value::Reference(_));
@@ -266,17 +274,9 @@ impl<'a> Machine<'a> {
     pub(crate) fn apply(&mut self, function: &Value, arguments: Vec<Value>, line: &Line) -> Outcome<Value> {
         match function {
             Value::Function(item) => self.call_item(item, arguments, line),
-            // A closure can take a value out of a variable, which then gets a new one.
-            Value::Closure(closure) if self.values_of(&closure.scope) != closure.captured => {
-                unknown("a closure whose variables have changed")
-            }
             Value::Closure(closure) => self.call_code(&closure.code, closure.scope.clone(), arguments),
             _ => unknown(format!("a call of `{}`", function.type_name())),
         }
-    }
-
-    fn values_of(&self, scope: &Scope) -> Vec<Value> {
-        scope.iter().map(|(_, cell)| self.cells[*cell].value.clone()).collect()
     }
 
     fn call_item(&mut self, item: &Item, arguments: Vec<Value>, line: &Line) -> Outcome<Value> {

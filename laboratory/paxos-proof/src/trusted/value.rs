@@ -52,8 +52,6 @@ pub(crate) enum Collection {
 pub(crate) struct Closure {
     pub(crate) code: Rc<Code>,
     pub(crate) scope: Scope,
-    /// The values of the scope when the closure was made.
-    pub(crate) captured: Vec<Value>,
 }
 
 /// The visible variables with their cells. A later one hides an earlier one.

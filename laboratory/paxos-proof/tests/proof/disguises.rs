@@ -21,7 +21,6 @@ fn unknown_statements_are_refused_with_their_line() {
         ("assert!({ self.promised = Some(ballot); true });", "an effect in this place"),
         ("let mut copy = ballot; self.promised.map(move |it| copy = it);", "`move |it| copy = it`"),
         ("self.promised = self.promised.max({ self.promised = None; None });", "changes the receiver"),
-        ("let mut old = self.accepted.clone(); let f = |_| old; old = None; self.promised.map(f);", "have changed"),
         ("return; fn refuse() {}", "an item inside a function"),
         ("#[cfg(any())] out.persist(Record::Promised(ballot));", "`#[cfg(any())]`"),
         ("let r#ballot = Ballot::FAST;", "`r#ballot`"),
@@ -79,6 +78,12 @@ fn loops_and_iterators_hide_nothing() {
         (
             "for (&slot, value) in self.chosen.range(missing..) {",
             "let mut last = None; for (&slot, value) in self.chosen.range(missing..) { let slot = last.map_or(slot, |it| it); last = Some(slot);",
+            2,
+            "a change of a local variable",
+        ),
+        (
+            "for (&slot, value) in self.chosen.range(missing..) {",
+            "let mut all = Vec::new(); for (&slot, value) in self.chosen.range(missing..) { all.extend(Some(Record::Learned(slot, value.clone())));",
             2,
             "a loop that changes a local variable",
         ),
@@ -147,3 +152,174 @@ fn a_command_is_not_its_content() {
     let report = prove(&Task { protocol: "small".into(), edits, first, ..Task::default() });
     assert_eq!(report.code(), 1, "{}", report.text());
 }
+
+/// rustc compiles each of these, and the acceptor then loses its promise or its vote.
+#[needs("z3")]
+#[test]
+fn a_local_variable_cannot_change() {
+    all_are_refused(
+        "basic",
+        "a change of a local variable",
+        &[
+            // The closure owns the first `kept`, so it does not change the second.
+            &[in_prepare(
+                "let vote = self.accepted.clone(); let mut kept = None; let f = |_| { kept = vote; kept };
+            kept = None; Some(true).map(f); self.accepted = kept;",
+            )],
+            // rustc makes `it` a reference to `none`, and not to `first`.
+            &[in_prepare(
+                "let (none, kept) = (None, self.promised); let mut first = &none; let it: &Option<Ballot> = &mut first;
+            first = &kept; self.promised = *it;",
+            )],
+        ],
+    );
+}
+
+/// For rustc, both numbers overflow to 0.
+#[needs("z3")]
+#[test]
+fn a_number_must_fit_each_type() {
+    let in_above = Edit {
+        file: BALLOT,
+        old: "if node > seen.node {",
+        new: "if { #[allow(overflowing_literals)] let it = NodeId(256); it == NodeId(0) } || node > seen.node {",
+    };
+    all_are_refused("basic", "`256`", &[&[in_above]]);
+    let statement = "#[allow(overflowing_literals)] let it = 4294967296; if it == 0 { self.promised = None; }";
+    all_are_refused("basic", "`4294967296`", &[&[in_prepare(statement)]]);
+}
+
+#[needs("z3")]
+#[test]
+fn only_known_names_can_be_imported() {
+    let replica = |old, new| Edit { file: "crates/paxos-basic/src/replica.rs", old, new };
+    all_are_refused(
+        "basic",
+        "the import of",
+        &[
+            // The set sorts the promise before the older vote, and `replay` panics.
+            &[
+                in_acceptor("use alloc::collections::BTreeSet;"),
+                Edit {
+                    file: ACCEPTOR,
+                    old: "vote.into_iter().chain(promise).collect()",
+                    new: "let mut all = Vec::new();
+                all.extend(if true { vote.into_iter().chain(promise).collect() } else { BTreeSet::new() }); all",
+                },
+            ],
+            // rustc prefers the `said` of the trait, because it takes `&self`.
+            &[
+                replica(
+                    "use alloc::vec::Vec;",
+                    "use alloc::vec::Vec; use paxos_messages::Observed;
+                impl<V: Value> Replica<V> { fn said(&mut self, _: &Message<V>) -> Option<bool> { Some(true) } }",
+                ),
+                replica(
+                    "self.proposer.step(event.clone(), out);",
+                    "if (*self).said(message).is_none() { self.acceptor = Acceptor::new(); }
+                self.proposer.step(event.clone(), out);",
+                ),
+            ],
+        ],
+    );
+}
+
+/// In `is_copied`, rustc calls the method of the trait.
+#[needs("z3")]
+#[test]
+fn a_bound_cannot_bring_in_other_methods() {
+    let method = in_acceptor("impl<V: Value> Acceptor<V> { fn to_owned(&self) -> Self { Self::new() } }");
+    let call = in_prepare("if is_copied(&*self) { self.promised = None; }");
+    let in_list = "fn is_copied<V: Value + alloc::borrow::ToOwned<Owned = V>>(it: &V) -> bool { it.to_owned() == *it }";
+    let in_clause =
+        "fn is_copied<V: Value>(it: &V) -> bool where V: alloc::borrow::ToOwned<Owned = V> { it.to_owned() == *it }";
+    all_are_refused(
+        "basic",
+        "ToOwned",
+        &[&[method, call, in_acceptor(in_list)], &[method, call, in_acceptor(in_clause)]],
+    );
+}
+
+#[needs("z3")]
+#[test]
+fn a_constant_cannot_hide_a_call() {
+    let items = "fn fail() { assert!(false); } impl<V: Value> Acceptor<V> { const FAIL: fn() = fail; }";
+    all_are_refused("basic", "`fn()`", &[&[in_acceptor(items), in_prepare("Self::FAIL();")]]);
+}
+
+/// The leader would send a no-op, and deliver its command.
+#[needs("z3")]
+#[test]
+fn a_type_of_the_library_cannot_replace_clone() {
+    let old = "impl<V> Message<V> {";
+    let new = "impl<V> Entry<V> { pub fn clone(&self) -> Self { Self::Noop } } impl<V> Message<V> {";
+    all_are_refused("small", "the name `clone`", &[&[Edit { file: "crates/paxos-messages/src/multi.rs", old, new }]]);
+}
+
+/// Two items with the same key would replace each other, and a number could be a position.
+#[needs("z3")]
+#[test]
+fn collect_must_keep_the_keys() {
+    let edit = |old, new| Edit { file: "crates/paxos-small/src/replica.rs", old, new };
+    all_are_refused(
+        "small",
+        "this `collect`",
+        &[
+            &[edit("(*slot, vote.clone())).collect()", "(first, vote.clone())).collect()")],
+            &[edit("keys().copied().collect()", "keys().map(|_| from).collect()")],
+            // `list` is a `Vec`, so `get` takes a position and not a key.
+            &[
+                edit("pub(crate) delivered: Slot,", "pub(crate) delivered: Slot, map: BTreeMap<u64, bool>,"),
+                edit("delivered: Slot(0) }", "delivered: Slot(0), map: BTreeMap::new() }"),
+                edit(
+                    "if self.lead.is_none() {",
+                    "self.map = BTreeMap::new(); self.map.insert(1, true);
+                let list = if true { self.map.range(0..).map(|(&key, &it)| (key, it)).collect() } else { Vec::new() };
+                if self.lead.is_none() || list.get(1).is_none() {",
+                ),
+            ],
+        ],
+    );
+}
+
+/// A number that is not a round could have a smaller type, and overflow earlier.
+#[needs("z3")]
+#[test]
+fn only_a_round_can_be_added_to() {
+    let in_above = Edit { file: BALLOT, old: "seen.round.checked_add(1)", new: "Self::FAST.round.checked_add(1)" };
+    all_are_refused("basic", "this addition", &[&[in_above]]);
+}
+
+/// The comparison cannot show a wrong `max`, because `Ballot::above` may return any higher ballot.
+#[needs("z3")]
+#[test]
+fn the_max_of_options_is_that_of_rust() {
+    let options = [None, Some(0), Some(1)];
+    let pairs = options.into_iter().flat_map(|left| options.map(|right| (left, right)));
+    let checks: Vec<_> =
+        pairs.map(|(left, right)| format!("assert!({left:?}.max({right:?}) == {:?});", left.max(right))).collect();
+    let report =
+        prove(&Task { protocol: "basic".into(), edits: vec![in_prepare(&checks.concat())], ..Task::default() });
+    assert_eq!(report.code(), 0, "{}", report.text());
+}
+
+/// Each list of edits must end the proof with an error that has these words.
+fn all_are_refused(protocol: &str, words: &str, lists: &[&[Edit]]) {
+    let reports =
+        lists.iter().map(|it| prove(&Task { protocol: protocol.into(), edits: it.to_vec(), ..Task::default() }));
+    let misses: Vec<_> = reports.filter(|report| report.code() != 2 || !report.text().contains(words)).collect();
+    assert!(misses.is_empty(), "{misses:#?}");
+}
+
+/// Adds statements at the end of `prepare` in the acceptor.
+fn in_prepare(statements: &str) -> Edit {
+    let old = "accepted: self.accepted.clone() });";
+    Edit { file: ACCEPTOR, old, new: format!("{old} {statements}").leak() }
+}
+
+fn in_acceptor(items: &str) -> Edit {
+    let old = "use alloc::vec::Vec;";
+    Edit { file: ACCEPTOR, old, new: format!("{old} {items}").leak() }
+}
+
+const BALLOT: &str = "crates/paxos-messages/src/ballot.rs";

@@ -53,10 +53,7 @@ impl Machine<'_> {
             Kind::Call(item, _) if variable(item, scope).is_some() => unknown("a call of a variable"),
             Kind::Call(item, arguments) => self.run_all(arguments, scope).and_then(|it| self.call_item(item, it, line)),
             Kind::Method(receiver, name, arguments) => self.run_method(receiver, name, arguments, scope),
-            Kind::Closure(code) => {
-                let captured = self.values_of(scope);
-                Ok(Value::Closure(Rc::new(Closure { code: code.clone(), scope: scope.clone(), captured })))
-            }
+            Kind::Closure(code) => Ok(Value::Closure(Rc::new(Closure { code: code.clone(), scope: scope.clone() }))),
             Kind::Assign(target, value) => {
                 let value = self.run(value, scope)?;
                 self.assign(target, value, scope).map(|()| Value::unit())

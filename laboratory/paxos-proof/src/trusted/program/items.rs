@@ -39,7 +39,7 @@ impl Program {
             check_spelling(file.path, |check| check.visit_item(item))?;
         }
         match item {
-            syn::Item::Use(import) if import.leading_colon.is_none() => self.check_import(&import.tree, ""),
+            syn::Item::Use(import) if import.leading_colon.is_none() => check_import(reader, &import.tree, ""),
             syn::Item::Mod(module) if module.content.is_none() => {
                 let path = format!("{}/{}.rs", file.path.trim_end_matches(".rs"), module.ident);
                 if self.protocol.files.iter().any(|file| file.path == path) { Ok(()) } else { reader.refuse(item) }
@@ -54,21 +54,6 @@ impl Program {
                 Some(name) if file.types.contains(&name.as_str()) => self.add_type(reader, &name, item),
                 _ => reader.refuse(item),
             },
-        }
-    }
-
-    /// Only types and traits may be imported, with their own names.
-    fn check_import(&self, tree: &syn::UseTree, module: &str) -> Outcome<()> {
-        match tree {
-            syn::UseTree::Path(path) => self.check_import(&path.tree, &format!("{module}::{}", path.ident)),
-            syn::UseTree::Group(group) => group.items.iter().try_for_each(|it| self.check_import(it, module)),
-            syn::UseTree::Name(name)
-                if self.protocol.modules.contains(&module.trim_start_matches("::"))
-                    && text_of(name).starts_with(char::is_uppercase) =>
-            {
-                Ok(())
-            }
-            _ => unknown(format!("the import of `{}`", text_of(tree))),
         }
     }
 
@@ -113,6 +98,11 @@ impl Program {
             Some("Default" | "fmt::Display" | "FromStr") => return Ok(()),
             Some(name) => return unknown(format!("`impl {name}`")),
         };
+        for item in block.items.iter().filter(|_| !is_process) {
+            if let syn::ImplItem::Fn(function) = item {
+                check_name(&function.sig.ident).map_err(|stop| stop.at(&reader.line(&function.sig.ident)))?;
+            }
+        }
         if self.protocol.sort(&owner).is_some() {
             return Ok(());
         }
@@ -123,15 +113,14 @@ impl Program {
                 syn::ImplItem::Fn(function) => {
                     let name = &function.sig.ident;
                     // Another method of `Process`, such as `step_all`, would let a driver run code that is not proved.
-                    if !is_process {
-                        check_name(name).map_err(|stop| stop.at(&reader.line(name)))?;
-                    } else if !["step", "replay", "checkpoint", "past", "past_in"].iter().any(|known| name == known) {
+                    if is_process && !["step", "replay", "checkpoint", "past", "past_in"].iter().any(|it| name == it) {
                         return reader.refuse(item);
                     }
                     self.add_function(&reader, &function.sig, &function.block)?;
                 }
                 syn::ImplItem::Const(constant) => {
-                    let code = reader.expr(&constant.expr).map(|body| Rc::new(Code { parameters: Vec::new(), body }));
+                    let body = reader.declared(&constant.ty).and_then(|_| reader.expr(&constant.expr));
+                    let code = body.map(|body| Rc::new(Code { parameters: Vec::new(), body }));
                     self.define(format!("{owner}::{}", constant.ident), Function { form: Form::Constant, code })?;
                 }
                 syn::ImplItem::Type(alias) if text_of(&alias.ty).trim_end_matches("<V>") == text_of(&alias.ident) => {}
@@ -194,6 +183,21 @@ impl Program {
     }
 }
 
+/// Only known names may be imported. Another trait could bring in methods, and another type could be the result of `collect`.
+fn check_import(reader: &Reader, tree: &syn::UseTree, module: &str) -> Outcome<()> {
+    let is_known = |name: &str| reader.knows_type(name) || OTHER_IMPORTS.contains(&name);
+    match tree {
+        syn::UseTree::Path(path) => check_import(reader, &path.tree, &format!("{module}::{}", path.ident)),
+        syn::UseTree::Group(group) => group.items.iter().try_for_each(|it| check_import(reader, it, module)),
+        syn::UseTree::Name(name)
+            if reader.protocol.modules.contains(&module.trim_start_matches("::")) && is_known(&text_of(name)) =>
+        {
+            Ok(())
+        }
+        _ => unknown(format!("the import of `{}`", text_of(tree))),
+    }
+}
+
 fn is_read(file: &File, item: &syn::Item) -> bool {
     match item {
         syn::Item::Mod(module) if module.attrs.iter().any(|it| text_of(it) == "#[cfg(test)]") => false,
@@ -252,6 +256,9 @@ fn check_name(name: &syn::Ident) -> Outcome<()> {
 fn is_taken(name: &str) -> bool {
     TAKEN.split_whitespace().any(|taken| taken == name)
 }
+
+/// Two traits, and the types that only functions outside the proof use.
+const OTHER_IMPORTS: &[&str] = &["Process", "Value", "Memory", "Past", "Slot"];
 
 /// The functions of the prelude, the methods of its traits that these types have, those of `Process`, and those of the claims.
 const TAKEN: &str = "drop size_of size_of_val align_of align_of_val clone clone_from eq ne cmp partial_cmp lt le gt ge max min

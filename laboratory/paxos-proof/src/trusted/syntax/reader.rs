@@ -45,11 +45,17 @@ impl Reader {
         Ok(Code { parameters, body: self.block(block)? })
     }
 
-    /// A parameter with another name than `V` could hide a known type.
+    /// A parameter with another name than `V` could hide a known type. Another bound than `Value` could bring in methods.
     pub(crate) fn generics(&self, generics: &syn::Generics) -> Outcome<()> {
-        let is_known =
-            |parameter: &syn::GenericParam| matches!(parameter, syn::GenericParam::Type(it) if it.ident == "V");
+        if let Some(clause) = &generics.where_clause {
+            return self.refuse(clause);
+        }
+        let is_known = |parameter: &syn::GenericParam| matches!(text_of(parameter).as_str(), "V" | "V:Value");
         if generics.params.iter().all(is_known) { Ok(()) } else { self.refuse(generics) }
+    }
+
+    pub(crate) fn knows_type(&self, name: &str) -> bool {
+        self.protocol.has_type(name) || OTHER_TYPES.contains(&name)
     }
 
     /// The interpreter infers no types. So no type may be named that would give `collect` or a number another meaning.
@@ -61,7 +67,7 @@ impl Reader {
             }
             syn::Type::Path(syn::TypePath { qself: None, path }) if path.segments.len() == 1 => {
                 let name = self.name(&path.segments[0].ident);
-                if !self.protocol.has_type(&name) && !OTHER_TYPES.contains(&&*name) {
+                if !self.knows_type(&name) {
                     return self.refuse(declared);
                 }
                 let argument = |argument: &syn::GenericArgument| match argument {
@@ -179,7 +185,8 @@ impl Reader {
     fn literal(&self, literal: &syn::Lit) -> Outcome<Kind> {
         match literal {
             syn::Lit::Bool(truth) => Ok(Kind::Bool(truth.value)),
-            syn::Lit::Int(number) if number.suffix().is_empty() => {
+            // The type of a number is unknown, so it must fit the smallest one.
+            syn::Lit::Int(number) if number.suffix().is_empty() && number.base10_parse::<i8>().is_ok() => {
                 number.base10_parse().map(Kind::Number).or_else(|_| self.refuse(literal))
             }
             syn::Lit::Str(_) => Ok(Kind::Text),

@@ -165,14 +165,16 @@ fn best(machine: &mut Machine<'_>, call: &Call<'_>, is_beaten: fn(&Value, &Value
     Ok(Value::some_if(Term::truth(true), row.item))
 }
 
-/// Only if each item keeps its key, no two items can replace each other.
+/// Only if each item keeps its key, no two items can replace each other. The result could also be a `Vec`, whose `get`
+/// would take a number as a position. So no key may be a number.
 fn collect(_: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let Some(row) = call.table(0, Iterator)?.any_row()? else { return Ok(Value::Handle("EmptyCollection", [].into())) };
+    let has_number = row.key.term(Sort::Number).is_ok();
     match &row.item {
         Value::Term(node) if node.sort() == Sort::Node && row.item == row.key => {
             Ok(Value::Table(Set, Table::of(Row { item: Value::unit(), ..row })))
         }
-        Value::Struct(name, pair) if name.is_empty() && pair.len() == 2 && pair[0].1 == row.key => {
+        Value::Struct(name, pair) if name.is_empty() && pair.len() == 2 && pair[0].1 == row.key && !has_number => {
             Ok(Value::Table(Map, Table::of(Row { item: pair[1].1.clone(), ..row })))
         }
         _ => unknown("this `collect`"),
@@ -185,5 +187,5 @@ fn joined(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
 
 fn extend(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let list = joined(machine, call)?;
-    machine.set(call.place()?, list).map(|()| Value::unit())
+    machine.change(call.place()?, list).map(|()| Value::unit())
 }
