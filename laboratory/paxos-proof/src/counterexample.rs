@@ -92,9 +92,9 @@ impl Explainer<'_> {
             }
         }
         Ok(if facts.is_empty() {
-            "Suppose that all invariants hold, and that nothing was sent.\n".into()
+            "Suppose that the invariants hold, and that nothing was sent.\n".into()
         } else {
-            format!("Suppose that all invariants hold, and that:\n{facts}")
+            format!("Suppose that the invariants hold, and that:\n{facts}")
         })
     }
 
@@ -163,7 +163,10 @@ impl Explainer<'_> {
             (Some(statement), _) => {
                 let values = goal.witnesses.iter().map(|(name, value)| format!("{name} = {}", notation.term(value)));
                 let values = values.collect::<Vec<_>>().join(", ");
-                format!("Now {} is false{}{values}.\n", statement.name, if values.is_empty() { "" } else { " for " })
+                let values = if values.is_empty() { values } else { format!(" for {values}") };
+                let folder = if statement.role == Role::Claim { "claims" } else { "invariants" };
+                let file = format!("laboratory/paxos-proof/{folder}/{}.rs", self.program.protocol.name);
+                format!("Now {} is false{values}. Its definition is in {file}.\n", statement.name)
             }
             (None, Some(Aim::NoPanic(line, _))) => format!("Now the node panics at {line}: {}\n", self.source(line)),
             (None, _) => String::new(),
@@ -196,6 +199,7 @@ fn state(notation: &Notation, node: &Value, case: &Case) -> Outcome<String> {
     Ok(text)
 }
 
-const UNREACHABLE: &str = "\nThe first state may be unreachable. To search for a whole run, use `cargo paxos check`.\n";
+const UNREACHABLE: &str =
+    "\nThe supposed state may be unreachable. To search for a whole run, use `cargo paxos check`.\n";
 
 const LONG: usize = 10;

@@ -117,7 +117,10 @@ fn try_to_prove(task: &Task) -> Result<Report, String> {
             }
         }
     }
-    Ok(Report::Proved(format!("proved: {}, with this many cases for each claim and invariant\n{table}", protocol.name)))
+    Ok(Report::Proved(format!(
+        "proved: {}, with this many questions to z3 for each claim and invariant\n{table}",
+        protocol.name
+    )))
 }
 
 fn read(protocol: &Protocol, edits: &[Edit]) -> Result<Texts, String> {
@@ -144,7 +147,10 @@ fn select<'a>(program: &'a Program, task: &Task) -> Result<Vec<&'a Statement>, S
     let invariants = program.statements.iter().filter(|it| matches!(it.role, Role::OfMessages | Role::OfNode));
     let names: Vec<&str> = invariants.map(|statement| &*statement.name).collect();
     if let Some(name) = task.without.iter().find(|name| !names.contains(&name.as_str())) {
-        return Err(format!("there is no invariant {name:?}: expected one of {}", names.join(", ")));
+        return Err(format!(
+            "{name:?} is not among the invariants that can be left out: expected one of {}",
+            names.join(", ")
+        ));
     }
     let is_kept = |statement: &&Statement| !task.without.iter().any(|name| **name == *statement.name);
     let mut statements: Vec<&Statement> = program.statements.iter().filter(is_kept).collect();

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use paxos_proof::{Report, Task, WRONG_RULES, prove};
+use paxos_proof::{Edit, Report, Task, WRONG_RULES, prove};
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -18,6 +18,9 @@ fn main() -> ExitCode {
         }
     };
     for task in &tasks {
+        for Edit { file, old, new } in &task.edits {
+            println!("changed in {file}:\n    - {}\n    + {}", one_line(old), one_line(new));
+        }
         let report = prove(task);
         match &report {
             Report::Error(text) => eprint!("{text}"),
@@ -30,12 +33,16 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
+fn one_line(code: &str) -> String {
+    code.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 fn tasks(arguments: &[String]) -> Result<Vec<Task>, String> {
     let Some((protocol, options)) = arguments.split_first() else {
         return Ok(["basic", "small"].map(|name| Task { protocol: name.into(), ..Task::default() }).into());
     };
     if !["basic", "small"].contains(&protocol.as_str()) {
-        return Err(format!("invalid protocol {protocol:?}: expected `basic` or `small`"));
+        return Err(format!("invalid protocol {protocol:?}: expected `basic` or `small` first"));
     }
     let rules = || WRONG_RULES.iter().filter(|rule| rule.protocol == protocol);
     let mut task = Task { protocol: protocol.clone(), ..Task::default() };
@@ -50,6 +57,7 @@ fn tasks(arguments: &[String]) -> Result<Vec<Task>, String> {
                 task.edits.push(rule.edit);
                 task.first = Some(rule.breaks);
             }
+            [flag] if flag == "--without" || flag == "--wrong" => return Err(format!("{flag} needs a name after it")),
             _ => return Err(format!("invalid option `{}`", option.join(" "))),
         }
     }
@@ -69,5 +77,6 @@ Examples:
   cargo xtask prove basic --without ProposalsAreSafe
   cargo xtask prove basic --wrong M3c
 
-Exit code: 0 if all is proved, 1 if an invariant is not, 2 if z3 is missing or the source has Rust that the prover does not know.
+Exit code: 0 if all is proved, 1 if an invariant is not, 2 if an argument is wrong, z3 is missing, or the source has Rust
+that the prover does not know.
 ";

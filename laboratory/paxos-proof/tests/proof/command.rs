@@ -30,7 +30,8 @@ fn wrong_arguments_say_what_is_expected() {
     for (arguments, advice) in [
         ("multi", "expected `basic` or `small`"),
         ("basic --wrong L7", "expected one of A1, A2"),
-        ("basic --without", "invalid option"),
+        ("basic --without", "needs a name"),
+        ("basic --wrongly A2", "invalid option"),
         ("basic --without Agreement", "expected one of ProposalsAreSafe"),
     ] {
         let (code, text) = run(&mut program(arguments));
