@@ -3,6 +3,8 @@
 //! Each command appends to a text, and its answer is the text after it. `A1:x` is command 1 of client A, and appends `x`.
 //! For the log, this is a value like any other, so the board executes what each node delivers.
 
+mod senders;
+
 use std::collections::BTreeMap;
 
 use paxos_members::Change;
@@ -10,10 +12,11 @@ use paxos_messages::Slot;
 use paxos_process::NodeId;
 
 use crate::{
-    Call, Client,
-    clock::Progress,
+    Call, Caller, Client,
     words::{NO_OP, last},
 };
+
+pub(crate) use senders::{Progress, Sender};
 
 /// What a node sends to a client, if it [executes the commands itself](crate::Executing).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,6 +51,16 @@ pub(crate) struct Application {
     calls: Vec<Call>,
     /// For each call, the length of the longest answer that a client had got before it.
     lengths_before: Vec<usize>,
+    /// For each client, its last call with its highest number.
+    newest: BTreeMap<char, Newest>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Newest {
+    number: u64,
+    /// The position in `calls`.
+    call: usize,
+    node: NodeId,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -65,37 +78,24 @@ impl Application {
 
     /// What the page shows of the client, with its last `most` calls. `node` is the best node to ask, and `read` the number of
     /// the next read.
-    pub(crate) fn client(&self, node: NodeId, read: u64, most: usize) -> Client {
-        let (next, letter) = self.next();
+    pub(crate) fn client(&self, node: NodeId, read: u64, most: usize, callers: Vec<Caller>) -> Client {
+        let (next, letter) = self.next(FIRST_CLIENT);
         let calls = last(&self.calls, most).iter().zip(last(&self.lengths_before, most));
         Client {
             node: node.to_string(),
             next,
             letter,
-            again: self.last_command().map(|(_, call)| call.what.clone()),
+            again: self.last_command(FIRST_CLIENT),
             read,
             calls: calls.map(|(call, before)| Call { harm: self.harm(call, *before), ..call.clone() }).collect(),
+            callers,
         }
     }
 
-    /// The next command of the client, or its last one again.
-    pub(crate) fn command(&self, is_again: bool) -> String {
-        let (next, letter) = self.next();
-        self.last_command()
-            .filter(|_| is_again)
-            .map_or_else(|| format!("{next}{letter}"), |(_, call)| call.what.clone())
-    }
-
-    pub(crate) fn progress(&self) -> Option<Progress> {
-        let (_, Call { what, node, at, failure, .. }) = self.last_command()?;
-        let is_answered = self.calls.iter().rev().any(|call| call.what == *what && call.answer.is_some());
-        Some(Progress {
-            command: what.clone(),
-            node: node.clone(),
-            at: *at,
-            has_failed: failure.is_some(),
-            is_answered,
-        })
+    /// The next command of a client, or its last one again.
+    pub(crate) fn command(&self, client: char, is_again: bool) -> String {
+        let (next, letter) = self.next(client);
+        self.last_command(client).filter(|_| is_again).unwrap_or_else(|| format!("{next}{letter}"))
     }
 
     /// Whether no correct node has had this text. Commands only append, so each right text begins the newest one.
@@ -112,23 +112,27 @@ impl Application {
         Some(format!("stale: it lacks “{}”", lacks.trim()))
     }
 
-    /// The highest number that the client has used, and the last call with this number.
-    fn last_command(&self) -> Option<(u64, &Call)> {
-        let own = |call| Some((numbered_by_client(call)?, call));
-        self.calls.iter().filter_map(own).max_by_key(|(number, _)| *number)
+    fn last_command(&self, client: char) -> Option<String> {
+        Some(self.calls[self.newest.get(&client)?.call].what.clone())
     }
 
-    /// The next command without its letter, and the suggested letter.
-    fn next(&self) -> (String, char) {
-        let number = self.last_command().map_or(0, |(number, _)| number);
-        let letter = ('x'..='z').chain('a'..'x').nth((number % 26) as usize).unwrap_or('x');
-        (format!("{CLIENT}{}:", number.saturating_add(1)), letter)
+    /// The next command without its letter, and the suggested letter. The clients begin with different letters.
+    fn next(&self, client: char) -> (String, char) {
+        let number = self.newest.get(&client).map_or(0, |newest| newest.number);
+        let first = 9 * (client as usize - FIRST_CLIENT as usize);
+        let letter = ('x'..='z').chain('a'..'x').cycle().nth(first + (number % 26) as usize).unwrap_or('x');
+        (format!("{client}{}:", number.saturating_add(1)), letter)
     }
 
     pub(crate) fn call(&mut self, node: NodeId, what: String, is_read: bool, at: usize) {
         if is_read || is_command(&what) {
             let longest = self.calls.iter().filter_map(|call| Some(call.answer.as_ref()?.len())).max();
             self.lengths_before.push(longest.unwrap_or(0));
+            if let Some((client, number, _)) = numbered(&what)
+                && self.newest.get(&client).is_none_or(|newest| newest.number <= number)
+            {
+                self.newest.insert(client, Newest { number, call: self.calls.len(), node });
+            }
             let node = node.to_string();
             self.calls.push(Call { what, is_read, node, at, answer: None, failure: None, harm: None });
         }
@@ -236,9 +240,5 @@ pub(crate) fn numbered(value: &str) -> Option<(char, u64, &str)> {
     Some((client, name[1..].parse().ok()?, letter))
 }
 
-fn numbered_by_client(call: &Call) -> Option<u64> {
-    numbered(&call.what).filter(|(client, ..)| *client == CLIENT).map(|(_, number, _)| number)
-}
-
-/// The client that has buttons on the page.
-const CLIENT: char = 'A';
+/// The only client while the network is whole.
+const FIRST_CLIENT: char = 'A';

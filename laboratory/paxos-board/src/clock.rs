@@ -3,7 +3,12 @@
 //! The clock is no second engine. It only appends commands to the script, as a click does, and writes their time into a
 //! comment. So a run with a clock can go back, and opens as a link or in `paxos run` like any other.
 
+mod clients;
+mod faults;
+mod moments;
+mod observation;
 mod stamp;
+mod status;
 mod timeline;
 mod view;
 
@@ -13,9 +18,11 @@ use paxos_messages::{Timed as _, Timeouts, multi, single};
 use paxos_process::NodeId;
 use paxos_sim::Packet;
 
+pub(crate) use clients::Attempt;
+pub(crate) use observation::{Leader, Observation, Situation};
 pub use stamp::Timing;
 pub(crate) use stamp::{Stamp, without_stamp};
-pub(crate) use timeline::{Observation, Progress, Timeline};
+pub(crate) use timeline::Timeline;
 pub use view::{Countdown, Moment, Outage, Time, Trip};
 
 /// When each message has left, and when each timer was set. All times are milliseconds since the clock was started.
@@ -108,7 +115,8 @@ impl Clock {
             timing: self.timing,
             trips: self.trips(self.timing).collect(),
             countdowns: shown.filter_map(countdown).collect(),
-            moments: self.timeline.moments.iter().cloned().collect(),
+            moments: self.timeline.moments.last.iter().cloned().collect(),
+            status: self.timeline.status.text.clone(),
             outages: self.timeline.outages.iter().copied().collect(),
             elections: self.timeline.elections,
             needless: self.timeline.needless,

@@ -206,6 +206,7 @@ impl<V: Decree> Game<V> {
             summary: summary(&self.effects),
             messages: self.envelopes(),
             links: self.links(),
+            sides: self.sides(),
             invariants: self.lights(),
             cost: Some(self.seen.cost),
             cost_until_chosen: self.seen.cost_until_chosen,

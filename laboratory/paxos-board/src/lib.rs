@@ -21,6 +21,7 @@ mod evidence;
 mod game;
 mod kind;
 mod offer;
+mod reach;
 mod replay;
 mod seen;
 mod story;
@@ -39,7 +40,7 @@ pub use offer::{Offer, Search, Texts};
 pub use replay::{Answer, Replay, Tick, Ticked};
 pub use seen::Decree;
 pub use view::{
-    Action, Call, Cell, Chosen, Client, Column, Cost, Envelope, Evidence, Guide, Light, Member, Moved, Question,
-    Record, Request, Rule, Step, Table, View, Voted,
+    Action, Call, Caller, Cell, Chosen, Client, Column, Cost, Envelope, Evidence, Guide, Light, Member, Moved,
+    Question, Record, Request, Rule, Side, Step, Table, View, Voted,
 };
 pub use words::until_synced;

@@ -4,7 +4,10 @@
 mod events;
 mod sentences;
 
-use std::{collections::BTreeMap, fmt::Display};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+};
 
 use paxos_messages::{Ballot, Fact, Slot};
 use paxos_process::{NodeId, NodeSet, Value};
@@ -14,6 +17,7 @@ use crate::{
     Cost, Evidence, Moved, Record,
     attempts::{Attempts, Proposed, Shows},
     kind::Kind,
+    reach::Link,
     story::Story,
     words::list,
 };
@@ -64,6 +68,12 @@ pub(crate) struct Seen<V> {
     pub(crate) number: u64,
     /// The last crash: the node, and the position of the command.
     pub(crate) crashed: Option<(NodeId, usize)>,
+    /// The links that are cut now.
+    pub(crate) cut: BTreeSet<Link>,
+    /// The nodes that have neither promised nor voted since they have lost their disk.
+    pub(crate) lost_disks: NodeSet,
+    /// The slots for which a reason has said that votes were too few.
+    outvoted: BTreeSet<Slot>,
     /// What the proposers know, if the protocol makes only one decision.
     pub(crate) attempts: Attempts,
     /// `None` unless the nodes are a log with a leader, without a store on it.
@@ -144,6 +154,9 @@ impl<V: Decree> Seen<V> {
             steps: 0,
             number: 0,
             crashed: None,
+            cut: BTreeSet::new(),
+            lost_disks: NodeSet::EMPTY,
+            outvoted: BTreeSet::new(),
             attempts: Attempts::default(),
             story: (kind.has_leader() && !kind.is_store).then(|| Story::new(kind, setting.loopback)),
             moved: Vec::new(),
@@ -257,7 +270,7 @@ impl<V: Decree> Seen<V> {
         let votes = votes.filter(|((.., voted), _)| voted == value);
         let most = votes.max_by_key(|(_, votes)| (votes.chosen.is_some(), votes.voters.len()));
         let voted = match most {
-            Some((_, Votes { chosen: Some(_), .. })) => return,
+            Some((_, Votes { chosen: Some(_), .. })) => return self.explain_lost_votes(node, slot, value),
             Some(((_, ballot, _), Votes { voters, last, .. })) => {
                 let text = format!("Only {} voted for {value} in {}.", list(*voters), self.kind.ballot(*ballot));
                 let text = text + &self.voters_of(slot);
@@ -269,8 +282,24 @@ impl<V: Decree> Seen<V> {
         self.early.get_or_insert(early);
     }
 
+    /// Says once what has become of the votes of a minority, when one of its nodes learns the chosen `value`.
+    fn explain_lost_votes(&mut self, node: NodeId, slot: Slot, value: &V) {
+        let in_slot = || self.votes.iter().rev().filter(|((of, ..), _)| *of == slot);
+        let is_chosen = |voted: &V| in_slot().any(|((.., it), votes)| it == voted && votes.chosen.is_some());
+        let lost = in_slot().find(|((.., voted), votes)| votes.voters.contains(node) && !is_chosen(voted));
+        if let (Some(((.., voted), votes)), Some(story)) = (lost, &mut self.story)
+            && self.outvoted.insert(slot)
+        {
+            story.reasons.push(format!(
+                "{} had voted for {voted} in {slot}, but these votes were too few. {node} now learns that {value} is chosen there.",
+                list(votes.voters)
+            ));
+        }
+    }
+
     /// A promise or a vote binds the node: no lower ballot may follow.
     fn binds(&mut self, node: NodeId, slot: Slot, ballot: Ballot, done: &'static str) {
+        self.lost_disks = self.lost_disks.without(node);
         let (slot, within) = if self.promises_each_slot { (slot, Some(slot)) } else { (Slot(0), None) };
         let now = Promise { ballot, done, at: self.steps };
         match self.node(node).promises.get(&slot).copied() {

@@ -42,6 +42,8 @@ pub(crate) struct Story {
     /// The slots whose leader has received the votes of a quorum.
     pub(crate) counted: BTreeSet<Slot>,
     cause: Cause,
+    /// The slots and values that the receiver of the last message has learned from its mark.
+    marked: Vec<(Slot, String)>,
     /// The reasons for what the current command has caused.
     pub(crate) reasons: Vec<String>,
 }
@@ -93,6 +95,7 @@ impl Story {
             routine: BTreeSet::new(),
             counted: BTreeSet::new(),
             cause: Cause::Other,
+            marked: Vec::new(),
             reasons: Vec::new(),
         }
     }
@@ -248,6 +251,7 @@ impl Story {
         // A message of a node to itself can arrive in the middle of the step that sends it.
         if from != to || self.loopback != Loopback::AtOnce || self.cause == Cause::Other {
             self.cause = Cause::Message { from, to, text };
+            self.marked.clear();
             self.reasons.extend(self.why_it_is_late());
         }
     }
@@ -279,7 +283,15 @@ impl Story {
     fn delivered(&mut self, node: NodeId, slot: Slot, value: &str, voters: &SlotVoters) {
         let life = self.node(node);
         life.delivered = life.delivered.max(slot.next().0);
-        self.reasons.extend(self.why_it_learns(node, slot, value, voters));
+        if self.learns_from_mark(node, slot, value) {
+            // One sentence names all these slots. A sentence for each would hide the other reasons.
+            let earlier = self.why_it_learns_marked(node);
+            self.marked.push((slot, value.to_owned()));
+            self.reasons.retain(|reason| Some(reason) != earlier.as_ref());
+            self.reasons.extend(self.why_it_learns_marked(node));
+        } else {
+            self.reasons.extend(self.why_it_learns(node, slot, value, voters));
+        }
         if self.is_correct || !self.nodes_execute {
             self.reasons.extend(self.application.why_it_skips(node, slot, value));
         }

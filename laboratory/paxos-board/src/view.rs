@@ -25,6 +25,8 @@ pub struct View {
     pub messages: Vec<Envelope>,
     /// For each link, the command that cuts it, or that repairs it if it is cut.
     pub links: Vec<Action>,
+    /// The sides of a split network, between which no message passes. Empty if the network is not split.
+    pub sides: Vec<Side>,
     /// The invariants of this protocol.
     pub invariants: Vec<Light>,
     /// The question that the student answers. `None` if the votes do not show the answer.
@@ -148,6 +150,42 @@ pub struct Client {
     pub read: u64,
     /// All commands and reads of the run, also those of other clients and those without a number.
     pub calls: Vec<Call>,
+    /// The clients in the picture. The fields above are those of the first one, A.
+    pub callers: Vec<Caller>,
+}
+
+/// A client that numbers its commands. Each side of a split has one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Caller {
+    /// The name, such as `A`.
+    pub name: char,
+    /// The nodes that it can reach.
+    pub side: Vec<String>,
+    /// The node that it has asked last. `None` if it only waits for a leader.
+    pub node: Option<String>,
+    /// `asks`, `answered`, or `waits` if no node of its side can answer.
+    pub state: &'static str,
+    /// Its state in a few words, such as `waits with A2:y`.
+    pub says: String,
+    /// See [`Client::next`].
+    pub next: String,
+    /// See [`Client::letter`].
+    pub letter: char,
+    /// See [`Client::again`].
+    pub again: Option<String>,
+}
+
+/// A side of a split network.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Side {
+    /// Its nodes, also those that are down.
+    pub nodes: Vec<String>,
+    /// How many of them count, such as `2 of 5 nodes`.
+    pub count: String,
+    /// Whether they can elect a leader and choose a value.
+    pub has_quorum: bool,
+    /// The same in words, such as `no majority`. `None` if the board does not know the acceptors.
+    pub verdict: Option<String>,
 }
 
 /// A command or a read that was sent to a node. It waits until it has an answer or a failure.

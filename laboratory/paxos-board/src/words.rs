@@ -14,6 +14,14 @@ pub(crate) fn list(nodes: NodeSet) -> String {
     names(nodes).join(", ")
 }
 
+/// The items as a part of a sentence, such as `n1, n2 and n3` with the word `and`.
+pub(crate) fn joined(items: &[String], word: &str) -> String {
+    match items {
+        [first @ .., last] if !first.is_empty() => format!("{} {word} {last}", first.join(", ")),
+        _ => items.concat(),
+    }
+}
+
 /// The last `most` items, or all of them.
 pub(crate) fn last<T>(items: &[T], most: usize) -> &[T] {
     &items[items.len().saturating_sub(most)..]

@@ -8,6 +8,8 @@ mod lab;
 mod log;
 #[path = "board/reasons.rs"]
 mod reasons;
+#[path = "board/splits.rs"]
+mod splits;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

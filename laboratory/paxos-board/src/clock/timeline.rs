@@ -1,125 +1,108 @@
-//! What a run with a clock has brought: its crashes, elections and outages. The timeline also has the client, whose
-//! answers show whether the service is up.
+//! The story of a run with a clock: its faults, elections and outages.
 
 use std::collections::{BTreeSet, VecDeque};
 
-use paxos_process::{NodeId, NodeSet};
+use paxos_messages::Ballot;
+use paxos_process::NodeId;
 
-use super::{Moment, Outage, Timing};
+use super::{
+    Observation, Outage, Situation, Timing,
+    clients::{Attempt, Clients, News},
+    faults::fault,
+    moments::{Moments, push},
+    status::{Cause, Down, Status},
+};
+use crate::words::joined;
 
 #[derive(Clone, Default)]
 pub(crate) struct Timeline {
-    pub(super) moments: VecDeque<Moment>,
+    pub(super) moments: Moments,
     pub(super) outages: VecDeque<Outage>,
+    pub(super) status: Status,
     pub(super) elections: usize,
     pub(super) needless: usize,
-    /// The running node that serves clients in the highest ballot, and this ballot.
-    leader: Option<(NodeId, String)>,
-    /// All nodes that serve clients. Some of them may not know yet that they are replaced.
-    serving: NodeSet,
+    /// The number of needless elections before the last outage.
+    needless_before: usize,
+    /// The cluster after the last command. While the timeline sees a command, this is the cluster before it.
+    cluster: Situation,
+    /// The highest ballot in which a node has led.
+    newest: Option<Ballot>,
+    /// The leader in this ballot, while it reaches a quorum. Without it, the service is down.
+    working: Option<NodeId>,
     /// The node that has last begun an election or won one, unless a fault has come in between.
     last_candidate: Option<NodeId>,
     has_candidate_led: bool,
     /// A node repeats its `Prepare`, but this begins no further election.
     opened: BTreeSet<(NodeId, String)>,
-    call: Option<Progress>,
-    /// When the client has sent its last command for the first time.
-    first_sent: u32,
-    /// When the client has last sent a command, or has got an answer.
-    last_active: u32,
-}
-
-/// A command, and the cluster after it.
-pub(crate) struct Observation<'a> {
-    pub(crate) at: u32,
-    pub(crate) step: usize,
-    pub(crate) command: &'a str,
-    pub(crate) effects: &'a [String],
-    pub(crate) reasons: &'a [String],
-    /// The nodes that have sent the first request of a ballot in this command.
-    pub(crate) opened: Vec<(NodeId, String)>,
-    pub(crate) has_leaders: bool,
-    pub(crate) has_client: bool,
-    pub(crate) leader: Option<(NodeId, String)>,
-    pub(crate) serving: NodeSet,
-    /// The nodes that could lead now: the running voters. There are none if a link is cut, or if they are no quorum.
-    pub(crate) able: NodeSet,
-    pub(crate) call: Option<Progress>,
-}
-
-/// The last command of the client that has buttons on the page.
-#[derive(Clone, Debug)]
-pub(crate) struct Progress {
-    pub(crate) command: String,
-    /// The node to which it was sent last, and the position of this request.
-    pub(crate) node: String,
-    pub(crate) at: usize,
-    pub(crate) has_failed: bool,
-    /// Whether any node has answered it.
-    pub(crate) is_answered: bool,
+    clients: Clients,
+    /// If the last commands have only changed links: their time, and the timeline before them.
+    before_links: Option<(u32, Box<Self>)>,
 }
 
 impl Timeline {
+    /// A split takes a command for each link. So commands that change links at the same time count as one: each of them
+    /// begins with the timeline before the first.
     pub(crate) fn see(&mut self, seen: &Observation<'_>) {
-        self.last_candidate.take_if(|last| !seen.able.contains(*last));
-        self.see_command(seen);
+        let changes_links = matches!(seen.command.split(' ').next(), Some("cut" | "heal"));
+        if let Some((_, before)) = self.before_links.take().filter(|(at, _)| changes_links && *at == seen.at) {
+            *self = *before;
+        }
+        let before = changes_links.then(|| (seen.at, Box::new(self.clone())));
+        self.follow(seen);
+        self.before_links = before;
+    }
+
+    /// The request of a client that is due next.
+    pub(crate) fn next_attempt(&self, timing: Timing) -> Option<Attempt> {
+        let is_down = self.outages.back().is_some_and(|outage| outage.ended.is_none());
+        self.clients.next(&self.cluster, timing, self.working.filter(|_| is_down))
+    }
+
+    fn follow(&mut self, seen: &Observation<'_>) {
+        let reach = &seen.now.reach;
+        self.last_candidate.take_if(|last| !reach.cut.is_empty() || !reach.can_win(*last));
+        let fault = fault(seen, &self.cluster);
+        let is_fault = fault.is_some();
+        if let Some((kind, text)) = fault {
+            self.moments.add_turn(seen, kind, text);
+        }
+        self.see_timer(seen);
         for ballot in &seen.opened {
             if self.opened.insert(ballot.clone()) {
                 self.see_ballot(seen, ballot);
             }
         }
-        self.see_leader(seen);
-        let is_of_leader = |it: &str| seen.leader.as_ref().is_some_and(|(node, _)| it.starts_with(&node.to_string()));
-        for reason in seen.reasons {
-            let is_of_fail_over = [" ignores ", " again.", "s a no-op"].iter().any(|words| reason.contains(words));
-            if is_of_fail_over || (reason.contains(" skips ") && is_of_leader(reason)) {
-                self.add(seen, "note", reason.clone());
-            }
-        }
-        for output in seen.effects.iter().filter_map(|effect| effect.strip_prefix("output")) {
-            if let Some((node, value)) = output.trim().split_once(" learned ").filter(|_| !seen.has_leaders) {
-                self.add(seen, "answer", format!("{node} has learned {value}."));
-            }
-        }
-        self.see_client(seen);
+        self.see_leaders(seen);
+        self.see_outage(seen, is_fault);
+        self.see_reasons(seen);
+        self.see_clients(seen);
+        self.see_status(seen, is_fault);
+        self.cluster = seen.now.clone();
     }
 
-    /// When the client sends next, to which node, and whether it repeats its last command. The client stands beside the
-    /// leader, and knows each new one at once. So an outage contains only the time that the nodes need.
-    pub(crate) fn next_call(&self, Timing { timeout, delay }: Timing) -> Option<(u32, NodeId, bool)> {
-        let leader = self.leader.as_ref()?.0;
-        let waiting = self.call.as_ref().filter(|call| !call.is_answered);
-        let pause = match waiting {
-            Some(call) if call.has_failed || call.node != leader.to_string() => delay,
-            Some(_) => timeout + 4 * delay,
-            None if self.outages.back().is_some_and(|outage| outage.ended.is_none()) => 0,
-            None => PAUSE,
-        };
-        Some((self.last_active + pause, leader, waiting.is_some()))
-    }
-
-    fn see_command(&mut self, seen: &Observation<'_>) {
-        let leads = |serving: NodeSet, node| serving.iter().any(|it| it.to_string() == node);
-        let (kind, text) = match *seen.command.split(' ').collect::<Vec<_>>() {
-            ["crash", node, ..] => {
-                ("crash", format!("{}{node} crashes.", if leads(self.serving, node) { "The leader " } else { "" }))
+    fn see_timer(&mut self, seen: &Observation<'_>) {
+        let ["fire", node, timer] = *seen.command.split(' ').collect::<Vec<_>>() else { return };
+        let reach = &seen.now.reach;
+        let can_win = reach.candidates().iter().any(|it| it.to_string() == node);
+        let text = match timer {
+            _ if seen.effects.is_empty() => return,
+            "Retry" => format!("The timer of {node} runs out, so it tries again."),
+            "Election" if seen.now.leads(node) || !seen.has_leaders => return,
+            "Election" if self.cluster.leads(node) => {
+                format!("No {} has answered the leader {node} in time, so it steps down.", reach.quorum())
             }
-            ["restart", node] => ("note", format!("{node} restarts with what is on its disk.")),
-            ["fire", ..] if seen.effects.is_empty() => return,
-            ["fire", node, "Retry"] => ("timeout", format!("The timer of {node} runs out, so it tries again.")),
-            ["fire", node, "Election"] if leads(seen.serving, node) || !seen.has_leaders => return,
-            ["fire", node, "Election"] if leads(self.serving, node) => {
-                ("timeout", format!("No quorum has answered the leader {node} in time, so it steps down."))
+            "Election" if !can_win => {
+                format!("The election timer of {node} runs out, but it cannot reach a {}.", reach.quorum())
             }
-            ["fire", node, "Election"] => {
+            "Election" => {
                 self.outage().into_iter().for_each(|outage| _ = outage.noticed.get_or_insert(seen.at));
                 let asks = seen.effects.iter().any(|it| it.contains("  Probe ") || it.contains("  PreVote "));
                 let asks = if asks { " It asks whether the others miss a leader too." } else { "" };
-                ("timeout", format!("The election timer of {node} runs out.{asks}"))
+                format!("The election timer of {node} runs out.{asks}")
             }
             _ => return,
         };
-        self.add(seen, kind, text);
+        self.moments.add(seen, "timeout", text);
     }
 
     fn see_ballot(&mut self, seen: &Observation<'_>, (node, ballot): &(NodeId, String)) {
@@ -128,62 +111,131 @@ impl Timeline {
         let running = self.last_candidate.replace(*node).filter(|_| seen.has_leaders && is_after_timeout);
         self.elections += 1;
         self.needless += usize::from(running.is_some());
-        let needless = |why| ("needless", format!("{node} begins a needless election in {ballot}: {why}."));
+        let reach = &seen.now.reach;
+        // The texts without a ballot repeat, so each takes only one line.
+        let needless = |why| ("needless", format!("{node} begins a needless election: {why}."));
         let (kind, text) = match running {
             Some(last) if self.has_candidate_led => needless(format!("the leader {last} has not failed")),
             Some(last) if last == *node => needless("it has given up its last one".to_owned()),
             Some(last) => needless(format!("{last} is already a candidate")),
+            None if !reach.is_quorum(reach.answering(*node)) => {
+                ("election", format!("{node} begins a new ballot, but no {} can answer.", reach.quorum()))
+            }
             None if seen.has_leaders => ("election", format!("{node} begins an election in {ballot}.")),
             None => ("election", format!("{node} begins the ballot {ballot}.")),
         };
         self.has_candidate_led = false;
-        self.add(seen, kind, text);
+        self.moments.add(seen, kind, text);
     }
 
-    fn see_leader(&mut self, seen: &Observation<'_>) {
-        let has_crashed = self.serving != seen.serving && seen.command.starts_with("crash ");
-        self.serving = seen.serving;
-        if seen.leader.is_none() && seen.has_client {
-            // A leader that steps down has been unable to answer for some time.
-            let is_waiting = self.call.as_ref().is_some_and(|call| !call.is_answered);
-            self.begin_outage(if is_waiting && !has_crashed { self.first_sent } else { seen.at });
+    /// Announces each leader once, when it is elected.
+    fn see_leaders(&mut self, seen: &Observation<'_>) {
+        let (before, leaders) = (self.cluster.leaders.clone(), &seen.now.leaders);
+        for leader in leaders.iter().filter(|leader| !before.contains(leader)) {
+            (self.last_candidate, self.has_candidate_led) = (Some(leader.node), true);
+            self.newest = self.newest.max(Some(leader.ballot));
+            self.outage().into_iter().for_each(|outage| outage.elected = Some(seen.at));
+            self.moments.add(seen, "leader", format!("{} leads in {}.", leader.node, leader.shown));
         }
-        if self.leader == seen.leader {
-            return;
+        if leaders.iter().any(|leader| !before.contains(leader))
+            && let Some(text) = rivals(seen)
+        {
+            self.moments.add(seen, "rivals", text);
         }
-        self.leader.clone_from(&seen.leader);
-        let Some((node, ballot)) = &seen.leader else { return };
-        (self.last_candidate, self.has_candidate_led) = (Some(*node), true);
-        self.outage().into_iter().for_each(|outage| outage.elected = Some(seen.at));
-        self.add(seen, "leader", format!("{node} leads in {ballot}."));
+        let has_left = |node: NodeId| leaders.iter().all(|leader| leader.node != node);
+        for old in before.iter().filter(|old| has_left(old.node) && Some(old.ballot) < self.newest) {
+            if seen.command.starts_with("deliver ") {
+                self.moments.add(seen, "note", format!("{} finds out that it is replaced, and steps down.", old.node));
+            }
+        }
     }
 
-    fn see_client(&mut self, seen: &Observation<'_>) {
-        let before = std::mem::replace(&mut self.call, seen.call.clone());
-        let Some(call) = &seen.call else { return };
-        let before = before.filter(|before| before.command == call.command);
-        if before.as_ref().is_none_or(|before| before.at != call.at) {
-            self.last_active = seen.at;
-            match &before {
-                Some(before) if !before.is_answered => {
-                    self.begin_outage(self.first_sent);
-                    self.add(
-                        seen,
-                        "note",
-                        format!("The client has no answer to {}, so it sends it again.", call.command),
-                    );
+    fn see_outage(&mut self, seen: &Observation<'_>, is_fault: bool) {
+        let newest = seen.now.leaders.last().filter(|leader| Some(leader.ballot) == self.newest);
+        let working = newest.map(|leader| leader.node).filter(|node| seen.now.reach.can_choose(*node));
+        let before = std::mem::replace(&mut self.working, working);
+        if working.is_none() && seen.has_client {
+            // A leader that steps down without a fault has been unable to answer for some time.
+            let mut senders = seen.now.senders.iter().filter(|_| !is_fault);
+            let waiting = senders.find(|sender| sender.waiting().is_some_and(|call| Some(call.node) == before));
+            let since = waiting.and_then(|sender| self.clients.waits_since(sender.name));
+            self.begin_outage(since.unwrap_or(seen.at));
+        }
+    }
+
+    /// Takes the reasons that are a part of a fail-over, and the results of a protocol without a leader.
+    fn see_reasons(&mut self, seen: &Observation<'_>) {
+        let is_of_leader = |reason: &str| reason.split(' ').next().is_some_and(|node| seen.now.leads(node));
+        for reason in seen.reasons {
+            let is_of_fail_over =
+                [" ignores ", " again.", "s a no-op", " too few"].iter().any(|it| reason.contains(it));
+            if is_of_fail_over || (reason.contains(" skips ") && is_of_leader(reason)) {
+                self.moments.add(seen, "note", reason.clone());
+            }
+        }
+        for output in seen.effects.iter().filter_map(|effect| effect.strip_prefix("output")) {
+            if let Some((node, value)) = output.trim().split_once(" learned ").filter(|_| !seen.has_leaders) {
+                self.moments.add(seen, "answer", format!("{node} has learned {value}."));
+            }
+        }
+    }
+
+    fn see_clients(&mut self, seen: &Observation<'_>) {
+        for sender in &seen.now.senders {
+            let (name, is_alone) = (sender.name, sender.side == seen.now.reach.nodes);
+            match self.clients.see(sender, &self.cluster, seen) {
+                Some(News::Sends(call)) if !seen.now.reach.can_choose(call.node) => {
+                    let (command, node, quorum) = (&call.command, call.node, seen.now.reach.quorum());
+                    let text =
+                        format!("Client {name} sends {command} to {node}, but no {quorum} can vote for it there.");
+                    self.moments.add(seen, "note", text);
                 }
-                _ => self.first_sent = seen.at,
+                Some(News::Repeats { call, is_timeout }) => {
+                    if is_timeout && self.working == Some(call.node) {
+                        self.begin_outage(self.clients.waits_since(name).unwrap_or(seen.at));
+                    }
+                    let (command, node) = (&call.command, call.node);
+                    let text = format!("Client {name} has no answer to {command}, so it sends it again, to {node}.");
+                    self.moments.add(seen, "note", text);
+                }
+                // An answer that was on its way at the fault does not end the outage.
+                Some(News::Answered { call, waited }) if self.working == Some(call.node) => {
+                    if let Some(outage) = self.outage() {
+                        outage.ended = Some(seen.at);
+                        let length = seen.at - outage.since;
+                        let again = if is_alone {
+                            "an answer again".to_owned()
+                        } else {
+                            format!("an answer from {}", call.node)
+                        };
+                        let text = format!("Client {name} gets {again}, after an outage of {length} ms.");
+                        self.moments.add_turn(seen, "answer", text);
+                    } else if let Some(waited) = waited {
+                        let text = format!("Client {name} gets its answer to {}, after {waited} ms.", call.command);
+                        self.moments.add(seen, "answer", text);
+                    }
+                }
+                Some(News::Sends(_) | News::Answered { .. }) | None => {}
             }
         }
-        if call.is_answered && !before.is_some_and(|before| before.is_answered) {
-            self.last_active = seen.at;
-            if let Some(outage) = self.outage() {
-                outage.ended = Some(seen.at);
-                let length = seen.at - outage.since;
-                self.add(seen, "answer", format!("The client gets an answer again, after an outage of {length} ms."));
+    }
+
+    fn see_status(&mut self, seen: &Observation<'_>, is_fault: bool) {
+        let has_needless = self.needless_before < self.needless;
+        let down = self.outage().map(|outage| Down { is_noticed: outage.noticed.is_some(), has_needless });
+        let status = Status::of(seen, self.working, down);
+        // The moments of timers and candidates already say how an election goes on.
+        let goes_on = !is_fault && status.cause == Some(Cause::Election) && status.cause == self.status.cause;
+        if status.cause.is_some() && status != self.status && !goes_on {
+            // A slider passes many values, and only the last one matters.
+            let is_setting = status.cause == Some(Cause::Timeout) && status.cause == self.status.cause;
+            if is_setting {
+                self.moments.reword(&self.status.text, &status.text);
+            } else {
+                self.moments.add(seen, "down", status.text.clone());
             }
         }
+        self.status = status;
     }
 
     /// The outage that has not ended yet.
@@ -193,23 +245,24 @@ impl Timeline {
 
     fn begin_outage(&mut self, since: u32) {
         if self.outage().is_none() {
+            self.needless_before = self.needless;
             push(&mut self.outages, Outage { since, noticed: None, elected: None, ended: None });
         }
     }
-
-    fn add(&mut self, seen: &Observation<'_>, kind: &'static str, text: String) {
-        push(&mut self.moments, Moment { at: seen.at, step: seen.step, kind, text });
-    }
 }
 
-fn push<T>(last: &mut VecDeque<T>, new: T) {
-    last.push_back(new);
-    if KEPT < last.len() {
-        last.pop_front();
+/// Says why several leaders do no harm, if there are several.
+fn rivals(seen: &Observation<'_>) -> Option<String> {
+    let (newest, older) = seen.now.leaders.split_last().filter(|(_, older)| !older.is_empty())?;
+    let all: Vec<String> = older.iter().chain([newest]).map(|leader| leader.node.to_string()).collect();
+    let both =
+        format!("{} {} believe that they lead.", joined(&all, "and"), if all.len() == 2 { "both" } else { "all" });
+    if !seen.is_correct {
+        return Some(both);
     }
+    let (node, ballot, quorum) = (newest.node, &newest.shown, seen.now.reach.quorum());
+    let has = if ballot.starts_with('t') { "reached its term" } else { "promised its ballot" };
+    Some(format!(
+        "{both} Only {node} can get a new command chosen: a {quorum} has {has} {ballot}, and refuses lower ones."
+    ))
 }
-
-/// The time between an answer and the next command of the client.
-const PAUSE: u32 = 60;
-/// The number of moments and of outages that the page gets. With all of them, a long run would get slow.
-const KEPT: usize = 60;

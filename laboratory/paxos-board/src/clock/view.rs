@@ -1,5 +1,7 @@
 //! What the page shows of a clock. All times are milliseconds since the clock was started.
 
+use std::collections::VecDeque;
+
 use serde::Serialize;
 
 use super::Timing;
@@ -17,6 +19,8 @@ pub struct Time {
     pub countdowns: Vec<Countdown>,
     /// The last moments that matter, oldest first.
     pub moments: Vec<Moment>,
+    /// Whether the service is up. If it is down: why, and what would end the outage. Empty if there is nothing to say.
+    pub status: String,
     /// The last outages, oldest first.
     pub outages: Vec<Outage>,
     /// The number of elections that have begun.
@@ -53,22 +57,26 @@ pub struct Moment {
     pub at: u32,
     /// The position of its command, from 1.
     pub step: usize,
-    /// `crash`, `timeout`, `election`, `needless`, `leader`, `answer` or `note`.
+    /// `crash`, `cut`, `repair`, `down`, `timeout`, `election`, `needless`, `leader`, `rivals`, `answer` or `note`.
     pub kind: &'static str,
     /// What has happened, in one or two sentences.
     pub text: String,
+    /// How often it has happened.
+    pub times: usize,
+    /// When it has happened again, for the last few times.
+    pub again: VecDeque<u32>,
 }
 
-/// A time in which the client gets no answer. It begins when the leader crashes, or with a command that gets no answer in
-/// time.
+/// A time in which no client gets an answer. It begins when no leader reaches a quorum, or with a command that gets no answer
+/// in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Outage {
     /// When it has begun.
     pub since: u32,
-    /// When the first election timer has fired.
+    /// When the first election timer has fired at a node that reaches a quorum.
     pub noticed: Option<u32>,
     /// When the last leader was elected.
     pub elected: Option<u32>,
-    /// When the client has got an answer again.
+    /// When a client has got an answer again.
     pub ended: Option<u32>,
 }

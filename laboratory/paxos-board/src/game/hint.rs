@@ -146,10 +146,13 @@ impl<V: Decree> Game<V> {
 
 /// What the next command of a script does.
 fn announced(next: &str) -> String {
-    match next {
-        "sync" => "Next, all disks sync.".to_owned(),
-        "deliver" => "Next, all messages arrive that are on their way now.".to_owned(),
-        "stabilize" => "Next, all disks sync and all messages arrive.".to_owned(),
+    match *next.splitn(4, ' ').collect::<Vec<_>>() {
+        ["sync"] => "Next, all disks sync.".to_owned(),
+        ["deliver"] => "Next, all messages arrive that are on their way now.".to_owned(),
+        ["stabilize"] => "Next, all disks sync and all messages arrive.".to_owned(),
+        ["fire", node, timer] => format!("Next, the {timer} timer of {node} fires."),
+        ["request", node, "propose", value] => format!("Next, a client asks {node} to propose {value}."),
+        ["drop", from, to, _] => format!("Next, a message from {from} to {to} is lost."),
         _ => format!("The next step is “{next}”. You can also do something else."),
     }
 }

@@ -6,6 +6,8 @@ use paxos_process::NodeId;
 use super::{Decree, Game};
 use crate::{
     Client, Table,
+    application::Sender,
+    clock::{Leader, Situation},
     table::{Row, table},
     words::last,
 };
@@ -33,9 +35,31 @@ impl<V: Decree> Game<V> {
     }
 
     pub(super) fn client(&self, most: usize) -> Option<Client> {
+        let (application, now) = (&self.seen.story.as_ref()?.application, self.situation());
+        let caller = |sender: &Sender| {
+            application.caller(sender, now.leader_of(sender.side).map(|leader| now.reach.can_choose(leader)))
+        };
+        let callers = now.senders.iter().filter(|sender| !sender.has_left()).map(caller).collect();
+        Some(application.client(self.best_receiver()?, self.seen.number.saturating_add(1), most, callers))
+    }
+
+    pub(super) fn situation(&self) -> Situation {
+        let (story, reach) = (self.seen.story.as_ref(), self.reach());
+        let leader = |node: NodeId| {
+            let ballot = self.world.leads(node).filter(|_| story.is_some_and(|story| story.serves(node)))?;
+            Some(Leader { node, ballot, shown: self.kind.ballot(ballot) })
+        };
+        let mut leaders: Vec<Leader> = reach.running.iter().filter_map(leader).collect();
+        leaders.sort_by_key(|leader| leader.ballot);
+        let senders =
+            story.zip(self.best_receiver()).map(|(story, node)| story.application.senders(&reach.sides(), node));
+        Situation { reach, leaders, senders: senders.unwrap_or_default() }
+    }
+
+    /// The newest leader, or else a running node.
+    fn best_receiver(&self) -> Option<NodeId> {
         let rank = |node: &NodeId| (self.world.is_up(*node), self.world.leads(*node));
-        let node = self.seen.nodes.keys().rev().copied().max_by_key(rank)?;
-        Some(self.seen.story.as_ref()?.application.client(node, self.seen.number.saturating_add(1), most))
+        self.seen.nodes.keys().rev().copied().max_by_key(rank)
     }
 
     pub(super) fn text(&self, id: NodeId) -> Option<String> {

@@ -1,12 +1,13 @@
 //! The messages in flight, and the links between the nodes.
 
-use paxos_messages::Phase;
+use paxos_messages::{Phase, Slot};
 use paxos_process::NodeId;
 use paxos_sim::{Choice, Packet};
 
 use super::{Decree, Game};
 use crate::{
-    Action, Envelope,
+    Action, Envelope, Side,
+    reach::Reach,
     words::{meaning, shown},
 };
 
@@ -52,6 +53,23 @@ impl<V: Decree> Game<V> {
         let found = number.or_else(|| all.iter().find(|name| *name == wanted));
         let found = found.or_else(|| all.iter().find(|name| name.starts_with(wanted)));
         found.map_or_else(|| command.to_owned(), |name| format!("{verb} {name}"))
+    }
+
+    pub(super) fn reach(&self) -> Reach {
+        let first = self.world.setting().quorums;
+        let quorums = self.configuration().map_or(first, |_| self.seen.voters.of_slot(Slot::END));
+        Reach {
+            nodes: first.members(),
+            running: first.members().iter().filter(|node| self.world.is_up(*node)).collect(),
+            cut: self.seen.cut.clone(),
+            quorums: self.shows_chosen.then_some(quorums),
+        }
+    }
+
+    pub(super) fn sides(&self) -> Vec<Side> {
+        let reach = self.reach();
+        let sides = reach.sides();
+        sides.iter().filter(|_| 1 < sides.len()).map(|side| reach.side(*side)).collect()
     }
 
     pub(super) fn links(&self) -> Vec<Action> {

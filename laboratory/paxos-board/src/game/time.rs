@@ -2,14 +2,12 @@
 
 use std::borrow::Cow;
 
-use paxos_messages::Slot;
-use paxos_process::{NodeId, NodeSet};
 use paxos_sim::Choice;
 
 use super::{Decree, Game};
 use crate::{
     Timing,
-    clock::{Clock, Due, Observation, Stamp, UnderWay, without_stamp},
+    clock::{Attempt, Clock, Due, Observation, Stamp, UnderWay, without_stamp},
 };
 
 impl<V: Decree> Game<V> {
@@ -18,7 +16,8 @@ impl<V: Decree> Game<V> {
         let begin = || {
             let mut clock = Clock::default();
             clock.note(self.under_way(), &[]);
-            clock.timeline.see(&Observation { effects: &[], reasons: &[], opened: Vec::new(), ..self.observe(0, "") });
+            let seen = Observation { effects: &[], reasons: &[], opened: Vec::new(), ..self.observe(&clock, "") };
+            clock.timeline.see(&seen);
             Cow::Owned(clock)
         };
         self.clock.as_ref().map_or_else(begin, Cow::Borrowed)
@@ -28,7 +27,8 @@ impl<V: Decree> Game<V> {
     pub(super) fn keep_time(&mut self, mut clock: Clock, command: &str) {
         Stamp::of(command).into_iter().for_each(|stamp| clock.advance(stamp));
         clock.note(self.under_way(), &self.seen.timers_set);
-        clock.timeline.see(&self.observe(clock.now, without_stamp(command)));
+        let seen = self.observe(&clock, without_stamp(command));
+        clock.timeline.see(&seen);
         self.clock = Some(clock);
     }
 
@@ -39,10 +39,11 @@ impl<V: Decree> Game<V> {
         let is_held =
             |due| matches!(due, Due::Message(at) if messages.get(at).is_some_and(|it| held.contains(&it.words())));
         let next = clock.agenda(timing).filter(|(_, due)| !is_held(*due)).min_by_key(|(at, _)| *at);
-        let call = clock.timeline.next_call(timing).filter(|(at, ..)| next.is_none_or(|(other, _)| *at < other));
+        let call = clock.timeline.next_attempt(timing).filter(|call| next.is_none_or(|(other, _)| call.at < other));
         let (at, command) = match (call, next) {
-            (Some((at, node, is_again)), _) => {
-                (at, format!("request {node} propose {}", self.seen.story.as_ref()?.application.command(is_again)))
+            (Some(Attempt { at, client, node, is_again }), _) => {
+                let command = self.seen.story.as_ref()?.application.command(client, is_again);
+                (at, format!("request {node} propose {command}"))
             }
             (None, Some((at, Due::Message(index)))) => (at, self.end_of_trip(index)),
             (None, Some((at, Due::Sync(node)))) => (at, format!("sync {node}")),
@@ -71,34 +72,22 @@ impl<V: Decree> Game<V> {
         }
     }
 
-    /// See [`Observation::able`].
-    fn able(&self) -> NodeSet {
-        let nodes = || self.seen.nodes.keys().copied();
-        let is_cut = |from, to| from != to && self.world.obstacle(&Choice::Heal(from, to)).is_none();
-        let quorums =
-            self.configuration().map_or(self.world.setting().quorums, |_| self.seen.voters.of_slot(Slot::END));
-        let running = quorums.members().iter().filter(|node| self.world.is_up(*node)).collect();
-        let is_whole = !nodes().any(|from| nodes().any(|to| is_cut(from, to)));
-        if is_whole && quorums.is_phase1(running) && quorums.is_phase2(running) { running } else { NodeSet::EMPTY }
-    }
-
-    fn observe<'a>(&'a self, at: u32, command: &'a str) -> Observation<'a> {
-        let (story, nodes) = (self.seen.story.as_ref(), || self.seen.nodes.keys().copied());
-        let serves = |node: &NodeId| self.world.is_up(*node) && story.is_some_and(|story| story.serves(*node));
-        let leader = nodes().filter(serves).filter_map(|node| Some((self.world.leads(node)?, node))).max();
+    fn observe<'a>(&'a self, clock: &Clock, command: &'a str) -> Observation<'a> {
+        let story = self.seen.story.as_ref();
         Observation {
-            at,
+            at: clock.now,
             step: self.ends.len(),
+            timing: clock.timing,
             command,
             effects: &self.effects,
             reasons: story.map_or(&[], |story| &story.reasons),
+            moved: &self.seen.moved,
             opened: self.seen.opened.iter().map(|(node, ballot)| (*node, self.kind.ballot(*ballot))).collect(),
             has_leaders: self.kind.has_leader(),
-            leader: leader.map(|(ballot, node)| (node, self.kind.ballot(ballot))),
-            serving: nodes().filter(serves).collect(),
-            able: self.able(),
             has_client: story.is_some(),
-            call: story.and_then(|story| story.application.progress()),
+            is_correct: story.is_some_and(|story| story.is_correct),
+            lost_disks: self.seen.lost_disks,
+            now: self.situation(),
         }
     }
 }

@@ -78,14 +78,15 @@ impl<V: Decree> Seen<V> {
                 node.before_crash.append(&mut node.learned);
                 node.installed = None;
             }
-            Happening::Lost(node) => self.node(node).disk.clear(),
+            Happening::Lost(node) => {
+                self.node(node).disk.clear();
+                self.lost_disks.insert(node);
+            }
+            Happening::Cut(from, to) => _ = self.cut.insert((from, to)),
+            Happening::Healed(from, to) => _ = self.cut.remove(&(from, to)),
             Happening::Fact(node, fact) => self.fact(node, fact),
             Happening::TimerSet(node, timer) => self.timers_set.push((node, timer.to_string())),
-            Happening::Fired(..)
-            | Happening::Told(..)
-            | Happening::Restarted(..)
-            | Happening::Cut(..)
-            | Happening::Healed(..) => {}
+            Happening::Fired(..) | Happening::Told(..) | Happening::Restarted(..) => {}
         }
     }
 

@@ -1,7 +1,7 @@
 //! The sentences that say why a node of a log proposes, refuses, learns or waits.
 
 use paxos_members::Change;
-use paxos_messages::{Slot, Vote};
+use paxos_messages::{Ballot, Slot, Vote};
 use paxos_process::{NodeId, NodeSet};
 use paxos_sim::SlotVoters;
 
@@ -111,28 +111,49 @@ impl Story {
     }
 
     pub(super) fn why_it_learns(&self, node: NodeId, slot: Slot, value: &str, voters: &SlotVoters) -> Option<String> {
-        let Cause::Message { from, text, .. } = &self.cause else { return None };
-        let (message, so) = (Message(text), self.so());
-        if message.kind() == "Accepted" {
+        let Cause::Message { text, .. } = &self.cause else { return None };
+        let so = self.so();
+        if Message(text).kind() == "Accepted" {
             let (_, nodes) = self.quorum(node, slot, voters).filter(|(proposed, _)| *proposed == value)?;
             return Some(format!(
                 "{node} has the votes of {nodes} for {value} in {slot}, {so} it has learned this value."
             ));
         }
-        let (ballot, mark) = message.ballot().zip(message.mark()).filter(|(_, mark)| slot < *mark && *from != node)?;
-        let reported = format!("{from} reports that all slots below {mark} are chosen");
-        if self.kind.name == "raft" {
-            return Some(format!("{reported}, {so} {node} learns its entry {value} in {slot}."));
-        }
+        let (reported, ballot) = self.mark_above(node, slot)?;
         let voted = self.votes.get(&(node, slot)).filter(|vote| vote.value == value)?.ballot;
-        if voted == ballot {
-            Some(format!("{reported}. {node} has voted in {slot} in the same ballot {ballot}, {so} it learns {value}."))
+        // A correct node can also have the value from a `Learn`.
+        (!self.is_correct && voted < ballot).then(|| {
+            format!("{reported}. {node} learns {value} in {slot}, for which it voted in {voted}, before {ballot}.")
+        })
+    }
+
+    /// Whether the mark of the last message and the vote of `node` show that `value` is chosen in `slot`.
+    pub(super) fn learns_from_mark(&self, node: NodeId, slot: Slot, value: &str) -> bool {
+        let Some((_, ballot)) = self.mark_above(node, slot) else { return false };
+        let vote = self.votes.get(&(node, slot));
+        self.kind.name == "raft" || vote.is_some_and(|vote| vote.value == value && vote.ballot == ballot)
+    }
+
+    /// One sentence for all slots that `node` [has learned from the mark](Self::learns_from_mark) of the last message.
+    pub(super) fn why_it_learns_marked(&self, node: NodeId) -> Option<String> {
+        let learned = &self.marked;
+        let (reported, ballot) = self.mark_above(node, learned.first()?.0)?;
+        let slots = learned.iter().map(|(slot, _)| slot.to_string()).collect::<Vec<_>>().join(", ");
+        let values = learned.iter().map(|(_, value)| value.as_str()).collect::<Vec<_>>().join(", ");
+        let so = self.so();
+        Some(if self.kind.name == "raft" {
+            format!("{reported}, {so} {node} learns what it has stored in {slots}: {values}.")
         } else {
-            // A correct node can also have the value from a `Learn`.
-            (!self.is_correct && voted < ballot).then(|| {
-                format!("{reported}. {node} learns {value} in {slot}, for which it voted in {voted}, before {ballot}.")
-            })
-        }
+            format!("{reported}. {node} has voted in {slots} in the same ballot {ballot}, {so} it learns {values}.")
+        })
+    }
+
+    /// If the last message to `node` has a mark above `slot`: what it reports, and its ballot.
+    fn mark_above(&self, node: NodeId, slot: Slot) -> Option<(String, Ballot)> {
+        let Cause::Message { from, text, .. } = &self.cause else { return None };
+        let (ballot, mark) = Message(text).ballot().zip(Message(text).mark())?;
+        (slot < mark && *from != node)
+            .then(|| (format!("{from} reports that all slots below {mark} are chosen"), ballot))
     }
 
     /// A leader has refused a request for now. In the log of the labs, each such refusal has only one possible cause.

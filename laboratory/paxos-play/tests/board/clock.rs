@@ -7,18 +7,18 @@ use paxos_play::OFFER;
 use crate::{replayed, shown};
 
 /// A run as the page keeps it.
-struct Run {
+pub(crate) struct Run {
     replay: Replay,
-    script: String,
+    pub(crate) script: String,
     at: usize,
-    now: u32,
-    timing: Timing,
+    pub(crate) now: u32,
+    pub(crate) timing: Timing,
     held: Vec<String>,
-    view: View,
+    pub(crate) view: View,
 }
 
 impl Run {
-    fn new(script: &str) -> Self {
+    pub(crate) fn new(script: &str) -> Self {
         let (replay, timing) = (Replay::new(OFFER), Timing::default());
         let mut run =
             Self { replay, script: String::new(), at: 0, now: 0, timing, held: vec![], view: View::default() };
@@ -26,25 +26,25 @@ impl Run {
         run
     }
 
-    fn led(protocol: &str, nodes: usize) -> Self {
+    pub(crate) fn led(protocol: &str, nodes: usize) -> Self {
         Self::new(&format!(
             "protocol {protocol}\nnodes {nodes}\n{AT_ONCE}\nrequest n1 campaign\nstabilize\nsync  # at 0 ms"
         ))
     }
 
-    fn show(&mut self, more: &str) {
+    pub(crate) fn show(&mut self, more: &str) {
         self.script += &format!("{more}\n");
         let answer = self.replay.show(&self.script, None, &[]).expect("a script");
         assert_eq!(answer.problem, None, "{}", self.script);
         (self.at, self.view) = (answer.at, answer.view);
     }
 
-    fn act(&mut self, command: &str) {
+    pub(crate) fn act(&mut self, command: &str) {
         self.show(&format!("{command}  # at {} ms", self.now));
     }
 
     /// Lets this many milliseconds pass.
-    fn wait(&mut self, time: u32) {
+    pub(crate) fn wait(&mut self, time: u32) {
         self.now += time;
         for _ in 0..1_000 {
             let (until, held) = (Some(self.now), self.held.clone());
@@ -60,15 +60,15 @@ impl Run {
         panic!("time does not pass");
     }
 
-    fn time(&self) -> &Time {
+    pub(crate) fn time(&self) -> &Time {
         self.view.time.as_ref().expect("a clock")
     }
 
-    fn story(&self) -> String {
+    pub(crate) fn story(&self) -> String {
         self.time().moments.iter().map(|moment| format!("{}\n", moment.text)).collect()
     }
 
-    fn is_safe(&self) -> bool {
+    pub(crate) fn is_safe(&self) -> bool {
         self.view.invariants.iter().all(|light| light.broken_by.is_none())
     }
 }
@@ -153,7 +153,12 @@ fn the_successor_of_a_removed_leader_is_needed() {
 fn proposers_of_basic_paxos_try_again() {
     let mut run = Run::new(&format!("protocol basic\nnodes 3\n{AT_ONCE}\ncrash n2\ncrash n3\nrequest n1 propose a"));
     run.wait(700);
-    assert!(run.story().contains("n1 begins the ballot b3.1."), "{}", run.story());
+    assert!(
+        run.time().moments.iter().any(|it| it.text.starts_with("n1 begins a new ballot, but") && 2 <= it.times),
+        "{}",
+        run.story()
+    );
+    assert!(run.time().status.starts_with("No new ballot can succeed, because too few nodes run"));
     run.act("restart n2");
     run.wait(500);
     assert!(run.story().contains("n2 has learned a."), "{}", run.story());

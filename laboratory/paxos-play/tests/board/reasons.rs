@@ -72,6 +72,8 @@ fn play(script: &str, mut random: Random, given: &mut BTreeSet<&'static str>) {
             let Some((form, true)) = known else { panic!("{reason}\n{known:?}\n{run}") };
             given.insert(form);
         }
+        let marks = view.reasons.iter().filter(|reason| reason.contains(" in the same ballot "));
+        assert!(!command.starts_with("deliver n") || marks.count() <= 1, "one message gives one sentence\n{run}");
     }
 }
 
@@ -109,6 +111,13 @@ fn gaps<'a>(form: &str, text: &'a str) -> Option<Vec<&'a str>> {
         Some(gap)
     };
     parts.map(gap).collect()
+}
+
+/// Each slot of a list with its value. Only a change of members contains a comma.
+fn pairs<'a>(slots: &'a str, values: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let values: Vec<&str> = values.split(", ").filter(|value| !value.starts_with("window ")).collect();
+    assert_eq!(slots.split(", ").count(), values.len());
+    slots.split(", ").zip(values)
 }
 
 /// The numbers in a slot, a ballot or a term, to compare them.
@@ -237,7 +246,7 @@ impl Facts {
 type IsTrue = fn(&Facts, &[&str]) -> bool;
 
 /// The form of each reason, and when it is true. `, so` also stands for `, and`.
-const REASONS: [(&str, IsTrue); 27] = [
+const REASONS: [(&str, IsTrue); 28] = [
     ("The highest vote for _ in the promises_ is _ in _, from _, so _ proposes _ again.", |run, it| {
         it[2] == it[6] && run.is_highest(it, it[6])
     }),
@@ -286,13 +295,27 @@ const REASONS: [(&str, IsTrue); 27] = [
             && rank(it[4]) < rank(it[3])
             && run.delivered(it[0], usize::MAX).iter().all(|(slot, _)| slot != it[4])
     }),
-    ("_ reports that all slots below _ are chosen, so _ learns its entry _ in _.", |run, it| {
-        run.learns_by_mark(it, "t", it[4], it[3])
+    ("_ reports that all slots below _ are chosen, so _ learns what it has stored in _: _.", |run, it| {
+        pairs(it[3], it[4]).all(|(slot, value)| run.learns_by_mark(it, "t", slot, value))
     }),
     (
         "_ reports that all slots below _ are chosen. _ has voted in _ in the same ballot _, so it learns _.",
-        |run, it| run.learns_by_mark(it, it[4], it[3], it[5]) && run.has_voted(it[2], it[4], it[3], it[5]),
+        |run, it| {
+            pairs(it[3], it[5]).all(|(slot, value)| {
+                run.learns_by_mark(it, it[4], slot, value) && run.has_voted(it[2], it[4], slot, value)
+            })
+        },
     ),
+    ("_ had voted for _ in _, but these votes were too few. _ now learns that _ is chosen there.", |run, it| {
+        let has_stored = |node| {
+            run.ever(&format!("{node} writes A_ {} {}", it[2], it[1]))
+                || run.ever(&format!("{node} writes Appended _ {} of t", it[1]))
+        };
+        it[0].split(", ").all(has_stored)
+            && it[0].split(", ").any(|node| node == it[3])
+            && it[1] != it[4]
+            && run.now(&format!("{} {} is {}", it[3], it[2], it[4]))
+    }),
     ("_ reports that all slots below _ are chosen. _ learns _ in _, for which it voted in _, before _.", |run, it| {
         run.learns_by_mark(it, it[6], it[4], it[3])
             && run.has_voted(it[2], it[5], it[4], it[3])
