@@ -1,10 +1,13 @@
 //! The rules that the line `mutant` of a script names: a known wrong version, or what a student has picked in a lesson.
 //!
 //! A pick changes one slot. With `pick-s2-x`, `pick-s2-no-op` or `pick-s2-nothing`, n3 proposes this in s2 when it takes
-//! over. With `pick-s1-new-voters`, a node that has voted for a change takes its voters for s1.
+//! over. With `pick-s1-new-voters`, a node that has voted for a change takes its voters for s1. With `pick-s1-own-side`,
+//! a leader counts a majority of its own side in s1: of n1 and n2, or of n3, n4 and n5.
+
+use std::sync::Arc;
 
 use paxos_messages::Slot;
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
 
 use crate::{
     Command, Entry, Rules, Wrong,
@@ -29,6 +32,7 @@ fn picked(mutant: &str) -> Option<(Rules, &'static str)> {
     let slot = Slot(slot.parse::<u8>().ok()?.into());
     Some(match pick {
         "new-voters" => changes_early(slot),
+        "own-side" => counts_own_side(slot),
         "nothing" => proposes(slot, None),
         "no-op" => proposes(slot, Some(Entry::Noop)),
         letter => proposes(slot, Some(Entry::Command(Command::Letter(letter.parse().ok()?)))),
@@ -46,6 +50,15 @@ fn proposes(slot: Slot, value: Option<Entry>) -> (Rules, &'static str) {
         values
     });
     (rules, "in one slot, n3 follows your pick, whatever the promises report")
+}
+
+fn counts_own_side(picked: Slot) -> (Rules, &'static str) {
+    let sides = [NodeSet::first(2), NodeSet::first(5).difference(NodeSet::first(2))];
+    let counted = move |leader, slot| sides.into_iter().find(|side| slot == picked && side.contains(leader));
+    (
+        Rules { counted: Some(Arc::new(counted)), ..Rules::correct() },
+        "in one slot, a leader counts a majority of its own side",
+    )
 }
 
 fn changes_early(picked: Slot) -> (Rules, &'static str) {

@@ -44,6 +44,9 @@ pub struct Rules {
 
     pub voters: Arc<dyn Fn(Slot, &members::Log<'_>, u64) -> Option<NodeSet> + Send + Sync>,
     pub may_propose: Arc<dyn Fn(NodeSet, NodeSet) -> bool + Send + Sync>,
+
+    /// The nodes whose majority is enough for a leader in a slot, if these are not the voters. Only a lesson sets it.
+    pub(crate) counted: Option<Arc<dyn Fn(NodeId, Slot) -> Option<NodeSet> + Send + Sync>>,
 }
 
 impl Rules {
@@ -67,6 +70,7 @@ impl Rules {
             on_confirm: Arc::new(|_, _, _, _| Vec::new()),
             voters: Arc::new(members::voters),
             may_propose: Arc::new(members::may_propose),
+            counted: None,
         };
         rules
             .slots(slots::Acceptor::default(), slots::prepare, slots::accept)

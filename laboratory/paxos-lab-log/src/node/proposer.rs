@@ -114,7 +114,8 @@ impl Node {
     pub(super) fn on_accepted(&mut self, from: NodeId, ballot: Ballot, slot: Slot) {
         let Some(lead) = self.lead.as_mut().filter(|lead| lead.ballot == ballot) else { return };
         let Some((value, voted)) = lead.open.remove(&slot) else { return };
-        if self.voters(slot).is_some_and(|voters| is_majority(voters, voted.with(from))) {
+        let picked = self.rules.0.counted.as_ref().and_then(|counted| counted(self.id, slot));
+        if picked.or_else(|| self.voters(slot)).is_some_and(|voters| is_majority(voters, voted.with(from))) {
             self.log.learn(slot, value);
         } else if let Some(lead) = &mut self.lead {
             lead.open.insert(slot, (value, voted.with(from)));
