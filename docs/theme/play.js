@@ -4,7 +4,9 @@ for (const code of document.querySelectorAll("pre > code")) {
   const script = code.textContent ?? "";
   if (!/^protocol [a-z-]+$/m.test(script)) continue;
   const link = document.createElement("a");
-  link.href = `play.html#0:${encodeURIComponent(script)}`;
+  // The page notices a link that was cut short by the count of its lines.
+  const whole = `${script.trimEnd()}\n`;
+  link.href = `play.html#0:${encodeURIComponent(`# ${whole.split("\n").length - 1} lines\n${whole}`)}`;
   link.textContent = "Play this run";
   (code.closest("details") ?? code.parentElement)?.before(link);
 }

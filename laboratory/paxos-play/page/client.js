@@ -20,8 +20,10 @@ function call({ what, node, answer, failure, harm }) {
 export function client(view, hands) {
   get("client").hidden = view.client === null;
   if (view.client === null) return fill(get("client"));
-  const { node, next, letter, again, read, calls } = view.client;
+  const { node, read, calls, callers } = view.client;
   if (picked.instead !== node || !view.nodes.some(({ name }) => name === picked.node)) picked = { node, instead: node };
+  // No request crosses a split, so the client of the receiver's side sends it.
+  const { name: sender, next, letter, again } = callers.find(({ side }) => side.includes(picked.node)) ?? callers[0];
   const change = (/** @type {Event} */ event) => {
     picked.node = /** @type {HTMLSelectElement} */ (event.target).value;
     client(view, hands);
@@ -35,12 +37,12 @@ export function client(view, hands) {
     if (why === null) hands.act(`${request} propose ${next}${field.value}`);
     else hands.explain(why);
   };
-  fill(get("client"), el("form", { submit, class: "actions" }, el("h2", {}, "Client"), el("label", { hidden: !hands.needs("propose") }, el("code", {}, next), field),
+  fill(get("client"), el("form", { submit, class: "actions" }, el("h2", {}, view.sides.length > 0 ? "Clients" : "Client"), el("label", { hidden: !hands.needs("propose") }, el("code", {}, next), field),
     el("select", { change, hidden: !hands.needs("propose"), "aria-label": "Node that the client asks", "data-key": "receiver" },
       view.nodes.map(({ name }) => el("option", { value: name, selected: name === picked.node }, `to ${name}`))),
     el("button", { hidden: !hands.needs("propose"), "data-key": "send", "aria-disabled": down !== null && "true", class: hands.next === `${request} propose ${next}${letter}` ? "next" : "" }, "Send"),
     button("Send again", { command: `${request} propose ${again}`, why_not: again === null ? "the client has sent no command" : down }, hands),
     button("Read", { command: `${request} read ${read}`, why_not: down }, hands)),
   calls.length > 0 ? el("ul", { id: "calls", "aria-label": "The last calls" }, calls.slice(-3).map(call))
-    : el("p", { class: "note" }, `${next}${letter} is command 1 of client A: append ${letter} to the text.`));
+    : el("p", { class: "note" }, `${next}${letter} is command 1 of client ${sender}: append ${letter} to the text.`));
 }

@@ -24,7 +24,7 @@ export class Clock {
   due = 0;
   /** The settings that the student has changed, until a command records them. @type {Timing | null} */
   wanted = null;
-  /** The command of the student that the next tick adds. @type {string | null} */
+  /** The commands of the student that the next tick adds. @type {string[] | null} */
   added = null;
   /** Whether this tick is under way. */
   isAdding = false;
@@ -114,9 +114,9 @@ export class Clock {
     else if (end <= this.now) this.pause();
   }
 
-  /** Adds a command of the student, and lets the clock run. A second click before the answer does nothing. @param {string} command */
-  add(command) {
-    this.added ??= command;
+  /** Adds commands of the student, and lets the clock run. A second click before the answer does nothing. @param {string[]} commands */
+  add(commands) {
+    this.added ??= commands;
     this.start();
   }
 
@@ -126,7 +126,7 @@ export class Clock {
     // A command of the student and other settings make another future. So does the clock in a run that had none.
     const future = this.wanted !== null || !this.run.isTimed ? [] : null;
     this.isAdding = added !== null;
-    const { due, problem } = await this.run.tick(Math.floor(this.now), timing, added === null ? future : [this.stamped(added)])
+    const { due, problem } = await this.run.tick(Math.floor(this.now), timing, added?.map((command) => this.stamped(command)) ?? future)
       .catch((error) => ({ due: null, problem: String(error.message) }));
     const { answer } = this.run;
     if (added !== null) Object.assign(this, { added: null, isAdding: false });

@@ -3,6 +3,7 @@
 import { hasReceiver, link, network, selection } from "./buttons.js";
 import { client } from "./client.js";
 import { fill, get } from "./dom.js";
+import { ground } from "./ground.js";
 import { ring } from "./ring.js";
 import { slots } from "./slots.js";
 
@@ -59,12 +60,13 @@ export class Cluster {
 
   /** Shows the nodes and the table while the clock runs. `motion.js` draws the messages then. @param {Answer} answer */
   glance({ view, at }) {
-    const looks = JSON.stringify([view.links, view.nodes.map((it) => [it.up, it.leads, it.is_taking_over, it.role, it.promised, it.disk.at(-1)?.synced])]);
+    const looks = JSON.stringify([view.links, view.client === null, view.nodes.map((it) => [it.up, it.leads, it.is_taking_over, it.role, it.promised, it.disk.at(-1)?.synced])]);
     Object.assign(this, { view: { ...view, messages: [] }, voters: [], at });
     this.hands.next = null;
     document.body.dataset.nodes = String(view.nodes.length);
     slots(view, true);
     if (this.view && looks !== this.looks) ring(this.view, this.hands, [], false);
+    else ground(view);
     this.looks = looks;
   }
 

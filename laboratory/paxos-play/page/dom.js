@@ -1,4 +1,4 @@
-// Elements from plain data. Text always becomes a text node, so what a student types never becomes part of the page.
+// Elements from plain data, and what the browser remembers. Text always becomes a text node, so what a student types never becomes part of the page.
 
 /**
  * @typedef {string | Node | false | null | undefined} Child
@@ -36,6 +36,30 @@ export function get(id) {
   const element = document.getElementById(id);
   if (!element) throw new Error(`the page has no element ${id}`);
   return element;
+}
+
+/** A click is lost if the text of its button is replaced before the release. @param {string} id @param {string} text */
+export function label(id, text) {
+  if (get(id).textContent !== text) get(id).textContent = text;
+}
+
+/** The list that the browser has stored under this key, if it can. @param {string} key @returns {string[]} */
+export function recall(key) {
+  try {
+    const list = JSON.parse(localStorage.getItem(key) ?? "[]");
+    return Array.isArray(list) ? list : [];
+  } catch {
+    return [];
+  }
+}
+
+/** @param {string} key @param {string[]} list */
+export function remember(key, list) {
+  try {
+    localStorage.setItem(key, JSON.stringify(list));
+  } catch {
+    // A file without an address of its own can store nothing.
+  }
 }
 
 /** Replaces the content of `parent`. What a student has typed or opened there stays. The focus stays on the element with

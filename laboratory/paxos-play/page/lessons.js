@@ -1,17 +1,19 @@
 // The lessons. Each is a script with a goal that the page can check. The program behind the page reports the facts.
 
-import { el, fill } from "./dom.js";
+import { el, fill, recall, remember } from "./dom.js";
 import { twoChosen } from "./outcomes.js";
 import { LOG_LESSONS } from "./predictions.js";
+import { SPLIT } from "./split.js";
 import { CLOCK_LESSONS } from "./trials.js";
 
 /** @import { Answer, Time, Timing, View } from "./run.js" */
 /**
  * - `page` is the page of the book that explains the rule, and `lab` is the lab in which a student writes it.
+ * - `topic` is its heading in the list of lessons, if its protocol does not say enough.
  * - `rule` says what has happened, and which rule has caused it. It must be true in every run that reaches the goal.
  * - `needs` names what the page shows beside the picture and the table: the panel `client`, the explanation of each step
  *   (`steps`), the button `finish`, and the buttons of the commands that contain one of its words.
- * @typedef {{ needs: string, title: string, page: string, lab?: string, goal: string, hint: string, script: string, rule: string }} Common
+ * @typedef {{ needs: string, title: string, topic?: string, page: string, lab?: string, goal: string, hint: string, script: string, rule: string }} Common
  * @typedef {Task | Quiz | Trial} Lesson
  */
 /** In a task, the student takes the steps.
@@ -275,6 +277,7 @@ deliver n3 n1 Accepted b0.1`,
   },
   ...LOG_LESSONS,
   ...CLOCK_LESSONS,
+  SPLIT,
 ];
 
 /** The lesson that the end of an address names, such as `#lesson-9`. @param {string} hash */
@@ -286,28 +289,15 @@ export const commandsOf = (script) => (script.split("\n\n")[1] ?? "").split("\n"
 /** The whole script of a pick. @param {Quiz} quiz @param {Way} way */
 export const scriptOf = (quiz, { mutant, script = quiz.script, steps }) => `${mutant ? `mutant ${mutant}\n` : ""}${script}${steps}\n`;
 
-/** The titles of the finished lessons. The browser remembers them, if it can. @returns {string[]} */
-function finished() {
-  try {
-    const titles = JSON.parse(localStorage.getItem("paxos-lessons") ?? "[]");
-    return Array.isArray(titles) ? titles : [];
-  } catch {
-    return [];
-  }
-}
+/** The browser remembers the titles of the finished lessons under this key. */
+const FINISHED = "paxos-lessons";
 
 /** Remembers a finished lesson. @param {Lesson} lesson */
-export function finish({ title }) {
-  try {
-    localStorage.setItem("paxos-lessons", JSON.stringify([...new Set([...finished(), title])]));
-  } catch {
-    // A file without an address of its own can store nothing.
-  }
-}
+export const finish = ({ title }) => remember(FINISHED, [...new Set([...recall(FINISHED), title])]);
 
 /** Opens the dialog with the lessons. @param {HTMLDialogElement} dialog @param {(lesson: Lesson) => void} choose */
 export function lessons(dialog, choose) {
-  const done = finished();
+  const done = recall(FINISHED);
   const item = (/** @type {Lesson} */ lesson) => {
     const isDone = done.includes(lesson.title);
     const open = () => {
@@ -318,7 +308,7 @@ export function lessons(dialog, choose) {
       el("p", { class: "note" }, lesson.goal));
   };
   const topic = (/** @type {Lesson} */ lesson) => {
-    if ("predictions" in lesson) return "Failure detection";
+    if (lesson.topic) return lesson.topic;
     return /^protocol (basic|fast)/.test(lesson.script) ? "One decision" : "A log";
   };
   const group = (/** @type {string} */ name) => [el("h3", {}, name), el("ol", { class: "lessons" }, LESSONS.filter((lesson) => topic(lesson) === name).map(item))];

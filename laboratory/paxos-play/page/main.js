@@ -1,14 +1,17 @@
 // Connects the parts of the page: the run, the controls and the keyboard.
 
+import { inAddress } from "./address.js";
 import { Clock } from "./clock.js";
 import { Cluster } from "./cluster.js";
-import { el, fill, get } from "./dom.js";
+import { el, fill, get, label } from "./dom.js";
 import { draw } from "./drawing.js";
 import { ask, askWhetherChosen, comment } from "./guide.js";
 import { LESSONS, QUICK, lessons, linked } from "./lessons.js";
 import { CLUSTERS, LIVING } from "./living.js";
-import { Run, inAddress } from "./run.js";
+import { offerPanels } from "./panels.js";
+import { Run } from "./run.js";
 import { find } from "./search.js";
+import { Splitter } from "./splitter.js";
 import { choose } from "./start.js";
 import { truth } from "./truth.js";
 import { Tutor } from "./tutor.js";
@@ -34,6 +37,7 @@ const cluster = new Cluster({
   explain: (/** @type {string} */ why) => tell(`Not possible now: ${why}.`),
   needs: (/** @type {string} */ command) => tutor.needs === null || command.split(" ").some((word) => tutor.needs?.includes(word)),
 }, () => clock.paint());
+const splitter = new Splitter(fault);
 /** Whether the student's last answer to "Is a value chosen now?" was right, and what the page showed at this moment.
  * @type {{ about: Answer | null, isRight: boolean }} */
 let guess = { about: null, isRight: false };
@@ -61,15 +65,15 @@ function tell(message) {
 /** A clock that runs goes on after the command. @param {string} command */
 function act(command) {
   tutor.forget();
-  if (clock.isRunning) return fault(command);
+  if (clock.isRunning) return fault([command]);
   stop();
   void run.act(clock.stamped(command), quiet.checked && !run.isTimed);
 }
 
-/** Adds a command, and lets the clock show what follows from it. @param {string} command */
-function fault(command) {
+/** Adds commands, and lets the clock show what follows from them. @param {string[]} commands */
+function fault(commands) {
   cluster.select(null);
-  clock.add(command);
+  clock.add(commands);
 }
 
 /** Opens one of the clusters whose clock runs. @param {string} script */
@@ -80,12 +84,17 @@ async function live(script, isLink = false) {
 
 /** Begins another run. @param {string} script @param {{ at?: number | null, lesson?: string | null, isLink?: boolean, timing?: Timing }} [how] */
 function open(script, how) {
+  leave(how?.timing ?? null);
+  return run.open(script, how);
+}
+
+/** Prepares the page for another run. @param {Timing | null} timing */
+function leave(timing) {
   stop();
-  clock.reset(how?.timing ?? null);
+  clock.reset(timing);
   tutor.forget();
   cluster.select(null);
   scrollTo({ top: 0 });
-  return run.open(script, how);
 }
 
 /** @param {number} at */
@@ -106,6 +115,7 @@ function show(answer) {
   document.body.toggleAttribute("data-timed", isTimed);
   // A tick that was under way at a pause has no more than a glance.
   document.body.toggleAttribute("data-running", clock.isRunning || answer.isGlance === true);
+  document.body.toggleAttribute("data-calm", isTimed && !("running" in document.body.dataset) && (run.lesson === null || run.lesson === LIVING));
   const living = run.lesson === LIVING ? CLUSTERS.find(({ script }) => script.startsWith(`${answer.head}\n`)) : undefined;
   get("intro").hidden = !living;
   if (living && clusters.value !== living.script) clusters.value = living.script;
@@ -126,12 +136,9 @@ function show(answer) {
     if (!tutor.show(run.lesson, answer, null)) ask("", [], () => {});
     cluster.glance(answer);
   } else showAll(answer);
+  // A lesson shows only its own buttons.
+  splitter.show(isTimed && tutor.needs === null && 1 < view.nodes.length ? view : null, leader?.name);
   clock.paint();
-}
-
-/** A click is lost if the text of its button is replaced before the release. @param {string} id @param {string} text */
-function label(id, text) {
-  if (get(id).textContent !== text) get(id).textContent = text;
 }
 
 /** Draws all that a student needs to act by hand. @param {Answer} answer */
@@ -139,7 +146,8 @@ function showAll(answer) {
   const { view, at, commands, is_pending, guide: { next, hint } } = answer;
   get("about").textContent = view.broken_rule === null ? `${view.about}.` : `${view.about}. One rule is wrong here: ${view.broken_rule}.`;
   get("about").classList.toggle("wrong", view.broken_rule !== null);
-  if (get("hint").textContent !== hint) get("hint").textContent = hint;
+  label("hint", hint);
+  label("move", hint);
   position.max = String(commands.length);
   position.value = String(at);
   get("where").textContent = `${at} of ${commands.length}`;
@@ -279,10 +287,10 @@ const buttons = {
   },
   play,
   run: toggleClock,
-  crash: () => fault(faults.crash),
+  crash: () => fault([faults.crash]),
   restart: () => {
     get("run").focus(); // this button is about to disappear
-    fault(faults.restart);
+    fault([faults.restart]);
   },
   first: () => void tutor.learn(LESSONS[0]),
   living: () => void live(CLUSTERS[0].script),
@@ -305,6 +313,7 @@ for (const [id, click] of Object.entries(buttons)) {
 // The browser does not scroll to a control that is only partly behind the bar.
 document.addEventListener("keyup", ({ key }) => key === "Tab" && document.querySelector("main :focus")?.scrollIntoView({ block: "nearest" }));
 get("all").addEventListener("change", again);
+offerPanels(again);
 fill(clusters, CLUSTERS.map(({ name, script }) => el("option", { value: script }, name)));
 clusters.addEventListener("change", () => void live(clusters.value));
 // The menu closes after each click, also after one on its buttons.
@@ -313,8 +322,10 @@ position.addEventListener("input", () => go(Number(position.value)));
 window.addEventListener("hashchange", () => {
   const [lesson, wanted] = [!isOwn && linked(location.hash), inAddress(location.hash)];
   if (lesson) void tutor.learn(lesson, true);
-  else if (wanted) void open(wanted.script, { at: wanted.at, lesson: history.state?.lesson, isLink: true });
-  else clock.pause();
+  else if (wanted) {
+    leave(null);
+    void run.follow(wanted, history.state?.lesson ?? null);
+  } else clock.pause();
 });
 
 // No key is a letter: a student who controls the browser by voice could press letters by mistake.
@@ -327,12 +338,12 @@ document.addEventListener("keydown", (event) => {
   get(pressed).click();
 });
 
-const wanted = inAddress(location.hash) ?? { script: start.script, at: 0 };
+const wanted = inAddress(location.hash) ?? { script: start.script, at: 0, damage: null };
 const first = location.hash === "" && !isOwn && start.script === LESSONS[0].script ? LESSONS[0].title : null;
 const lesson = !isOwn && linked(location.hash);
 if (lesson) await tutor.learn(lesson, true);
 else if (wanted.script === "" && location.hash === "") await live(CLUSTERS[0].script, true);
-else await run.open(wanted.script, { at: wanted.at, lesson: history.state?.lesson ?? first, isLink: true });
+else await run.follow(wanted, history.state?.lesson ?? first);
 if (run.lesson === LIVING) clock.start(); // after a reload
 // A damaged link shows its problem, and an empty board.
 if (!run.answer) {

@@ -57,6 +57,23 @@ export function textsDiffer({ view }) {
   return last(one) === last(other) && one.text !== other.text ? `After the same slot, ${one.name} has the text “${one.text}”, but ${other.name} has “${other.text}”.` : null;
 }
 
+/** The first node has learned another value in a slot than a node of the other side. @param {Answer} answer */
+export function sidesDiffer({ view }) {
+  for (const { slot, cells } of columns(view)) {
+    const [{ learned: one }] = cells;
+    const other = cells.findIndex(({ learned }) => one !== null && learned !== null && learned !== one);
+    if (other >= 0) return `In ${slot}, ${view.nodes[0].name} has executed ${one}, but ${view.nodes[other].name} has executed ${cells[other].learned}.`;
+  }
+  return null;
+}
+
+/** The last command was sent to two nodes, and only the second one has answered. @param {Answer} answer */
+export function answeredLate({ view }) {
+  const last = view.client?.calls.at(-1);
+  const first = view.client?.calls.find(({ what, answer }) => what === last?.what && answer === null);
+  return first && last?.answer ? `${first.node} never answered ${last.what}, and ${last.node} answered it after the healing, with “${last.answer}”.` : null;
+}
+
 /** @param {Answer} answer */
 export function executedTwice({ view }) {
   const [, letter] = /^(.)\1$/.exec(view.client?.calls.at(-1)?.answer ?? "") ?? [];

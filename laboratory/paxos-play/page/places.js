@@ -1,5 +1,8 @@
-// Where the nodes and the envelopes are in the picture, in pixels.
+// Where the sides, the nodes and the envelopes are in the picture, in pixels.
 
+import { get } from "./dom.js";
+
+/** @import { View } from "./run.js" */
 /**
  * @typedef {{ x: number, y: number }} Point
  * A rectangle around a point.
@@ -8,24 +11,57 @@
  * @typedef {(part: number) => Point} Way
  */
 
-/** The nodes, clockwise from the top, on a ring that fills the picture.
- * @param {number} count @param {number} width @param {number} height @returns {Box[]} */
-export function onRing(count, width, height) {
-  const size = Math.min(Math.max(height / (count < 6 ? 5 : 6), 44), 72);
-  const angles = Array.from({ length: count }, (_, index) => 2 * Math.PI * index / count);
-  const depth = Math.max(...angles.map((angle) => 1 - Math.cos(angle)));
-  const reach = Math.max(...angles.map(Math.sin), 0.5);
+/** The size of the letters in the picture. */
+export const letterSize = () => parseFloat(getComputedStyle(get("picture")).fontSize);
+
+/** The clients in the picture. A run without a clock or a split has only the client's panel. @param {View} view */
+export const callers = ({ client, sides }) => (client && (sides.length > 0 || "timed" in document.body.dataset) ? client.callers : []);
+
+/** The places of the nodes, and the way of each link. Each side of a split has a column, with its caption above its nodes, and its
+ * client below them. `picture` is the room between these two. @param {View} view */
+export function layout(view) {
+  const { clientWidth: width, clientHeight: height } = get("ring");
+  const [names, isSplit, line] = [view.nodes.map(({ name }) => name), view.sides.length > 0, 1.2 * letterSize()];
+  const above = isSplit ? 2 * line + 9 : 0;
+  const below = callers(view).length > 0 ? (isSplit ? 2 : 1) * line + 12 : 0;
+  const picture = { x: width / 2, y: (above + height - below) / 2, width, height: height - above - below };
+  const sides = isSplit ? view.sides.map(({ nodes }) => nodes) : [names];
+  // A single node still needs room for its caption.
+  const edges = sides.reduce((all, nodes) => [...all, all[all.length - 1] + nodes.length + 1], [0]).map((edge) => edge * width / (names.length + sides.length));
+  const columns = sides.map((_, index) => ({ ...picture, x: (edges[index] + edges[index + 1]) / 2, width: edges[index + 1] - edges[index] }));
+  const size = Math.min(Math.max(picture.height / (names.length < 6 ? 5 : 6), 44), 72);
+  const rings = sides.map((nodes, index) => onRing(nodes.length, columns[index], size, isSplit));
+  const boxOf = (/** @type {string} */ name) => {
+    const side = sides.findIndex((nodes) => nodes.includes(name));
+    return rings[side][sides[side].indexOf(name)];
+  };
+  const boxes = names.map(boxOf);
+  const wayOf = (/** @type {string} */ ends) => {
+    const [from, to] = ends.split(" ").map(boxOf);
+    return way(from, to, picture);
+  };
+  return { picture, columns, boxes, wayOf };
+}
+
+/** Nodes of this size, clockwise from the top, on a ring that fills the room. In the narrow column of a side, the ring is turned, so
+ * that no link is short. @param {number} count @param {Box} room @param {number} size @param {boolean} isTurned @returns {Box[]} */
+function onRing(count, room, size, isTurned) {
+  const angles = Array.from({ length: count }, (_, index) => 2 * Math.PI * index / count - (isTurned ? Math.PI / 6 : 0));
+  /** Stretches the numbers, so that they reach from -1 to 1. */
+  const stretched = (/** @type {number[]} */ all) => {
+    const [least, most] = [Math.min(...all), Math.max(...all)];
+    return all.map((it) => (most - least < 0.01 ? 0 : (2 * it - least - most) / (most - least)));
+  };
+  const [across, down] = [stretched(angles.map(Math.sin)), stretched(angles.map((angle) => -Math.cos(angle)))];
   const margin = size / 2 + 15;
-  return angles.map((angle) => ({
-    x: width / 2 + Math.sin(angle) / reach * Math.min(width / 2 - margin - 4, 0.7 * height),
-    y: margin + (count === 1 ? 0.5 : (1 - Math.cos(angle)) / depth) * (height - 2 * margin),
-    width: size, height: size,
-  }));
+  // The longest badge of a node is about seven letters wide.
+  const reach = Math.max(Math.min(room.width / 2 - Math.max(margin + (isTurned ? 8 : 4), 3.6 * letterSize()), 0.7 * room.height), 0);
+  return angles.map((_, index) => ({ x: room.x + across[index] * reach, y: room.y + down[index] * (room.height / 2 - margin), width: size, height: size }));
 }
 
 /** A bow from the edge of one node to the edge of another, so that the two directions of a link are apart. A message of a
  * node to itself makes a loop. @param {Box} from @param {Box} to @param {Point} middle @returns {Way} */
-export function way(from, to, middle) {
+function way(from, to, middle) {
   const isLoop = from === to;
   const [dx, dy] = isLoop ? [middle.x - from.x, middle.y - from.y || 1] : [to.x - from.x, to.y - from.y];
   const [length, edge] = [Math.hypot(dx, dy), from.width / 2 + 3];

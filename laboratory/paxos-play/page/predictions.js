@@ -5,13 +5,13 @@ import { cost, executedTwice, oldValue, readRefused, sameText, stuck, textsDiffe
 /** @import { Quiz, Way } from "./lessons.js" */
 
 /** A cluster with a leader. @param {string} leader */
-const led = (leader, cluster = "nodes 3") => `protocol lab\n${cluster}\ndisk at-once\nloopback at-once\n\nrequest ${leader} campaign\nstabilize`;
+export const led = (leader, cluster = "nodes 3") => `protocol lab\n${cluster}\ndisk at-once\nloopback at-once\n\nrequest ${leader} campaign\nstabilize`;
 /** @param {string} leader @param {string} voter */
 const elect = (leader, voter) => `request ${leader} campaign\ndeliver ${leader} ${voter} Prepare\ndeliver ${voter} ${leader} Promise`;
 /** A node votes, and the leader counts the vote. @param {string} leader @param {string} voter @param {string} proposal  Ballot and slot. */
 const vote = (leader, voter, proposal) => `deliver ${leader} ${voter} Accept ${proposal}\ndeliver ${voter} ${leader} Accepted ${proposal}`;
 /** All messages arrive, and a heartbeat tells the followers what is chosen. @param {string} leader */
-const settle = (leader) => `stabilize\nfire ${leader} Heartbeat\nstabilize`;
+export const settle = (leader) => `stabilize\nfire ${leader} Heartbeat\nstabilize`;
 
 /** @type {Way} */
 const THREE_ELECTIONS = {

@@ -3,36 +3,27 @@
 
 import { hasReceiver, isNext, link, state, words } from "./buttons.js";
 import { el, fill, get, shape } from "./dom.js";
-import { envelopes, onRing, way } from "./places.js";
+import { cutLinks, ground } from "./ground.js";
+import { envelopes, layout, letterSize } from "./places.js";
 
 /** @import { Hands } from "./buttons.js" */
-/** @import { Point, Way } from "./places.js" */
+/** @import { Box, Point, Way } from "./places.js" */
 /** @import { Envelope, Member, View } from "./run.js" */
 
 /** The time that a message takes, and the time between two of them, in milliseconds. */
 const [TRAVEL, NEXT] = [450, 120];
-/** The height of an envelope with its text, and the size of one without it. */
-const [HEIGHT, SMALL] = [34, [28, 24]];
+/** The size of an envelope without its text. */
+const SMALL = [28, 24];
 /** The longest detail on an envelope, in letters. */
 const MOST_LETTERS = 16;
 
 /** The place of each pile in the last picture. @type {Map<string, Point>} */
 let before = new Map();
+/** The sides in the last picture, and the places of its nodes. @type {{ sides: string, boxes: Box[] }} */
+let last = { sides: "", boxes: [] };
 
 /** @param {Point} point */
 const at = ({ x, y }) => `left: ${x}px; top: ${y}px`;
-
-/** The places of the nodes, and the way of each link. @param {View} view */
-export function layout(view) {
-  const { clientWidth: width, clientHeight: height } = get("ring");
-  const picture = { x: width / 2, y: height / 2, width, height };
-  const boxes = onRing(view.nodes.length, width, height);
-  const wayOf = (/** @type {string} */ ends) => {
-    const [from, to] = ends.split(" ").map((end) => boxes[view.nodes.findIndex(({ name }) => name === end)]);
-    return way(from, to, picture);
-  };
-  return { picture, boxes, wayOf };
-}
 
 /** Draws the picture. `voters` are the nodes to mark as a quorum. With `isForward`, the messages of the last step move. A node
  * that is down shows only the number of its messages. @param {View} view @param {Hands} hands @param {string[]} voters @param {boolean} isForward */
@@ -42,27 +33,46 @@ export function ring(view, hands, voters, isForward) {
   const links = [...new Set(view.messages.filter((message) => hasReceiver(message, view)).map(link))];
   const piles = links.map((ends) => view.messages.filter((message) => link(message) === ends));
   const tops = piles.map((all) => all.find((it) => isNext(it, hands)) ?? all.find((it) => !hands.held.has(words(it))) ?? all[0]);
-  const size = [Math.max(56, ...tops.flatMap(({ text }) => [kindOf(text), detailOf(text)]).map(widthOf)) + 12, HEIGHT];
-  const wide = links.length <= 14 ? envelopes(links.map(wayOf), boxes, picture, size) : null;
-  const isWide = wide !== null && wide.moved <= 24;
-  const { places } = isWide ? wide : envelopes(links.map(wayOf), boxes, picture, SMALL);
+  const { look, size, places } = fitted(tops, links.map(wayOf), boxes, picture);
   const buttons = piles.map((all, index) => pile(all, tops[index], hands, places[index]));
-  const cut = view.links.filter(({ command }) => command.startsWith("heal ")).map(({ command }) => wayOf(command.slice("heal ".length)));
+  // The gap between two sides stands for all their links.
+  const isAcross = (/** @type {string} */ ends) => view.sides.some(({ nodes }) => ends.split(" ").filter((end) => nodes.includes(end)).length === 1);
+  const cut = cutLinks(view).filter((ends) => !isAcross(ends)).map(wayOf);
   const weight = (/** @type {Envelope} */ top) => (hands.selected === link(top) || isNext(top, hands) ? "strong" : "");
-  parent.classList.toggle("crowded", !isWide);
-  parent.style.cssText = `--node: ${boxes[0].width}px; --width: ${(isWide ? size : SMALL)[0]}px; --height: ${(isWide ? size : SMALL)[1]}px`;
+  const nodes = view.nodes.map((member, index) => node(member, view, hands, voters, boxes[index]));
+  parent.className = look;
+  parent.style.cssText = `--node: ${boxes[0].width}px; --width: ${size[0]}px; --height: ${size[1]}px`;
+  ground(view);
   fill(parent,
-    shape("svg", { "aria-hidden": "true" }, shape("polygon", { class: "rim", points: points(boxes) }),
-      ...cut.map((it) => arrow(it, "cut")), ...tops.map((top) => arrow(wayOf(link(top)), `${top.phase} ${weight(top)}`))),
-    cut.map((it) => el("span", { class: "cut", style: at(it(0.5)), "aria-hidden": "true" }, "✕")),
-    view.nodes.map((member, index) => node(member, view, hands, voters, boxes[index])), buttons);
-  if (isForward && !matchMedia("(prefers-reduced-motion: reduce)").matches) {
+    shape("svg", { "aria-hidden": "true" }, ...cut.map((it) => arrow(it, "cut")), ...tops.map((top) => arrow(wayOf(link(top)), `${top.phase} ${weight(top)}`))),
+    cut.map((it) => el("span", { class: "cut", style: at(it(0.5)), "aria-hidden": "true" }, "✕")), nodes, buttons);
+  const mayMove = !matchMedia("(prefers-reduced-motion: reduce)").matches;
+  const sides = view.sides.map((side) => side.nodes.join()).join(" ");
+  // The nodes move to their sides, so that a student can follow them.
+  if (mayMove && sides !== last.sides && boxes.length === last.boxes.length) {
+    nodes.forEach((it, index) => it.animate([{ ...frame(last.boxes[index]), offset: 0 }], { duration: TRAVEL, easing: "ease-out" }));
+  }
+  last = { sides, boxes };
+  if (isForward && mayMove) {
     view.moved.forEach((message, index) => travel(message, wayOf(link(message)), index));
     const delay = view.moved.length > 0 ? TRAVEL / 2 : 0;
     links.forEach((ends, index) => before.has(ends) || buttons[index].animate(
       [{ ...frame(wayOf(ends)(0)), opacity: 0, scale: 0.4, offset: 0 }], { duration: TRAVEL, delay, easing: "ease-out", fill: "backwards" }));
   }
   before = new Map(links.map((ends, index) => [ends, places[index]]));
+}
+
+/** The largest envelopes that have room near their ways: with their details, with their kinds alone, or without any text.
+ * @param {Envelope[]} tops @param {Way[]} ways @param {Box[]} nodes @param {Box} picture */
+function fitted(tops, ways, nodes, picture) {
+  const letter = letterSize();
+  const widest = (/** @type {(text: string) => string} */ part) => Math.max(56, ...tops.map(({ text }) => widthOf(part(text), letter))) + 12;
+  const sizes = new Map([["", [Math.max(widest(kindOf), widest(detailOf)), 2.3 * letter + 8]], ["brief", [widest(kindOf), letter + 12]]]);
+  for (const [look, size] of tops.length <= 14 ? sizes : []) {
+    const { places, moved } = envelopes(ways, nodes, picture, size);
+    if (moved <= 24) return { look, size, places };
+  }
+  return { look: "crowded", size: SMALL, places: envelopes(ways, nodes, picture, SMALL).places };
 }
 
 /** @param {Member} member @param {View} view @param {Hands} hands @param {string[]} voters @param {Point} place */
@@ -122,10 +132,10 @@ function detailOf(text) {
 /** @type {CanvasRenderingContext2D | null} */
 let ruler = null;
 
-/** The width of a text on an envelope, in pixels. @param {string} text */
-function widthOf(text) {
+/** The width of a text on an envelope, in pixels. @param {string} text @param {number} letter */
+function widthOf(text, letter) {
   ruler ??= /** @type {CanvasRenderingContext2D} */ (document.createElement("canvas").getContext("2d"));
-  ruler.font = "bold 0.7rem system-ui, sans-serif";
+  ruler.font = `bold ${letter}px system-ui, sans-serif`;
   return Math.ceil(ruler.measureText(text).width);
 }
 

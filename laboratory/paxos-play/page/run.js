@@ -1,6 +1,7 @@
 // The run: a script and a position in it. The address of the page describes what the page shows, except while
 // the clock runs.
 
+import { MAY_BE_CUT, address } from "./address.js";
 import { Program } from "./program.js";
 
 /**
@@ -18,14 +19,17 @@ import { Program } from "./program.js";
  *   is_in_snapshot: boolean }} Cell
  * @typedef {{ slot: string | null, voters: string[] | null, may_change: boolean, cells: Cell[] }} Column
  * @typedef {{ what: string, is_read: boolean, node: string, at: number, answer: string | null, failure: string | null, harm: string | null }} Call
- * @typedef {{ node: string, next: string, letter: string, again: string | null, read: number, calls: Call[] }} Client
+ * @typedef {{ node: string, next: string, letter: string, again: string | null, read: number, calls: Call[], callers: Caller[] }} Client
+ * @typedef {{ name: string, side: string[], node: string | null, state: string, says: string, next: string, letter: string, again: string | null }} Caller
+ * @typedef {{ nodes: string[], count: string, has_quorum: boolean, verdict: string | null }} Side
  * @typedef {{ timeout: number, delay: number }} Timing
- * @typedef {{ at: number, step: number, kind: string, text: string }} Moment
+ * @typedef {{ at: number, step: number, kind: string, text: string, times: number, again: number[] }} Moment
  * @typedef {{ since: number, noticed: number | null, elected: number | null, ended: number | null }} Outage
  * @typedef {{ now: number, timing: Timing, trips: { since: number, due: number }[], countdowns: { node: string, due: number, longest: number }[],
- *   moments: Moment[], outages: Outage[], elections: number, needless: number }} Time
+ *   moments: Moment[], status: string, outages: Outage[], elections: number, needless: number }} Time
  * @typedef {{ protocol: string, about: string, broken_rule: string | null, nodes: Member[], messages: Envelope[], links: Action[],
- *   invariants: Light[], question: { text: string, is_so: boolean, is_open: boolean, since: number | null, why: string } | null,
+ *   sides: Side[], invariants: Light[],
+ *   question: { text: string, is_so: boolean, is_open: boolean, since: number | null, why: string } | null,
  *   chosen: Chosen[] | null, refused: string[], moved: Moved[], cost: Cost | null, cost_until_chosen: Cost | null, cost_until_learned: Cost | null,
  *   table: { earlier: number, columns: Column[] } | null, client: Client | null, reasons: string[], summary: string[],
  *   effects: string[], time: Time | null, drawing: string, ends: number[] }} View
@@ -39,7 +43,9 @@ export class Run {
   /** @param {(answer: Answer) => void} draw  @param {(problem: string) => void} complain */
   constructor(draw, complain) {
     this.draw = draw;
-    this.complain = complain;
+    /** What the page has said about the last question. */
+    this.problem = "";
+    this.complain = (/** @type {string} */ problem) => complain(this.problem = problem);
     this.program = new Program();
     /** @type {Answer | null} */
     this.answer = null;
@@ -71,7 +77,7 @@ export class Run {
 
   /** The end of the address: the position and the script. */
   get hash() {
-    return `#${this.answer?.at}:${encodeURIComponent(this.text)}`;
+    return address(this.text, this.answer?.at ?? 0);
   }
 
   /** Asks a question when all earlier ones are answered, because it can depend on the last answer. Of the questions with
@@ -170,6 +176,15 @@ export class Run {
     }, { lesson });
   }
 
+  /** Shows the run of a link, or as much of it as has arrived.
+   * @param {{ script: string, at: number, damage: string | null }} link @param {string | null} lesson */
+  async follow({ script, at, damage }, lesson) {
+    const before = this.answer;
+    await this.open(script, { at, lesson, isLink: true });
+    const isShort = this.answer !== before && (this.answer?.commands.length ?? at) < at;
+    if (damage !== null || isShort) this.complain(`${damage ?? MAY_BE_CUT} ${this.problem}`.trim());
+  }
+
   /** The script up to the position. What comes after it is no longer part of the run, but stays in the history of the
    * browser. @param {Answer} answer @param {string[]} more */
   branch(answer, more) {
@@ -223,18 +238,4 @@ export function timeOf(command) {
 function written({ head, commands, comments }, end = commands.length) {
   const steps = commands.slice(0, end).flatMap((command, index) => (comments[index] ? [`# ${comments[index]}`, command] : [command]));
   return [head, "", ...steps, ""].join("\n");
-}
-
-/** The script and the position in the address of the page. `null` if there is none.
- * @param {string} hash
- * @returns {{ script: string, at: number | null } | null} */
-export function inAddress(hash) {
-  if (hash === "") return null;
-  const found = /^#(\d+):(.*)$/s.exec(hash);
-  try {
-    if (found) return { script: decodeURIComponent(found[2]), at: Number(found[1]) };
-  } catch {
-    // The end of the link is missing.
-  }
-  return { script: "", at: 0 }; // the program says what is missing
 }

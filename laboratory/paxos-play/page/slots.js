@@ -11,6 +11,9 @@ const HUES = new Map([["blue", 255], ["red", 25], ["green", 150], ["yellow", 90]
 /** Equal values have equal colours, so that a column with two values stands out. @param {string} value */
 function colour(value) {
   if (/^(no-op|white|black|grey|members \d.*|settled below .*)$/.test(value)) return "--hue: 255; --chroma: 0.02";
+  // In a split, client A and another one compete for the same slots. So A has the warm colours, and the others the cold ones.
+  const [, client, count] = /^([A-Z])(\d{1,9}):/.exec(value) ?? [];
+  if (client) return `--hue: ${(client === "A" ? 40 : 215) + (67 * Number(count) + 23 * client.charCodeAt(0) + 103) % 110}; --chroma: 0.13`;
   const number = [...value].reduce((sum, letter) => (2 * sum + letter.charCodeAt(0)) % 360, 0);
   return `--hue: ${HUES.get(value) ?? (number * 101 + 15) % 360}; --chroma: 0.13`;
 }

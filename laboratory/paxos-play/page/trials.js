@@ -26,6 +26,7 @@ const counted = (count, what) => `${count} ${what}${count === 1 ? "" : "s"}`;
 /** @type {Trial} */
 const OUTAGE = {
   title: "How long is the service down?",
+  topic: "Failure detection",
   page: "fail-over",
   goal: "The leader n1 has just crashed, and no node knows it. Set the timeout and the delay, and predict.",
   hint: "A node notices a crash only because heartbeats stop. Then it needs a round trip for its probe, one for its ballot, and one for a command.",
@@ -65,6 +66,7 @@ const LENGTH = 2000;
 /** @type {Trial} */
 const TOO_SHORT = {
   title: "A timeout shorter than a round trip",
+  topic: "Failure detection",
   page: "fail-over",
   goal: "The leader n1 has just crashed. Make the shortest timeout less than a round trip, such as 100 ms with a delay of 60 ms, and predict.",
   hint: "A candidate waits a round trip for the answers to its probe, and another one for its promises. What does it do if its timer runs out first?",
@@ -80,13 +82,13 @@ const TOO_SHORT = {
     const down = sum([0, ...outages.map(({ since, ended }) => Math.max(Math.min(ended ?? LENGTH, LENGTH) - since, 0))]);
     const begun = elections === 0 ? "No election began, because each answer to a probe came after the next timeout."
       : `${counted(elections, "election")} began, ${needless} of them needlessly.`;
-    return `${begun} The service was down for ${down.toLocaleString("en")} of 2,000 ms.${isSafe(view) ? " All invariants held." : ""}`;
+    return `${begun} The service was down for ${down.toLocaleString("en")} of 2,000 ms${isSafe(view) ? ", but all invariants held" : ""}.`;
   },
   lacks: ({ timing: { timeout, delay }, needless }) => {
     if (needless > 1) return null;
     return timeout >= 2 * delay ? `Now make the timeout shorter than the round trip of ${2 * delay} ms.` : "Now find settings that cause needless elections, such as 100 ms and 60 ms.";
   },
-  rule: "An election needs two round trips. A node cannot tell slow answers from a failure, so it gives up earlier. A wrong suspicion costs time but never safety, because each new leader needs the promises of a majority.",
+  rule: "A node cannot tell slow answers from a failure, so a short timeout costs time, but never safety.",
 };
 
 export const CLOCK_LESSONS = [OUTAGE, TOO_SHORT];

@@ -55,6 +55,7 @@ export class Tutor {
     else delete document.body.dataset.needs;
     /** @type {HTMLFieldSetElement} */ (get("settings")).disabled = this.predicted.length > 0;
     if (!answer.isGlance) fill(get("help"), lesson && el("details", { "data-key": `hint ${title}` }, el("summary", {}, "Hint for this lesson"), el("p", {}, lesson.hint),
+      el("p", {}, chapter(lesson)),
       "solution" in lesson && button("Show one way", () => void this.solve(lesson))));
     if (!lesson) return false;
     if ("predictions" in lesson) {
@@ -68,7 +69,7 @@ export class Tutor {
       return true;
     }
     const lacks = missing(lesson, answer, isRight);
-    if (lacks === null) this.showReached(lesson, lesson.rule);
+    if (lacks === null) this.showReached(lesson, [lesson.rule]);
     else say(`${title}: ${lesson.goal}`, [el("small", {}, lacks)]);
     if (lesson.isAsked || !this.needs) return false;
     ask("", [], () => {});
@@ -86,12 +87,12 @@ export class Tutor {
     ask("", [], () => {});
     if (time && !clock.isRunning && this.end(title, answer) <= clock.now) {
       const isRight = predictions.map(({ result }, index) => result(time, view) === this.predicted[index]);
-      const marks = picks.map((pick, index) => `“${pick}” was ${isRight[index] ? "right" : "wrong"}`).join(", and ");
-      const [text, lacks] = [`Your prediction ${marks}. ${trial.outcome(time, view)}`, trial.lacks(time)];
+      const marks = `Your prediction ${picks.map((pick, index) => `“${pick}” was ${isRight[index] ? "right" : "wrong"}`).join(", and ")}.`;
+      const [outcome, lacks] = [trial.outcome(time, view), trial.lacks(time)];
       this.verdict = () => {
-        if (isRight.includes(false)) say(`✗ ${text} ${lacks ?? trial.rule}`, [again("Predict again")], "wrong");
-        else if (lacks === null) this.showReached(trial, `${text} ${trial.rule}`, [again("Try other settings")]);
-        else say(`${text} ${lacks}`, [again("Try other settings")], "safe");
+        if (isRight.includes(false)) say([`✗ ${marks}`, outcome, lacks ?? trial.rule], [again("Predict again")], "wrong");
+        else if (lacks === null) this.showReached(trial, [outcome, trial.rule], [again("Try other settings")]);
+        else say([marks, outcome, lacks], [again("Try other settings")], "safe");
       };
     }
     // Buttons that are drawn again while the clock runs would lose clicks.
@@ -143,24 +144,24 @@ export class Tutor {
     if (answer.at < answer.commands.length) return say(`${numbered(quiz)}: You picked “${label}”. Watch what happens.`, []);
     // The outcome is read only once, because the student can take further steps.
     const outcome = picked.outcome ??= way.outcome?.(answer) ?? "";
-    if (way === quiz.right) this.showReached(quiz, `${outcome} ${quiz.rule}`.trim());
-    else say(`${way.isSafe ? "This is safe." : "✗"} ${outcome} ${way.why}`, after, way.isSafe ? "safe" : "wrong");
+    if (way === quiz.right) this.showReached(quiz, [outcome, quiz.rule]);
+    else say([`${way.isSafe ? "This is safe." : "✗"} ${outcome}`, way.why ?? ""], after, way.isSafe ? "safe" : "wrong");
   }
 
-  /** @param {Lesson} lesson @param {string} text @param {Node[]} [more] */
-  showReached(lesson, text, more = []) {
+  /** @param {Lesson} lesson @param {string[]} lines @param {Node[]} [more] */
+  showReached(lesson, lines, more = []) {
     finish(lesson);
-    say(`✓ Goal reached: ${lesson.title}${lesson.title.endsWith("?") ? "" : "."} ${text}`, [...more, ...this.onward(lesson)], "right");
+    say([`✓ Goal reached: ${lesson.title}${lesson.title.endsWith("?") ? "" : "."}`, ...lines], [...more, ...this.onward(lesson)], "right");
   }
 
   /** Where a student can go after a lesson. @param {Lesson} lesson */
   onward(lesson) {
-    const { page, lab } = lesson;
+    const { lab } = lesson;
     const next = LESSONS[LESSONS.indexOf(lesson) + 1];
     const others = "questions" in lesson ? (lesson.others ?? []).filter(([, way]) => way !== this.picked?.way)
       .map(([label, way]) => button(label, () => void this.follow(lesson, label, way))) : [];
     return [...others, ...(next ? [button(`Next lesson: ${next.title}`, () => this.learn(next), "primary")] : []),
-      leads(page, "Why this is so", `docs/src/${page}.md explains why.`),
+      chapter(lesson),
       ...(lab ? [leads("labs", `Write it in the labs: “${lab}”`, `Its lab: \`cargo paxos lab next ${lab}\`.`)] : [])];
   }
 
@@ -215,16 +216,21 @@ function missing({ isAsked, missing, script }, answer, isRight) {
   return missing(answer);
 }
 
-/** @param {string} text @param {Node[]} after @param {"right" | "wrong" | "safe" | ""} [result] */
+/** A verdict has several lines: the result, what has happened, and why.
+ * @param {string | string[]} text @param {Node[]} after @param {"right" | "wrong" | "safe" | ""} [result] */
 function say(text, after, result = "") {
+  const lines = [text].flat().filter((line) => line !== "");
   get("lesson").dataset.result = result;
   // A screen reader announces a change of this element, but not a new element.
-  if (get("goal").textContent !== text) get("goal").textContent = text;
+  if (get("goal").textContent !== lines.join(" ")) fill(get("goal"), lines.flatMap((line, index) => [index > 0 && " ", el("span", {}, line)]));
   fill(get("after"), after);
 }
 
 /** @param {string} text @param {() => void} click */
 const button = (text, click, look = "") => el("button", { type: "button", class: look, click, "data-key": text }, text);
+
+/** @param {Lesson} lesson */
+const chapter = ({ page }) => leads(page, "Read the chapter", `The chapter is docs/src/${page}.md.`);
 
 /** A link to a page of the book. The server of `cargo paxos play` has no book, so there it is a text.
  * @param {string} page @param {string} link @param {string} text */

@@ -10,6 +10,7 @@ import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 
+import { inAddress } from "../page/address.js";
 import { LESSONS, commandsOf, scriptOf } from "../page/lessons.js";
 import { CLUSTERS } from "../page/living.js";
 import { open, start } from "./browser.mjs";
@@ -277,6 +278,23 @@ testPage("a damaged link shows its problem and an empty board", hash("protocol p
   page.errors.length = 0; // the browser reports the refused request
 });
 
+testPage("a link that was cut short says so, wherever it was cut", hash(`${HEAD}request n1 propose “a”\ncut n1 n2\nsync\n`, 1), async (page) => {
+  await page.until(isAt(1));
+  const [whole, problem] = [await page.value("location.hash"), `document.getElementById("problem").textContent`];
+  assert.equal(await page.value(problem), "", "a link without the count of its lines still opens");
+  const script = inAddress(whole).script;
+  for (let end = 1; end < whole.length; end += 1) {
+    const { script: rest, damage } = inAddress(whole.slice(0, end));
+    assert.ok(damage !== null && (script.startsWith(rest) || !rest.includes("\n")), whole.slice(0, end));
+  }
+  // An older link names a position that its script lacks.
+  for (const [link, says, where] of [[whole.slice(0, whole.indexOf("%20n2")), "was cut short", "1 of 1"], [hash(HEAD, 2), "seems to be cut short", "0 of 0"]]) {
+    await page.value(`location.hash = ${JSON.stringify(link)}`);
+    await page.until(`${problem}.includes("${says}") && ${problem}.includes("mail program")`);
+    assert.equal(await page.value(`document.getElementById("where").textContent`), where);
+  }
+});
+
 testPage("a command that is not possible does not become a part of the run", hash("protocol cas\nnodes 3\n"), async (page) => {
   await selectNode(page, "n1");
   await page.value(`document.querySelector('[aria-label="Value for n1"]').value = "light blue"`);
@@ -390,7 +408,7 @@ test("each pick of each lesson is played to its outcome", async () => {
 const HARM = new Map([
   ["The highest ballot", /^✗ the decision\s+(red ≠ blue|blue ≠ red)$/], ["A promise covers unused slots", /^✗ s2\s+x ≠ y/], ["Fill the log", /^✗ s3\s+x ≠ no-op/],
   ["My vote is not the result", /^✗ s0\s+y ≠ x,✗ “xz”$/], ["Sent twice", /✗ “xx”.*is wrong: the log gives “x”$/s],
-  ["The leader that does not know", /^✗ read 2 to n1: answer “x” is stale: it lacks “y”$/], ["Who votes in this slot?", /^✗ s2\s+z ≠ y/],
+  ["Two sides, two leaders", /^✗ s1\s+B1:g ≠ A2:y,✗ “xy”,✗ “xy”$/], ["The leader that does not know", /^✗ read 2 to n1: answer “x” is stale: it lacks “y”$/], ["Who votes in this slot?", /^✗ s2\s+z ≠ y/],
 ]);
 
 /** Answers the last question wrongly, and then correctly. @param {Page} page @param {import("../page/lessons.js").Quiz} quiz */
@@ -413,6 +431,8 @@ async function predict(page, { title, questions, unseen: rows = [] }) {
   assert.match(await page.value(goal), isSafe ? /^This is safe/ : /^✗/);
   const banner = `getComputedStyle(document.getElementById("lesson")).backgroundColor`;
   const wrong = await page.value(banner);
+  const beginnings = await page.value(`[...document.querySelectorAll("#reasons li")].map((it) => it.textContent.split(" in s")[0])`);
+  assert.deepEqual([...new Set(beginnings)], beginnings, `${title}: nearly equal sentences would hide the mistake`);
   assert.match(await page.value(`[...document.querySelectorAll("#slots th.clash, .harm")].map((it) => it.innerText).join()`), HARM.get(title) ?? /^$/, title);
   if (title === "The highest ballot") assert.match(await page.value(`document.querySelector(".broken").innerText`), /Agreement is broken[^]*blue is chosen/);
   for (const secret of secrets) assert.ok(await shown(secret), title);
@@ -471,7 +491,7 @@ async function solve(page, from, to) {
     }
     await page.until(`${goal}.startsWith("✓ Goal reached: ${title}")`);
     if (lesson.lab) assert.match(await page.value(`document.getElementById("after").textContent`), /the labs|lab next/);
-    await page.click(`Next lesson: ${LESSONS[index + 1].title}`);
+    if (index + 1 < LESSONS.length) await page.click(`Next lesson: ${LESSONS[index + 1].title}`);
   }
 }
 
@@ -484,6 +504,8 @@ testPage("each later lesson can be solved, and leads to the next one", FIRST, as
   await solve(page, 8, 15);
   await page.until(isIn(LESSONS[15].title));
 });
+
+testPage("the lesson about a split can be solved", "#lesson-18", (page) => solve(page, 17, 18));
 
 test("each lesson shows the buttons that its solution needs", () => {
   for (const { title, needs, solution = "" } of LESSONS) {
@@ -714,7 +736,7 @@ for (const [width, height] of [[1440, 900], [390, 844]]) {
   test(`the page opens with a running cluster, which replaces its crashed leader, at ${width} × ${height}`, () => inPage(url, async (page) => {
     const look = async (/** @type {string} */ moment) => {
       await screenshot(page, `${width}-${moment}`);
-      assert.deepEqual(await page.value(unseen("#invite, #first, #crash, #run, .node, #slots tbody th, #band, #moments li:first-child")), [], moment);
+      assert.deepEqual(await page.value(unseen("#invite, #first, #crash, #run, .node, #slots tbody th, #status, #band, #moments li:first-child")), [], moment);
       assert.equal(await page.value("document.documentElement.scrollWidth <= innerWidth"), true);
     };
     await passUntil(page, `${learned("A2:y")} && document.querySelector(".flying svg") !== null`);
@@ -774,6 +796,102 @@ testPage("a student pauses, acts by hand, goes back, and shares the run", "", as
   });
 });
 
+const FIVE = hash(CLUSTERS[1].script, 3);
+const sides = `[...document.querySelectorAll(".side")].map((it) => it.ariaLabel.replace("The side of ", "") + ": " + it.querySelector("b").textContent).join(" | ")`;
+const status = `document.getElementById("status").textContent`;
+const visible = (/** @type {string} */ parts) => `[...document.querySelectorAll("${parts}")].filter((it) => it.checkVisibility())`;
+/** The middle of the first of these parts. @param {Page} page @param {string} part */
+const middle = (page, part) => page.value(`(({ x, y, width, height }) => ({ x: x + width / 2, y: y + height / 2 }))(document.querySelector('${part}').getBoundingClientRect())`);
+
+testPage("the network is split and healed with a button, the keyboard, the mouse and a finger, while the clock runs", FIVE, async (page) => {
+  const becomes = (/** @type {string} */ expected) => page.until(`${sides} === "${expected}" && ${isRunning} && document.getAnimations().length === 0`);
+  const heal = () => page.click("Heal the network").then(() => becomes(""));
+  await page.click("Cut off the leader");
+  await becomes("n1: ✗ no majority | n2, n3, n4, n5: ✓ a majority");
+  await heal();
+  await page.value(`document.getElementById("splits").focus()`);
+  await page.press("ArrowDown");
+  await becomes("n1, n2: ✗ no majority | n3, n4, n5: ✓ a majority");
+  await page.press("ArrowDown");
+  await becomes("n1, n3: ✗ no majority | n2, n4, n5: ✓ a majority");
+  await heal();
+  // The line passes between the two lowest nodes and the others.
+  const [high, low] = [await middle(page, '[data-key="n2"]'), await middle(page, '[data-key="n3"]')];
+  const line = [0, 1, 2].map((step) => ({ x: high.x - 150 * step, y: (high.y + low.y) / 2 }));
+  for (const [index, type] of ["mousePressed", "mouseMoved", "mouseReleased"].entries()) await page.send("Input.dispatchMouseEvent", { type, ...line[index], button: "left" });
+  await becomes("n1, n2, n5: ✓ a majority | n3, n4: ✗ no majority");
+  await heal();
+  await page.send("Emulation.setTouchEmulationEnabled", { enabled: true });
+  for (const [index, type] of ["touchStart", "touchMove", "touchMove", "touchEnd"].entries()) await page.send("Input.dispatchTouchEvent", { type, touchPoints: line.slice(index, index + 1) });
+  await becomes("n1, n2, n5: ✓ a majority | n3, n4: ✗ no majority");
+});
+
+/** The messages that lie on a node, and the parts of the picture and the story whose letters are smaller than this. @param {number} pixels */
+const illegible = (pixels) => `[
+  ...${visible(".flying:not(.routine), .pile")}.filter((message) => ${visible(".node")}.some((node) => {
+    const [one, other] = [message, node].map((it) => it.getBoundingClientRect());
+    const gap = (start, size) => Math.max(Math.abs(one[start] + one[size] / 2 - other[start] - other[size] / 2) - one[size] / 2, 0);
+    return Math.hypot(gap("x", "width"), gap("y", "height")) < other.width / 2 - 1;
+  })),
+  ...${visible(".flying, .pile b, .pile small, .node *, .caller, .side p, #status, #move, #moments span, .cell b")}.filter((it) => parseFloat(getComputedStyle(it).fontSize) < ${pixels}),
+].map((it) => it.outerHTML)`;
+
+for (const [width, height, pixels] of [[1024, 768, 15], [1440, 900, 15], [390, 844, 12]]) {
+  test(`one side of a split answers while the other waits, and a pause is calm, at ${width} × ${height}`, () => inPage(url + FIVE, async (page) => {
+    const isLegible = async () => assert.deepEqual(await page.value(illegible(pixels)), []);
+    await page.value(`document.getElementById("speed").selectedOptions[0].value = "200"`);
+    await page.click("Run the clock");
+    await passUntil(page, learned("A1:x"), isLegible);
+    await page.value(`{ const it = document.getElementById("splits"); it.value = "n1 n2 | n3 n4 n5"; it.dispatchEvent(new Event("change")); }`);
+    await page.value("pass(0).then(() => document.getAnimations().forEach((it) => it.finish()))");
+    assert.match(await page.value(status), /^The service is down until n3, n4 or n5 wins an election/);
+    await passUntil(page, `document.querySelector(".quorum .caller.answered") !== null`, isLegible);
+    assert.deepEqual(await page.value(names(".caller")), ["Client A ✗ waits with A2:y", "Client B ✓ B1:g is answered"]);
+    await screenshot(page, `${width}-split`);
+    await page.click("Pause");
+    await page.until(`"calm" in document.body.dataset`);
+    await screenshot(page, `${width}-pause`);
+    await isLegible();
+    assert.deepEqual(await page.value(unseen("#cut, #next, .node, #status, #move, #slots tbody th")), []);
+    assert.deepEqual(await page.value(`${visible("main .card")}.map((it) => it.id)`), ["picture", "log", "clock"]);
+    await page.click("Heal the network");
+    await passUntil(page, `${moments}.includes("n1, n2 had voted for A2:y in s1, but these votes were too few")`);
+  }, { width, height, hasFrames: true, dark: width === 1024 }));
+}
+
+for (const dark of [false, true]) {
+  testPage(`the links have enough contrast in ${dark ? "dark" : "light"} mode`, FIVE, async (page) => {
+    // The relative luminance and the ratio of 3 for graphics are those of WCAG 2.2, criterion 1.4.11.
+    const luminance = (/** @type {string} */ colour) => colour.match(/\d+/g).map((part) => ((part / 255 + 0.055) / 1.055) ** 2.4)
+      .reduce((sum, part, index) => sum + part * [0.2126, 0.7152, 0.0722][index], 0.05);
+    const colours = await page.value(`[getComputedStyle(document.querySelector(".link")).stroke, getComputedStyle(document.getElementById("picture")).backgroundColor]`);
+    const [low, high] = colours.map(luminance).toSorted();
+    assert.ok(3 <= high / low && (await page.value(names(".link"))).length === 10, `${colours}`);
+  }, { dark });
+}
+
+testPage("a pause opens other panels on request and remembers them, and a single link can be cut there", FIVE, async (page) => {
+  const panels = `${visible("main .card")}.map((it) => it.id || it.dataset.key).join()`;
+  await page.until(`${panels} === "picture,log,clock"`);
+  await page.value(`[...document.querySelectorAll("#panels label")].find((it) => it.textContent === "Messages and links").click()`);
+  await page.value("globalThis.isOld = true");
+  await page.send("Page.reload");
+  await page.until(`!globalThis.isOld && ${panels} === "picture,messages,log,clock"`);
+  await page.click("Cut n1 → n2");
+  await page.until(`${moments}.includes("The link n1 → n2 is cut.") && ${visible("#ring span.cut")}.length === 1`);
+});
+
+testPage("after a second crash, the page says that a majority is missing", "", async (page) => {
+  await hurry(page);
+  await page.click("Crash the leader");
+  await page.until(`${moments}.includes("gets an answer again")`);
+  await page.click("Crash the leader");
+  await page.until(`/but it cannot reach a majority. \\d+ times/.test(${moments})`);
+  assert.match(await page.value(status), /too few nodes run: 1 of 3 nodes is no majority. To end this, restart n1.$/);
+  await page.click("Restart n1");
+  await page.until(`${status}.startsWith("The service is up")`);
+});
+
 testPage("the clock goes on from a run that was played by hand", hash(`${log("multi", 5)}crash n1\n`, 3), async (page) => {
   assert.match(await page.value(hint), /You can run the clock/);
   await hurry(page);
@@ -818,7 +936,7 @@ testPage("the lessons about failure detection measure what the student has predi
     await page.until(`"unseen" in document.body.dataset`);
     await hurry(page);
     for (const pick of picks) await page.click(pick);
-    await page.until(`${goal}.includes("Your prediction")`);
+    await page.until(`/Your prediction|Goal reached/.test(${goal})`);
     assert.match(await page.value(goal), expected);
     if (next === "") return;
     await page.click(next);
@@ -830,10 +948,12 @@ testPage("the lessons about failure detection measure what the student has predi
   await predict(["one", "no"], /^Your prediction.* 1 election began.*Now make the timeout shorter than the round trip of 30 ms/, "Try other settings");
   await drag(page, "timeout", 30);
   await drag(page, "delay", 100);
-  await predict(["none", "no"], /No election began.* down for 2,000 of 2,000 ms. All invariants held/, "Try other settings");
+  await predict(["none", "no"], /No election began.* down for 2,000 of 2,000 ms, but all invariants held/, "Try other settings");
   await drag(page, "timeout", 100);
   await drag(page, "delay", 60);
-  await predict(["several", "no"], /^✓ Goal reached.* elections began, \d+ of them needlessly.* All invariants held/, "");
+  await predict(["several", "no"], /^✓ Goal reached.* elections began, \d+ of them needlessly.* all invariants held/, "");
+  const sentences = await page.value(`[...document.querySelectorAll("#goal span")].map((it) => it.textContent.split(". ").length)`);
+  assert.deepEqual(sentences, [1, 2, 1], "the verdict has three short lines");
   await screenshot(page, "lesson-17");
 });
 
@@ -842,19 +962,26 @@ test("the README's animation shows this page", () => inPage(url, async (page) =>
   const digest = createHash("sha256").update(readFileSync("page/style.css"));
   /** @type {Buffer[]} */
   const frames = [];
+  const HEIGHT = 460;
   const film = async () => {
+    const lowest = await page.value(`Math.max(...["picture", "clock"].map((id) => document.getElementById(id).getBoundingClientRect().bottom)) - document.querySelector("main").offsetTop`);
+    assert.ok(lowest <= HEIGHT, `the edge of the frame cuts off ${lowest - HEIGHT} pixels`);
     if (!process.env.UPDATE_GOLDEN) return;
-    const clip = await page.value(`({ x: 0, y: document.querySelector("main").offsetTop, width: 960, height: 390, scale: 1 })`);
+    const clip = await page.value(`({ x: 0, y: document.querySelector("main").offsetTop, width: 1000, height: ${HEIGHT}, scale: 1 })`);
     frames.push(Buffer.from((await page.send("Page.captureScreenshot", { clip })).data, "base64"));
   };
   await page.value(`document.getElementById("speed").selectedOptions[0].value = "700"`);
-  // The frames have room for two moments.
-  await page.value(`document.head.append(Object.assign(document.createElement("style"), { textContent: "#moments li:nth-child(n + 3), #settings { display: none } #clock { height: 11.3rem; overflow: clip }" }))`);
-  await passUntil(page, `document.querySelectorAll('#slots [title^="voted for A3:z"]').length === 3`, film);
+  // The frames have room for three moments.
+  const style = "#moments li:nth-child(n + 4), #settings, #words, #by-line { display: none } #ring { height: 20rem !important }";
+  await page.value(`document.head.append(Object.assign(document.createElement("style"), { textContent: "${style}" }))`);
+  // The client has its answer at the crash. A command that it sent again would take two slots, which needs an explanation.
+  await passUntil(page, `document.querySelector(".caller").textContent.includes("A2:y is answered")`, film);
   await page.click("Crash the leader");
-  await passUntil(page, learned("A5:b"), film);
+  await passUntil(page, learned("A4:a"), film);
   assert.match(await page.value(`document.getElementById("counts").textContent`), /^Elections: 1/, "a first reader sees the simple case");
-  const texts = await page.value(`["#by-clock", "#legend", "#counts", "#strip small", "#moments"].map((it) => document.querySelector(it).textContent).join()`);
+  const log = await page.value(names("#slots tbody tr:last-child .cell b"));
+  assert.deepEqual(log.filter(Boolean), ["A1:x", "A2:y", "A3:z", "A4:a"]);
+  const texts = await page.value(`["#by-clock", "#legend", "#counts", "#strip small", "#status", "#moments"].map((it) => document.querySelector(it).textContent).join()`);
   const found = `${digest.update(texts.replace(/\d+ ms/g, "")).digest("hex")}\n`;
   if (process.env.UPDATE_GOLDEN) {
     const filter = "tpad=stop_mode=clone:stop_duration=2,split[a][b];[a]palettegen=max_colors=128[p];[b][p]paletteuse=dither=none";
@@ -863,4 +990,4 @@ test("the README's animation shows this page", () => inPage(url, async (page) =>
   }
   assert.equal(readFileSync("tests/picture.sha256", "utf8"), found, "`UPDATE_GOLDEN=1 cargo xtask page` films it again, with ffmpeg");
   assert.ok(statSync(ANIMATION).size <= 1_000_000, "a README loads quickly");
-}, { width: 975, height: 670, hasFrames: true }));
+}, { width: 1015, height: 670, hasFrames: true }));

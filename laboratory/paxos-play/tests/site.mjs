@@ -8,6 +8,7 @@ import { dirname, extname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 
+import { LESSONS } from "../page/lessons.js";
 import { open, start } from "./browser.mjs";
 
 const BOOK = dirname(process.env.PAGE ?? "../../docs/book/play.html");
@@ -94,7 +95,14 @@ test("a reader goes from the first page to a chapter, and plays its lesson", () 
   await until(page, `Boolean(document.getElementById("time")?.textContent)`);
   assert.equal(await page.value("location.pathname"), `${PATH}play.html`);
   await page.click("Next step");
+  await page.value(`document.querySelector("#help details").open = true`);
+  await follow(page, "Read the chapter");
+  await until(page, `location.pathname === "${PATH}keep-the-value.html"`);
 }));
+
+test("the book has the chapter of each lesson", () => {
+  assert.deepEqual(LESSONS.filter(({ page }) => !fileAt(`${PATH}${page}.html`)), []);
+});
 
 test("the first page leads to the essay, and the essay to the next chapter", () => visit("", async (page) => {
   await follow(page, "docs/invent.html");

@@ -118,6 +118,7 @@ const FILES: &[(&str, &str, &str)] = files! {
     "text/javascript": "main.js" "run.js" "program.js" "dom.js" "truth.js" "drawing.js" "start.js" "search.js"
         "guide.js" "cluster.js" "ring.js" "places.js" "slots.js" "client.js" "buttons.js"
         "lessons.js" "predictions.js" "outcomes.js" "tutor.js" "trials.js"
-        "clock.js" "motion.js" "timeline.js" "living.js";
+        "clock.js" "motion.js" "timeline.js" "living.js"
+        "address.js" "ground.js" "splitter.js" "panels.js" "split.js";
     "text/css": "style.css";
 };
