@@ -38,8 +38,9 @@ pub(crate) fn says(invariant: Invariant, is_log: bool, promises_each_slot: bool)
 }
 
 /// Every value that is chosen, with the votes that choose it. A value can be chosen in several ballots.
-pub(crate) fn chosen<V: Decree>(seen: &Seen<V>) -> Vec<Chosen> {
-    seen.chosen().map(|decision| described(seen, decision)).collect()
+pub(crate) fn chosen<V: Decree>(seen: &Seen<V>, most: usize) -> Vec<Chosen> {
+    let earlier = seen.chosen().count().saturating_sub(most);
+    seen.chosen().skip(earlier).map(|decision| described(seen, decision)).collect()
 }
 
 fn described<V: Decree>(seen: &Seen<V>, ((slot, ballot, value), voters, since): Decision<'_, V>) -> Chosen {

@@ -139,7 +139,7 @@ impl<V: Decree> Board for Game<V> {
     }
 
     fn view(&self) -> View {
-        let chosen = self.shows_chosen.then(|| chosen(&self.seen));
+        let chosen = self.shows_chosen.then(|| chosen(&self.seen, usize::MAX));
         let violated: Vec<&str> = self.broken.iter().map(|broken| broken.name).collect();
         // The clock soon makes more steps than a student can read, or a browser can draw quickly.
         let is_long = self.clock.is_some() && LONG < self.ends.len();
@@ -155,7 +155,8 @@ impl<V: Decree> Board for Game<V> {
     }
 
     fn glance(&self) -> View {
-        View { time: Some(self.clock().view()), ..self.present(GLANCE) }
+        let chosen = self.shows_chosen.then(|| chosen(&self.seen, GLANCE));
+        View { chosen, time: Some(self.clock().view()), ..self.present(GLANCE) }
     }
 
     fn due(&self, timing: Timing, held: &[String]) -> Option<(u32, String)> {

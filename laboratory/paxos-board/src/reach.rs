@@ -15,8 +15,10 @@ pub(crate) type Link = (NodeId, NodeId);
 pub(crate) struct Reach {
     pub(crate) nodes: NodeSet,
     pub(crate) running: NodeSet,
+    /// The nodes that have lost their disk. They are no part of a quorum until they have recovered.
+    pub(crate) lost_disks: NodeSet,
     pub(crate) cut: BTreeSet<Link>,
-    /// `None` if the board does not know the acceptors. Then it never claims that a quorum is missing.
+    /// `None` if the board does not know the acceptors, or while they change. Then it never claims that a quorum is missing.
     pub(crate) quorums: Option<Quorums>,
 }
 
@@ -40,9 +42,9 @@ impl Reach {
         self.running.iter().filter(|_| self.running.contains(node)).filter(answers).collect()
     }
 
-    /// Whether enough nodes can vote for the proposals of `node`.
+    /// Whether `node` can get enough votes back for its proposals.
     pub(crate) fn can_choose(&self, node: NodeId) -> bool {
-        self.quorums.is_none_or(|quorums| quorums.is_phase2(self.answering(node)))
+        self.quorums.is_none_or(|quorums| quorums.is_phase2(self.answering(node).difference(self.lost_disks)))
     }
 
     /// Whether `node` can get both the promises and the votes for a new ballot.
@@ -57,6 +59,7 @@ impl Reach {
 
     /// Whether these nodes are enough for both phases.
     pub(crate) fn is_quorum(&self, nodes: NodeSet) -> bool {
+        let nodes = nodes.difference(self.lost_disks);
         self.quorums.is_none_or(|quorums| quorums.is_phase1(nodes) && quorums.is_phase2(nodes))
     }
 
@@ -73,24 +76,31 @@ impl Reach {
     pub(crate) fn count(&self, nodes: NodeSet) -> String {
         let voters = self.voters();
         let what = if voters == self.nodes { "nodes" } else { "voters" };
-        format!("{} of {} {what}", nodes.intersection(voters).len(), voters.len())
+        format!("{} of {} {what}", nodes.intersection(voters).difference(self.lost_disks).len(), voters.len())
     }
 
-    /// What the page shows of a side.
-    pub(crate) fn side(&self, nodes: NodeSet) -> Side {
-        let running = nodes.intersection(self.running);
-        let verdict = self.quorums.map(|quorums| match (quorums.is_phase1(running), quorums.is_phase2(running)) {
+    /// What the page shows of a side. With flexible quorums, a side with a leader may go on although it could not elect one.
+    pub(crate) fn side(&self, nodes: NodeSet, leader: Option<NodeId>) -> Side {
+        let able = nodes.intersection(self.running).difference(self.lost_disks);
+        let goes_on = leader.is_some_and(|leader| self.can_choose(leader));
+        let verdict = self.quorums.map(|quorums| match (quorums.is_phase1(able), quorums.is_phase2(able)) {
             (true, true) => format!("a {}", self.quorum()),
-            (true, false) => "can elect, but not choose".to_owned(),
-            (false, true) => "can choose, but not elect".to_owned(),
+            (true, false) => "too few to choose".to_owned(),
+            (false, true) if goes_on => "enough to choose".to_owned(),
+            (false, true) => "too few to elect".to_owned(),
             (false, false) => format!("no {}", self.quorum()),
         });
         Side {
             nodes: names(nodes),
-            count: self.count(running) + if running == nodes { "" } else { " up" },
-            has_quorum: self.quorums.is_some() && self.is_quorum(running),
+            count: self.count(able) + if able == nodes { "" } else { " work" },
+            has_quorum: self.quorums.is_some() && (goes_on || self.is_quorum(able)),
             verdict,
         }
+    }
+
+    /// Whether any node is down, or any link is cut.
+    pub(crate) fn has_faults(&self) -> bool {
+        self.running != self.nodes || !self.cut.is_empty()
     }
 
     pub(crate) fn works(&self, from: NodeId, to: NodeId) -> bool {

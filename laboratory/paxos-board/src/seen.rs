@@ -2,6 +2,7 @@
 //! each disk, the learned values, the costs and the drawing.
 
 mod events;
+mod minority;
 mod sentences;
 
 use std::{
@@ -23,6 +24,7 @@ use crate::{
 };
 
 pub(crate) use events::Messages;
+use minority::Minority;
 
 /// A value that a protocol chooses.
 pub trait Decree: Value + Display + Send + 'static {}
@@ -70,10 +72,11 @@ pub(crate) struct Seen<V> {
     pub(crate) crashed: Option<(NodeId, usize)>,
     /// The links that are cut now.
     pub(crate) cut: BTreeSet<Link>,
-    /// The nodes that have neither promised nor voted since they have lost their disk.
+    /// The nodes that have lost their disk, and have not recovered yet.
     pub(crate) lost_disks: NodeSet,
-    /// The slots for which a reason has said that votes were too few.
-    outvoted: BTreeSet<Slot>,
+    /// The slot of a change of members that is proposed, until a node learns this slot.
+    pub(crate) proposed_change: Option<Slot>,
+    pub(crate) minority: Minority,
     /// What the proposers know, if the protocol makes only one decision.
     pub(crate) attempts: Attempts,
     /// `None` unless the nodes are a log with a leader, without a store on it.
@@ -126,6 +129,13 @@ pub(crate) struct Known {
     chain: usize,
 }
 
+impl Known {
+    /// The slot after the last one that the node has learned since its last start.
+    pub(crate) fn end(&self) -> Slot {
+        self.learned.last_key_value().map(|(slot, _)| slot.next()).max(self.installed).unwrap_or(Slot(0))
+    }
+}
+
 impl<V: Decree> Seen<V> {
     pub(crate) fn new(
         setting: &Setting,
@@ -156,7 +166,8 @@ impl<V: Decree> Seen<V> {
             crashed: None,
             cut: BTreeSet::new(),
             lost_disks: NodeSet::EMPTY,
-            outvoted: BTreeSet::new(),
+            proposed_change: None,
+            minority: Minority::default(),
             attempts: Attempts::default(),
             story: (kind.has_leader() && !kind.is_store).then(|| Story::new(kind, setting.loopback)),
             moved: Vec::new(),
@@ -212,6 +223,10 @@ impl<V: Decree> Seen<V> {
             }
             Fact::Proposed { slot, ballot, value, quorum } => {
                 self.proposals.entry((*slot, *ballot, value.clone())).or_insert((node, self.steps));
+                let is_open = self.newest.as_ref().is_none_or(|(newest, _)| newest < slot);
+                if is_open && self.voters.configuration().is_some() && value.to_string().starts_with("members ") {
+                    self.proposed_change = Some(*slot);
+                }
                 if !self.kind.is_log() {
                     let was_chosen = self.chosen().any(|((.., chosen), ..)| chosen == value);
                     let made = Proposed {
@@ -252,6 +267,7 @@ impl<V: Decree> Seen<V> {
             self.node(node).learned.insert(slot, value.to_string());
         }
         self.attempts.ended(node);
+        self.proposed_change.take_if(|change| *change <= slot);
         let now = Cost { delays: self.node(node).chain, ..self.cost };
         self.cost_until_learned.get_or_insert(now);
         let learned = |seen: &Self| {
@@ -280,21 +296,6 @@ impl<V: Decree> Seen<V> {
         };
         let early = [learned(self), voted];
         self.early.get_or_insert(early);
-    }
-
-    /// Says once what has become of the votes of a minority, when one of its nodes learns the chosen `value`.
-    fn explain_lost_votes(&mut self, node: NodeId, slot: Slot, value: &V) {
-        let in_slot = || self.votes.iter().rev().filter(|((of, ..), _)| *of == slot);
-        let is_chosen = |voted: &V| in_slot().any(|((.., it), votes)| it == voted && votes.chosen.is_some());
-        let lost = in_slot().find(|((.., voted), votes)| votes.voters.contains(node) && !is_chosen(voted));
-        if let (Some(((.., voted), votes)), Some(story)) = (lost, &mut self.story)
-            && self.outvoted.insert(slot)
-        {
-            story.reasons.push(format!(
-                "{} had voted for {voted} in {slot}, but these votes were too few. {node} now learns that {value} is chosen there.",
-                list(votes.voters)
-            ));
-        }
     }
 
     /// A promise or a vote binds the node: no lower ballot may follow.

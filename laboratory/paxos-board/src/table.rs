@@ -18,8 +18,15 @@ pub(crate) struct Row<'a> {
 }
 
 /// With `open`, the columns name their voters. It is the first slot in which no value is chosen. The table has at
-/// most the last `most` slots.
-pub(crate) fn table(kind: &Kind, rows: &[Row<'_>], voters: &SlotVoters, open: Option<Slot>, most: usize) -> Table {
+/// most the last `most` slots, and the slot `pinned`.
+pub(crate) fn table(
+    kind: &Kind,
+    rows: &[Row<'_>],
+    voters: &SlotVoters,
+    open: Option<Slot>,
+    most: usize,
+    pinned: Option<Slot>,
+) -> Table {
     let recorded: Vec<_> = rows.iter().map(|row| row.recorded(kind)).collect();
     let mut slots: BTreeSet<Slot> = recorded.iter().flat_map(BTreeMap::keys).copied().collect();
     for row in rows {
@@ -40,13 +47,15 @@ pub(crate) fn table(kind: &Kind, rows: &[Row<'_>], voters: &SlotVoters, open: Op
         slot: kind.is_log().then(|| voters.name(slot)),
         voters: changes.map(|_| names(voters.of_slot(slot).members())),
         may_change: changes.is_some_and(|(now, open)| open.0.saturating_add(now.members.window) <= slot.0),
+        is_pinned: pinned == Some(slot),
         cells: rows
             .iter()
             .zip(&recorded)
             .map(|(row, values)| row.cell(kind, slot, values.get(&slot).copied()))
             .collect(),
     };
-    Table { earlier, columns: slots.into_iter().skip(earlier).map(column).collect() }
+    let shown = slots.into_iter().enumerate().filter(|(place, slot)| earlier <= *place || pinned == Some(*slot));
+    Table { earlier, columns: shown.map(|(_, slot)| column(slot)).collect() }
 }
 
 impl Row<'_> {

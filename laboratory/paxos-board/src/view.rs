@@ -94,7 +94,7 @@ pub struct Member {
 pub struct Table {
     /// The number of slots that a long log leaves out at its beginning.
     pub earlier: usize,
-    /// The slots, in order.
+    /// The slots, in order. The first one can be a pinned one from the earlier slots.
     pub columns: Vec<Column>,
 }
 
@@ -107,6 +107,8 @@ pub struct Column {
     pub voters: Option<Vec<String>>,
     /// Whether a change in an earlier slot that is still open could give it other voters.
     pub may_change: bool,
+    /// Whether the page keeps it in view, because the votes of a minority have lost there.
+    pub is_pinned: bool,
     /// A cell for each node, in the order of [`View::nodes`].
     pub cells: Vec<Cell>,
 }
@@ -182,7 +184,7 @@ pub struct Side {
     pub nodes: Vec<String>,
     /// How many of them count, such as `2 of 5 nodes`.
     pub count: String,
-    /// Whether they can elect a leader and choose a value.
+    /// Whether they can get a value chosen.
     pub has_quorum: bool,
     /// The same in words, such as `no majority`. `None` if the board does not know the acceptors.
     pub verdict: Option<String>,

@@ -89,6 +89,12 @@ function requests({ name, requests }, hands) {
   return el("form", { submit, class: "actions", hidden: buttons.every((it) => it.hidden) }, suggested !== undefined && value, buttons);
 }
 
+/** A button for each direction of a link. @param {Action[]} actions @param {Hands} hands */
+const links = (actions, hands) => el("div", { class: "actions" }, actions.map((action) => {
+  const [verb, from, to] = action.command.split(" ");
+  return button(`${verb === "cut" ? "Cut" : "Repair"} ${from} → ${to}`, action, hands);
+}));
+
 /** @param {Member} node @param {View} view @param {Hands} hands */
 function member(node, view, hands) {
   const names = new Map([["sync", "Sync the disk"], ["crash", "Crash"], ["keeping", "Crash after the write"], ["restart", "Restart"], ["lose", "Lose the disk"], ["power-cut", "Cut the power"],
@@ -106,6 +112,8 @@ function member(node, view, hands) {
     view.table === null && el("p", { class: "note" }, `Accepted: ${listed(node.accepted) || "nothing yet"}`),
     node.requests.length > 0 && requests(node, hands),
     el("div", { class: "actions" }, actions),
+    view.time !== null && hands.needs("cut") && el("details", { "data-key": "own links" }, el("summary", {}, `Cut or repair a link of ${node.name}`),
+      links(view.links.filter(({ command }) => command.split(" ").includes(node.name)), hands)),
     waiting.length > 0 && el("p", { class: "note" }, "These messages can still arrive after a restart:"), waiting.length > 0 && inbox(waiting, hands),
     unsynced.length > 0 && el("p", { class: "note" }, el("b", { class: "bad" }, "Not on the disk yet: "), unsynced.join(", ")),
     node.waiting.length > 0 && el("p", { class: "note" }, `Sent after the sync: ${node.waiting.join(", ")}`),
@@ -134,15 +142,11 @@ export function selection(view, hands) {
 /** All messages as a list, and the links between the nodes. @param {View} view @param {Hands} hands */
 export function network(view, hands) {
   const cut = view.links.filter(({ command }) => command.startsWith("heal"));
-  const links = view.links.map((action) => {
-    const [verb, from, to] = action.command.split(" ");
-    return button(`${verb === "cut" ? "Cut" : "Repair"} ${from} → ${to}`, action, hands);
-  });
   const [flying, waiting] = [true, false].map((is) => view.messages.filter((message) => hasReceiver(message, view) === is));
   return view.table && el("div", { class: "card", role: "group", "aria-label": "Messages in flight", tabindex: "-1", "data-key": "messages" },
     el("h2", {}, `Messages in flight: ${view.messages.length || "none"}`), inbox(flying, hands),
     waiting.length > 0 && el("details", { "data-key": "waiting" }, el("summary", {}, `To nodes that are down: ${waiting.length}`), inbox(waiting, hands)),
     el("details", { "data-key": "links" },
-      el("summary", {}, cut.length === 0 ? "Links between nodes: all work" : `Links between nodes: ${cut.length} cut`),
-      el("div", { class: "actions" }, links)));
+      el("summary", {}, cut.length === 0 ? "Links between nodes: all work" : `Links between nodes: ${cut.length} of ${view.links.length} directions cut`),
+      links(view.links, hands)));
 }

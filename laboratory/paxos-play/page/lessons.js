@@ -24,9 +24,10 @@ import { CLOCK_LESSONS } from "./trials.js";
  */
 /** A quiz begins at the end of its script, and the student picks what happens next.
  * - Each pick has its run. The right pick has `null`: it leads to the next question, and after the last one to `right`.
+ * - The `scene` of a question are further steps before it. All its runs begin with them.
  * - `unseen` are the nodes whose slots the student does not see before a pick.
  * - `others` are runs that the page offers at the end, so that a student who made no mistake sees them too.
- * @typedef {Common & { questions: { text: string, picks: [string, Way | null][] }[], right: Way, unseen?: string[],
+ * @typedef {Common & { questions: { text: string, scene?: string, picks: [string, Way | null][] }[], right: Way, unseen?: string[],
  *   others?: [string, Way][], isAboutHeartbeats?: boolean }} Quiz
  */
 /** In a trial, the student sets the clock and predicts. Then the clock runs at `speed` until the time `end`.

@@ -26,8 +26,10 @@ export function layout(view) {
   const below = callers(view).length > 0 ? (isSplit ? 2 : 1) * line + 12 : 0;
   const picture = { x: width / 2, y: (above + height - below) / 2, width, height: height - above - below };
   const sides = isSplit ? view.sides.map(({ nodes }) => nodes) : [names];
-  // A single node still needs room for its caption.
-  const edges = sides.reduce((all, nodes) => [...all, all[all.length - 1] + nodes.length + 1], [0]).map((edge) => edge * width / (names.length + sides.length));
+  // Each side gets room for its caption, and the nodes share the rest.
+  const least = Math.min(8 * letterSize(), width / (sides.length + 1));
+  const share = (width - least * sides.length) / names.length;
+  const edges = sides.reduce((all, nodes) => [...all, all[all.length - 1] + least + share * nodes.length], [0]);
   const columns = sides.map((_, index) => ({ ...picture, x: (edges[index] + edges[index + 1]) / 2, width: edges[index + 1] - edges[index] }));
   const size = Math.min(Math.max(picture.height / (names.length < 6 ? 5 : 6), 44), 72);
   const rings = sides.map((nodes, index) => onRing(nodes.length, columns[index], size, isSplit));

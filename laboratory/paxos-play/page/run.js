@@ -1,7 +1,7 @@
 // The run: a script and a position in it. The address of the page describes what the page shows, except while
 // the clock runs.
 
-import { MAY_BE_CUT, address } from "./address.js";
+import { CUT_SHORT, MAY_BE_CUT, address } from "./address.js";
 import { Program } from "./program.js";
 
 /**
@@ -17,7 +17,7 @@ import { Program } from "./program.js";
  * @typedef {{ from: string, to: string, text: string, phase: string, is_lost: boolean }} Moved
  * @typedef {{ vote: { value: string, ballot: string, is_synced: boolean } | null, learned: string | null, is_delivered: boolean,
  *   is_in_snapshot: boolean }} Cell
- * @typedef {{ slot: string | null, voters: string[] | null, may_change: boolean, cells: Cell[] }} Column
+ * @typedef {{ slot: string | null, voters: string[] | null, may_change: boolean, is_pinned: boolean, cells: Cell[] }} Column
  * @typedef {{ what: string, is_read: boolean, node: string, at: number, answer: string | null, failure: string | null, harm: string | null }} Call
  * @typedef {{ node: string, next: string, letter: string, again: string | null, read: number, calls: Call[], callers: Caller[] }} Client
  * @typedef {{ name: string, side: string[], node: string | null, state: string, says: string, next: string, letter: string, again: string | null }} Caller
@@ -181,8 +181,9 @@ export class Run {
   async follow({ script, at, damage }, lesson) {
     const before = this.answer;
     await this.open(script, { at, lesson, isLink: true });
-    const isShort = this.answer !== before && (this.answer?.commands.length ?? at) < at;
-    if (damage !== null || isShort) this.complain(`${damage ?? MAY_BE_CUT} ${this.problem}`.trim());
+    const isOpen = this.answer !== before;
+    if (damage === CUT_SHORT && !isOpen) this.complain(`${damage} What has arrived is too short to open.`);
+    else if (damage !== null || (isOpen && (this.answer?.commands.length ?? at) < at)) this.complain(`${damage ?? MAY_BE_CUT} ${this.problem}`.trim());
   }
 
   /** The script up to the position. What comes after it is no longer part of the run, but stays in the history of the

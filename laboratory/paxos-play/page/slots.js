@@ -86,9 +86,10 @@ export function slots(view, isAnswered) {
   const heads = columns.map(({ slot }, place) => (clashes[place].length === 0 ? el("th", { scope: "col" }, slot ?? "the decision")
     : el("th", { scope: "col", class: "clash" }, `✗ ${slot ?? "the decision"}`, el("small", {}, clashes[place].map(short).join(" ≠ ")))));
   const parent = get("slots");
-  fill(parent, el("table", {},
-    el("thead", {}, el("tr", {}, el("td"), heads, client && el("th", { scope: "col", class: "text" }, "text"))),
-    el("tbody", {}, nodes.map(row)), columns[0]?.voters && voters(columns)));
+  const rows = [el("tr", {}, el("td"), heads, client && el("th", { scope: "col", class: "text" }, "text")), ...nodes.map(row)];
+  const pinned = columns.findIndex((column) => column.is_pinned);
+  if (pinned >= 0) rows.forEach((it) => it.children[pinned + 1].classList.add("pinned"));
+  fill(parent, el("table", {}, el("thead", {}, rows[0]), el("tbody", {}, rows.slice(1)), columns[0]?.voters && voters(columns)));
   const key = (/** @type {string} */ look, /** @type {string} */ text) => el("span", {}, el("i", { class: `cell ${look}` }), text);
   const isRaft = protocol.endsWith("raft");
   fill(get("legend"), key("vote", isRaft ? "stored" : "voted"), known && key("vote chosen", "chosen"), key("learned", isRaft ? "known as committed" : "learned"),
@@ -100,9 +101,9 @@ export function slots(view, isAnswered) {
   before = new Map(columns.map(({ slot, cells }) => [slot, JSON.stringify(cells)]));
   if (!changed) return;
   // The names and the texts stay at the two edges, and cover the slots there.
-  const [names, texts] = ["thead td", ".text"].map((edge) => (parent.querySelector(edge)?.clientWidth ?? 0) + 4);
+  const [names, texts, kept] = ["thead td", ".text", ".pinned"].map((edge) => (parent.querySelector(edge)?.clientWidth ?? 0) + 4);
   const least = changed.offsetLeft + changed.offsetWidth + texts - parent.clientWidth;
-  parent.scrollLeft = Math.min(Math.max(parent.scrollLeft, least), changed.offsetLeft - names);
+  parent.scrollLeft = Math.min(Math.max(parent.scrollLeft, least), changed.offsetLeft - names - kept);
 }
 
 /** Commands append, so the end of a long text says most. @param {string} text @param {number} most */

@@ -39,16 +39,18 @@ export const SPLIT = {
     },
     {
       text: "n3 has answered client B, and A still waits. May n1 answer a read?",
+      scene: WRITES,
       picks: [
         ["yes, a read changes nothing", { mutant: "read-at-once", steps: `${WRITES}\nrequest n1 read 1`, outcome: oldValue, why: "n1 cannot know what the other side has chosen." }],
         ["no", null],
       ],
     },
     {
-      text: "The network heals. n1 and n2 have voted for A2:y in s1. What do they execute there?",
+      text: "n1 and n2 have voted for A2:y in s1. What do they execute there after the healing?",
+      scene: WRITES,
       picks: [
         ["A2:y, their vote", { mutant: "deliver-old-vote", steps: HEALING, outcome: sidesDiffer, why: "Two of five votes never chose A2:y." }],
-        ["the command of B", null],
+        ["B1:g", null],
       ],
     },
   ],

@@ -26,6 +26,12 @@ export class Splitter {
       else if (this.leader) this.split([this.leader]);
     });
     this.list.addEventListener("change", () => this.split(this.list.value.split(" | ")[0].split(" ")));
+    // In a closed list, each key would select the next split, and so make it. The open list waits for Enter.
+    this.list.addEventListener("keydown", (event) => {
+      if (!/^(Arrow.*|Page.*|Home|End|\S)$/.test(event.key) || event.ctrlKey || event.metaKey || !this.list.showPicker) return;
+      event.preventDefault();
+      this.list.showPicker();
+    });
     get("ring").addEventListener("pointerdown", (event) => this.beginLine(event));
   }
 

@@ -39,16 +39,18 @@ export function timeline({ time, client, invariants, messages }, go) {
   const said = (/** @type {Moment} */ { at, step, kind, text, times, again }) => el("li", { class: kind },
     el("button", { type: "button", click: () => go(step), "data-key": `moment ${step} ${text}`, "aria-label": `Go back to ${at} ms` }, `${at} ms`),
     el("span", { class: "symbol", "aria-hidden": "true" }, MARKS.get(kind) ?? ""),
-    el("span", {}, text, " ", times > 1 && el("i", {}, `${times} times, until ${again.at(-1)} ms`)));
+    el("span", {}, text, " ", times > 1 && el("i", {}, `(${times - 1} more like it, until ${again.at(-1)} ms)`)));
   // The present cause of an outage stays below the picture, however much happens.
   label("status", status);
   get("status").className = client && outages.at(-1)?.ended !== null ? "up" : "down";
+  // A pause must not fold the control that ends this outage.
+  get("settings").classList.toggle("needed", status.includes("raise the timeout"));
   const present = moments.findLast(({ text }) => text === status);
-  fill(get("moments"), moments.filter((moment) => moment !== present).slice(-SHOWN).reverse().map(said));
+  const others = moments.filter((moment) => moment !== present);
+  fill(get("moments"), others.slice(-SHOWN).reverse().map(said));
   get("idle").hidden = !isIdle;
-  // A screen reader reads only the newest moment.
-  const newest = moments.at(-1)?.text ?? "";
-  if (get("newest").textContent !== newest) get("newest").textContent = newest;
+  // A screen reader reads only the status and the newest moment.
+  label("newest", others.at(-1)?.text ?? "");
 }
 
 /** Moves the strip to the time `now`. @param {number} now */

@@ -116,9 +116,9 @@ export class Tutor {
 
   /** @param {Quiz} quiz @param {Answer} answer */
   showQuestion(quiz, answer) {
-    const { goal, questions, script } = quiz;
+    const { goal, questions } = quiz;
     const title = numbered(quiz);
-    const isThere = isAtEnd(answer, script);
+    const isThere = isAtEnd(answer, this.sceneOf(quiz));
     say(`${title}: ${goal}`, isThere ? [] : [button("Back to the question", () => this.begin(quiz))]);
     if (!isThere) return;
     // The style sheet hides these rows of the table, and all parts of the page that would give the answer away.
@@ -131,7 +131,8 @@ export class Tutor {
     ask(questions[index].text, [...picks.keys()], (label) => {
       const way = picks.get(label);
       this.answered.set(quiz, way ? index : index + 1);
-      if (way || index + 1 === questions.length) return void this.follow(quiz, label, way ?? quiz.right);
+      if (way || index + 1 === questions.length) return void this.follow(quiz, label, way ?? quiz.right, answer.at);
+      if (!isAtEnd(answer, this.sceneOf(quiz))) return void this.begin(quiz);
       this.showQuestion(quiz, answer);
       focusQuestion();
     });
@@ -173,8 +174,15 @@ export class Tutor {
     return this.begin(lesson, isLink);
   }
 
+  /** The script up to the next question. @param {Lesson} lesson */
+  sceneOf(lesson) {
+    const scene = "questions" in lesson && lesson.questions[(this.answered.get(lesson) ?? 0) % lesson.questions.length].scene;
+    return scene ? `${lesson.script}${scene}\n` : lesson.script;
+  }
+
   /** @param {Lesson} lesson @param {Timing} [timing] */
-  async begin({ script, title }, isLink = false, timing = undefined) {
+  async begin(lesson, isLink = false, timing = undefined) {
+    const [script, { title }] = [this.sceneOf(lesson), lesson];
     await this.page.open(script, { at: commandsOf(script).length, lesson: title, isLink, timing });
     if ("unseen" in document.body.dataset) focusQuestion();
   }
@@ -185,9 +193,10 @@ export class Tutor {
     this.page.tell("One way is loaded. Take the next step, or press Play.");
   }
 
-  /** Plays the run in which the nodes do what the student has picked. @param {Quiz} quiz @param {string} label @param {Way} way */
-  async follow(quiz, label, way) {
-    const opened = this.page.open(scriptOf(quiz, way), { at: commandsOf(way.script ?? quiz.script).length, lesson: quiz.title });
+  /** Plays the run in which the nodes do what the student has picked, from the position `at`.
+   * @param {Quiz} quiz @param {string} label @param {Way} way */
+  async follow(quiz, label, way, at = commandsOf(quiz.script).length) {
+    const opened = this.page.open(scriptOf(quiz, way), { at: way.script ? commandsOf(way.script).length : at, lesson: quiz.title });
     const picked = this.picked = { label, way };
     await opened;
     if (this.picked === picked) this.page.play();

@@ -425,7 +425,10 @@ async function predict(page, { title, questions, unseen: rows = [] }) {
   assert.ok(!(await page.value(goal)).includes(title));
   assert.equal(await page.value(`document.getElementById("next").ariaDisabled`), "true");
   const right = questions.map(({ picks }) => picks.find(([, way]) => !way)[0]);
-  for (const label of right.slice(0, -1)) await page.click(label);
+  for (const [index, label] of right.slice(0, -1).entries()) {
+    await page.click(label);
+    await page.until(`document.getElementById("asked").textContent === ${JSON.stringify(questions[index + 1].text)}`);
+  }
   const [label, { why, isSafe }] = questions.at(-1).picks.find(([, way]) => way);
   await watch(label, why);
   assert.match(await page.value(goal), isSafe ? /^This is safe/ : /^✗/);
@@ -810,10 +813,10 @@ testPage("the network is split and healed with a button, the keyboard, the mouse
   await becomes("n1: ✗ no majority | n2, n3, n4, n5: ✓ a majority");
   await heal();
   await page.value(`document.getElementById("splits").focus()`);
-  await page.press("ArrowDown");
-  await becomes("n1, n2: ✗ no majority | n3, n4, n5: ✓ a majority");
-  await page.press("ArrowDown");
+  // The first key opens the list.
+  for (const key of ["ArrowDown", "ArrowDown", "ArrowDown", "Enter"]) await page.press(key);
   await becomes("n1, n3: ✗ no majority | n2, n4, n5: ✓ a majority");
+  assert.doesNotMatch(await page.value(moments), /n1 n2 \|/, "a split that the keys pass is not made");
   await heal();
   // The line passes between the two lowest nodes and the others.
   const [high, low] = [await middle(page, '[data-key="n2"]'), await middle(page, '[data-key="n3"]')];
@@ -854,10 +857,24 @@ for (const [width, height, pixels] of [[1024, 768, 15], [1440, 900, 15], [390, 8
     await isLegible();
     assert.deepEqual(await page.value(unseen("#cut, #next, .node, #status, #move, #slots tbody th")), []);
     assert.deepEqual(await page.value(`${visible("main .card")}.map((it) => it.id)`), ["picture", "log", "clock"]);
+    await page.click("Run the clock");
+    await passUntil(page, learned("B9:o"));
+    await screenshot(page, `${width}-later`);
+    assert.deepEqual(await page.value(`[${names(".pinned b")}, ${unseen(".pinned")}]`), [["A2:y", "A2:y", "B1:g", "B1:g", "B1:g"], []], "the lost votes stay in view");
     await page.click("Heal the network");
     await passUntil(page, `${moments}.includes("n1, n2 had voted for A2:y in s1, but these votes were too few")`);
+    assert.equal((await page.value(names(".pinned b")))[0], "B1:g");
   }, { width, height, hasFrames: true, dark: width === 1024 }));
 }
+
+testPage("the captions and the clients of narrow sides fit on a phone", hash(`${log("multi", 7)}cut n1\ncut n2\ncut n3\n`, 5), async (page) => {
+  for (const sides of [4, 3, 2]) {
+    await page.until(`document.querySelectorAll(".side").length === ${sides}`);
+    assert.deepEqual(await page.value(`${visible(".side, .side p")}.filter((it) => it.clientWidth < it.scrollWidth).map((it) => it.textContent)`), []);
+    await screenshot(page, `390-${sides}-sides`);
+    await page.click("Back");
+  }
+}, { width: 390, height: 844, still: true });
 
 for (const dark of [false, true]) {
   testPage(`the links have enough contrast in ${dark ? "dark" : "light"} mode`, FIVE, async (page) => {
@@ -886,7 +903,7 @@ testPage("after a second crash, the page says that a majority is missing", "", a
   await page.click("Crash the leader");
   await page.until(`${moments}.includes("gets an answer again")`);
   await page.click("Crash the leader");
-  await page.until(`/but it cannot reach a majority. \\d+ times/.test(${moments})`);
+  await page.until(`/but it cannot reach a majority. .\\d+ more like it/.test(${moments})`);
   assert.match(await page.value(status), /too few nodes run: 1 of 3 nodes is no majority. To end this, restart n1.$/);
   await page.click("Restart n1");
   await page.until(`${status}.startsWith("The service is up")`);

@@ -21,6 +21,9 @@ pub(super) fn fault(seen: &Observation<'_>, before: &Situation) -> Option<(&'sta
         ["crash", node, ..] => {
             ("crash", format!("{}{node} crashes.", if before.leads(node) { "The leader " } else { "" }))
         }
+        ["restart", node] if seen.now.reach.lost_disks.iter().any(|lost| lost.to_string() == node) => {
+            ("repair", format!("{node} restarts without its disk. It may not vote until it has recovered."))
+        }
         ["restart", node] => ("repair", format!("{node} restarts with what is on its disk.")),
         ["lose", node] => ("crash", format!("{node} loses its disk.")),
         // The clock also drops messages, but only because of a fault that has its moment already.

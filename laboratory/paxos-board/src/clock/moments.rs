@@ -13,7 +13,7 @@ pub(super) struct Moments {
 
 impl Moments {
     pub(super) fn add(&mut self, seen: &Observation<'_>, kind: &'static str, text: String) {
-        if let Some(same) = self.last.iter_mut().rev().take(self.recent).find(|moment| moment.text == text) {
+        if let Some(same) = self.repeated(kind, &text) {
             same.times += 1;
             push(&mut same.again, seen.at);
             return;
@@ -26,6 +26,18 @@ impl Moments {
     pub(super) fn add_turn(&mut self, seen: &Observation<'_>, kind: &'static str, text: String) {
         self.recent = 0;
         self.add(seen, kind, text);
+    }
+
+    /// The recent moment with this text. Timers and ballots also repeat with other nodes and numbers. Two such moments get
+    /// their own lines, and further ones count for the second.
+    fn repeated(&mut self, kind: &str, text: &str) -> Option<&mut Moment> {
+        let first = self.last.len().saturating_sub(self.recent);
+        let recent = || self.last.iter().enumerate().skip(first);
+        let words = |text: &str| text.replace(char::is_numeric, "");
+        let may_differ = ["timeout", "needless"].contains(&kind) || text.contains(" ignores ");
+        let similar = || recent().filter(|(_, moment)| may_differ && words(&moment.text) == words(text)).nth(1);
+        let (place, _) = recent().find(|(_, moment)| moment.text == text).or_else(similar)?;
+        self.last.get_mut(place)
     }
 
     /// Corrects the text of the newest moment that has the text `old`.

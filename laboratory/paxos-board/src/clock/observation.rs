@@ -21,8 +21,8 @@ pub(crate) struct Observation<'a> {
     pub(crate) has_client: bool,
     /// Whether all rules are known to be correct.
     pub(crate) is_correct: bool,
-    /// The nodes that have neither promised nor voted since they have lost their disk.
-    pub(crate) lost_disks: NodeSet,
+    /// The nodes that lack more chosen slots than a follower usually does.
+    pub(crate) behind: NodeSet,
     pub(crate) now: Situation,
 }
 

@@ -26,7 +26,7 @@ pub(super) enum Cause {
 /// What the timeline knows about an outage that has not ended.
 #[derive(Clone, Copy)]
 pub(super) struct Down {
-    /// Whether a timer has run out at a node that can win.
+    /// Whether a timer has run out at a node that can win, or such a node has begun a ballot.
     pub(super) is_noticed: bool,
     /// Whether a node has begun a needless election in it.
     pub(super) has_needless: bool,
@@ -37,7 +37,7 @@ impl Status {
     pub(super) fn of(seen: &Observation<'_>, leader: Option<NodeId>, down: Option<Down>) -> Self {
         let reach = &seen.now.reach;
         if let Some(leader) = leader {
-            return Self { cause: None, text: led(leader, reach, down.is_some()) };
+            return Self { cause: None, text: led(leader, seen, down.is_some()) };
         }
         if let Some(why) = without_quorum(reach) {
             let result = if seen.has_client { "The service is down" } else { "No new ballot can succeed" };
@@ -46,22 +46,36 @@ impl Status {
         let Some(down) = down else { return Self::default() };
         match too_short(seen.timing, down) {
             Some(text) => Self { cause: Some(Cause::Timeout), text },
-            None => Self { cause: Some(Cause::Election), text: election(seen, down) },
+            None => Self { cause: Some(Cause::Election), text: election(reach, down) },
         }
     }
 }
 
-fn led(leader: NodeId, reach: &Reach, is_down: bool) -> String {
-    if is_down {
-        return format!("{leader} leads. The outage ends when it gets the next command chosen.");
+fn led(leader: NodeId, seen: &Observation<'_>, is_down: bool) -> String {
+    let reach = &seen.now.reach;
+    let behind = seen.behind.intersection(reach.answering(leader)).intersection(reach.voters());
+    if reach.quorums.is_none() {
+        format!("{leader} leads.{}", unknown_quorums(reach))
+    } else if is_down {
+        format!("{leader} leads. The outage ends when it gets the next command chosen.")
+    } else if 1 < reach.sides().len() {
+        format!(
+            "The service is up only on the side of {leader}. No other side can elect a leader, so its client waits."
+        )
+    } else if !behind.is_empty() {
+        let who = joined(&names(behind), "and");
+        format!("The service is up. {who} must still catch up, which can take {leader} some heartbeats.")
+    } else {
+        format!("The service is up: {leader} leads, and reaches a {}.", reach.quorum())
     }
-    if reach.sides().len() == 1 {
-        return format!("The service is up: {leader} leads, and reaches a {}.", reach.quorum());
+}
+
+/// What a student can do if the board does not know the quorums, after a space.
+fn unknown_quorums(reach: &Reach) -> &'static str {
+    if !reach.has_faults() {
+        return "";
     }
-    let quorum = reach.quorum();
-    format!(
-        "The service is up only on the side of {leader}. A side without a {quorum} must wait until the network heals."
-    )
+    " The voters are changing, so both old and new ones may be needed. If no answer comes, repair the faults."
 }
 
 /// Why no node can win a ballot. `None` if one can.
@@ -70,7 +84,9 @@ fn without_quorum(reach: &Reach) -> Option<String> {
     if reach.quorums.is_none() || !reach.candidates().is_empty() {
         None
     } else if !reach.is_quorum(reach.running) {
-        Some(format!("too few nodes run: {} is no {quorum}", reach.count(reach.running)))
+        let disks =
+            if reach.lost_disks.is_subset(reach.nodes.difference(reach.running)) { "" } else { " with their disks" };
+        Some(format!("too few nodes run{disks}: {} is no {quorum}", reach.count(reach.running)))
     } else if reach.sides().iter().all(|side| !reach.is_quorum(side.intersection(reach.running))) {
         Some(format!("no side has a {quorum}"))
     } else {
@@ -88,11 +104,14 @@ fn remedy(reach: &Reach) -> String {
     };
     let restart = |nodes| format!("restart {}", joined(&names(nodes), "and"));
     let healed = Reach { cut: [].into(), ..reach.clone() };
-    let repair = match (fewest(reach), fewest(&healed).filter(|nodes| !nodes.is_empty())) {
-        (None, None) => "heal the network".to_owned(),
-        (Some(nodes), None) => format!("heal the network, or {}", restart(nodes)),
-        (Some(nodes), Some(_)) => restart(nodes),
-        (None, Some(nodes)) => format!("heal the network and {}", restart(nodes)),
+    let Some(after_healing) = fewest(&healed) else {
+        return "No restart can end this, because too many disks are lost.".to_owned();
+    };
+    let repair = match (fewest(reach), after_healing.is_empty()) {
+        (None, true) => "heal the network".to_owned(),
+        (Some(nodes), true) => format!("heal the network, or {}", restart(nodes)),
+        (Some(nodes), false) => restart(nodes),
+        (None, false) => format!("heal the network and {}", restart(after_healing)),
     };
     format!("To end this, {repair}.")
 }
@@ -115,8 +134,10 @@ fn too_short(Timing { timeout, delay }: Timing, down: Down) -> Option<String> {
     ))
 }
 
-fn election(seen: &Observation<'_>, down: Down) -> String {
-    let reach = &seen.now.reach;
+fn election(reach: &Reach, down: Down) -> String {
+    if reach.quorums.is_none() {
+        return format!("The service is down until a node wins an election.{}", unknown_quorums(reach));
+    }
     let (candidates, quorum) = (reach.candidates(), reach.quorum());
     let mut text = if down.is_noticed {
         format!("The service is down while an election goes on. It ends when a {quorum} supports one candidate.")
@@ -126,11 +147,8 @@ fn election(seen: &Observation<'_>, down: Down) -> String {
     };
     let side = reach.sides().into_iter().find(|side| !side.intersection(candidates).is_empty()).unwrap_or_default();
     let running = side.intersection(reach.running);
-    let lost = seen.lost_disks.intersection(running);
     if running.iter().any(|node| reach.answering(node) != running) {
         text += " Cut links can prevent this. If it takes long, heal the network.";
-    } else if !lost.is_empty() && !reach.is_quorum(running.difference(lost)) {
-        text += " A node without its disk must first recover. If it takes long, let it reach all other nodes.";
     }
     text
 }

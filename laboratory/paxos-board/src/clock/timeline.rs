@@ -12,7 +12,7 @@ use super::{
     moments::{Moments, push},
     status::{Cause, Down, Status},
 };
-use crate::words::joined;
+use crate::words::{joined, names};
 
 #[derive(Clone, Default)]
 pub(crate) struct Timeline {
@@ -32,6 +32,8 @@ pub(crate) struct Timeline {
     /// The node that has last begun an election or won one, unless a fault has come in between.
     last_candidate: Option<NodeId>,
     has_candidate_led: bool,
+    /// Whether a node that can win has begun a ballot since the last leader was elected.
+    is_electing: bool,
     /// A node repeats its `Prepare`, but this begins no further election.
     opened: BTreeSet<(NodeId, String)>,
     clients: Clients,
@@ -83,7 +85,7 @@ impl Timeline {
     fn see_timer(&mut self, seen: &Observation<'_>) {
         let ["fire", node, timer] = *seen.command.split(' ').collect::<Vec<_>>() else { return };
         let reach = &seen.now.reach;
-        let can_win = reach.candidates().iter().any(|it| it.to_string() == node);
+        let Some(id) = reach.nodes.iter().find(|it| it.to_string() == node) else { return };
         let text = match timer {
             _ if seen.effects.is_empty() => return,
             "Retry" => format!("The timer of {node} runs out, so it tries again."),
@@ -91,8 +93,18 @@ impl Timeline {
             "Election" if self.cluster.leads(node) => {
                 format!("No {} has answered the leader {node} in time, so it steps down.", reach.quorum())
             }
-            "Election" if !can_win => {
-                format!("The election timer of {node} runs out, but it cannot reach a {}.", reach.quorum())
+            "Election" if !reach.voters().contains(id) => {
+                format!("The election timer of {node} runs out, but it is no voter.")
+            }
+            // All nodes of a minority share one line.
+            "Election" if !reach.can_win(id) => {
+                let group =
+                    reach.answering(id).intersection(reach.voters()).iter().filter(|it| !reach.can_win(*it)).collect();
+                format!(
+                    "The election timer of {} runs out, but it cannot reach a {}.",
+                    joined(&names(group), "or"),
+                    reach.quorum()
+                )
             }
             "Election" => {
                 self.outage().into_iter().for_each(|outage| _ = outage.noticed.get_or_insert(seen.at));
@@ -112,12 +124,12 @@ impl Timeline {
         self.elections += 1;
         self.needless += usize::from(running.is_some());
         let reach = &seen.now.reach;
-        // The texts without a ballot repeat, so each takes only one line.
-        let needless = |why| ("needless", format!("{node} begins a needless election: {why}."));
+        let needless = |why| ("needless", format!("{node} begins a needless election in {ballot}: {why}."));
         let (kind, text) = match running {
             Some(last) if self.has_candidate_led => needless(format!("the leader {last} has not failed")),
             Some(last) if last == *node => needless("it has given up its last one".to_owned()),
             Some(last) => needless(format!("{last} is already a candidate")),
+            // Without its ballot, this text repeats, and takes one line.
             None if !reach.is_quorum(reach.answering(*node)) => {
                 ("election", format!("{node} begins a new ballot, but no {} can answer.", reach.quorum()))
             }
@@ -125,6 +137,7 @@ impl Timeline {
             None => ("election", format!("{node} begins the ballot {ballot}.")),
         };
         self.has_candidate_led = false;
+        self.is_electing |= reach.can_win(*node);
         self.moments.add(seen, kind, text);
     }
 
@@ -133,6 +146,7 @@ impl Timeline {
         let (before, leaders) = (self.cluster.leaders.clone(), &seen.now.leaders);
         for leader in leaders.iter().filter(|leader| !before.contains(leader)) {
             (self.last_candidate, self.has_candidate_led) = (Some(leader.node), true);
+            self.is_electing = false;
             self.newest = self.newest.max(Some(leader.ballot));
             self.outage().into_iter().for_each(|outage| outage.elected = Some(seen.at));
             self.moments.add(seen, "leader", format!("{} leads in {}.", leader.node, leader.shown));
@@ -163,17 +177,20 @@ impl Timeline {
         }
     }
 
-    /// Takes the reasons that are a part of a fail-over, and the results of a protocol without a leader.
+    /// Takes the reasons that are a part of a fail-over or a read, and the results of a protocol without a leader.
     fn see_reasons(&mut self, seen: &Observation<'_>) {
         let is_of_leader = |reason: &str| reason.split(' ').next().is_some_and(|node| seen.now.leads(node));
         for reason in seen.reasons {
             let is_of_fail_over =
-                [" ignores ", " again.", "s a no-op", " too few"].iter().any(|it| reason.contains(it));
+                [" ignores ", " again.", "s a no-op", " too few", " read "].iter().any(|it| reason.contains(it));
             if is_of_fail_over || (reason.contains(" skips ") && is_of_leader(reason)) {
                 self.moments.add(seen, "note", reason.clone());
             }
         }
         for output in seen.effects.iter().filter_map(|effect| effect.strip_prefix("output")) {
+            if output.contains(" may not answer read ") {
+                self.moments.add(seen, "note", format!("{}.", output.trim()));
+            }
             if let Some((node, value)) = output.trim().split_once(" learned ").filter(|_| !seen.has_leaders) {
                 self.moments.add(seen, "answer", format!("{node} has learned {value}."));
             }
@@ -187,7 +204,7 @@ impl Timeline {
                 Some(News::Sends(call)) if !seen.now.reach.can_choose(call.node) => {
                     let (command, node, quorum) = (&call.command, call.node, seen.now.reach.quorum());
                     let text =
-                        format!("Client {name} sends {command} to {node}, but no {quorum} can vote for it there.");
+                        format!("Client {name} sends {command} to {node}, which gets no answers from a {quorum}.");
                     self.moments.add(seen, "note", text);
                 }
                 Some(News::Repeats { call, is_timeout }) => {
@@ -221,8 +238,9 @@ impl Timeline {
     }
 
     fn see_status(&mut self, seen: &Observation<'_>, is_fault: bool) {
-        let has_needless = self.needless_before < self.needless;
-        let down = self.outage().map(|outage| Down { is_noticed: outage.noticed.is_some(), has_needless });
+        let (has_needless, is_electing) = (self.needless_before < self.needless, self.is_electing);
+        let down =
+            self.outage().map(|outage| Down { is_noticed: is_electing || outage.noticed.is_some(), has_needless });
         let status = Status::of(seen, self.working, down);
         // The moments of timers and candidates already say how an election goes on.
         let goes_on = !is_fault && status.cause == Some(Cause::Election) && status.cause == self.status.cause;

@@ -61,7 +61,7 @@ pub struct Moment {
     pub kind: &'static str,
     /// What has happened, in one or two sentences.
     pub text: String,
-    /// How often it has happened.
+    /// How often it has happened. For a timer or an election, this can include other nodes.
     pub times: usize,
     /// When it has happened again, for the last few times.
     pub again: VecDeque<u32>,

@@ -39,6 +39,12 @@ impl<V: Decree> Game<V> {
                 sends.unwrap_or_default()
             );
         }
+        let leads = |node: &NodeId| self.world.leads(*node).is_some() && next == format!("fire {node} Election");
+        if let Some(leader) = members.iter().find(leads) {
+            return format!(
+                "Next, a timer of the leader {leader} fires. It steps down if too few nodes have answered."
+            );
+        }
         announced(next)
     }
 

@@ -31,7 +31,10 @@ impl<V: Decree> Game<V> {
         let open = self
             .configuration()
             .map(|_| chosen.fold(Slot(0), |open, slot| if slot == open { open.next() } else { open }));
-        table(&self.kind, &rows, &self.seen.voters, open, most)
+        // With a clock, the log soon pushes this slot out of view.
+        let pinned =
+            self.clock.as_ref().and(self.seen.story.as_ref()).and_then(|_| self.seen.contested(self.reach().running));
+        table(&self.kind, &rows, &self.seen.voters, open, most, pinned)
     }
 
     pub(super) fn client(&self, most: usize) -> Option<Client> {

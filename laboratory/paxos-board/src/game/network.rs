@@ -58,18 +58,22 @@ impl<V: Decree> Game<V> {
     pub(super) fn reach(&self) -> Reach {
         let first = self.world.setting().quorums;
         let quorums = self.configuration().map_or(first, |_| self.seen.voters.of_slot(Slot::END));
+        // Each protocol has its own rule for when the old voters stop to count.
+        let is_changing =
+            self.seen.proposed_change.is_some() || self.configuration().is_some_and(|now| now.old.is_some());
         Reach {
             nodes: first.members(),
             running: first.members().iter().filter(|node| self.world.is_up(*node)).collect(),
+            lost_disks: self.seen.lost_disks,
             cut: self.seen.cut.clone(),
-            quorums: self.shows_chosen.then_some(quorums),
+            quorums: (self.shows_chosen && !is_changing).then_some(quorums),
         }
     }
 
     pub(super) fn sides(&self) -> Vec<Side> {
-        let reach = self.reach();
-        let sides = reach.sides();
-        sides.iter().filter(|_| 1 < sides.len()).map(|side| reach.side(*side)).collect()
+        let now = self.situation();
+        let sides = now.reach.sides();
+        sides.iter().filter(|_| 1 < sides.len()).map(|side| now.reach.side(*side, now.leader_of(*side))).collect()
     }
 
     pub(super) fn links(&self) -> Vec<Action> {

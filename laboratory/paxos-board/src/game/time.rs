@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use paxos_process::NodeSet;
 use paxos_sim::Choice;
 
 use super::{Decree, Game};
@@ -72,6 +73,12 @@ impl<V: Decree> Game<V> {
         }
     }
 
+    /// See [`Observation::behind`].
+    fn behind(&self) -> NodeSet {
+        let newest = self.seen.nodes.values().map(|known| known.end().0).max().unwrap_or(0);
+        self.seen.nodes.iter().filter(|(_, known)| known.end().0 + 3 <= newest).map(|(node, _)| *node).collect()
+    }
+
     fn observe<'a>(&'a self, clock: &Clock, command: &'a str) -> Observation<'a> {
         let story = self.seen.story.as_ref();
         Observation {
@@ -86,7 +93,7 @@ impl<V: Decree> Game<V> {
             has_leaders: self.kind.has_leader(),
             has_client: story.is_some(),
             is_correct: story.is_some_and(|story| story.is_correct),
-            lost_disks: self.seen.lost_disks,
+            behind: self.behind(),
             now: self.situation(),
         }
     }

@@ -63,7 +63,11 @@ impl<V: Decree> Seen<V> {
             Happening::Wrote(node, record) => {
                 let synced = self.is_synced_at_once;
                 self.cost.syncs += usize::from(synced && !was_writing);
-                self.node(node).disk.push(Record { text: record.to_string(), synced });
+                let text = record.to_string();
+                if text.starts_with("Recalled ") {
+                    self.lost_disks = self.lost_disks.without(node);
+                }
+                self.node(node).disk.push(Record { text, synced });
             }
             Happening::Synced(node) => {
                 self.cost.syncs += 1;

@@ -306,7 +306,8 @@ const REASONS: [(&str, IsTrue); 28] = [
             })
         },
     ),
-    ("_ had voted for _ in _, but these votes were too few. _ now learns that _ is chosen there.", |run, it| {
+    ("_ had _ in _, but these _ were too few. _ now learns that _ is chosen there.", |run, it| {
+        let it = [it[0], it[1].trim_start_matches("voted for ").trim_start_matches("stored "), it[2], it[4], it[5]];
         let has_stored = |node| {
             run.ever(&format!("{node} writes A_ {} {}", it[2], it[1]))
                 || run.ever(&format!("{node} writes Appended _ {} of t", it[1]))

@@ -83,7 +83,7 @@ fn at_each_moment_of_a_cut_the_story_follows_the_nodes() {
             assert_eq!(run.time().outages.len(), 1, "the healing is no outage\n{story}");
             assert!(run.is_safe() && story.contains("Client A gets its answer to A"), "{story}");
             // The last command of client A is chosen twice only if it had crossed before the cut.
-            let fates = ["but these votes were too few", "so it skips A"].map(|fate| story.matches(fate).count());
+            let fates = ["were too few", "so it skips A"].map(|fate| story.matches(fate).count());
             assert!(fates == [1, 0] || fates == [0, 1], "{story}");
             outvoted += fates[0];
             rivals += announces_what_the_nodes_report(&run, protocol);
@@ -204,24 +204,71 @@ fn each_fault_has_its_moment() {
         ("heal", "The network heals: no link is cut any more."),
         ("crash n3", "n3 crashes."),
         ("lose n3", "n3 loses its disk."),
-        ("restart n3", "n3 restarts with what is on its disk."),
+        ("restart n3", "n3 restarts without its disk. It may not vote until it has recovered."),
+        ("request n2 read 1", "n2 may not answer read 1: n1 leads."),
     ] {
         run.now += 1;
         command.lines().for_each(|command| run.act(command));
         assert!(run.story().ends_with(&format!("{text}\n")), "{}", run.story());
     }
-    assert_eq!(run.time().moments.len(), 11, "{}", run.story());
+    assert_eq!(run.time().moments.len(), 12, "{}", run.story());
+}
+
+#[test]
+fn a_node_without_its_disk_is_no_part_of_a_majority() {
+    let mut run = Run::led("multi", 3);
+    ["crash n1", "lose n1", "crash n2"].iter().for_each(|fault| run.act(fault));
+    run.is_down("To end this, restart n2.");
+    run.act("restart n1");
+    run.wait(1_000);
+    run.is_down("too few nodes run with their disks: 1 of 3 nodes is no majority. To end this, restart n2.");
+    run.act("restart n2");
+    run.comes_up();
+    run.act("crash n2");
+    run.comes_up();
+    ["lose n2", "crash n3", "lose n3"].iter().for_each(|fault| run.act(fault));
+    run.is_down("No restart can end this");
+}
+
+/// The old voters can be needed after the change is chosen, and with Raft the new ones before that.
+#[test]
+fn while_the_voters_change_no_side_is_said_to_have_a_majority() {
+    for (head, window) in [("raft", ""), ("multi\noption window 2", ", window 2")] {
+        for time in [0, 20, 35] {
+            let mut run = Run::led(&format!("{head}\noption members 3"), 6);
+            run.act(&format!("request n1 propose members 1: n4 n5 n6{window}"));
+            run.wait(time);
+            run.split("n1 n2 n3");
+            run.wait(1_000);
+            assert!(run.view.sides.iter().all(|side| side.verdict.is_none()), "{}", run.story());
+            assert!(run.time().status.ends_with("repair the faults."), "{}", run.time().status);
+            run.act("heal");
+            run.comes_up();
+        }
+    }
+}
+
+#[test]
+fn similar_lines_are_joined_and_a_late_follower_is_named() {
+    let mut run = Run::led("multi", 5);
+    run.timing = Timing { timeout: 20, delay: 15 };
     run.act("crash n1");
-    run.is_down("A node without its disk must first recover.");
+    run.wait(600);
+    let needless = run.moments("needless");
+    assert!(needless.len() <= 6 && 10 < needless.iter().map(|moment| moment.times).sum::<usize>(), "{}", run.story());
+
+    let mut run = Run::led("raft", 5);
+    run.split("n1 n2");
+    run.wait(1_200);
+    assert_eq!(run.story().matches("cannot reach a majority").count(), 1, "{}", run.story());
+    run.act("heal");
+    assert!(run.time().status.contains("n1 and n2 must still catch up"), "{}", run.time().status);
 }
 
 #[test]
 fn a_side_counts_the_quorums_and_the_voters_of_its_cluster() {
     for (head, expected) in [
-        (
-            "multi\nquorums flexible 4 2",
-            ["2 of 5 nodes: can choose, but not elect", "3 of 5 nodes: can choose, but not elect"],
-        ),
+        ("multi\nquorums flexible 4 2", ["2 of 5 nodes: enough to choose", "3 of 5 nodes: too few to elect"]),
         ("multi\noption members 3\noption window 2", ["2 of 3 voters: a majority", "1 of 3 voters: no majority"]),
     ] {
         let mut run = Run::led(head, 5);
