@@ -10,7 +10,6 @@ mod observation;
 mod stamp;
 mod status;
 mod timeline;
-mod view;
 
 use std::{collections::BTreeMap, ops::RangeInclusive, time::Duration};
 
@@ -18,12 +17,12 @@ use paxos_messages::{Timed as _, Timeouts, multi, single};
 use paxos_process::NodeId;
 use paxos_sim::Packet;
 
+use crate::{Countdown, Time, Timing, Trip};
+
 pub(crate) use clients::Attempt;
 pub(crate) use observation::{Leader, Observation, Situation};
-pub use stamp::Timing;
 pub(crate) use stamp::{Stamp, without_stamp};
 pub(crate) use timeline::Timeline;
-pub use view::{Countdown, Moment, Outage, Time, Trip};
 
 /// When each message has left, and when each timer was set. All times are milliseconds since the clock was started.
 #[derive(Clone, Default)]

@@ -31,7 +31,6 @@ mod words;
 
 pub use application::Reply;
 pub use board::Board;
-pub use clock::{Countdown, Moment, Outage, Time, Timing, Trip};
 pub use cluster::{Clients, Executing, Shown};
 pub use engine::Engine;
 pub use game::{Game, LINEARIZABLE};
@@ -40,7 +39,7 @@ pub use offer::{Offer, Search, Texts};
 pub use replay::{Answer, Replay, Tick, Ticked};
 pub use seen::Decree;
 pub use view::{
-    Action, Call, Caller, Cell, Chosen, Client, Column, Cost, Envelope, Evidence, Guide, Light, Member, Moved,
-    Question, Record, Request, Rule, Side, Step, Table, View, Voted,
+    Action, Call, Caller, Cell, Chosen, Client, Column, Cost, Countdown, Envelope, Evidence, Guide, Light, Member,
+    Moment, Moved, Outage, Question, Record, Request, Rule, Side, Step, Table, Time, Timing, Trip, View, Voted,
 };
 pub use words::until_synced;

@@ -1,8 +1,10 @@
 //! What the page shows, as plain data. The page draws these fields, and contains no rules of a protocol.
 
+mod time;
+
 use serde::Serialize;
 
-use crate::Time;
+pub use time::{Countdown, Moment, Outage, Time, Timing, Trip};
 
 /// The cluster after the last command.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]

@@ -6,8 +6,11 @@ use std::collections::BTreeMap;
 
 use paxos_process::NodeId;
 
-use super::{Observation, Situation, Timing};
-use crate::application::{Progress, Sender};
+use super::{Observation, Situation};
+use crate::{
+    Timing,
+    application::{Progress, Sender},
+};
 
 /// When the clients have sent their commands.
 #[derive(Clone, Default)]

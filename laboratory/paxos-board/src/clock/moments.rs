@@ -2,7 +2,8 @@
 
 use std::collections::VecDeque;
 
-use super::{Moment, Observation};
+use super::Observation;
+use crate::Moment;
 
 #[derive(Clone, Default)]
 pub(super) struct Moments {

@@ -3,8 +3,7 @@
 use paxos_messages::Ballot;
 use paxos_process::{NodeId, NodeSet};
 
-use super::Timing;
-use crate::{Moved, application::Sender, reach::Reach};
+use crate::{Moved, Timing, application::Sender, reach::Reach};
 
 /// A command, and the cluster after it.
 pub(crate) struct Observation<'a> {

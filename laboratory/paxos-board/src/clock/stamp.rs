@@ -9,31 +9,7 @@
 
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
-
-/// The settings of a clock, in milliseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Timing {
-    /// The shortest election timeout, and the shortest time before a proposer tries again. The longest is twice as long.
-    pub timeout: u32,
-    /// The time that a message takes.
-    pub delay: u32,
-}
-
-impl Default for Timing {
-    /// Timeouts of 150 to 300 ms are those of the Raft paper (Ongaro and Ousterhout, 2014, §9.3).
-    fn default() -> Self {
-        Self { timeout: 150, delay: 15 }
-    }
-}
-
-impl Timing {
-    /// The nearest settings with which time passes, and no sum overflows.
-    pub(crate) fn within_limits(self) -> Self {
-        let [timeout, delay] = [self.timeout, self.delay].map(|time| time.clamp(1, 10_000));
-        Self { timeout, delay }
-    }
-}
+use crate::Timing;
 
 /// The comment after a command.
 #[derive(Clone, Copy)]

@@ -2,8 +2,9 @@
 
 use paxos_process::{NodeId, NodeSet};
 
-use super::{HEARTBEAT, Observation, Timing};
+use super::{HEARTBEAT, Observation};
 use crate::{
+    Timing,
     reach::Reach,
     words::{joined, names},
 };

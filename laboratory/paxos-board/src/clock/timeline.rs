@@ -6,13 +6,16 @@ use paxos_messages::Ballot;
 use paxos_process::NodeId;
 
 use super::{
-    Observation, Outage, Situation, Timing,
+    Observation, Situation,
     clients::{Attempt, Clients, News},
     faults::fault,
     moments::{Moments, push},
     status::{Cause, Down, Status},
 };
-use crate::words::{joined, names};
+use crate::{
+    Outage, Timing,
+    words::{joined, names},
+};
 
 #[derive(Clone, Default)]
 pub(crate) struct Timeline {

@@ -295,13 +295,11 @@ fn after_any_splits_no_request_crosses_a_cut() {
             let (before, callers) = (run.script.len(), run.view.client.clone().expect("a client").callers);
             let sides: BTreeSet<String> = callers.iter().map(|it| it.side.join(" ")).collect();
             assert_eq!(sides.len(), run.view.sides.len(), "each side has a client");
-            let placed = callers.iter().filter(|it| it.node.is_some());
-            let mut homes: BTreeMap<char, String> = placed.map(|it| (it.name, it.side.join(" "))).collect();
+            let homes: BTreeMap<char, String> = callers.iter().map(|it| (it.name, it.side.join(" "))).collect();
             run.wait(20 + random.next() as u32 % 400);
             for request in run.script[before..].lines().filter_map(|line| line.strip_prefix("request ")) {
                 let client = request.chars().find(char::is_ascii_uppercase).expect("a client");
-                let side = sides.iter().find(|side| side.contains(&request[..2])).expect("a side");
-                assert_eq!(homes.entry(client).or_insert_with(|| side.clone()), side, "{request}\n{}", run.script);
+                assert!(homes[&client].contains(&request[..2]), "{request} crosses a cut\n{}", run.script);
             }
         }
         run.act("heal");

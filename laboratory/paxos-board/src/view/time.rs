@@ -2,9 +2,7 @@
 
 use std::collections::VecDeque;
 
-use serde::Serialize;
-
-use super::Timing;
+use serde::{Deserialize, Serialize};
 
 /// The clock after the last command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -28,6 +26,30 @@ pub struct Time {
     /// How many of them have begun although the last leader or candidate had not failed, and could reach all running
     /// nodes. More patience would have saved them.
     pub needless: usize,
+}
+
+/// The settings of a clock, in milliseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Timing {
+    /// The shortest election timeout, and the shortest time before a proposer tries again. The longest is twice as long.
+    pub timeout: u32,
+    /// The time that a message takes.
+    pub delay: u32,
+}
+
+impl Default for Timing {
+    /// Timeouts of 150 to 300 ms are those of the Raft paper (Ongaro and Ousterhout, 2014, §9.3).
+    fn default() -> Self {
+        Self { timeout: 150, delay: 15 }
+    }
+}
+
+impl Timing {
+    /// The nearest settings with which time passes, and no sum overflows.
+    pub(crate) fn within_limits(self) -> Self {
+        let [timeout, delay] = [self.timeout, self.delay].map(|time| time.clamp(1, 10_000));
+        Self { timeout, delay }
+    }
 }
 
 /// When a message has left, and when it arrives.
