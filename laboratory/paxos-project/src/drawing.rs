@@ -16,16 +16,26 @@ use crate::{
 
 /// Returns the SVG file.
 pub(crate) fn draw(story: &Story, nodes: NodeSet, failure: &Failure) -> String {
-    let mut drawn: BTreeSet<usize> = story.by_importance(failure).into_iter().take(ROWS).collect();
+    let count = ROWS.max(story.decisive(failure).len() + ROWS / 2);
+    let mut drawn: BTreeSet<usize> = story.by_importance(failure).into_iter().take(count).collect();
+    let conflict = story.conflict(failure);
     // An arrow begins at the event that has sent it.
     drawn.extend(drawn.clone().into_iter().filter_map(|position| story.lines[position].cause));
     let mut sheet = Sheet { left: column(NodeId(nodes.len() as u8)) + MARGIN, bottom: ROW, ..Sheet::default() };
-    sheet.row("note", "…7 stands for 7 events that are left out. Times are in ms. ↺ is a message of a node to itself.");
+    let unit = story.clock.unit();
+    sheet.row(
+        "note",
+        &format!("…7 stands for 7 events that are left out. Times are in {unit}. ↺ is a message of a node to itself."),
+    );
     let (mut rows, mut down, mut next) = (BTreeMap::new(), NodeSet::EMPTY, 0);
     for position in drawn {
         let (line, top) = (&story.lines[position], sheet.bottom);
         let class = if line.what.is_fault() { "bad" } else { "" };
-        let middle = sheet.row(class, &(gap(position - next) + &story.text(position, NodeSet::only(line.node))));
+        let text = gap(position - next) + &story.text(position, NodeSet::only(line.node));
+        let middle = match conflict.iter().position(|delivery| *delivery == position) {
+            Some(which) => sheet.conflict(line.node, &format!("{text}   ◀ {}", CONFLICT[which])),
+            None => sheet.row(class, &text),
+        };
         sheet.event(line, line.cause.and_then(|cause| rows.get(&cause).copied()).unwrap_or(top), middle);
         match line.what {
             What::Crashed(_) => down = down.with(line.node),
@@ -77,6 +87,13 @@ impl Sheet {
         top + ROW / 2
     }
 
+    /// The same for a delivery that breaks safety, with a ring around its event.
+    fn conflict(&mut self, node: NodeId, text: &str) -> usize {
+        let y = self.row("conflict", text);
+        _ = writeln!(self.lines, "<circle class=\"ring\" cx=\"{}\" cy=\"{y}\" r=\"10\"/>", column(node));
+        y
+    }
+
     /// Draws an event at the height `y`. A message has left at the height `sent`.
     fn event(&mut self, line: &Line, sent: usize, y: usize) {
         let x = column(line.node);
@@ -122,7 +139,10 @@ fn escaped(text: &str) -> String {
 const STYLE: &str = "text { font: 11px monospace; fill: #1b1f24; white-space: pre; dominant-baseline: central } \
                      .mark { font-size: 15px; text-anchor: middle } .bad { fill: #b3261e } .note { fill: #57606a } \
                      path { stroke: #afb8c1; stroke-width: 1.4px } .down { stroke-dasharray: 2 4 } \
-                     .arrow { stroke: #00707c } .lost { stroke: #b3261e; stroke-dasharray: 4 3 }";
+                     .arrow { stroke: #00707c } .lost { stroke: #b3261e; stroke-dasharray: 4 3 } \
+                     .conflict { fill: #b3261e; font-weight: bold } .ring { fill: #ffe08a; stroke: #b3261e; stroke-width: 2px }";
+/// The notes at the wrong delivery, and at the one that it contradicts.
+const CONFLICT: [&str; 2] = ["this delivery breaks safety", "the last delivery contradicts this one"];
 /// The number of lines that are drawn, without their causes.
 const ROWS: usize = 40;
 /// The letters in a line of text, and those before its second line.

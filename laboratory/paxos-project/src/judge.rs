@@ -1,6 +1,7 @@
 //! Tries the plans of a stage, and shortens the first one that fails.
 
 use std::{
+    iter,
     panic::catch_unwind,
     sync::{Arc, PoisonError, atomic::Ordering::Relaxed, mpsc::channel},
     thread,
@@ -11,12 +12,13 @@ use crate::{
     Design, Stage,
     bounds::{EVENTS, RUNS},
     drawing::draw,
-    ledger::{Failure, Kind},
-    plan::Plan,
+    ledger::Kind,
+    plan::{Method, Outcome, Plan},
     pulse::Pulse,
-    run::Run,
+    run::run,
+    search::{Search, walk},
     step::random,
-    story::Story,
+    story::{Clock, Story},
 };
 
 /// Judges one design. The same seed always gives the same verdicts.
@@ -47,19 +49,21 @@ impl Failed {
 }
 
 impl Judge {
-    /// `seed` selects the runs.
+    /// All students have the runs of the seed 0. Another `seed` adds runs to the stages 3 and 4.
     #[must_use]
     pub fn new(design: Design, seed: u64) -> Self {
         Self { design, seed, pulse: Arc::default() }
     }
 
-    /// The number of the first run of `stage` that fails.
+    /// The number of runs before the first one of `stage` that fails, among those that only this seed selects.
     #[must_use]
     pub fn first_failure(&self, stage: Stage) -> Option<u64> {
-        self.runs(stage).find(|(_, fails)| *fails).map(|(number, _)| number)
+        let mut runs = self.episodes(stage, self.seed).chain(self.search(stage, self.seed));
+        runs.position(|failing| failing.is_some()).map(|runs| runs as u64)
     }
 
-    /// Judges a stage. A step that takes longer than `patience` counts as endless. Its thread then stays until the program ends.
+    /// Judges a stage. A step counts as endless if it outlasts a computation that takes about `patience` on an idle machine.
+    /// Its thread then stays until the program ends.
     ///
     /// # Errors
     ///
@@ -68,22 +72,24 @@ impl Judge {
     pub fn stage(&self, stage: Stage, shortens: bool, patience: Duration) -> Result<(), Failed> {
         let (judge, (send, verdict)) = (Self::new(self.design, self.seed), channel());
         let pulse = Arc::clone(&judge.pulse);
-        thread::spawn(move || {
+        let worker = thread::spawn(move || {
             send.send(catch_unwind(|| judge.verdict(stage, shortens)).unwrap_or_else(|panic| {
                 let mistake = format!("your code panicked outside of a step{}", Pulse::describe(&*panic));
                 Err(Failed::without_run(mistake, "The judge also calls `Drop` and `Deserialize` of your types."))
             }))
         });
-        let (mut before, mut looks) = (0, 0);
-        while looks < LOOKS {
-            if let Ok(verdict) = verdict.recv_timeout(patience / LOOKS) {
+        loop {
+            let beats = pulse.beats.load(Relaxed);
+            if let Ok(verdict) = verdict.recv_timeout(patience / 10) {
                 return verdict;
             }
-            let beats = pulse.beats.load(Relaxed);
-            (before, looks) = (beats, if beats % 2 == 1 && beats == before { looks + 1 } else { 0 });
+            if pulse.stands_still(beats, patience, || worker.is_finished()) {
+                break;
+            }
         }
         let story = "The repeated run stops in this step. Its last line is the event that the node handles.";
-        let saved = format!("{}\n", pulse.plan.lock().unwrap_or_else(PoisonError::into_inner));
+        let saved =
+            pulse.plan.lock().unwrap_or_else(PoisonError::into_inner).iter().map(|it| format!("{it}\n")).collect();
         Err(Failed { saved, ..Failed::without_run("a step of your node does not end".to_owned(), story) })
     }
 
@@ -94,55 +100,76 @@ impl Judge {
     ///
     /// If the text is not a saved run.
     pub fn repeat(&self, saved: &str, print: fn(&str)) -> Result<Option<String>, &'static str> {
-        let plan = saved.parse()?;
-        Ok(self.run(&plan, Story::recorded(self.design, Some(print))).0.err().map(|failure| failure.mistake))
+        let plan: Plan = saved.parse()?;
+        let story = Story::recorded(self.design, plan.clock(), Some(print));
+        Ok(self.run(&plan, story).failure.map(|failure| failure.mistake))
     }
 
-    fn plan(&self, stage: Stage, number: u64) -> Plan {
-        Plan::new(stage, random(&[self.seed, stage as u64, number]))
-    }
-
-    fn run<'a>(&'a self, plan: &'a Plan, story: Story) -> (Result<(), Failure>, Run<'a>) {
-        *self.pulse.plan.lock().unwrap_or_else(PoisonError::into_inner) = plan.to_string();
-        let mut run = Run::new(self.design, plan, &self.pulse, story);
-        let result = run.finish();
+    fn run(&self, plan: &Plan, story: Story) -> Outcome {
+        *self.pulse.plan.lock().unwrap_or_else(PoisonError::into_inner) = Some(plan.clone());
+        let carry_out = if plan.method == Method::Episodes { run } else { walk };
+        let outcome = carry_out(self.design, plan, &self.pulse, story);
         // In a flood, each event takes longer.
-        let is_flood = result.as_ref().is_err_and(|failure| failure.kind == Kind::Flood);
-        self.pulse.work.fetch_add(run.planned + if is_flood { EVENTS / 4 } else { 0 }, Relaxed);
-        (result, run)
+        let is_flood = outcome.failure.as_ref().is_some_and(|failure| failure.kind == Kind::Flood);
+        self.pulse.work.fetch_add(outcome.work + if is_flood { EVENTS / 4 } else { 0 }, Relaxed);
+        outcome
     }
 
-    /// The number of each run that fits into the work of a stage, and whether it fails.
-    fn runs(&self, stage: Stage) -> impl Iterator<Item = (u64, bool)> {
+    /// The runs with episodes that fit into the work of a stage. A run that fails has its plan.
+    fn episodes(&self, stage: Stage, seed: u64) -> impl Iterator<Item = Option<Plan>> {
         let end = self.pulse.work.load(Relaxed) + EVENTS;
         let numbers = (0..stage.runs()).take_while(move |_| self.pulse.work.load(Relaxed) < end);
-        numbers.map(move |number| (number, self.run(&self.plan(stage, number), Story::silent()).0.is_err()))
+        let plans = numbers.map(move |number| Plan::new(stage, random(&[seed, stage as u64, number])));
+        plans.map(|plan| self.run(&plan, Story::silent()).failure.map(|_| plan))
     }
 
+    /// The same for the runs of the search.
+    fn search(&self, stage: Stage, seed: u64) -> impl Iterator<Item = Option<Plan>> {
+        let mut search = Search::new(stage, random(&[seed, stage as u64]));
+        iter::from_fn(move || {
+            let plan = search.next_plan()?;
+            let outcome = self.run(&plan, Story::silent());
+            search.note(&plan, outcome.work);
+            Some(outcome.failure.map(|_| plan))
+        })
+    }
+
+    /// The runs of all students always count, so another seed finds each mistake that they find. It adds runs only to the
+    /// stages with a search. The few runs of the other stages would find a rare mistake with one seed, and not with the next.
     fn verdict(&self, stage: Stage, shortens: bool) -> Result<(), Failed> {
-        let (mut runs, needed) = (0, RUNS.min(stage.runs()));
-        let failures = self.runs(stage).inspect(|_| runs += 1).filter(|(_, fails)| *fails);
-        let plans = failures.take(if shortens { CANDIDATES } else { 1 }).map(|(number, _)| self.plan(stage, number));
-        let mut plans: Vec<Plan> = plans.collect();
-        match if shortens { self.simplest(plans) } else { plans.pop() } {
-            Some(plan) => Err(self.tell(&plan)),
-            None if runs < needed => Err(Failed::without_run(
+        if self.seed != COMMON && stage.is_searched() {
+            self.all_pass(self.episodes(stage, self.seed), shortens)?;
+            self.all_pass(self.search(stage, self.seed), shortens)?;
+        }
+        let runs = self.all_pass(self.episodes(stage, COMMON), shortens)?;
+        let needed = RUNS.min(stage.runs());
+        if runs < needed {
+            return Err(Failed::without_run(
                 format!("only {runs} of {needed} runs were tried: too many messages and timers, or no new leader"),
                 &format!(
                     "A stage has room for {EVENTS} events. Make your timers longer, or send less at each timeout.\n\
                      A tick of 10 ms works. Runs are also long if a connected majority elects no leader."
                 ),
-            )),
-            None => Ok(()),
+            ));
         }
+        self.all_pass(self.search(stage, COMMON), shortens).map(|_| ())
+    }
+
+    /// Returns the number of the runs, or tells one that fails.
+    fn all_pass(&self, runs: impl Iterator<Item = Option<Plan>>, shortens: bool) -> Result<u64, Failed> {
+        let mut count = 0;
+        let failing = runs.inspect(|_| count += 1).flatten();
+        let mut plans: Vec<Plan> = failing.take(if shortens { CANDIDATES } else { 1 }).collect();
+        let told = if shortens { self.simplest(plans) } else { plans.pop() };
+        told.map_or(Ok(count), |plan| Err(self.tell(&plan)))
     }
 
     /// The simplest of some failures. Another run can show the same mistake with fewer nodes or elections.
     fn simplest(&self, plans: Vec<Plan>) -> Option<Plan> {
         let end = self.pulse.work.load(Relaxed) + WORK;
         let size = |plan: &Plan| {
-            let run = self.run(plan, Story::silent()).1;
-            run.planned + 20 * (plan.steps.len() + run.hit.len()) as u64
+            let outcome = self.run(plan, Story::silent());
+            outcome.work + 20 * (plan.steps.len() + outcome.hit.len()) as u64
         };
         plans.into_iter().map(|plan| self.shortened(plan, end)).min_by_key(size)
     }
@@ -151,17 +178,18 @@ impl Judge {
     /// work reaches `end`.
     fn shortened(&self, mut plan: Plan, end: u64) -> Plan {
         let kind = |plan: &Plan| -> Option<Kind> {
-            let (result, _) = (self.pulse.work.load(Relaxed) < end).then(|| self.run(plan, Story::silent()))?;
-            result.err().map(|failure| failure.kind)
+            let outcome = (self.pulse.work.load(Relaxed) < end).then(|| self.run(plan, Story::silent()))?;
+            outcome.failure.map(|failure| failure.kind)
         };
         let Some(first) = kind(&plan) else { return plan };
+        // Without the first steps, which wait for a leader, a story would begin with requests that no node takes.
+        let kept = if plan.method == Method::Episodes { plan.steps.len().min(2) } else { 0 };
         loop {
             let before = plan.clone();
-            // Without the first steps, which wait for a leader, a story would begin with requests that no node takes.
-            let with = |steps: Vec<u64>| [&before.steps[..before.steps.len().min(2)], &steps].concat();
+            let with = |steps: Vec<u64>| [&before.steps[..kept], &steps].concat();
             let fails = |steps| kind(&Plan { steps: with(steps), ..before.clone() }) == Some(first);
-            plan.steps = with(fewer(before.steps.get(2..).unwrap_or_default(), fails));
-            let hit = self.run(&plan, Story::silent()).1.hit;
+            plan.steps = with(fewer(&before.steps[kept..], fails));
+            let hit = self.run(&plan, Story::silent()).hit;
             plan.noisy = Some(fewer(&hit, |noisy| kind(&Plan { noisy: Some(noisy), ..plan.clone() }) == Some(first)));
             if plan == before {
                 return plan;
@@ -170,19 +198,24 @@ impl Judge {
     }
 
     fn tell(&self, plan: &Plan) -> Failed {
-        let (result, run) = self.run(plan, Story::recorded(self.design, None));
-        let Err(failure) = result else {
+        let Outcome { failure, story, .. } = self.run(plan, Story::recorded(self.design, plan.clock(), None));
+        let Some(failure) = failure else {
             let story =
                 "Does the node use a `HashMap`, a clock or random numbers? Without them, the judge can show the run.";
             let mistake = "a run has failed, but the node behaves differently when the run is repeated".to_owned();
             return Failed::without_run(mistake, story);
         };
-        let (nodes, story) = (plan.unfold().0, run.story);
+        let nodes = plan.nodes();
+        let faults = match plan.clock() {
+            Clock::Milliseconds => "",
+            Clock::Turns => "This run has no clock: timers fire early or late, and many messages never arrive.",
+        };
         Failed {
             story: format!(
-                "{}\n\nA run with {} nodes, in ms. …7 stands for 7 events that are left out. Messages are shown when they arrive:\n{}",
+                "{}\n{faults}\nA run with {} nodes, in {}. …7 stands for 7 events that are left out. Messages are shown when they arrive:\n{}",
                 failure.promise,
                 nodes.len(),
+                plan.clock().unit(),
                 story.short(&failure)
             ),
             saved: format!("{plan}\n\n{}.\n{}\n\n{}", failure.mistake, failure.promise, story.whole()),
@@ -211,8 +244,8 @@ fn fewer(all: &[u64], fails: impl Fn(Vec<u64>) -> bool) -> Vec<u64> {
     kept
 }
 
-/// How often the judge looks at a step before it counts as endless.
-const LOOKS: u32 = 10;
+/// The seed of the runs that all students have.
+const COMMON: u64 = 0;
 /// The number of events after which failing runs are not shortened further.
 const WORK: u64 = 1_000_000;
 /// The number of failing runs that are shortened.

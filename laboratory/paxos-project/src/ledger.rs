@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use paxos_messages::Bytes;
 use paxos_process::{NodeId, NodeSet};
 
-use crate::Command;
+use crate::{Command, story::Clock};
 
 /// What has gone wrong in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,8 +61,9 @@ struct First {
     line: Option<usize>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Ledger {
+    clock: Clock,
     pub(crate) clients: Vec<Client>,
     log: Vec<First>,
     /// How many commands each node has delivered since its last start.
@@ -70,6 +71,10 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
+    pub(crate) const fn new(clock: Clock) -> Self {
+        Self { clock, clients: Vec::new(), log: Vec::new(), delivered: BTreeMap::new() }
+    }
+
     /// Notes a request. Returns whether the node must handle it. If it has delivered the command, it answers at once.
     pub(crate) fn ask(&mut self, node: NodeId, client: usize, now: u64) -> bool {
         let (delivered, client) = (self.delivered(node), &mut self.clients[client]);
@@ -125,6 +130,11 @@ impl Ledger {
         Ok(())
     }
 
+    /// The number of commands that some node has delivered.
+    pub(crate) const fn length(&self) -> usize {
+        self.log.len()
+    }
+
     /// A node of `running` that has not delivered the whole log, and the first position that it lacks.
     pub(crate) fn behind(&self, running: NodeSet) -> Option<(NodeId, usize)> {
         running.iter().map(|node| (node, self.delivered(node))).find(|(_, delivered)| *delivered < self.log.len())
@@ -134,11 +144,13 @@ impl Ledger {
     pub(crate) fn promise(&self, position: usize) -> (usize, String, Option<usize>) {
         let First { client, node, at, line } = self.log[position];
         let (command, number) = (command(client), position + 1);
+        let (first, later) = if self.clock == Clock::Turns { ("In", "in") } else { ("At", "at") };
         let answer = match self.clients[client].answer {
-            Some((node, at)) => format!(" Its client got this answer from {node} at {at} ms."),
+            Some((node, at)) => format!(" Its client got this answer from {node} {later} {}.", self.clock.time(at)),
             None => String::new(),
         };
-        let promise = format!("At {at} ms, {node} delivered {command:?} as command {number} of the log.{answer}");
+        let at = self.clock.time(at);
+        let promise = format!("{first} {at}, {node} delivered {command:?} as command {number} of the log.{answer}");
         (client, promise, line)
     }
 

@@ -11,15 +11,16 @@
 //! 3. `stage.rs` has the five stages and their [bounds]. `plan.rs` and `step.rs` describe the faults of a run, and
 //!    `faults.rs` draws them.
 //! 4. `run.rs` carries out a plan in a `World` of `paxos-sim`, and `ledger.rs` checks what the nodes deliver.
-//! 5. `judge.rs` tries many plans, and shortens one that fails. `pulse.rs` shows it a step without an end.
-//! 6. `story.rs` tells this run, and `drawing.rs` draws it.
-//! 7. `program.rs` is the program that `paxos lab` builds with the file of the student.
+//! 5. `search.rs` adds runs without a clock, which aim at no mistake.
+//! 6. `judge.rs` tries many plans, and shortens one that fails. `pulse.rs` shows it a step without an end.
+//! 7. `story.rs` tells this run with the quorums of `quorum.rs`, and `drawing.rs` draws it.
+//! 8. `program.rs` is the program that `paxos lab` builds with the file of the student.
 //!
 //! The folder `labs` contains the files that students see.
 //!
 //! # What it does not do
 //!
-//! - The runs are samples, so "passed" is not a proof.
+//! - The runs are samples, so "passed" is not a proof. `tests/generated` measures what they miss.
 //! - It has no reads, no snapshots and no changes of members. A crash never damages a record.
 
 mod node;
@@ -33,11 +34,13 @@ mod step;
 
 mod ledger;
 mod run;
+mod search;
 
 mod judge;
 mod pulse;
 
 mod drawing;
+mod quorum;
 mod story;
 
 mod program;

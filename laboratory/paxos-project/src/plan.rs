@@ -4,29 +4,79 @@ use std::{fmt, str::FromStr};
 
 use paxos_process::NodeSet;
 
-use crate::{Stage, faults, step::Step};
+use crate::{
+    Stage, faults,
+    ledger::Failure,
+    search::Style,
+    step::Step,
+    story::{Clock, Story},
+};
 
 /// All that decides a run, besides the node. Its text is the first line of a saved run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Plan {
     pub(crate) stage: Stage,
+    pub(crate) method: Method,
     pub(crate) seed: u64,
     /// The positions of the steps that happen, among all steps of this seed.
     pub(crate) steps: Vec<u64>,
-    /// The numbers of the messages that [`Step::Noise`] may hit. `None` for all.
+    /// The numbers of the single messages that a fault may hit. `None` for all.
     pub(crate) noisy: Option<Vec<u64>>,
 }
 
+/// What the steps of a plan are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Method {
+    /// The episodes of `faults.rs`, in a run with a clock.
+    Episodes,
+    /// The moves of `search.rs`.
+    Search,
+    /// The same, with many commands for the first leader.
+    LongSearch,
+}
+
+/// What the run of a plan has shown.
+pub(crate) struct Outcome {
+    pub(crate) failure: Option<Failure>,
+    /// The number of its events.
+    pub(crate) work: u64,
+    /// The numbers of the single messages that a fault has hit.
+    pub(crate) hit: Vec<u64>,
+    pub(crate) story: Story,
+}
+
 impl Plan {
-    /// The whole plan of a seed.
+    /// All episodes of a seed.
     pub(crate) fn new(stage: Stage, seed: u64) -> Self {
-        Self { stage, seed, steps: (0..faults::draw(stage, seed).1.len() as u64).collect(), noisy: None }
+        let steps = (0..faults::draw(stage, seed).1.len() as u64).collect();
+        Self { stage, method: Method::Episodes, seed, steps, noisy: None }
     }
 
-    /// The nodes, and the steps that happen.
+    /// The nodes, and the steps of the episodes that happen.
     pub(crate) fn unfold(&self) -> (NodeSet, Vec<Step>) {
         let (nodes, all) = faults::draw(self.stage, self.seed);
         (nodes, self.steps.iter().filter_map(|position| all.get(usize::try_from(*position).ok()?).copied()).collect())
+    }
+
+    pub(crate) fn nodes(&self) -> NodeSet {
+        if self.method == Method::Episodes { self.unfold().0 } else { Style::of(self).nodes }
+    }
+
+    pub(crate) fn clock(&self) -> Clock {
+        if self.method == Method::Episodes { Clock::Milliseconds } else { Clock::Turns }
+    }
+}
+
+impl Method {
+    const ALL: [Self; 3] = [Self::Episodes, Self::Search, Self::LongSearch];
+
+    /// The beginning of the steps in a saved run.
+    const fn field(self) -> &'static str {
+        match self {
+            Self::Episodes => "steps=",
+            Self::Search => "moves=",
+            Self::LongSearch => "long-moves=",
+        }
     }
 }
 
@@ -34,7 +84,8 @@ impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let list = |numbers: &[u64]| numbers.iter().map(u64::to_string).collect::<Vec<_>>().join(",");
         let noisy = self.noisy.as_deref().map_or_else(|| "all".to_owned(), list);
-        write!(f, "stage={} seed={} steps={} noisy={noisy}", self.stage as u8, self.seed, list(&self.steps))
+        let field = self.method.field();
+        write!(f, "stage={} seed={} {field}{} noisy={noisy}", self.stage as u8, self.seed, list(&self.steps))
     }
 }
 
@@ -48,7 +99,14 @@ impl FromStr for Plan {
         let plan = || {
             let stage = *Stage::ALL.get(field("stage=")?.parse::<usize>().ok()?.checked_sub(1)?)?;
             let noisy = if field("noisy=")? == "all" { None } else { Some(list(field("noisy=")?)?) };
-            Some(Self { stage, seed: field("seed=")?.parse().ok()?, steps: list(field("steps=")?)?, noisy })
+            let method = Method::ALL.into_iter().find(|method| field(method.field()).is_some())?;
+            Some(Self {
+                stage,
+                method,
+                seed: field("seed=")?.parse().ok()?,
+                steps: list(field(method.field())?)?,
+                noisy,
+            })
         };
         plan().ok_or("this is not a saved run of the project: expected a first line that begins with `stage=`")
     }

@@ -3,11 +3,23 @@
 use std::{
     any::Any,
     cell::Cell,
-    panic,
+    hint::black_box,
+    panic::{self, AssertUnwindSafe, catch_unwind},
     sync::{
         Mutex,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
+    time::Duration,
+};
+
+use paxos_process::NodeId;
+
+use crate::{
+    adapter::UNENCODED,
+    ledger::{Failure, Kind},
+    plan::Plan,
+    step::random,
+    story::cut,
 };
 
 /// Shows another thread what the judge does, so that it can report a step without an end.
@@ -15,7 +27,7 @@ use std::{
 pub(crate) struct Pulse {
     /// It grows before and after each step of a node, so it is odd during a step.
     pub(crate) beats: AtomicU64,
-    pub(crate) plan: Mutex<String>,
+    pub(crate) plan: Mutex<Option<Plan>>,
     /// The number of events in all runs so far.
     pub(crate) work: AtomicU64,
 }
@@ -26,11 +38,31 @@ thread_local! {
 }
 
 impl Pulse {
-    pub(crate) fn during<T>(&self, step: impl FnOnce() -> T) -> T {
-        self.beats.fetch_add(1, Relaxed);
-        let result = step();
-        self.beats.fetch_add(1, Relaxed);
-        result
+    /// Runs a step of a node. A panic is its failure.
+    pub(crate) fn step(&self, node: NodeId, step: impl FnOnce()) -> Result<(), Failure> {
+        // Only this thread writes, so it needs no atomic addition.
+        let beat = || self.beats.store(self.beats.load(Relaxed) + 1, Relaxed);
+        beat();
+        let result = catch_unwind(AssertUnwindSafe(step));
+        beat();
+        result.map_err(|panic| {
+            if let Some(text) = panic.downcast_ref::<String>().filter(|text| text.contains(UNENCODED)) {
+                return Failure::new(Kind::Panic, cut(&text.replace(char::is_control, " "), 300), NO_NAMES);
+            }
+            let mistake = format!("{node} panicked{}", Self::describe(&*panic));
+            Failure::new(Kind::Panic, mistake, "A node must handle each event, in any order.")
+        })
+    }
+
+    /// Whether the judge is still at `beats` after a fixed computation of this thread. A clock would go on while a busy machine
+    /// runs other programs, but the computation is delayed as much as the judge. Between two steps, the judge also calls `Drop`
+    /// and `Debug` of the student, but it has work of its own, so it gets more time.
+    pub(crate) fn stands_still(&self, beats: u64, patience: Duration, has_ended: impl Fn() -> bool) -> bool {
+        let milliseconds = patience.as_millis() * if beats % 2 == 1 { 1 } else { 10 };
+        (0..milliseconds).all(|_| {
+            black_box((0..ROUNDS).fold(black_box(0), |last, _| random(&[last])));
+            self.beats.load(Relaxed) == beats && !has_ended()
+        })
     }
 
     /// From now on, a panic prints nothing, and [`describe`](Self::describe) knows its place.
@@ -48,3 +80,8 @@ impl Pulse {
         format!("{}: `{text}`", PLACE.take())
     }
 }
+
+/// The rounds of this computation in a millisecond, on a usual machine.
+const ROUNDS: u32 = 250_000;
+const NO_NAMES: &str =
+    "The encoding has no names of fields. Remove attributes of serde such as `untagged` or `skip_serializing_if`.";

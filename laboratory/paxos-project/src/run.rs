@@ -13,10 +13,7 @@ mod network;
 mod simulated;
 mod steps;
 
-use std::{
-    collections::BTreeMap,
-    panic::{AssertUnwindSafe, catch_unwind},
-};
+use std::collections::BTreeMap;
 
 use paxos_messages::{
     Bytes,
@@ -29,17 +26,23 @@ use paxos_sim::{Choice, ChoiceOf, Happening, Packet, Setting, World};
 use self::simulated::Simulated;
 use crate::{
     Adapter, Design, Stage,
-    adapter::UNENCODED,
     bounds::{FLOOD, PENDING, RETRY, SYNC},
     ledger::{Failure, Kind, Ledger, command},
-    plan::Plan,
+    plan::{Outcome, Plan},
     pulse::Pulse,
     step::{Moment, random},
-    story::{Story, What, cut},
+    story::{Clock, Story, What},
 };
 
+/// Carries out a plan of episodes.
+pub(crate) fn run(design: Design, plan: &Plan, pulse: &Pulse, story: Story) -> Outcome {
+    let mut run = Run::new(design, plan, pulse, story);
+    let failure = run.finish().err();
+    Outcome { failure, work: run.planned, hit: run.hit, story: run.story }
+}
+
 /// A run in progress. Times are milliseconds.
-pub(crate) struct Run<'a> {
+struct Run<'a> {
     plan: &'a Plan,
     pulse: &'a Pulse,
     world: World<Simulated>,
@@ -49,7 +52,7 @@ pub(crate) struct Run<'a> {
     /// The planned events, by their time and their number.
     agenda: BTreeMap<(u64, u64), Due>,
     /// The number of events that were planned. This is also a measure of the work.
-    pub(crate) planned: u64,
+    planned: u64,
     machines: BTreeMap<NodeId, Machine>,
     links: BTreeMap<(NodeId, NodeId), Link>,
     /// The node of each role, and the nodes that lead, with the latest one last.
@@ -59,12 +62,12 @@ pub(crate) struct Run<'a> {
     reached: Vec<Moment>,
     noise: [u64; 3],
     /// The numbers of the messages that the noise has hit.
-    pub(crate) hit: Vec<u64>,
+    hit: Vec<u64>,
     /// The current second, and the number of effects in it.
     effects: (u64, u64),
     /// The messages between different nodes, and the bytes that were sent and stored.
     costs: (u64, u64),
-    pub(crate) story: Story,
+    story: Story,
 }
 
 #[derive(Clone, Debug)]
@@ -127,7 +130,7 @@ enum Effect {
 }
 
 impl<'a> Run<'a> {
-    pub(crate) fn new(design: Design, plan: &'a Plan, pulse: &'a Pulse, story: Story) -> Self {
+    fn new(design: Design, plan: &'a Plan, pulse: &'a Pulse, story: Story) -> Self {
         let (nodes, _) = plan.unfold();
         let setting = Setting::new(Quorums::majority(nodes).expect("a plan has nodes"));
         let mut roles: Vec<NodeId> = nodes.iter().collect();
@@ -137,7 +140,7 @@ impl<'a> Run<'a> {
             pulse,
             world: World::new(setting, |id| Simulated { adapter: Adapter::new(design, id, nodes), is_first: true }),
             nodes,
-            ledger: Ledger::default(),
+            ledger: Ledger::new(Clock::Milliseconds),
             now: 0,
             agenda: BTreeMap::new(),
             planned: 0,
@@ -226,14 +229,7 @@ impl<'a> Run<'a> {
             _ => {}
         };
         let waited = if self.story.is_recorded() { self.world.waiting(node).count() } else { usize::MAX };
-        let step = AssertUnwindSafe(|| self.world.apply(choice, &mut watch));
-        if let Err(panic) = self.pulse.during(|| catch_unwind(step)) {
-            if let Some(text) = panic.downcast_ref::<String>().filter(|text| text.contains(UNENCODED)) {
-                return Err(Failure::new(Kind::Panic, cut(&text.replace(char::is_control, " "), 300), NO_NAMES));
-            }
-            let mistake = format!("{node} panicked{}", Pulse::describe(&*panic));
-            return Err(Failure::new(Kind::Panic, mistake, "A node must handle each event, in any order."));
-        }
+        self.pulse.step(node, || self.world.apply(choice, &mut watch))?;
         let second = self.now / 1_000;
         self.effects = (second, effects.len() as u64 + if self.effects.0 == second { self.effects.1 } else { 0 });
         if FLOOD < self.effects.1 {
@@ -305,6 +301,4 @@ impl<'a> Run<'a> {
     }
 }
 
-const NO_NAMES: &str =
-    "The encoding has no names of fields. Remove attributes of serde such as `untagged` or `skip_serializing_if`.";
 const NO_TIME: &str = "A flood leaves no time for the commands of clients.";

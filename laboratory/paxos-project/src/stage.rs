@@ -20,6 +20,8 @@ pub mod bounds {
     pub const EVENTS: u64 = 2_000_000;
     /// A stage needs this many runs to pass, or all if it has fewer. Fewer runs would miss typical mistakes.
     pub const RUNS: u64 = 150;
+    /// The steps of the search in each of the stages 3 and 4, without those with long logs. A long message counts as several.
+    pub const SEARCH: u64 = 900_000;
 
     /// Stage 5: the time of each message. It is long, so that a design may wait a little to fill a batch.
     pub const FAR: u64 = 20;
@@ -65,6 +67,11 @@ impl Stage {
             Self::BadNetwork | Self::Restart => 600,
             Self::Economy => 1,
         }
+    }
+
+    /// Whether the stage allows the runs of the search, in which messages and timers have any order.
+    pub(crate) const fn is_searched(self) -> bool {
+        matches!(self, Self::BadNetwork | Self::Restart)
     }
 }
 

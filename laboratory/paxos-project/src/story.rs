@@ -1,7 +1,8 @@
 //! The events of a run as lines of text, and the few of them that explain its failure.
 //!
 //! The judge does not know what a message means. But it knows which event has caused it. So it follows the causes back from
-//! the wrong delivery, from the delivery that this one contradicts, and from the last elections.
+//! the wrong delivery, from the delivery that this one contradicts, and from the last elections. `quorum.rs` adds the other
+//! messages of the quorums.
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
@@ -19,7 +20,16 @@ pub(crate) struct Story {
     /// `None` if the run keeps no lines.
     design: Option<Design>,
     print: Option<fn(&str)>,
+    pub(crate) clock: Clock,
     pub(crate) lines: Vec<Line>,
+}
+
+/// What the times of a run count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Clock {
+    Milliseconds,
+    /// The turns of a search.
+    Turns,
 }
 
 pub(crate) struct Line {
@@ -52,11 +62,11 @@ pub(crate) enum What {
 
 impl Story {
     pub(crate) const fn silent() -> Self {
-        Self { design: None, print: None, lines: Vec::new() }
+        Self { design: None, print: None, clock: Clock::Milliseconds, lines: Vec::new() }
     }
 
-    pub(crate) const fn recorded(design: Design, print: Option<fn(&str)>) -> Self {
-        Self { design: Some(design), print, lines: Vec::new() }
+    pub(crate) const fn recorded(design: Design, clock: Clock, print: Option<fn(&str)>) -> Self {
+        Self { design: Some(design), print, clock, lines: Vec::new() }
     }
 
     pub(crate) const fn is_recorded(&self) -> bool {
@@ -88,13 +98,17 @@ impl Story {
         self.lines.iter().enumerate().filter_map(text).collect()
     }
 
-    /// The lines that explain the failure, for one screen. The arrivals of a broadcast share a line. A [`gap`] marks each
+    /// The lines that explain the failure. The arrivals of a broadcast share a line. A [`gap`] marks each
     /// place where lines are left out.
     pub(crate) fn short(&self, failure: &Failure) -> String {
         let (mut rows, mut told) = (Vec::<(usize, NodeSet)>::new(), BTreeSet::new());
         // Only a stalled run can go on after its last row, which needs a row for this gap.
-        let room = SCREEN - usize::from(failure.kind == Kind::Stalled);
+        let mut room = SCREEN - usize::from(failure.kind == Kind::Stalled);
+        let decisive = self.decisive(failure);
         for position in self.by_importance(failure) {
+            if decisive.contains(&position) {
+                room = room.max(rows.len() + 1 + BESIDE_QUORUMS);
+            }
             let line = &self.lines[position];
             if let Some((row, nodes)) = rows.iter_mut().find(|(row, _)| self.is_same_row(*row, position)) {
                 nodes.insert(line.node);
@@ -115,6 +129,17 @@ impl Story {
         }
         text.extend(left_out(last, self.lines.len()).split_whitespace().flat_map(|gap| [gap, "\n"]));
         text
+    }
+
+    /// The wrong delivery, and the one that it contradicts. Empty for other failures.
+    pub(crate) fn conflict(&self, failure: &Failure) -> Vec<usize> {
+        let is_unsafe = matches!(failure.kind, Kind::Disagreement | Kind::NoMajority);
+        self.lines.len().checked_sub(1).into_iter().chain(failure.promised_in).filter(|_| is_unsafe).collect()
+    }
+
+    /// These deliveries with their quorums. A story never leaves out one of these lines.
+    pub(crate) fn decisive(&self, failure: &Failure) -> Vec<usize> {
+        distinct(self.conflict(failure).into_iter().flat_map(|delivery| self.grounds(delivery)), |position| position)
     }
 
     /// The positions of the lines that may explain the failure, each once. The most important one is first.
@@ -146,6 +171,10 @@ impl Story {
             all.extend(delivered.filter_map(|client| self.way_of(client).nth(1)).collect::<Vec<_>>());
         }
         all.extend(latest(What::is_fault).take(SCREEN - 4));
+        if failure.kind == Kind::Disagreement {
+            all.extend(latest(|what| *what == What::Leads(true)).take(ELECTIONS));
+            all.extend(self.conflict(failure).into_iter().flat_map(|delivery| self.first_proposals(delivery)));
+        }
         all.extend(end.into_iter().chain(failure.promised_in).flat_map(chain));
         let elections: Vec<usize> = latest(|what| *what == What::Leads(true)).take(2).collect();
         all.extend(&elections);
@@ -160,6 +189,7 @@ impl Story {
         let is_repeated = matches!(failure.kind, Kind::Stalled | Kind::Flood);
         all.extend(distinct(steps.filter(|_| is_repeated), |position| self.kind(position)));
         all.extend(elections.into_iter().flat_map(chain));
+        all.splice(0..0, self.decisive(failure));
         // The other receivers of the same messages.
         let sent = |position: &usize| self.lines[*position].cause.filter(|_| self.lines[*position].packet().is_some());
         let causes: BTreeSet<usize> = all.iter().filter_map(sent).collect();
@@ -186,7 +216,7 @@ impl Story {
     }
 
     /// The event of a line, with only the first word of a message.
-    fn kind(&self, position: usize) -> String {
+    pub(crate) fn kind(&self, position: usize) -> String {
         match &self.lines[position].what {
             What::Arrived(packet, _) | What::Lost(packet, _) => {
                 self.message(packet).split([' ', '(']).next().unwrap_or_default().to_owned()
@@ -238,8 +268,12 @@ impl Story {
             What::Asked(command) => format!("client → {nodes}: {command:?}"),
             What::Fired(timer) => format!("{nodes}: timer {}", compact(timer)),
             What::Arrived(packet, how) => {
-                let sent = cause.map(|cause| self.lines[cause].at).filter(|sent| sent + OLD < *at);
-                let how = how.map(str::to_owned).into_iter().chain(sent.map(|sent| format!("from {sent} ms")));
+                let old = if self.clock == Clock::Turns { 0 } else { OLD };
+                let sent = cause.map(|cause| self.lines[cause].at).filter(|sent| sent + old < *at);
+                let how = how
+                    .map(str::to_owned)
+                    .into_iter()
+                    .chain(sent.map(|sent| format!("from {}", self.clock.time(sent))));
                 let how: String = how.map(|how| format!(", {how}")).collect();
                 format!("{} → {nodes}{how}: {}", packet.from, self.message(packet))
             }
@@ -253,6 +287,16 @@ impl Story {
             What::Fault(fault) => fault.clone(),
         };
         format!("{at:>6} {} {text}", if what.is_fault() { '!' } else { ' ' })
+    }
+}
+
+impl Clock {
+    pub(crate) fn time(self, time: u64) -> String {
+        if self == Self::Turns { format!("turn {time}") } else { format!("{time} ms") }
+    }
+
+    pub(crate) fn unit(self) -> &'static str {
+        if self == Self::Turns { "turns" } else { "ms" }
     }
 }
 
@@ -310,6 +354,9 @@ pub(crate) fn cut(text: &str, width: usize) -> String {
 /// The number of lines and their width in a verdict.
 const SCREEN: usize = 20;
 const WIDTH: usize = 120;
+/// The lines that a verdict may have beside its quorums, and the elections among them.
+const BESIDE_QUORUMS: usize = 12;
+const ELECTIONS: usize = 5;
 /// The number of causes that are followed back. Two round trips have five lines before the delivery.
 const CHAIN: usize = 6;
 /// The milliseconds after which a message has the time of its cause in its line.

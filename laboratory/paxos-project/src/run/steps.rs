@@ -14,7 +14,7 @@ use crate::{
 
 impl Run<'_> {
     /// Starts the nodes, and runs the whole plan.
-    pub(crate) fn finish(&mut self) -> Result<(), Failure> {
+    pub(super) fn finish(&mut self) -> Result<(), Failure> {
         for node in self.nodes {
             self.world.apply(&Choice::Crash(node), &mut ());
         }

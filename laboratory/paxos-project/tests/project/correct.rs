@@ -45,6 +45,12 @@ fn raft_passes() {
     passes::<Raft>(&Stage::ALL);
 }
 
+#[test]
+fn the_nodes_of_the_mutants_pass() {
+    passes::<crate::multi_paxos::Replica>(&Stage::ALL);
+    passes::<crate::raft::Replica>(&Stage::ALL);
+}
+
 /// The book's log, with a change of its events or its effects.
 pub struct Wrapped<C> {
     pub log: Log,

@@ -6,6 +6,11 @@
 
 mod correct;
 mod misbehaving;
+#[path = "../nodes/multi_paxos.rs"]
+mod multi_paxos;
+#[path = "../nodes/raft.rs"]
+mod raft;
+mod saved;
 #[path = "../../labs/13-project/solution.rs"]
 mod solution;
 #[path = "../../labs/13-project/starter.rs"]
@@ -33,6 +38,7 @@ fn the_page_states_each_bound() {
         format!("at most {} are pending", bounds::PENDING),
         format!("{} runs", bounds::RUNS),
         format!("{} events", bounds::EVENTS),
+        format!("{} steps", bounds::SEARCH),
         format!("a message takes {} ms", bounds::FAR),
         format!("sends {} commands", bounds::COMMANDS),
         format!("each {} commands", bounds::WINDOW),
@@ -55,11 +61,21 @@ fn passes<N: Node>(stages: &[Stage]) {
     }
 }
 
-/// The verdict that a student gets. It fits on a screen, and its saved run fails in the same way.
+/// The verdict that a student gets. It fits on a screen, besides its quorums, and its saved run fails in the same way.
 fn verdict<N: Node>(stage: Stage) -> Failed {
     let judge = Judge::new(Design::of::<N>(), 0);
     let failed = judge.stage(stage, true, Duration::MAX).expect_err("the stage fails");
-    assert!(failed.story.lines().count() <= 24 && failed.drawing.starts_with("<svg"), "{}", failed.story);
+    let deliveries =
+        2 * usize::from(failed.mistake.contains("in place of")) + usize::from(failed.mistake.contains("when only"));
+    assert!(
+        failed.story.lines().count() <= 24 + 10 * deliveries && failed.drawing.starts_with("<svg"),
+        "{}",
+        failed.story
+    );
+    let marked: Vec<&str> =
+        failed.drawing.lines().filter(|line| line.starts_with("<text class=\"conflict\"")).collect();
+    assert!(marked.len() == deliveries && marked.iter().all(|text| text.contains(" delivers ")), "{marked:?}");
+    assert_eq!(failed.drawing.matches("<circle").count(), deliveries);
     texts_are_beside_the_arrows(&failed.drawing);
     every_event_is_told_or_counted(&failed);
     assert_eq!(judge.repeat(&failed.saved, |_| {}), Ok(Some(failed.mistake.clone())));
@@ -88,10 +104,13 @@ fn every_event_is_told_or_counted(failed: &Failed) {
 
 /// Compares a verdict with its stored text. `UPDATE_GOLDEN=1` writes this text again.
 fn golden(name: &str, failed: &Failed) {
-    let file = format!("{}/tests/verdicts/{name}.txt", env!("CARGO_MANIFEST_DIR"));
-    let text = format!("{}.\n{}", failed.mistake, failed.story);
+    golden_file(&format!("verdicts/{name}.txt"), &format!("{}.\n{}", failed.mistake, failed.story));
+}
+
+fn golden_file(name: &str, text: &str) {
+    let file = format!("{}/tests/{name}", env!("CARGO_MANIFEST_DIR"));
     if env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(&file, &text).expect("the file can be written");
+        fs::write(&file, text).expect("the file can be written");
     }
     assert_eq!(text, fs::read_to_string(file).expect("a stored verdict").replace('\r', ""));
 }

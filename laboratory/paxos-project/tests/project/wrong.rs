@@ -1,6 +1,6 @@
 //! The typical mistakes, each as a small change of the book's log.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use paxos_project::{Ballot, Command, Design, Event, Failed, Judge, NodeId, NodeSet, Out, Slot, Stage};
 use paxos_small::{
@@ -137,6 +137,63 @@ mistake!(keeps_the_lowest_vote, BadNetwork, (), |_, log, event, _| match event {
     }
     event => log.step(event),
 });
+
+// No episode finds the next three mistakes with each seed, so they test the search.
+mistake!(promises_omit_no_ops, BadNetwork, (), |_, log, event, _| {
+    with_reports(log, event, |votes| votes.retain(|_, vote| vote.value != Entry::Noop))
+});
+
+mistake!(promises_have_a_hundred_votes, BadNetwork, (), |_, log, event, _| {
+    with_reports(log, event, |votes| *votes = votes.clone().into_iter().take(100).collect())
+});
+
+mistake!(compares_only_rounds, BadNetwork, (), |_, log, event, _| {
+    with_reports(log, event, |votes| votes.values_mut().for_each(|vote| vote.ballot.node = NodeId(1)))
+});
+
+/// A step in which a promise arrives with changed votes.
+fn with_reports(log: &mut Log, mut event: Input, change: fn(&mut Votes<Command>)) -> Effects<Command> {
+    if let Event::Receive { message: Message::Promise { votes, .. }, .. } = &mut event {
+        change(votes);
+    }
+    log.step(event)
+}
+
+/// Both leaders have regular quorums, and the mistake is in a promise that need not be the last one.
+#[test]
+fn a_story_has_all_messages_of_the_deciding_quorums() {
+    for story in [
+        include_str!("../verdicts/keeps_the_lowest_vote.txt"),
+        include_str!("../verdicts/promises_omit_no_ops.txt"),
+        include_str!("../verdicts/compares_only_rounds.txt"),
+    ] {
+        let majority = if story.contains("with 5 nodes") { 3 } else { 2 };
+        let deliveries = story.lines().skip(4).filter(|row| row.contains(" delivers "));
+        let leaders: Vec<&str> = deliveries.filter_map(|row| row.split_whitespace().rev().nth(2)).collect();
+        assert_eq!(leaders.len(), 2, "{story}");
+        for (leader, kind) in leaders.into_iter().flat_map(|leader| [(leader, ": Promise"), (leader, ": Accepted")]) {
+            let rows = story.lines().filter(|row| row.contains(kind));
+            let senders = rows.filter_map(|row| row.split_once(&format!(" → {leader}"))?.0.rsplit(' ').next());
+            assert!(majority <= senders.collect::<BTreeSet<_>>().len(), "{leader}{kind}: {story}");
+        }
+    }
+}
+
+#[test]
+fn another_seed_has_other_runs_and_keeps_the_common_ones() {
+    #[derive(Default)]
+    struct Wrong;
+    impl Change for Wrong {
+        fn step(&mut self, log: &mut Log, event: Input, _: &mut Out<Wrapped<Self>>) -> Effects<Command> {
+            with_reports(log, event, Votes::clear)
+        }
+    }
+    let runs = |stage| -> BTreeSet<String> {
+        let judge = |seed| Judge::new(Design::of::<Wrapped<Wrong>>(), seed).stage(stage, false, Duration::MAX);
+        (0..10).map(|seed| judge(seed).expect_err("the stage fails").saved).collect()
+    };
+    assert_eq!([Stage::FailOver, Stage::BadNetwork].map(|stage| runs(stage).len()), [1, 10]);
+}
 
 mistake!(never_repeats, BadNetwork, (), |_, log, event, _| {
     let (is_timeout, mut effects) = (matches!(event, Event::Timeout(_)), log.step(event));

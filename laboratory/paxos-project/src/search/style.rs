@@ -1,0 +1,197 @@
+//! The nodes of a searched run, and how frequent each fault is in it.
+//!
+//! Each run leaves out some kinds of faults, because one fault can hide what another one would show (swarm testing; Groce and
+//! others, ISSTA 2012).
+
+use paxos_process::{NodeId, NodeSet};
+
+use super::turn::Turn::{self, Decide, Scatter};
+use crate::{
+    Stage,
+    plan::{Method, Plan},
+    step::random,
+};
+
+/// Frequencies are in percent.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Style {
+    pub(crate) nodes: NodeSet,
+    /// The turns before the last decision and its probe.
+    pub(super) openings: &'static [&'static [Turn]],
+    /// The numbers of commands for a leader that scatters its proposals.
+    pub(super) commands: &'static [u64],
+    /// None of the proposals of such a leader arrive, or only some of them.
+    pub(super) alone: u64,
+    pub(super) holes: u64,
+    /// An election avoids the nodes that have talked last.
+    pub(super) avoids: u64,
+    /// An old leader goes on, in place of an election.
+    pub(super) returns: u64,
+    /// The timers of a leader fire at the end of a turn.
+    pub(super) beats: u64,
+    /// Only one kind of the messages of a leader arrives at first, such as its proposals without its heartbeats.
+    pub(super) terse: u64,
+    /// A message of a deciding majority stays in flight.
+    pub(super) delayed: u64,
+    /// A message arrives, and its copy does too, at once or in a later turn.
+    pub(super) repeated: u64,
+    /// Messages of earlier turns arrive.
+    pub(super) late: u64,
+    /// The messages within a group arrive in any order.
+    pub(super) reordered: u64,
+    /// A client sends its command again, so that equal values meet.
+    pub(super) retried: u64,
+    pub(super) crashes: u64,
+    /// Disks do not sync for the rest of a turn.
+    pub(super) slow: u64,
+    /// The disk of a candidate does not sync in its turn.
+    pub(super) hasty: u64,
+    /// The commands for the first leader, in a run with a long log.
+    pub(super) burst: Option<u64>,
+}
+
+/// The lengths of long logs. Each is above some limits that a design may have for a batch or a number.
+pub(super) const BURSTS: [u64; 3] = [70, 270, 1_100];
+
+impl Style {
+    /// The style of a plan with this seed.
+    pub(crate) fn of(plan: &Plan) -> Self {
+        let mut random = Random::new(plan.seed);
+        let calm = Self::calm(plan.stage, &mut random);
+        if plan.method == Method::LongSearch {
+            let burst = BURSTS[(plan.seed % BURSTS.len() as u64) as usize];
+            // The longer logs have only a few runs, so these are simple.
+            let openings: &[&[Turn]] = match burst == BURSTS[0] {
+                true => &[&[], &[Scatter], &[Scatter; 2], &[Scatter; 2], &[Scatter; 2]],
+                false => &[&[], &[], &[], &[Scatter; 2]],
+            };
+            return Self { openings, burst: Some(burst), alone: 90, slow: 0, ..calm };
+        }
+        let five = NodeSet::first(5);
+        match random.below(if plan.stage == Stage::Restart { 6 } else { 5 }) {
+            // Leaders replace each other, and none of them gets an answer.
+            0 => Self { openings: &[&[Scatter; 2], &[Scatter; 3], &[Scatter; 4], &[Scatter; 4]], alone: 100, ..calm },
+            // Proposals are lost, so logs have holes.
+            1 => Self {
+                openings: &[&[Scatter], &[Scatter], &[Scatter; 2]],
+                commands: &[2, 2, 2, 3],
+                holes: 100,
+                delayed: random.one_of(&[0, 40]),
+                ..calm
+            },
+            // An old leader keeps a minority, and old messages cross the border.
+            2 => Self {
+                nodes: five,
+                openings: &[&[Scatter], &[Decide, Scatter], &[Decide, Scatter]],
+                beats: 80,
+                late: 70,
+                crashes: calm.crashes / 4,
+                slow: 0,
+                ..calm
+            },
+            // A node leads again, and gets the answers to its earlier attempt.
+            3 => Self {
+                nodes: five,
+                openings: &[&[Scatter], &[Scatter; 2], &[Scatter; 2], &[Scatter, Decide]],
+                commands: &[1, 1, 1, 4],
+                alone: 15,
+                avoids: random.one_of(&[40, 90]),
+                late: 60,
+                ..calm
+            },
+            4 => calm.mixed(&mut random),
+            // A node crashes with unsynced records, and tries the same again.
+            _ => Self {
+                openings: &[&[Scatter], &[Scatter], &[Scatter; 2]],
+                avoids: 20,
+                repeated: 50,
+                late: random.one_of(&[0, 90]),
+                hasty: 80,
+                crashes: 20,
+                slow: 0,
+                ..calm
+            },
+        }
+    }
+
+    fn calm(stage: Stage, random: &mut Random) -> Self {
+        let has_crashes = stage == Stage::Restart;
+        Self {
+            nodes: NodeSet::first(random.one_of(&[3, 3, 3, 3, 5])),
+            openings: &[&[], &[Scatter], &[Scatter], &[Decide], &[Scatter; 2], &[Decide, Scatter], &[Scatter; 3]],
+            commands: &[1],
+            alone: 0,
+            holes: 0,
+            avoids: 90,
+            returns: 0,
+            beats: 0,
+            terse: 50,
+            delayed: 0,
+            repeated: 0,
+            late: 0,
+            reordered: random.one_of(&[0, 50]),
+            retried: random.one_of(&[0, 0, 0, 50]),
+            crashes: if has_crashes { random.one_of(&[20, 50, 80]) } else { 0 },
+            slow: if has_crashes { random.one_of(&[0, 0, 15, 30]) } else { 0 },
+            hasty: 0,
+            burst: None,
+        }
+    }
+
+    /// Any mixture of faults.
+    fn mixed(self, random: &mut Random) -> Self {
+        Self {
+            nodes: NodeSet::first(random.one_of(&[3, 3, 5])),
+            commands: random.one_of::<&[u64]>(&[&[1], &[0, 1, 1], &[0, 1, 2, 2]]),
+            alone: random.one_of(&[20, 60]),
+            holes: random.one_of(&[0, 50]),
+            avoids: 50,
+            returns: random.one_of(&[0, 50]),
+            beats: random.one_of(&[0, 50]),
+            delayed: random.one_of(&[0, 0, 30]),
+            repeated: random.one_of(&[0, 40]),
+            late: random.one_of(&[0, 20, 50]),
+            ..self
+        }
+    }
+}
+
+/// A sequence of random numbers. Each move has its own, so the judge can remove one move without changing the others.
+#[derive(Clone, Debug)]
+pub(super) struct Random {
+    last: u64,
+}
+
+impl Random {
+    pub(super) const fn new(seed: u64) -> Self {
+        Self { last: seed }
+    }
+
+    pub(super) fn below(&mut self, end: u64) -> u64 {
+        self.last = random(&[self.last]);
+        self.last % end
+    }
+
+    pub(super) fn chance(&mut self, percent: u64) -> bool {
+        self.below(100) < percent
+    }
+
+    pub(super) fn position(&mut self, length: usize) -> usize {
+        self.below(length as u64) as usize
+    }
+
+    pub(super) fn one_of<T: Copy>(&mut self, all: &[T]) -> T {
+        all[self.position(all.len())]
+    }
+
+    /// `None` if the set is empty.
+    pub(super) fn node(&mut self, nodes: NodeSet) -> Option<NodeId> {
+        nodes.iter().nth(self.position(nodes.len().max(1)))
+    }
+
+    pub(super) fn shuffle<T>(&mut self, all: &mut [T]) {
+        for end in 1..all.len() {
+            all.swap(end, self.position(end + 1));
+        }
+    }
+}

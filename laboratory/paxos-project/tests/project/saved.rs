@@ -1,0 +1,37 @@
+//! A saved run must have the same events in later versions.
+
+use std::cell::RefCell;
+
+use paxos_project::{Design, Judge};
+
+use crate::{golden_file, multi_paxos};
+
+thread_local! {
+    static EVENTS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Version 0.5.0 has the same events for the plans with `steps`.
+#[test]
+fn saved_runs_replay_unchanged() {
+    let judge = Judge::new(Design::of::<multi_paxos::Replica>(), 0);
+    let mut summary = String::new();
+    for (stage, field, count) in [
+        (2, "steps", 12),
+        (3, "steps", 30),
+        (4, "steps", 30),
+        (3, "moves", 150),
+        (4, "moves", 150),
+        (4, "long-moves", 60),
+    ] {
+        for seed in 1..=8 {
+            let steps: Vec<String> = (0..count).map(|step: u64| step.to_string()).collect();
+            let plan = format!("stage={stage} seed={seed} {field}={} noisy=all", steps.join(","));
+            let print = |line: &str| EVENTS.with_borrow_mut(|events| events.push(line.to_owned()));
+            assert_eq!(judge.repeat(&plan, print), Ok(None));
+            let events = EVENTS.take();
+            let hash = events.concat().bytes().fold(0u32, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte.into()));
+            summary += &format!("stage {stage}, seed {seed}, {count} {field}: {} events, hash {hash}\n", events.len());
+        }
+    }
+    golden_file("saved/events.txt", &summary);
+}
