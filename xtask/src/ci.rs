@@ -98,6 +98,7 @@ const BESIDE: &[Step] = &[
     Step::long("test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --no-run"),
     Step::long("test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --test=*"),
     Step::long("test --workspace --features paxos-check/stateright --test second_opinion"),
+    Step::long("test --workspace --test generated -- --ignored"),
     Step::long("xtask systems"),
     Step::long("xtask released"),
 ];

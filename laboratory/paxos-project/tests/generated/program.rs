@@ -1,0 +1,76 @@
+//! The program that judges one changed node. `main.rs` builds it, together with the modules below.
+//!
+//! Its arguments are the module, the number of the switch, a seed, and the stages. It prints the first stage that fails.
+
+#![allow(warnings)]
+
+mod known_multi_paxos;
+mod known_raft;
+mod multi_paxos;
+mod raft;
+
+use std::{
+    cmp::Ordering,
+    env,
+    sync::atomic::{AtomicUsize, Ordering::Relaxed},
+    time::Duration,
+};
+
+use paxos_project::{Design, Judge, Node, NodeSet, Out, Stage};
+
+static SWITCH: AtomicUsize = AtomicUsize::new(0);
+
+fn main() {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    let [module, switch, seed, stages] = &arguments[..] else { panic!("expected four arguments") };
+    let design = match module.as_str() {
+        "known_multi_paxos" => Design::of::<known_multi_paxos::Replica>(),
+        "known_raft" => Design::of::<known_raft::Replica>(),
+        "multi_paxos" => Design::of::<multi_paxos::Replica>(),
+        "raft" => Design::of::<raft::Replica>(),
+        _ => panic!("there is no module {module}"),
+    };
+    SWITCH.store(switch.parse().expect("a switch"), Relaxed);
+    let judge = Judge::new(design, seed.parse().expect("a seed"));
+    for stage in Stage::ALL.into_iter().filter(|stage| stages.contains(&(*stage as u8).to_string())) {
+        if let Err(failed) = judge.stage(stage, false, Duration::from_secs(1)) {
+            let finder = if failed.saved.contains("moves=") { "search" } else { "episodes" };
+            return println!("{} {finder}: {}", stage as u8, failed.mistake);
+        }
+    }
+}
+
+fn is_on(switch: usize) -> bool {
+    SWITCH.load(Relaxed) == switch
+}
+
+fn force(first: usize, condition: bool) -> bool {
+    is_on(first) || condition && !is_on(first + 1)
+}
+
+fn compare<T: PartialOrd>(first: usize, right: [bool; 3], wrong: &[[bool; 3]], one: &T, other: &T) -> bool {
+    let table = wrong.get(SWITCH.load(Relaxed).wrapping_sub(first)).unwrap_or(&right);
+    table[(one.partial_cmp(other).unwrap_or(Ordering::Less) as isize + 1) as usize]
+}
+
+trait Pick: Ord + Copy {
+    fn mutant_min(self, first: usize, other: Self) -> Self {
+        if is_on(first) { self } else if is_on(first + 1) { other } else { self.min(other) }
+    }
+
+    fn mutant_max(self, first: usize, other: Self) -> Self {
+        if is_on(first) { self } else if is_on(first + 1) { other } else { self.max(other) }
+    }
+}
+
+impl Pick for usize {}
+
+trait Wait<N: Node> {
+    fn mutant_send_after_sync(&mut self, switch: usize, to: NodeSet, message: N::Message);
+}
+
+impl<N: Node> Wait<N> for Out<N> {
+    fn mutant_send_after_sync(&mut self, switch: usize, to: NodeSet, message: N::Message) {
+        if is_on(switch) { self.send(to, message) } else { self.send_after_sync(to, message) }
+    }
+}
