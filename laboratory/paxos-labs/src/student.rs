@@ -2,6 +2,7 @@
 
 use std::{
     env,
+    hint::black_box,
     io::stdin,
     process::ExitCode,
     sync::mpsc,
@@ -66,7 +67,7 @@ fn print_verdict(judge: impl FnOnce() -> Verdict + Send + 'static) -> ExitCode {
         _ = judges.send(Case::of_this_thread());
         _ = send.send(judge()); // after a panic, the channel is closed without a verdict
     });
-    let mut verdict = wait(&verdict, &case.recv().unwrap_or_default());
+    let mut verdict = wait(&verdict, &case.recv().unwrap_or_default(), (!for_program).then_some(LIMIT));
     verdict.shown = verdict.shown.filter(|shown| !shown.script.is_empty()); // a test can have no commands
     match &verdict.mistake {
         _ if for_program => print!("{}", report(secret.trim(), &verdict)),
@@ -76,8 +77,9 @@ fn print_verdict(judge: impl FnOnce() -> Verdict + Send + 'static) -> ExitCode {
     ExitCode::from(u8::from(verdict.mistake.is_some()))
 }
 
-/// Waits for the verdict, but not for a function that never returns. `case` is the one that is judged.
-fn wait(verdict: &mpsc::Receiver<Verdict>, case: &Case) -> Verdict {
+/// Waits for the verdict, but not for a function that never returns. `case` is the one that is judged. `paxos lab` needs no
+/// `limit` here, because it limits the processor time.
+fn wait(verdict: &mpsc::Receiver<Verdict>, case: &Case, limit: Option<Duration>) -> Verdict {
     let start = Instant::now();
     loop {
         match verdict.recv_timeout(CALL_TIMEOUT) {
@@ -85,10 +87,21 @@ fn wait(verdict: &mpsc::Receiver<Verdict>, case: &Case) -> Verdict {
             Err(mpsc::RecvTimeoutError::Disconnected) => return panicked(case),
             Err(mpsc::RecvTimeoutError::Timeout) => {}
         }
-        if !notes::was_active() {
-            return without_run("your function did not return in time".to_owned(), case);
+        // A clock goes on while a busy machine runs other programs. A computation is delayed as much as the function.
+        for round in 1..=ROUNDS {
+            match verdict.try_recv() {
+                Ok(verdict) => return verdict,
+                Err(mpsc::TryRecvError::Disconnected) => return panicked(case),
+                Err(mpsc::TryRecvError::Empty) if notes::was_active() => break,
+                Err(mpsc::TryRecvError::Empty) if round == ROUNDS => {
+                    return without_run("your function did not return in time".to_owned(), case);
+                }
+                Err(mpsc::TryRecvError::Empty) => {
+                    _ = (0..1_000_000).fold(1, |product: u64, _| black_box(product.wrapping_mul(3)));
+                }
+            }
         }
-        if LIMIT < start.elapsed() {
+        if limit.is_some_and(|limit| limit < start.elapsed()) {
             let consequence =
                 "Your function is very slow or prints very much, or the nodes send messages again and again.";
             return Verdict::without_run("the judge did not finish in time", consequence);
@@ -122,8 +135,10 @@ fn report(secret: &str, verdict: &Verdict) -> String {
 const SEARCH: usize = if cfg!(feature = "suite") { 0 } else { crate::Lab::STATES };
 /// The time for the whole judge, which needs a few seconds on a usual machine.
 const LIMIT: Duration = Duration::from_secs(100);
-/// The time after which one call counts as endless. A call takes much less than a second, also on a slow machine.
-const CALL_TIMEOUT: Duration = Duration::from_secs(4);
+/// A call counts as endless after this time and this many rounds of a computation, which take about two seconds on an idle
+/// machine. A call takes much less than a second.
+const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+const ROUNDS: u32 = 1_500;
 
 #[cfg(test)]
 mod tests {
