@@ -98,8 +98,9 @@ fn program(folder: &Folder, courses: &[&Course], stop: &Arc<AtomicBool>) -> anyh
     let mut judge = "";
     for course in courses {
         let answer = if folder.state(course) == State::New { course.solution.into() } else { folder.read(course)? };
+        let answer = folder.decoded(course, &answer)?;
         // An answer can import a type from an earlier lab. Only then is the longer build necessary.
-        if String::from_utf8_lossy(&answer).contains("paxos_labs") {
+        if answer.contains("paxos_labs") {
             judge = "paxos-labs = { path = \"../laboratory/paxos-labs\", default-features = false }\n";
         }
         write(&package.join("src").join(course.name).with_extension("rs"), answer)?;

@@ -18,11 +18,12 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use paxos_quick::output::called;
+use paxos_quick::output::{called, invalid};
 use paxos_server::cluster::is_empty;
 
 use super::{
     course::{self, Course, SOURCES},
+    encoding::decode,
     files::{create, remove, without_dots, without_links, workspace, write, write_new},
     verdict::{Broken, COPY, JUDGED, Part, Program},
 };
@@ -113,6 +114,11 @@ impl Folder {
 
     pub(super) fn read(&self, course: &Course) -> anyhow::Result<Vec<u8>> {
         fs::read(self.file(course)).with_context(|| format!("cannot read {}", self.answer(course)))
+    }
+
+    /// The text of an answer, as the compiler needs it.
+    pub(super) fn decoded(&self, course: &Course, answer: &[u8]) -> anyhow::Result<String> {
+        decode(answer).map_err(|cause| invalid(format_args!("{} {cause}", self.answer(course))).into())
     }
 
     /// The time when the student saved the answer. `None` if there is no answer.
@@ -222,7 +228,7 @@ impl Folder {
         let program = course.program.replace("ANSWER", &format!("{JUDGED}/answer.rs"));
         let program = program.replacen("#[path", concat!(include_str!("prints.txt"), "#[path"), 1);
         write(&self.path.join("judge/programs").join(JUDGED).with_extension("rs"), program)?;
-        write(&self.path.join(COPY), answer)?;
+        write(&self.path.join(COPY), self.decoded(course, answer)?)?;
         self.write_manifest(&[JUDGED])?;
         let (package, lab, is_log) = (self.path.clone(), Some(course.name), course.is_log);
         let part = match course {

@@ -4,7 +4,7 @@
 //! student. There, cargo builds the judge once, and after each edit only the file of the student.
 //!
 //! - `course.rs` has the files of each lab.
-//! - `folder.rs` keeps the folder of the student, with the functions of `files.rs`.
+//! - `folder.rs` keeps the folder of the student, with the functions of `files.rs`. `encoding.rs` reads an answer.
 //! - `verdict.rs` builds and runs the judge with the limits of `limits.rs`, and reads its verdict.
 //! - `page.rs` shows an answer in the browser, with the page of `paxos play`.
 //! - `grade.rs` grades the answers of many students.
@@ -44,6 +44,7 @@
 
 mod cluster;
 mod course;
+mod encoding;
 mod files;
 mod folder;
 mod grade;
@@ -60,7 +61,7 @@ use std::{
 };
 
 use paxos_quick::{
-    flags::lab::{Lab, Name, Play, Task},
+    flags::lab::{Check, Lab, Name, Play, Task},
     output::{called, grouped, invalid, on_stderr, quoted, say},
 };
 
@@ -93,8 +94,8 @@ pub fn run(flags: &Lab) -> anyhow::Result<ExitCode> {
             let copy = folder.reset(course)?;
             say(format_args!("{} is the starter again. Your answer is in {}.", folder.answer(course), copy.display()));
         }
-        Some(Task::Check(name)) => {
-            let (has_passed, _) = check(&folder, begun(name, &folder)?)?;
+        Some(Task::Check(Check { name, seed })) => {
+            let (has_passed, _) = check(&folder, begun(name, &folder)?, *seed)?;
             return Ok(ExitCode::from(u8::from(!has_passed)));
         }
         Some(Task::Play(Play { name, page })) => {
@@ -126,7 +127,13 @@ fn find(name: &Name, folder: &Folder) -> anyhow::Result<&'static Course> {
         let last = all.iter().filter_map(|course| Some((folder.saved(course)?, course))).max_by_key(|(time, _)| *time);
         return Ok(last.map_or(&all[0], |(_, course)| course));
     };
-    all.iter().find(|course| course.name.eq_ignore_ascii_case(name) || *name == course.number.to_string()).ok_or_else(
+    named(name)
+}
+
+/// The lab with this name or number.
+fn named(name: &str) -> anyhow::Result<&'static Course> {
+    let all = course::all();
+    all.iter().find(|course| course.name.eq_ignore_ascii_case(name) || name == course.number.to_string()).ok_or_else(
         || {
             let names: Vec<&str> = all.iter().map(|course| course.name).collect();
             invalid(format_args!("there is no lab {name:?}: expected one of {}", names.join(", "))).into()
@@ -192,12 +199,12 @@ fn begin(folder: &Folder, course: &Course) -> anyhow::Result<()> {
 }
 
 /// Judges an answer. Returns whether it has passed, and the answer.
-fn check(folder: &Folder, course: &Course) -> anyhow::Result<(bool, Vec<u8>)> {
+fn check(folder: &Folder, course: &Course, seed: u64) -> anyhow::Result<(bool, Vec<u8>)> {
     let _lock = folder.lock()?;
     loop {
         let answer = folder.read(course)?;
         folder.update()?;
-        let verdict = judge(&folder.program(course, &answer, &Arc::default())?)?;
+        let verdict = judge(&folder.program(course, &answer, &Arc::default())?.with_seed(seed))?;
         if folder.read(course)? == answer {
             return Ok((report(folder, course, &answer, verdict)?, answer));
         }
@@ -278,7 +285,7 @@ fn hint(folder: &Folder, course: &Course) -> anyhow::Result<()> {
 /// Checks the answer each time its file changes, until the answer passes.
 fn watch(folder: &Folder, course: &Course) -> anyhow::Result<()> {
     loop {
-        let (has_passed, checked) = check(folder, course)?;
+        let (has_passed, checked) = check(folder, course, 0)?;
         if has_passed {
             return Ok(());
         }

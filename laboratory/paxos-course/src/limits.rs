@@ -2,6 +2,7 @@
 
 use std::{
     io::Read,
+    path::Path,
     process::{Child, Command, ExitStatus},
     sync::{
         Arc, Mutex, PoisonError,
@@ -38,6 +39,66 @@ pub(super) fn wait(child: &mut Child, limit: Duration, stop: &AtomicBool) -> any
     Ok(ended)
 }
 
+/// Why a program has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(not(unix), allow(dead_code, reason = "only Unix has these limits and signals"))]
+pub(super) enum End {
+    ByItself,
+    /// It has used up its [`PROCESSOR`] time.
+    OutOfTime,
+    /// The time on the clock has passed.
+    TooLate,
+    /// Another program has killed it, or the machine gives it less memory or time than it may use.
+    ByMachine,
+}
+
+impl End {
+    /// Explains the result of [`wait`].
+    #[cfg(unix)]
+    pub(super) fn of(status: Option<ExitStatus>) -> Self {
+        use std::os::unix::process::ExitStatusExt as _;
+
+        use nix::sys::{
+            resource::{Resource, getrlimit},
+            signal::Signal::{self, SIGABRT, SIGBUS, SIGILL, SIGSEGV, SIGTRAP, SIGXCPU},
+        };
+
+        let Some(status) = status else { return Self::TooLate };
+        let is_below = |resource, needed| getrlimit(resource).is_ok_and(|(_, hard)| hard < needed);
+        let is_small = is_below(Resource::RLIMIT_AS, MEMORY) || is_below(Resource::RLIMIT_CPU, PROCESSOR.as_secs());
+        match status.signal().map(Signal::try_from) {
+            None => Self::ByItself,
+            Some(_) if is_small => Self::ByMachine,
+            Some(Ok(SIGXCPU)) => Self::OutOfTime,
+            Some(Ok(SIGABRT | SIGBUS | SIGILL | SIGSEGV | SIGTRAP)) => Self::ByItself,
+            Some(_) => Self::ByMachine,
+        }
+    }
+
+    #[cfg(not(unix))]
+    pub(super) fn of(status: Option<ExitStatus>) -> Self {
+        status.map_or(Self::TooLate, |_| Self::ByItself)
+    }
+}
+
+/// The command for a program whose processor time is limited, on Unix. Without `unsafe`, only a shell can set this limit for
+/// another process alone.
+pub(super) fn with_little_time(program: &Path) -> Command {
+    with_time(program, PROCESSOR)
+}
+
+fn with_time(program: &Path, time: Duration) -> Command {
+    if !cfg!(unix) {
+        return Command::new(program);
+    }
+    let mut shell = Command::new("/bin/sh");
+    shell
+        .arg("-c")
+        .arg(format!("ulimit -c 0; ulimit -S -t {} 2>/dev/null; exec \"$0\" \"$@\"", time.as_secs()))
+        .arg(program);
+    shell
+}
+
 /// Lets a program begin a group of its own, which contains all programs that it starts.
 #[cfg(unix)]
 pub(super) fn begin_group(command: &mut Command) {
@@ -67,10 +128,9 @@ pub(super) struct Reader {
 
 impl Reader {
     /// What the program has printed. The program has ended, but another one that it has started can keep the output open.
-    /// So this waits for the end of the output only for a short time.
+    /// So this waits for the end of the output only for some pauses. On a busy machine, they take longer.
     pub(super) fn finish(&self) -> String {
-        let end = Instant::now() + REST;
-        while !self.thread.is_finished() && Instant::now() < end {
+        for _ in (0..PAUSES).take_while(|_| !self.thread.is_finished()) {
             thread::sleep(Duration::from_millis(5));
         }
         String::from_utf8_lossy(&self.kept.lock().unwrap_or_else(PoisonError::into_inner)).into_owned()
@@ -118,8 +178,10 @@ pub(super) fn with_little_memory<T>(start: impl FnOnce() -> T) -> T {
 
 /// The memory of a program that judges an answer, in bytes.
 pub(super) const MEMORY: u64 = 2 << 30;
-/// The time to read the rest of the output after a program has ended.
-const REST: Duration = Duration::from_secs(2);
+/// The processor time of such a program.
+pub(super) const PROCESSOR: Duration = Duration::from_secs(120);
+/// The pauses in which the rest of the output is read after a program has ended.
+const PAUSES: u32 = 400;
 /// The number of lines that are shown of what a program prints.
 const PRINTED: usize = 20;
 /// The number of bytes that are kept of what a program prints.
@@ -130,6 +192,21 @@ mod tests {
     use std::io::Write as _;
 
     use super::*;
+
+    #[test]
+    #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+    fn each_end_has_its_cause() {
+        let end = |script: &str, limit| {
+            let mut child =
+                with_time(Path::new("sh"), Duration::from_secs(1)).args(["-c", script]).spawn().expect("a shell");
+            End::of(wait(&mut child, limit, &AtomicBool::new(false)).expect("the shell ends"))
+        };
+        let long = Duration::from_secs(600);
+        assert_eq!(end("exit 3", long), End::ByItself);
+        assert_eq!(end("while :; do :; done", long), End::OutOfTime);
+        assert_eq!(end("kill -KILL $$", long), End::ByMachine);
+        assert_eq!(end("exec sleep 600", Duration::ZERO), End::TooLate);
+    }
 
     #[test]
     fn an_output_that_stays_open_is_read_too() {

@@ -24,7 +24,7 @@ use super::{
     files::{without_dots, write, write_new},
     folder::Folder,
     lab,
-    verdict::{Broken, NEEDS_FAIL_OVER, Part, Program, build},
+    verdict::{Broken, NEEDS_BAD_NETWORK, NEEDS_FAIL_OVER, Part, Program, build},
 };
 
 /// The names of the stages, as in `paxos-project`.
@@ -37,6 +37,7 @@ pub(super) fn report(folder: &Folder, broken: &Broken) -> anyhow::Result<()> {
     let result = |(position, name): (usize, &&str)| match broken.stages.get(position).map(String::as_str) {
         Some("") => format!("{} {name}: passed", position + 1),
         Some(NEEDS_FAIL_OVER) => format!("{} {name}: needs stage 2", position + 1),
+        Some(NEEDS_BAD_NETWORK) => format!("{} {name}: needs stage 3", position + 1),
         None => format!("{} {name}: not judged", position + 1),
         Some(_) => format!("{} {name}: FAILED", position + 1),
     };
@@ -69,6 +70,13 @@ pub(super) fn add_points(grade: &mut Value, mistakes: &[String], rest: &str) {
     let stages: Vec<Value> = STAGES.iter().enumerate().map(stage).collect();
     grade["points"] = json!(stages.iter().filter(|stage| stage["points"] == 1).count());
     grade["stages"] = json!(stages);
+}
+
+/// Adds the same fields to a grade that has no points, because of `cause`.
+pub(super) fn add_no_points(grade: &mut Value, cause: &str) {
+    add_points(grade, &[], cause);
+    grade["points"] = Value::Null;
+    (0..STAGES.len()).for_each(|stage| grade["stages"][stage]["points"] = Value::Null);
 }
 
 /// Builds the judge for a debugger, and repeats a saved run with it.
@@ -114,7 +122,7 @@ pub(super) fn compare(flags: &Compare, folder: &Folder) -> anyhow::Result<ExitCo
     write(&package.join("Cargo.lock"), course::source("Cargo.lock"))?;
     let main: String = main.split_inclusive('\n').filter(|line| !line.starts_with("#[path")).collect();
     write_new(&package.join("src/main.rs"), &main)?;
-    write_new(&package.join("src/project.rs"), &String::from_utf8_lossy(&folder.read(course)?))?;
+    write_new(&package.join("src/project.rs"), &folder.decoded(course, &folder.read(course)?)?)?;
     let (part, stop) = (Part::Comparison, Arc::default());
     let program = Program { package, lab: None, is_log: false, part, is_graded: false, stop };
     let Some(built) = kept(&program, &folder.path.join("target/compare"))? else { return Ok(ExitCode::FAILURE) };

@@ -1,10 +1,12 @@
 //! Builds and runs the judge with limits, and reads its verdict.
+//!
+//! A verdict depends only on the answer. What a busy or small machine can cause is an error instead, and costs no points.
 
 use std::{
     hash::{BuildHasher as _, RandomState},
     io::Write as _,
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::Stdio,
     sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
@@ -18,7 +20,9 @@ use serde_json::Value;
 
 use super::{
     files::{without_dots, write},
-    limits::{MEMORY, Reader, begin_group, last_lines, read, wait, with_little_memory},
+    limits::{
+        End, MEMORY, PROCESSOR, Reader, begin_group, last_lines, read, wait, with_little_memory, with_little_time,
+    },
 };
 
 /// A program with the code of a student.
@@ -58,6 +62,11 @@ pub(super) enum Part {
 }
 
 impl Program {
+    /// The same program with the runs of this seed, if it judges lab 13.
+    pub(super) fn with_seed(self, seed: u64) -> Self {
+        if matches!(self.part, Part::Stages { .. }) { Self { part: Part::Stages { seed }, ..self } } else { self }
+    }
+
     /// The folder in which cargo builds it, its features, and what is built at the first use.
     const fn settings(&self) -> (&'static str, &'static str, &'static str) {
         match (self.part, self.is_log) {
@@ -129,7 +138,8 @@ impl Verdict {
 ///
 /// # Errors
 ///
-/// If cargo cannot be started, if the crates that the judge needs cannot be downloaded or built, or if `stop` was set.
+/// If cargo cannot be started, if the crates that the judge needs cannot be downloaded or built, if a limit of the machine
+/// ends the compiler or the judge, or if `stop` was set.
 pub(super) fn judge(program: &Program) -> anyhow::Result<Verdict> {
     if program.part != Part::Suite {
         return judge_once(program);
@@ -162,9 +172,13 @@ pub(super) fn judge_once(program: &Program) -> anyhow::Result<Verdict> {
 fn judge_stages(mut judge: impl FnMut(usize, bool) -> anyhow::Result<Verdict>) -> anyhow::Result<Verdict> {
     let (mut first, mut stages) = (None, Vec::<String>::new());
     for stage in 1..=5 {
-        // It is easy to be cheap without ballots.
-        let is_too_early = stage == 5 && !stages[1].is_empty();
-        let verdict = if is_too_early { Verdict::only(NEEDS_FAIL_OVER) } else { judge(stage, first.is_none())? };
+        let verdict = match stage {
+            // Each run of stage 3 could also be one of stage 4. Whether this stage draws it must not decide a point.
+            4 if !stages[2].is_empty() => Verdict::only(NEEDS_BAD_NETWORK),
+            // It is easy to be cheap without ballots.
+            5 if !stages[1].is_empty() => Verdict::only(NEEDS_FAIL_OVER),
+            _ => judge(stage, first.is_none())?,
+        };
         let broken = if let Verdict::Broken(broken) = verdict { Some(broken) } else { None };
         stages.push(broken.as_ref().map(|broken| broken.mistake.clone()).unwrap_or_default());
         first = first.or(broken);
@@ -174,7 +188,7 @@ fn judge_stages(mut judge: impl FnMut(usize, bool) -> anyhow::Result<Verdict>) -
 
 /// Runs the program in the file `built`, and reads its verdict.
 fn run(program: &Program, built: &Path, arguments: &[&str]) -> anyhow::Result<Verdict> {
-    let mut command = Command::new(built);
+    let mut command = with_little_time(built);
     command.arg("--report").args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     if program.is_graded {
         begin_group(&mut command);
@@ -192,10 +206,29 @@ fn run(program: &Program, built: &Path, arguments: &[&str]) -> anyhow::Result<Ve
     if !program.is_graded && !last.is_empty() && arguments.is_empty() {
         on_stderr(format_args!("The last lines that your program has printed:\n{last}"));
     }
-    Ok(match ended {
-        None => Verdict::only("your function or the judge did not finish in time"),
-        Some(_) => parse(&report, &secret).unwrap_or_else(|| Verdict::only(&without_report(&errors))),
-    })
+    if let Some(verdict) = parse(&report, &secret) {
+        return Ok(verdict);
+    }
+    without_verdict(End::of(ended), &errors, program.part)
+}
+
+/// The mistake of an answer whose judge has ended without a verdict.
+fn without_verdict(end: End, errors: &str, part: Part) -> anyhow::Result<Verdict> {
+    let seconds = PROCESSOR.as_secs();
+    match end {
+        End::TooLate => bail!("the judge did not finish in {} seconds: is the machine busy?", RUN.as_secs()),
+        End::ByMachine => bail!("a signal or a limit of this machine has ended the judge"),
+        // This judge counts its steps, and finds an endless one itself.
+        End::OutOfTime if matches!(part, Part::Stages { .. }) => {
+            bail!("a stage needs more than {seconds} seconds of processor time: the node or the machine is very slow")
+        }
+        End::OutOfTime => Ok(Verdict::only(&format!(
+            "the judge did not finish in {seconds} seconds of processor time: your function is very slow, or the nodes send \
+             messages again and again"
+        ))),
+        End::ByItself if errors.contains("failed to spawn thread") => bail!("this machine has no room for a thread"),
+        End::ByItself => Ok(Verdict::only(&without_report(errors))),
+    }
 }
 
 /// A text that the function of a student does not know, so it cannot print a report of its own.
@@ -246,7 +279,7 @@ pub(super) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict
     let built = read(child.stdout.take());
     let limit = if *is_graded { BUILD } else { FIRST_BUILD };
     let Some(status) = wait(&mut child, limit, stop)? else {
-        return Ok(Err(Verdict::only("your file takes too long to compile")));
+        bail!("the compiler did not finish in {} seconds: is the machine busy?", limit.as_secs());
     };
     let messages = built.finish();
     if !status.success() && !messages.contains(&format!("\"name\":\"{library}\"")) {
@@ -254,18 +287,22 @@ pub(super) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict
     }
     write(&mark, "")?;
     if !status.success() {
-        return Ok(Err(Verdict::NotCompiled(first_error(&messages))));
+        let error = first_error(&messages);
+        if *is_graded && error.is_none() {
+            bail!("the compiler has failed without an error in the answer: is the disk or the memory full?");
+        }
+        return Ok(Err(Verdict::NotCompiled(error)));
     }
     executable(&messages).map(Ok).context("cargo does not name the program that it has built")
 }
 
-/// The first error of the compiler in the messages of cargo, with its line.
+/// The first error of the compiler in the messages of cargo, with its line. An error of the linker or the disk has no line.
 fn first_error(messages: &str) -> Option<String> {
     let message = |line| Some(serde_json::from_str::<Value>(line).ok()?["message"].take());
-    let error = messages.lines().filter_map(message).find(|message| message["level"] == "error")?;
-    let place = error["spans"].as_array()?.iter().find(|span| span["is_primary"] == true);
-    let line = place.map(|span| format!("line {}: ", span["line_start"])).unwrap_or_default();
-    Some(line + error["message"].as_str()?)
+    messages.lines().filter_map(message).filter(|message| message["level"] == "error").find_map(|error| {
+        let place = error["spans"].as_array()?.iter().find(|span| span["is_primary"] == true)?;
+        Some(format!("line {}: {}", place["line_start"], error["message"].as_str()?))
+    })
 }
 
 /// Reads the fields that `paxos_labs::run` prints. The function of the student can print something before them.
@@ -311,11 +348,13 @@ pub(super) const JUDGED: &str = "judged";
 pub(super) const COPY: &str = "judge/programs/judged/answer.rs";
 /// The verdict about stage 5 of a node without a fail-over.
 pub(super) const NEEDS_FAIL_OVER: &str = "this stage counts only if stage 2 passes";
+/// The verdict about stage 4 of a node that fails on a bad network.
+pub(super) const NEEDS_BAD_NETWORK: &str = "this stage counts only if stage 3 passes";
 const NO_CARGO: &str = "the labs need Rust (see https://rustup.rs), but cargo cannot be started";
-/// The time for a run of the judge. The judge itself usually ends an endless function earlier.
-const RUN: Duration = Duration::from_secs(120);
-/// The time to compile an answer of another person.
-const BUILD: Duration = Duration::from_secs(60);
+/// The times on the clock after which an answer is not judged: for a run of the judge, and to compile the answer of another
+/// person.
+const RUN: Duration = Duration::from_secs(600);
+const BUILD: Duration = Duration::from_secs(300);
 const FIRST_BUILD: Duration = Duration::from_secs(1800);
 
 #[cfg(test)]
@@ -323,7 +362,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_stage_has_its_own_point_but_economy_needs_fail_over() {
+    fn each_stage_has_its_own_point_unless_it_needs_an_earlier_one() {
         let points = |failing: usize| {
             let judge = |stage, shortens| {
                 assert_eq!(shortens, stage <= failing);
@@ -332,7 +371,15 @@ mod tests {
             let Ok(Verdict::Broken(broken)) = judge_stages(judge) else { panic!("a stage fails") };
             broken.stages.iter().map(|mistake| u8::from(mistake.is_empty())).collect::<Vec<_>>()
         };
-        assert_eq!([1, 2, 4].map(points), [[0, 1, 1, 1, 1], [1, 0, 1, 1, 0], [1, 1, 1, 0, 1]]);
+        assert_eq!([1, 2, 3, 4].map(points), [[0, 1, 1, 1, 1], [1, 0, 1, 1, 0], [1, 1, 0, 0, 1], [1, 1, 1, 0, 1]]);
+    }
+
+    #[test]
+    fn a_limit_of_the_machine_is_no_mistake() {
+        let is_mistake = |end, part| without_verdict(end, "", part).is_ok();
+        let ends = [End::TooLate, End::ByMachine, End::OutOfTime, End::ByItself];
+        assert_eq!(ends.map(|end| is_mistake(end, Part::Search)), [false, false, true, true]);
+        assert_eq!(ends.map(|end| is_mistake(end, Part::Stages { seed: 0 })), [false, false, false, true]);
     }
 
     #[test]
@@ -354,5 +401,6 @@ mod tests {
         };
         let messages = format!("text\n{}{}{}", message("warning", 1), message("error", 2), message("error", 3));
         assert_eq!(first_error(&messages).as_deref(), Some("line 2: about 2"));
+        assert_eq!(first_error(r#"{"message":{"level":"error","message":"No space left","spans":[]}}"#), None);
     }
 }

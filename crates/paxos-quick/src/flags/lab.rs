@@ -55,6 +55,8 @@ const CHECK: &str = "\
 Examples:
   cargo paxos lab check              judge the lab whose file you saved last
   cargo paxos lab check promise
+  cargo paxos lab check project --seed 4711
+                                     lab 13: all runs of a teacher who grades with this seed
 
 The first check builds the judge, which takes about half a minute. In the lab `decide`, the conformance suite is built when \
 your answer passes the search for the first time. This takes about a minute more. So does the first check of one of the \
@@ -110,7 +112,7 @@ pub enum Task {
     Next(Name),
     /// Judge your rule, and show the shortest run that breaks it
     #[command(after_help = CHECK)]
-    Check(Name),
+    Check(Check),
     /// Play a run in the browser, with your rule in each node
     #[command(after_help = PLAY)]
     Play(Play),
@@ -141,6 +143,16 @@ pub enum Task {
 pub struct Name {
     /// Name or number of the lab [default: the next one, or the one whose file you saved last]
     pub lab: Option<String>,
+}
+
+/// Judge the answer to a lab.
+#[derive(Args)]
+pub struct Check {
+    #[command(flatten)]
+    pub name: Name,
+    /// Seed that adds runs to lab 13, as with `grade`
+    #[arg(long, default_value_t = 0)]
+    pub seed: u64,
 }
 
 /// Play with the rule of a lab.
@@ -241,26 +253,36 @@ Examples:
   cargo paxos lab grade answers
   cargo paxos lab grade answers --json > grades.json
   cargo paxos lab grade answers --csv > grades.csv
-  cargo paxos lab grade answers --seed 4711     lab 13: with runs that the students have not seen
+  cargo paxos lab grade answers --seed 4711     lab 13: also with runs that the students have not seen
+  cargo paxos lab grade submission --gradescope promise,vote > results.json
 
-The name of a file says which lab it answers: `promise.rs` in the folder of a student, or `NAME-promise.rs`. Only files \
-that end in `.rs` are read, so an answer cannot bring its own manifest or build script. They can be in up to four nested \
-folders. Symbolic links are not read. The command names each link, each deeper folder and each `.rs` file that it does not \
-grade. The run that breaks an answer is saved in the folder `graded` of the judge. A student can also hand in the whole folder of `cargo paxos lab`: only its `src` is read. The judge must be in another \
-folder than the answers: --dir sets its folder.
+The name of a file says which lab it answers: `promise.rs` in the folder of a student, or `NAME-promise.rs`. Capital letters, \
+the number of an upload and `.rs.txt` are accepted. With another name, the imports of the file show its lab. Of several \
+uploads, the one with the highest number is graded, and the field `note` says so. Files can be in UTF-8, UTF-16 or Latin-1, \
+and in up to four nested folders. A student can also hand in the whole folder of `cargo paxos lab`: only its `src` is read. \
+An answer is one file, so it cannot bring its own manifest or build script. Hidden files and `__MACOSX` are ignored. Archives \
+and symbolic links are not read: the result of their student names the cause.
+
+The run that breaks an answer is saved in the folder `graded` of the judge. The judge must be in another folder than the \
+answers: --dir sets its folder.
 
 A lab counts as missing only if another student has answered it. The labs 1 to 6 count together: with an answer to one of \
 them, all six are expected. Lab 13 is missing only if most students have answered it. It gives one point for each of its \
-five stages that passes, but for stage 5 only together with stage 2. Its field `suspicious` lists words with which an answer \
-may avoid the simulated disk or network, or use another file.
+five stages that passes, but for stage 4 only together with stage 3, and for stage 5 only together with stage 2. Its field \
+`suspicious` lists words with which an answer may avoid the simulated disk or network, or use another file.
 
-Each answer has 60 seconds to compile. Then it has 120 seconds to run, and 2 GiB of memory on Linux. The memory of the \
-compiler is not limited. In the lab `decide`, the conformance suite is a second program with the same limits, as is \
-each stage of lab 13. An \
-answer is a program that runs as your user. It can read your files and use the network, also while it is compiled. If \
+An answer fails if a call does not end, or if it needs more than 2 GiB of memory on Linux. In the labs 1 to 12, it also fails \
+after 120 seconds of processor time on Unix. It is not judged if a stage of lab 13 needs this time, if the compiler takes 300 \
+seconds or a run 600, or if the machine ends one of them. The same holds if no file can be read as the answer. Then `judged` \
+and `passed` are false, and there are no points. The memory of the compiler is not limited.
+
+With --gradescope, each lab or stage is a test with one point. A lab without a readable answer gets none. If the machine \
+cannot judge an answer, the command fails and prints no results, because their score would be 0.
+
+An answer is a program that runs as your user. It can read your files and use the network, also while it is compiled. If \
 you do not trust the answers, run this command in a container or on a machine without secrets.
 
-Exit code: 0 every answer has passed; 1 an answer has failed; 2 invalid arguments; 4 the command failed.";
+Exit code: 0 every answer has passed; 1 an answer has failed, or is not judged; 2 invalid arguments; 4 the command failed.";
 
 /// Grade a folder of answers.
 #[derive(Args)]
@@ -274,7 +296,10 @@ pub struct Grade {
     /// Print the results as a table for a spreadsheet
     #[arg(long, conflicts_with = "json")]
     pub csv: bool,
-    /// Seed that selects the runs of lab 13. `check` uses 0
+    /// Print Gradescope's results.json for these labs. The folder has the files of one student
+    #[arg(long, value_name = "LABS", value_delimiter = ',', conflicts_with_all = ["json", "csv"])]
+    pub gradescope: Vec<String>,
+    /// Seed that adds runs to the stages 3 and 4 of lab 13. The runs of the seed 0 always count
     #[arg(long, default_value_t = 0)]
     pub seed: u64,
 }
