@@ -11,14 +11,16 @@ use std::{
 use crate::{
     Design, Stage,
     bounds::{EVENTS, RUNS},
+    clock::Clock,
     drawing::draw,
     ledger::Kind,
-    plan::{Method, Outcome, Plan},
+    outcome::Outcome,
+    plan::{Method, Plan},
     pulse::Pulse,
     run::run,
     search::{Search, walk},
     step::random,
-    story::{Clock, Story},
+    story::Story,
 };
 
 /// Judges one design. The same seed always gives the same verdicts.
@@ -198,14 +200,13 @@ impl Judge {
     }
 
     fn tell(&self, plan: &Plan) -> Failed {
-        let Outcome { failure, story, .. } = self.run(plan, Story::recorded(self.design, plan.clock(), None));
+        let Outcome { nodes, failure, story, .. } = self.run(plan, Story::recorded(self.design, plan.clock(), None));
         let Some(failure) = failure else {
             let story =
                 "Does the node use a `HashMap`, a clock or random numbers? Without them, the judge can show the run.";
             let mistake = "a run has failed, but the node behaves differently when the run is repeated".to_owned();
             return Failed::without_run(mistake, story);
         };
-        let nodes = plan.nodes();
         let faults = match plan.clock() {
             Clock::Milliseconds => "",
             Clock::Turns => "This run has no clock: timers fire early or late, and many messages never arrive.",

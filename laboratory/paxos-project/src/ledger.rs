@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use paxos_messages::Bytes;
 use paxos_process::{NodeId, NodeSet};
 
-use crate::{Command, story::Clock};
+use crate::{Command, clock::Clock};
 
 /// What has gone wrong in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]

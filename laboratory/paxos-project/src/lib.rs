@@ -11,7 +11,7 @@
 //! 3. `stage.rs` has the five stages and their [bounds]. `plan.rs` and `step.rs` describe the faults of a run, and
 //!    `faults.rs` draws them.
 //! 4. `run.rs` carries out a plan in a `World` of `paxos-sim`, and `ledger.rs` checks what the nodes deliver.
-//! 5. `search.rs` adds runs without a clock, which aim at no mistake.
+//! 5. `search.rs` adds runs without a clock, which aim at no mistake. `outcome.rs` and `clock.rs` serve both kinds of runs.
 //! 6. `judge.rs` tries many plans, and shortens one that fails. `pulse.rs` shows it a step without an end.
 //! 7. `story.rs` tells this run with the quorums of `quorum.rs`, and `drawing.rs` draws it.
 //! 8. `program.rs` is the program that `paxos lab` builds with the file of the student.
@@ -27,12 +27,14 @@ mod node;
 
 mod adapter;
 
+mod clock;
 mod faults;
 mod plan;
 mod stage;
 mod step;
 
 mod ledger;
+mod outcome;
 mod run;
 mod search;
 

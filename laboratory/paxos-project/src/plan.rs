@@ -4,13 +4,7 @@ use std::{fmt, str::FromStr};
 
 use paxos_process::NodeSet;
 
-use crate::{
-    Stage, faults,
-    ledger::Failure,
-    search::Style,
-    step::Step,
-    story::{Clock, Story},
-};
+use crate::{Stage, clock::Clock, faults, step::Step};
 
 /// All that decides a run, besides the node. Its text is the first line of a saved run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,16 +29,6 @@ pub(crate) enum Method {
     LongSearch,
 }
 
-/// What the run of a plan has shown.
-pub(crate) struct Outcome {
-    pub(crate) failure: Option<Failure>,
-    /// The number of its events.
-    pub(crate) work: u64,
-    /// The numbers of the single messages that a fault has hit.
-    pub(crate) hit: Vec<u64>,
-    pub(crate) story: Story,
-}
-
 impl Plan {
     /// All episodes of a seed.
     pub(crate) fn new(stage: Stage, seed: u64) -> Self {
@@ -56,10 +40,6 @@ impl Plan {
     pub(crate) fn unfold(&self) -> (NodeSet, Vec<Step>) {
         let (nodes, all) = faults::draw(self.stage, self.seed);
         (nodes, self.steps.iter().filter_map(|position| all.get(usize::try_from(*position).ok()?).copied()).collect())
-    }
-
-    pub(crate) fn nodes(&self) -> NodeSet {
-        if self.method == Method::Episodes { self.unfold().0 } else { Style::of(self).nodes }
     }
 
     pub(crate) fn clock(&self) -> Clock {

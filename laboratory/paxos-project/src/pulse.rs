@@ -4,7 +4,7 @@ use std::{
     any::Any,
     cell::Cell,
     hint::black_box,
-    panic::{self, AssertUnwindSafe, catch_unwind},
+    panic,
     sync::{
         Mutex,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -12,15 +12,7 @@ use std::{
     time::Duration,
 };
 
-use paxos_process::NodeId;
-
-use crate::{
-    adapter::UNENCODED,
-    ledger::{Failure, Kind},
-    plan::Plan,
-    step::random,
-    story::cut,
-};
+use crate::{plan::Plan, step::random};
 
 /// Shows another thread what the judge does, so that it can report a step without an end.
 #[derive(Debug, Default)]
@@ -38,20 +30,13 @@ thread_local! {
 }
 
 impl Pulse {
-    /// Runs a step of a node. A panic is its failure.
-    pub(crate) fn step(&self, node: NodeId, step: impl FnOnce()) -> Result<(), Failure> {
+    pub(crate) fn during<T>(&self, step: impl FnOnce() -> T) -> T {
         // Only this thread writes, so it needs no atomic addition.
         let beat = || self.beats.store(self.beats.load(Relaxed) + 1, Relaxed);
         beat();
-        let result = catch_unwind(AssertUnwindSafe(step));
+        let result = step();
         beat();
-        result.map_err(|panic| {
-            if let Some(text) = panic.downcast_ref::<String>().filter(|text| text.contains(UNENCODED)) {
-                return Failure::new(Kind::Panic, cut(&text.replace(char::is_control, " "), 300), NO_NAMES);
-            }
-            let mistake = format!("{node} panicked{}", Self::describe(&*panic));
-            Failure::new(Kind::Panic, mistake, "A node must handle each event, in any order.")
-        })
+        result
     }
 
     /// Whether the judge is still at `beats` after a fixed computation of this thread. A clock would go on while a busy machine
@@ -83,5 +68,3 @@ impl Pulse {
 
 /// The rounds of this computation in a millisecond, on a usual machine.
 const ROUNDS: u32 = 250_000;
-const NO_NAMES: &str =
-    "The encoding has no names of fields. Remove attributes of serde such as `untagged` or `skip_serializing_if`.";

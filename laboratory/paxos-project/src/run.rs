@@ -27,18 +27,20 @@ use self::simulated::Simulated;
 use crate::{
     Adapter, Design, Stage,
     bounds::{FLOOD, PENDING, RETRY, SYNC},
+    clock::Clock,
     ledger::{Failure, Kind, Ledger, command},
-    plan::{Outcome, Plan},
+    outcome::{self, Outcome},
+    plan::Plan,
     pulse::Pulse,
     step::{Moment, random},
-    story::{Clock, Story, What},
+    story::{Story, What},
 };
 
 /// Carries out a plan of episodes.
 pub(crate) fn run(design: Design, plan: &Plan, pulse: &Pulse, story: Story) -> Outcome {
     let mut run = Run::new(design, plan, pulse, story);
     let failure = run.finish().err();
-    Outcome { failure, work: run.planned, hit: run.hit, story: run.story }
+    Outcome { nodes: run.nodes, failure, work: run.planned, hit: run.hit, story: run.story }
 }
 
 /// A run in progress. Times are milliseconds.
@@ -229,7 +231,7 @@ impl<'a> Run<'a> {
             _ => {}
         };
         let waited = if self.story.is_recorded() { self.world.waiting(node).count() } else { usize::MAX };
-        self.pulse.step(node, || self.world.apply(choice, &mut watch))?;
+        outcome::of_step(self.pulse, node, || self.world.apply(choice, &mut watch))?;
         let second = self.now / 1_000;
         self.effects = (second, effects.len() as u64 + if self.effects.0 == second { self.effects.1 } else { 0 });
         if FLOOD < self.effects.1 {

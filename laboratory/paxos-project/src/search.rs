@@ -15,9 +15,9 @@ mod moves;
 mod style;
 mod turn;
 
-pub(crate) use self::{moves::walk, style::Style};
+pub(crate) use self::moves::walk;
 use self::{
-    style::{BURSTS, Random},
+    style::{BURSTS, Random, Style},
     turn::Turn::{Decide, Probe},
 };
 use crate::{

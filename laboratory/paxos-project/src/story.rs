@@ -13,6 +13,7 @@ use paxos_sim::Packet;
 use crate::{
     Command, Design,
     bounds::DELAY,
+    clock::Clock,
     ledger::{Failure, Kind, clients_in, command},
 };
 
@@ -22,14 +23,6 @@ pub(crate) struct Story {
     print: Option<fn(&str)>,
     pub(crate) clock: Clock,
     pub(crate) lines: Vec<Line>,
-}
-
-/// What the times of a run count.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Clock {
-    Milliseconds,
-    /// The turns of a search.
-    Turns,
 }
 
 pub(crate) struct Line {
@@ -287,16 +280,6 @@ impl Story {
             What::Fault(fault) => fault.clone(),
         };
         format!("{at:>6} {} {text}", if what.is_fault() { '!' } else { ' ' })
-    }
-}
-
-impl Clock {
-    pub(crate) fn time(self, time: u64) -> String {
-        if self == Self::Turns { format!("turn {time}") } else { format!("{time} ms") }
-    }
-
-    pub(crate) fn unit(self) -> &'static str {
-        if self == Self::Turns { "turns" } else { "ms" }
     }
 }
 

@@ -14,9 +14,11 @@ use paxos_sim::Packet;
 
 use crate::{
     Adapter, Design,
+    clock::Clock,
     ledger::{Failure, Ledger, command},
+    outcome,
     pulse::Pulse,
-    story::{Clock, Story, What},
+    story::{Story, What},
 };
 
 pub(super) struct Cluster<'a> {
@@ -196,7 +198,7 @@ impl<'a> Cluster<'a> {
         }
         let mut effects = std::mem::replace(&mut self.effects, Effects::new());
         let adapter = &mut self.machines[index(node)].adapter;
-        self.pulse.step(node, || adapter.step(event, &mut effects))?;
+        outcome::of_step(self.pulse, node, || adapter.step(event, &mut effects))?;
         self.work += 1 + self.machine(node).timers.len() as u64 / 16;
         for record in effects.records.drain(..) {
             self.work += record.len() as u64 / BYTES;

@@ -18,7 +18,8 @@ use super::{
 use crate::{
     Design,
     ledger::{Failure, clients_in},
-    plan::{Outcome, Plan},
+    outcome::Outcome,
+    plan::Plan,
     pulse::Pulse,
     step::random,
     story::Story,
@@ -43,7 +44,7 @@ pub(crate) fn walk(design: Design, plan: &Plan, pulse: &Pulse, story: Story) -> 
     };
     let failure = walk.finish().err();
     let Cluster { work, story, .. } = walk.cluster;
-    Outcome { failure, work: work + plan.steps.len() as u64 / 4, hit: walk.hit, story }
+    Outcome { nodes: style.nodes, failure, work: work + plan.steps.len() as u64 / 4, hit: walk.hit, story }
 }
 
 struct Walk<'a> {

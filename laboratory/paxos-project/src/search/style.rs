@@ -14,8 +14,8 @@ use crate::{
 
 /// Frequencies are in percent.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Style {
-    pub(crate) nodes: NodeSet,
+pub(super) struct Style {
+    pub(super) nodes: NodeSet,
     /// The turns before the last decision and its probe.
     pub(super) openings: &'static [&'static [Turn]],
     /// The numbers of commands for a leader that scatters its proposals.
@@ -55,7 +55,7 @@ pub(super) const BURSTS: [u64; 3] = [70, 270, 1_100];
 
 impl Style {
     /// The style of a plan with this seed.
-    pub(crate) fn of(plan: &Plan) -> Self {
+    pub(super) fn of(plan: &Plan) -> Self {
         let mut random = Random::new(plan.seed);
         let calm = Self::calm(plan.stage, &mut random);
         if plan.method == Method::LongSearch {
