@@ -27,7 +27,7 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, &'static str>
 }
 
 /// A file that two editors have changed can have both encodings.
-fn utf8_or_latin1(bytes: &[u8]) -> String {
+pub(super) fn utf8_or_latin1(bytes: &[u8]) -> String {
     let mut text = String::new();
     for chunk in bytes.utf8_chunks() {
         text += chunk.valid();

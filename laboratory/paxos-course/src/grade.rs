@@ -1,10 +1,11 @@
 //! `paxos lab grade`: judges the answers of many students, one after the other.
 //!
-//! - `submissions.rs` finds the answer of each student, and `name.rs` reads the name of a file.
+//! - `submissions.rs` finds the answer of each student. `name.rs` and `platform.rs` read the name of a file.
 //! - `report.rs` prints the grades of a class, and `gradescope.rs` those of one student for this platform.
 
 mod gradescope;
 mod name;
+mod platform;
 mod report;
 mod submissions;
 

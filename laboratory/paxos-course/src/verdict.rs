@@ -301,7 +301,10 @@ fn first_error(messages: &str) -> Option<String> {
     let message = |line| Some(serde_json::from_str::<Value>(line).ok()?["message"].take());
     messages.lines().filter_map(message).filter(|message| message["level"] == "error").find_map(|error| {
         let place = error["spans"].as_array()?.iter().find(|span| span["is_primary"] == true)?;
-        Some(format!("line {}: {}", place["line_start"], error["message"].as_str()?))
+        let text = error["message"].as_str()?;
+        // If a function is missing, the line is one of the judge.
+        let is_in_judge = place["file_name"].as_str().is_some_and(|file| file.ends_with(&format!("{JUDGED}.rs")));
+        Some(if is_in_judge { text.to_owned() } else { format!("line {}: {text}", place["line_start"]) })
     })
 }
 
@@ -401,6 +404,9 @@ mod tests {
         };
         let messages = format!("text\n{}{}{}", message("warning", 1), message("error", 2), message("error", 3));
         assert_eq!(first_error(&messages).as_deref(), Some("line 2: about 2"));
+        let in_judge =
+            message("error", 50).replace("\"is_primary", "\"file_name\":\"programs/judged.rs\",\"is_primary");
+        assert_eq!(first_error(&in_judge).as_deref(), Some("about 50"));
         assert_eq!(first_error(r#"{"message":{"level":"error","message":"No space left","spans":[]}}"#), None);
     }
 }

@@ -2,7 +2,10 @@
 
 use std::path::Path;
 
-use crate::course::{self, Course};
+use crate::{
+    course::{self, Course},
+    encoding::utf8_or_latin1,
+};
 
 /// The parts of a path such as `class/ada-project (2).rs`.
 #[derive(Debug)]
@@ -32,7 +35,7 @@ pub(super) enum Format {
 impl Name {
     /// `path` begins in the folder of the answers.
     pub(super) fn of(path: &Path) -> Self {
-        let path = path.to_string_lossy().replace('\\', "/");
+        let path = as_text(path);
         let (folder, file) = path.rsplit_once('/').unwrap_or(("", &path));
         let (stem, format) = split(file);
         let lower = stem.to_ascii_lowercase();
@@ -66,6 +69,11 @@ impl Name {
         let number = self.after.trim_matches(['(', ')', '[', ']']).trim_start_matches(['v', 'V']);
         self.course.and(if self.after.is_empty() { Some(0) } else { number.parse().ok() })
     }
+}
+
+/// A path with `/` between its parts. Names from an archive can be in another encoding, and must stay different.
+pub(super) fn as_text(path: &Path) -> String {
+    utf8_or_latin1(path.as_os_str().as_encoded_bytes()).replace('\\', "/")
 }
 
 /// The name of a file without its extensions. The number of an upload can follow one of them, as in `vote.rs (1).txt`.

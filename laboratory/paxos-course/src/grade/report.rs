@@ -38,12 +38,13 @@ pub(super) fn students(grades: &[Value]) -> Vec<Value> {
     let project = course::project().name;
     let has_project = |name: &str| grades.iter().any(|grade| grade["student"] == name && grade["lab"] == project);
     let is_required = names.len() < 2 * names.iter().filter(|name| has_project(name)).count();
+    let expected = expected(grades);
     let student = |name| {
-        let mut labs = expected(grades);
-        labs.retain(|lab| *lab != project || is_required || has_project(name));
         let own = |lab: &str| -> Vec<&Value> {
             grades.iter().filter(|grade| grade["student"] == name && grade["lab"] == lab).collect()
         };
+        let is_due = |lab: &&str| expected.contains(lab) && (*lab != project || is_required) || !own(lab).is_empty();
+        let labs: Vec<&str> = course::all().iter().map(|course| course.name).filter(is_due).collect();
         let passed = labs.iter().filter(|lab| own(lab).iter().any(|grade| grade["passed"] == true)).count();
         let missing: Vec<_> = labs.iter().filter(|lab| own(lab).is_empty()).collect();
         let not_judged: Vec<_> =
@@ -65,7 +66,9 @@ pub(super) fn summary(student: &Value) -> String {
 
 /// The labs that the class has to do: each lab that some student has answered. The labs 1 to 6 count together.
 fn expected(grades: &[Value]) -> Vec<&'static str> {
-    let is_answered = |course: &Course| grades.iter().any(|grade| grade["lab"] == course.name);
+    // A name such as `Tom Read.zip` must not give the whole class another lab.
+    let is_answered =
+        |course: &Course| grades.iter().any(|grade| grade["lab"] == course.name && grade["judged"] != false);
     let has_first_six = course::all().iter().any(|course| course.number <= 6 && is_answered(course));
     let is_expected = |course: &&Course| if course.number <= 6 { has_first_six } else { is_answered(course) };
     course::all().iter().filter(is_expected).map(|course| course.name).collect()
@@ -164,6 +167,14 @@ mod tests {
         let expected = |labs: [&str; 2]| expected(&labs.map(|lab| json!({ "lab": lab }))).join(" ");
         assert_eq!(expected(["vote", "slots"]), "promise vote choose count decide catch slots");
         assert_eq!(expected(["once", "slots"]), "slots once");
+    }
+
+    #[test]
+    fn a_file_that_is_not_judged_adds_a_lab_only_for_its_student() {
+        let grades = [("ada", "slots", true), ("tom", "read", false)];
+        let students =
+            students(&grades.map(|(student, lab, judged)| json!({ "student": student, "lab": lab, "judged": judged })));
+        assert_eq!([&students[0]["missing"], &students[1]["not_judged"]], [&json!([]), &json!(["read"])]);
     }
 
     #[test]

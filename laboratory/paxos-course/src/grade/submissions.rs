@@ -3,12 +3,16 @@
 //! Each student gets one submission for each lab, also if no file can be graded. So no student is lost without a word.
 
 use std::{
+    cmp::Reverse,
     collections::BTreeMap,
     fs, io,
     path::{Path, PathBuf},
 };
 
-use super::name::{Format, Name};
+use super::{
+    name::{Format, Name},
+    platform,
+};
 use crate::{
     course::{self, Course},
     encoding::decode,
@@ -51,19 +55,21 @@ struct Entry {
     course: Option<&'static Course>,
     /// Why it is not read as an answer.
     obstacle: Option<&'static str>,
-    /// Of several files for one lab, the one with the highest rank is graded.
     rank: Rank,
 }
 
+/// Of several files for one lab in one folder, the one with the highest rank is graded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
-    /// Only its imports show the lab, or it is in a folder below the other files of its student.
-    Remote,
+    /// Only its imports show the lab.
+    Unnamed,
     /// Words follow the name of the lab, as in `vote-old.rs`.
     Worded,
     Upload {
         number: u64,
         is_exact: bool,
+        /// Whether no words come before the name of the lab, unlike in `test_vote.rs`.
+        is_bare: bool,
     },
 }
 
@@ -73,12 +79,30 @@ pub(super) fn find(folder: &Path, has_one_student: bool) -> io::Result<Found> {
     list(folder, DEPTH, &mut paths)?;
     let mut entries: Vec<Entry> =
         paths.into_iter().map(|(path, obstacle)| Entry::new(folder, path, obstacle)).collect();
+    // In a class without answers to lab 13, `project.pdf` is only a document.
+    let answered: Vec<u8> =
+        entries.iter().filter(|it| it.obstacle != Some(NOT_RUST)).filter_map(|it| Some(it.course?.number)).collect();
+    for entry in &mut entries {
+        entry.course = entry.course.filter(|course| answered.is_empty() || answered.contains(&course.number));
+    }
     // The clearest names come first, because they show who the students are.
-    entries.sort_by_key(|it| (!it.name.is_exact, it.obstacle.is_some(), it.path.components().count(), it.path.clone()));
+    entries.sort_by_key(|it| {
+        (
+            !it.name.is_exact,
+            it.obstacle.is_some(),
+            it.path.components().count(),
+            it.name.upload().is_none(),
+            it.path.clone(),
+        )
+    });
+    let mut named = platform::students(folder, entries.iter().map(|entry| entry.path.as_path()));
     let mut found = Found::default();
     let mut students: BTreeMap<String, Vec<Entry>> = BTreeMap::new();
-    for mut entry in entries {
-        match if has_one_student { Some(String::new()) } else { entry.student(&students) } {
+    let is_alike: Vec<bool> =
+        entries.iter().map(|it| 1 < entries.iter().filter(|other| it.is_like(other)).count()).collect();
+    for (entry, is_alike) in entries.into_iter().zip(is_alike) {
+        let given = if has_one_student { Some(String::new()) } else { named.remove(&entry.path) };
+        match given.or_else(|| entry.student(&students, is_alike)) {
             Some(student) => students.entry(student).or_default().push(entry),
             None => found.others.push(entry.unused()),
         }
@@ -117,7 +141,11 @@ impl Found {
 impl Submission {
     /// Selects one of the entries for a lab. `None` if there are none.
     fn of(student: &str, entries: &[&Entry]) -> Option<Self> {
-        let order = |entry: &Entry| (entry.obstacle.is_none(), entry.obstacle != Some(NOT_RUST), entry.rank);
+        let order = |Entry { name, obstacle, rank, .. }: &Entry| {
+            let depth = Path::new(&name.folder).components().count();
+            let clarity = (matches!(rank, Rank::Upload { .. }), *rank == Rank::Worded);
+            (obstacle.is_none(), *obstacle != Some(NOT_RUST), clarity, Reverse(depth), *rank)
+        };
         let best = *entries.iter().rev().max_by_key(|entry| order(entry))?;
         let file = best.path.display();
         let others = || entries.iter().filter(|entry| entry.path != best.path);
@@ -160,32 +188,46 @@ impl Entry {
             _ => course.is_none().then_some(NO_LAB),
         });
         let rank = match name.upload() {
-            Some(number) => Rank::Upload { number, is_exact: name.is_exact },
+            Some(number) => Rank::Upload { number, is_exact: name.is_exact, is_bare: name.before.is_empty() },
             None if name.course.is_some() => Rank::Worded,
-            None => Rank::Remote,
+            None => Rank::Unnamed,
         };
         Self { path, name, course, obstacle, rank }
     }
 
+    /// Whether the names differ only in the words after the lab.
+    fn is_like(&self, other: &Self) -> bool {
+        let lab = |entry: &Self| entry.course.filter(|_| entry.rank == Rank::Worded).map(|course| course.number);
+        let [own, its] = [self, other].map(|entry| (lab(entry), &entry.name.folder, &entry.name.before));
+        lab(self).is_some() && own == its
+    }
+
     /// The student of this entry, who may be one of those that are `known`. `None` if it seems to be from no student.
-    fn student(&mut self, known: &BTreeMap<String, Vec<Self>>) -> Option<String> {
+    /// `is_alike` tells whether it [is like](Self::is_like) another entry.
+    fn student(&self, known: &BTreeMap<String, Vec<Self>>, is_alike: bool) -> Option<String> {
         let Name { folder, stem, before, after, is_exact, .. } = &self.name;
         let inside = |name: &str| [folder, name].join("/").trim_matches('/').to_owned();
         let is_below = |lower: &str, upper: &str| lower.strip_prefix(upper).is_some_and(|rest| rest.starts_with('/'));
         if *is_exact && self.obstacle.is_none() {
             return Some(inside(before));
         }
-        if let Some(student) = known.keys().find(|student| *student == folder && !folder.is_empty()) {
-            return Some(student.clone());
-        }
-        if let Some(student) = known.keys().find(|student| is_below(folder, student)) {
-            self.rank = Rank::Remote;
+        // A folder with students in it is that of a class, also if the teacher has left an answer there.
+        let is_shared = |folder: &str| folder.is_empty() || known.keys().any(|student| is_below(student, folder));
+        let is_upload = self.name.upload().is_some();
+        let is_owner = |student: &&String| {
+            let is_here = *student == folder && !folder.is_empty();
+            is_here && is_upload && before.is_empty() || (is_here || is_below(folder, student)) && !is_shared(student)
+        };
+        if let Some(student) = known.keys().find(is_owner) {
             return Some(student.clone());
         }
         let is_named = self.name.course.is_some() && self.course.is_some();
-        let is_shared = folder.is_empty() || known.keys().any(|student| is_below(student, folder));
-        match (is_named, is_shared) {
-            (true, _) if !before.is_empty() => Some(inside(before)),
+        match (is_named, is_shared(folder)) {
+            (true, _) if !before.is_empty() => {
+                let same = known.keys().find(|student| student.to_lowercase() == inside(before).to_lowercase());
+                // In `lab2-vote-ada.rs` and `lab2-vote-bob.rs`, the student follows the lab.
+                Some(same.cloned().unwrap_or_else(|| inside(if is_alike { stem } else { before })))
+            }
             (_, false) => Some(folder.clone()),
             (true, true) => Some(inside(after)),
             (false, true) => (self.course.is_some() || self.obstacle == Some(ARCHIVE)).then(|| inside(stem)),
@@ -305,7 +347,8 @@ mod tests {
             ("ada/project - Copy.rs", "ada", "project"),
             ("ada/project_v2.rs", "ada", "project"),
             ("Zoë Ö - Project.rs", "Zoë Ö", "project"),
-            ("ada_late_12_345_project-1.rs", "ada_late_12_345", "project"),
+            ("ada_late_12_345_project-1.rs", "ada_late_12", "project"),
+            ("ada-project-final.rs", "ada", "project"),
             ("project_ada.rs", "ada", "project"),
         ] {
             assert_eq!(found(&[file]), [format!("{student}, {lab}: {file}")]);
@@ -366,6 +409,44 @@ mod tests {
             format!("ada/tests/all.rs {NO_LAB}"),
         ];
         assert_eq!(found(&[litter, extras].concat()), expected);
+    }
+
+    #[test]
+    fn all_files_that_a_platform_has_named_for_a_student_are_from_this_student() {
+        let ada = "Ada_1_assignsubmission_file_";
+        let moodle = ["vote.rs", "test_vote.rs", "old/vote-2.rs"].map(|file| format!("{ada}/{file}"));
+        assert_eq!(found(&moodle.each_ref().map(String::as_str)), [format!("{ada}, vote: {ada}/vote.rs")]);
+        let canvas = ["ada_1_70_vote.rs", "ada_1_71_count.rs", "ada_1_72_vote-1.rs", "bob_LATE_2_73_lab.pdf"];
+        let expected = [
+            "ada_1, count: ada_1_71_count.rs".to_owned(),
+            "ada_1, vote: ada_1_72_vote-1.rs".to_owned(),
+            format!("bob_LATE_2, no lab: bob_LATE_2_73_lab.pdf {NOT_RUST}"),
+        ];
+        assert_eq!(found(&canvas), expected);
+    }
+
+    #[test]
+    fn two_students_do_not_become_one() {
+        for files in [
+            &["cs_101_7_vote.rs", "cs_101_8_vote.rs"][..],
+            &["lab2-vote-ada.rs", "lab2-vote-bob.rs"],
+            &["all/vote.rs", "all/ada/vote.rs", "all/bob/Vote.rs", "all/eve-vote (1).rs", "all/kim.zip"],
+        ] {
+            assert_eq!(found(files).len(), files.len(), "{:?}", found(files));
+        }
+        assert_eq!(found(&["ada-vote.rs", "Ada-vote (1).rs", "ada-vote-old.rs"]), ["ada, vote: Ada-vote (1).rs"]);
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn a_name_can_be_in_latin_1() {
+        let path = <std::ffi::OsStr as std::os::unix::ffi::OsStrExt>::from_bytes(b"M\xfcller/vote.rs");
+        assert_eq!(Name::of(Path::new(path)).folder, "Müller");
+    }
+
+    #[test]
+    fn a_document_does_not_add_a_lab() {
+        assert_eq!(found(&["ada/vote.rs", "ada/project.pdf"]), ["ada, vote: ada/vote.rs"]);
     }
 
     #[test]
