@@ -264,7 +264,8 @@ An answer is one file, so it cannot bring its own manifest or build script. Hidd
 and symbolic links are not read: the result of their student names the cause.
 
 The run that breaks an answer is saved in the folder `graded` of the judge. The judge must be in another folder than the \
-answers: --dir sets its folder.
+answers: --dir sets its folder. A student repeats a run of lab 13 with `cargo paxos lab replay FILE`. The field `copied` marks \
+a copy of the solution, and in lab 13 a call of `paxos-small`.
 
 A lab counts as missing only if another student has answered it. The labs 1 to 6 count together: with an answer to one of \
 them, all six are expected. Lab 13 is missing only if most students have answered it. It gives one point for each of its \
@@ -277,10 +278,11 @@ seconds or a run 600, or if the machine ends one of them. The same holds if no f
 and `passed` are false, and there are no points. The memory of the compiler is not limited.
 
 With --gradescope, each lab or stage is a test with one point. A lab without a readable answer gets none. If the machine \
-cannot judge an answer, the command fails and prints no results, because their score would be 0.
+cannot judge an answer, the command fails and prints no results, because their score would be 0. So give the \
+container more than 2 GiB of memory, and let its setup grade a solution of each lab: this builds the judge.
 
-An answer is a program that runs as your user. It can read your files and use the network, also while it is compiled. If \
-you do not trust the answers, run this command in a container or on a machine without secrets.
+An answer is a program that runs as your user. It cannot use `unsafe`, but it can read your files and use the network, also \
+while it is compiled. If you do not trust the answers, run this command in a container or on a machine without secrets.
 
 Exit code: 0 every answer has passed; 1 an answer has failed, or is not judged; 2 invalid arguments; 4 the command failed.";
 
