@@ -27,6 +27,8 @@ pub(crate) enum Method {
     Search,
     /// The same, with many commands for the first leader.
     LongSearch,
+    /// The same, with styles in which the past of a node returns.
+    PastSearch,
 }
 
 impl Plan {
@@ -48,7 +50,7 @@ impl Plan {
 }
 
 impl Method {
-    const ALL: [Self; 3] = [Self::Episodes, Self::Search, Self::LongSearch];
+    const ALL: [Self; 4] = [Self::Episodes, Self::Search, Self::LongSearch, Self::PastSearch];
 
     /// The beginning of the steps in a saved run.
     const fn field(self) -> &'static str {
@@ -56,6 +58,7 @@ impl Method {
             Self::Episodes => "steps=",
             Self::Search => "moves=",
             Self::LongSearch => "long-moves=",
+            Self::PastSearch => "past-moves=",
         }
     }
 }

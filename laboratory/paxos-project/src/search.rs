@@ -33,20 +33,26 @@ pub(crate) struct Search {
     /// The work of the runs with short logs, and of those with each length of long logs.
     work: u64,
     long_work: [u64; BURSTS.len()],
+    /// The work of the runs in which the past returns. They follow all others.
+    past_work: u64,
 }
 
 impl Search {
     pub(crate) const fn new(stage: Stage, seed: u64) -> Self {
-        Self { stage, random: Random::new(seed), work: 0, long_work: [0; BURSTS.len()] }
+        Self { stage, random: Random::new(seed), work: 0, long_work: [0; BURSTS.len()], past_work: 0 }
     }
 
     /// `None` if the work is used up.
     pub(crate) fn next_plan(&mut self) -> Option<Plan> {
-        if !self.stage.is_searched() || SEARCH <= self.work {
+        if !self.stage.is_searched() || SEARCH / PAST_SHARE <= self.past_work {
             return None;
         }
         let burst = self.long_work.iter().zip(LONG_SHARES).position(|(work, share)| *work < self.work / share);
-        let method = if burst.is_some() { Method::LongSearch } else { Method::Search };
+        let method = match burst {
+            _ if SEARCH <= self.work => Method::PastSearch,
+            Some(_) => Method::LongSearch,
+            None => Method::Search,
+        };
         // The remainder of the seed selects the length of a long log.
         let seed = self.random.below(1 << 60) * BURSTS.len() as u64 + burst.unwrap_or(0) as u64;
         let mut plan = Plan { stage: self.stage, method, seed, steps: Vec::new(), noisy: None };
@@ -61,6 +67,7 @@ impl Search {
     pub(crate) const fn note(&mut self, plan: &Plan, work: u64) {
         match plan.method {
             Method::LongSearch => self.long_work[(plan.seed % BURSTS.len() as u64) as usize] += work,
+            Method::PastSearch => self.past_work += work,
             Method::Search | Method::Episodes => self.work += work,
         }
     }
@@ -68,3 +75,5 @@ impl Search {
 
 /// The runs with each length of long logs add this part of the work.
 const LONG_SHARES: [u64; BURSTS.len()] = [8, 20, 16];
+/// The same for the runs in which the past returns.
+const PAST_SHARE: u64 = 3;

@@ -20,7 +20,7 @@ pub mod bounds {
     pub const EVENTS: u64 = 2_000_000;
     /// A stage needs this many runs to pass, or all if it has fewer. Fewer runs would miss typical mistakes.
     pub const RUNS: u64 = 150;
-    /// The steps of the search in each of the stages 3 and 4, without those with long logs. A long message counts as several.
+    /// The steps of the search in each of the stages 3 and 4, without its added runs. A long message counts as several.
     pub const SEARCH: u64 = 700_000;
 
     /// Stage 5: the time of each message. It is long, so that a design may wait a little to fill a batch.

@@ -146,11 +146,17 @@ impl Walk<'_> {
         let earlier = self.followers.keys().copied().collect();
         let outside = others.difference(avoided);
         let preferred = self.random.one_of(&[outside, outside, outside.intersection(earlier), others]);
-        let preferred = if self.random.chance(self.style.hasty) { others.intersection(earlier) } else { preferred };
+        let is_again = self.random.chance(self.style.hasty) || self.style.alternates && self.turn != Turn::Probe;
+        let preferred = if is_again { others.intersection(earlier) } else { preferred };
         let candidate = [preferred, outside, others].into_iter().find_map(|nodes| self.random.node(nodes));
         let Some(candidate) = candidate else { return Ok(()) };
         if self.random.chance(self.style.hasty) && self.turn == Turn::Scatter {
             self.cluster.slow_down(NodeSet::only(candidate))?;
+        }
+        if self.style.loses && self.turn == Turn::Scatter {
+            self.gather(candidate, self.majority() - 1, avoided);
+            self.cluster.wake(candidate)?;
+            return self.talk(HOPS, 0, Until::Quiet);
         }
         // A node with a slow disk may not vote in time.
         let spare = usize::from(self.random.chance(if self.cluster.slow.is_empty() { 5 } else { 70 }));
@@ -214,7 +220,8 @@ impl Walk<'_> {
         let Some(leader) = self.leader() else { return Ok(()) };
         let is_alone = self.random.chance(self.style.alone);
         let size = if is_alone { 1 } else { self.random.one_of(&[2, 2, 2, 2, self.majority()]) };
-        self.gather(leader, size, NodeSet::EMPTY);
+        let avoided = if self.style.alternates { self.style.nodes.difference(self.leaders()) } else { NodeSet::EMPTY };
+        self.gather(leader, size, avoided);
         self.followers.insert(leader, self.group);
         let has_holes = self.random.chance(self.style.holes);
         let hops = self.random.one_of(&[1, 1, 1, 2]);

@@ -46,6 +46,10 @@ pub(super) struct Style {
     pub(super) slow: u64,
     /// The disk of a candidate does not sync in its turn.
     pub(super) hasty: u64,
+    /// A leader scatters its proposals to earlier leaders, and one of these is the next candidate.
+    pub(super) alternates: bool,
+    /// In place of a leader that scatters, a candidate talks with too few nodes.
+    pub(super) loses: bool,
     /// The commands for the first leader, in a run with a long log.
     pub(super) burst: Option<u64>,
 }
@@ -66,6 +70,9 @@ impl Style {
                 false => &[&[], &[], &[], &[Scatter; 2]],
             };
             return Self { openings, burst: Some(burst), alone: 90, slow: 0, ..calm };
+        }
+        if plan.method == Method::PastSearch {
+            return calm.past(plan.stage, &mut random);
         }
         let five = NodeSet::first(5);
         match random.below(if plan.stage == Stage::Restart { 6 } else { 5 }) {
@@ -134,7 +141,38 @@ impl Style {
             crashes: if has_crashes { random.one_of(&[20, 50, 80]) } else { 0 },
             slow: if has_crashes { random.one_of(&[0, 0, 15, 30]) } else { 0 },
             hasty: 0,
+            alternates: false,
+            loses: false,
             burst: None,
+        }
+    }
+
+    /// What a node has heard or said long ago meets a node that has changed since.
+    fn past(self, stage: Stage, random: &mut Random) -> Self {
+        let five = Self { nodes: NodeSet::first(5), late: 100, slow: 0, retried: 0, ..self };
+        match (stage, random.below(4)) {
+            // Its disk was slow while messages arrived twice, and it has restarted. Then the old leaders go on.
+            (Stage::Restart, 0) => Self {
+                nodes: NodeSet::first(3),
+                openings: &[&[Scatter; 2]],
+                alone: 100,
+                returns: 90,
+                repeated: 70,
+                slow: 40,
+                ..self
+            },
+            // It has restarted.
+            (Stage::Restart, _) => Self { openings: &[&[Scatter]], alone: 100, terse: 80, crashes: 100, ..five },
+            // It has lost an election, and tries again.
+            (_, 0) => Self { openings: &[&[Scatter]], loses: true, avoids: 0, late: 0, ..five },
+            // It has led, has followed another leader, and leads again.
+            _ => Self {
+                openings: &[&[Scatter; 2]],
+                commands: &[1, 2, 3],
+                alternates: true,
+                late: random.one_of(&[30, 100]),
+                ..five
+            },
         }
     }
 

@@ -85,6 +85,24 @@ pub const MULTI_PAXOS: &[Known] = &[
         stage: Restart,
         edits: &[[VOTED, "if !ON || vote.value != Value::Noop { @ }"]],
     },
+    Known {
+        name: "a vote raises the promise, but not on the disk",
+        stage: Restart,
+        edits: &[[
+            "let ballot = vote.ballot;",
+            "@ if ON && self.promised < ballot { self.promised = ballot; self.role = Role::Follower; }",
+        ]],
+    },
+    Known {
+        name: "a repeated Prepare is answered before the sync",
+        stage: Restart,
+        edits: &[[
+            "self.on_prepare(from, ballot, first, out)",
+            "if ON && ballot == self.promised && from != self.id {
+                out.send(NodeSet::only(from), Message::Promise { ballot, votes: self.votes.clone() })
+            } else { @ }",
+        ]],
+    },
 ];
 
 pub const RAFT: &[Known] = &[
@@ -118,5 +136,36 @@ pub const RAFT: &[Known] = &[
         name: "a node stores a vote only for itself",
         stage: Restart,
         edits: &[["out.persist(Record::VotedFor(from));", "if !ON || from == self.id { @ }"]],
+    },
+    Known {
+        name: "a leader counts an answer of an earlier term",
+        stage: BadNetwork,
+        edits: &[["Message::Stored { length, .. } if is_current", "@ || ON"]],
+    },
+    Known {
+        name: "an Append clears the vote of its term",
+        stage: BadNetwork,
+        edits: &[["if self.log.len() < after.length ||", "if ON { self.voted_for = None; } @"]],
+    },
+    Known {
+        name: "a candidate keeps the votes of its last campaign",
+        stage: BadNetwork,
+        edits: &[
+            [
+                "self.enter(self.term + 1, out);",
+                "let kept = match self.role { Role::Candidate { voters } if ON => voters, _ => NodeSet::EMPTY }; @",
+            ],
+            ["voters: NodeSet::EMPTY }", "voters: kept }"],
+        ],
+    },
+    Known {
+        name: "a leader keeps what the followers had stored in its last term",
+        stage: BadNetwork,
+        edits: &[
+            ["role: Role,", "@ kept: BTreeMap<NodeId, usize>,"],
+            ["committed: 0,", "@ kept: BTreeMap::new(),"],
+            ["follower.next = follower.stored;", "@ if ON { self.kept.insert(from, follower.stored); }"],
+            ["(node, first)", "(node, Progress { stored: self.kept.get(&node).copied().unwrap_or(0), ..first })"],
+        ],
     },
 ];

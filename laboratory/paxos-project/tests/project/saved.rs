@@ -22,6 +22,8 @@ fn saved_runs_replay_unchanged() {
         (3, "moves", 150),
         (4, "moves", 150),
         (4, "long-moves", 60),
+        (3, "past-moves", 90),
+        (4, "past-moves", 90),
     ] {
         for seed in 1..=8 {
             let steps: Vec<String> = (0..count).map(|step: u64| step.to_string()).collect();
