@@ -64,6 +64,10 @@ fn at_each_moment_of_a_cut_the_story_follows_the_nodes() {
             let before = run.script.len();
             run.is_down("wins an election");
             run.wait(700);
+            // Candidates can split the votes several times.
+            while run.time().outages[0].ended.is_none() && run.now < 3_000 {
+                run.wait(200);
+            }
             let story = run.story();
             assert_eq!(run.moments("cut").len(), 1, "the cuts are one fault\n{story}");
             assert!(story.contains("The leader n1 is cut off from a majority."), "{story}");
