@@ -73,7 +73,7 @@ enum Rank {
     },
 }
 
-/// Reads a folder. With `has_one_student`, all its files are from the same student, who has no name.
+/// Reads a folder. With `has_one_student`, all its files belong to one student with an empty name.
 pub(super) fn find(folder: &Path, has_one_student: bool) -> io::Result<Found> {
     let mut paths = Vec::new();
     list(folder, DEPTH, &mut paths)?;

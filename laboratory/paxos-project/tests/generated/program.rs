@@ -2,6 +2,7 @@
 //!
 //! Its arguments are the module, the number of the switch, a seed, and the stages. It prints the first stage that fails.
 
+// The generated mutants have unreachable code and needless parentheses.
 #![allow(warnings)]
 
 mod known_multi_paxos;
