@@ -2,15 +2,14 @@
 //!
 //! The headers of a request become one short frame: see `headers.rs`. Empty frames of data are dropped, because h2 closes a
 //! connection after 100 of them, and has no setting for this. All other bytes pass unchanged.
+//!
+//! `paxos-fuzz` compiles this file and `headers.rs` too, so they use no other module of this crate.
 
 use std::{io, mem::take};
 
 use prost::bytes::{Buf as _, Bytes};
 
-use crate::{
-    headers::Headers,
-    limits::{HEADER_BLOCK, TURN},
-};
+use super::headers::Headers;
 
 /// The position in the bytes of one connection.
 pub(crate) struct Frames {
@@ -124,6 +123,10 @@ fn invalid(why: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
+/// The bytes that are read from one connection before the others get their turn. They hold a few hundred calls.
+pub(crate) const TURN: usize = 16 << 10;
+/// The bytes in the headers of a request, as they are sent. This is enough for tokens and traces. Longer headers cost the connection.
+pub(crate) const HEADER_BLOCK: usize = 256 << 10;
 /// The lengths of the text that begins a connection, and of the head of a frame.
 const PREFACE: usize = 24;
 const HEAD: usize = 9;

@@ -11,8 +11,6 @@ use std::borrow::Cow;
 use httlib_hpack::table::Table;
 use httlib_huffman::DecoderSpeed;
 
-use crate::limits::{HEADER_TABLE, HEADER_VALUE};
-
 /// The fields that the client of one connection can refer to by a number.
 pub(crate) struct Headers(Table<'static>);
 
@@ -105,6 +103,10 @@ fn write_text(text: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(text);
 }
 
+/// A longer value of a header is ignored. So all headers that the server reads fit into one frame.
+const HEADER_VALUE: usize = 2 << 10;
+/// The bytes of the earlier headers that a client can refer to. This is the default of HTTP/2.
+pub(crate) const HEADER_TABLE: u32 = 4 << 10;
 /// The headers that the server reads. Those with a colon must come first.
 const READ: [&str; 6] = [":method", ":path", "content-type", "grpc-encoding", "grpc-timeout", "hasleader"];
 /// Begins a field with a name and a value that enters no table.

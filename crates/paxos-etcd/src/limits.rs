@@ -1,4 +1,4 @@
-//! The limits of the port for clients, with their reasons.
+//! The limits of the port for clients, with their reasons. `frames.rs` and `headers.rs` have those for the headers of HTTP/2.
 //!
 //! By default, h2 protects its memory by closing a connection. That would end all watches and renewals of a client after one
 //! burst. Here, a fast client must wait, and a client that needs too much memory loses single calls.
@@ -13,7 +13,7 @@ use std::{
 
 use tokio::{sync::Semaphore, task::yield_now};
 
-use crate::status::Status;
+use crate::{frames::HEADER_BLOCK, headers::HEADER_TABLE, status::Status};
 
 /// Sets all limits that h2 has a setting for. The brackets have its defaults, and those of hyper where they differ.
 ///
@@ -142,20 +142,12 @@ pub(crate) const CALL: usize = 4 << 10;
 pub(crate) const PLACES: usize = 1 << 10;
 /// A request takes one more place for each of this many bytes.
 pub(crate) const PLACE: usize = 4 << 10;
-/// The bytes that are read from one connection before the others get their turn. They hold a few hundred calls.
-pub(crate) const TURN: usize = 16 << 10;
 /// The bytes that are still read from a client which takes no answers.
 pub(crate) const UNANSWERED: usize = 4 << 20;
 /// Longer messages are not read. Up to this length, the node refuses a long request with the error of etcd.
 pub(crate) const MESSAGE: usize = 8 << 20;
 /// The bytes in the headers of a request with HTTP/1.1.
 pub(crate) const HEADERS: usize = 64 << 10;
-/// The same with HTTP/2, as they are sent. This is enough for tokens and traces. Longer headers cost the connection.
-pub(crate) const HEADER_BLOCK: usize = 256 << 10;
-/// A longer value of a header is ignored. So all headers that the server reads fit into one frame.
-pub(crate) const HEADER_VALUE: usize = 2 << 10;
-/// The bytes of the earlier headers that a client can refer to. This is the default of HTTP/2.
-pub(crate) const HEADER_TABLE: u32 = 4 << 10;
 /// The time for each handshake, and for a request of HTTP/1.1. A connection with HTTP/2 may then be idle for any time.
 pub(crate) const HANDSHAKE: Duration = Duration::from_secs(10);
 /// The connections that wait to be accepted. After a fail-over, all clients of a node arrive together.

@@ -13,8 +13,8 @@ use prost::bytes::{Buf as _, Bytes};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::{
-    frames::Frames,
-    limits::{Charge, HEADERS, TURN, UNANSWERED},
+    frames::{Frames, TURN},
+    limits::{Charge, HEADERS, UNANSWERED},
 };
 
 /// A connection, with or without TLS.

@@ -16,6 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf, join, sink};
 use crate::{
     Identity, Key, Leases, Stats,
     clients::Answer,
+    http::Request,
     link::{Caller, Channel, Own, Pasts, ReadError, Role, Versions},
 };
 
@@ -80,6 +81,13 @@ pub fn heard_by_client<R: DeserializeOwned>(key: Option<&Key>, bytes: &[u8], pie
     })
 }
 
+/// Reads `bytes` like the HTTP server, if a content may have `longest` bytes. Returns `None` if the request is not
+/// complete, and the status of the response if it is refused.
+#[must_use]
+pub fn heard_by_http_server(bytes: &[u8], piece: usize, longest: usize) -> Option<Result<Request<'_>, &'static str>> {
+    Request::read(&mut Input { bytes, piece }, longest).ok()
+}
+
 /// Runs a future that never waits, and returns its result.
 fn received(read: impl AsyncFnOnce(&mut Heard) -> Result<(), ReadError>) -> Heard {
     let mut heard = Heard::default();
@@ -104,6 +112,13 @@ async fn count_values<T: DeserializeOwned>(
 struct Input<'a> {
     bytes: &'a [u8],
     piece: usize,
+}
+
+impl io::Read for Input<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.piece.max(1).min(buffer.len());
+        self.bytes.read(&mut buffer[..length])
+    }
 }
 
 impl AsyncRead for Input<'_> {

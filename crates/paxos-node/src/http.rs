@@ -6,7 +6,7 @@
 
 use std::{
     collections::BTreeMap,
-    io::{self, Read as _, Write as _},
+    io::{self, Read, Write as _},
     net::{Shutdown, SocketAddr, TcpListener, TcpStream},
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{
@@ -29,7 +29,8 @@ pub struct Request<'a> {
     pub headers: BTreeMap<String, String>,
     /// The content. It is empty if the server reads none.
     pub body: Vec<u8>,
-    connection: &'a TcpStream,
+    /// A request of the fuzzer has none.
+    connection: Option<&'a TcpStream>,
 }
 
 /// The answer to a request.
@@ -44,8 +45,43 @@ pub struct Response {
     pub body: String,
 }
 
-impl<'a> Request<'a> {
-    fn new(head: &httparse::Request<'_, '_>, connection: &'a TcpStream) -> Self {
+impl Request<'_> {
+    /// Reads a request, with a content of up to `longest` bytes. If the request is refused, returns the status of the
+    /// response.
+    pub(crate) fn read(input: &mut impl Read, longest: usize) -> io::Result<Result<Self, &'static str>> {
+        let mut bytes = Vec::new();
+        let (mut request, end) = loop {
+            let mut headers = [EMPTY_HEADER; HEADERS];
+            let mut head = httparse::Request::new(&mut headers);
+            match head.parse(&bytes) {
+                Ok(Status::Complete(end)) => break (Self::new(&head), end),
+                Ok(Status::Partial) if bytes.len() < LONGEST => {}
+                Ok(Status::Partial) | Err(httparse::Error::TooManyHeaders) => {
+                    return Ok(Err("431 Request Header Fields Too Large"));
+                }
+                Err(_) => return Ok(Err("400 Bad Request")),
+            }
+            read_more(input, &mut bytes)?;
+        };
+        if longest == 0 {
+            return Ok(Ok(request));
+        }
+        let length = request.headers.get("content-length").map_or(Ok(0), |length| length.parse::<usize>());
+        let whole = match length {
+            // A server may insist on the length (RFC 9112, §6.3).
+            _ if request.headers.contains_key("transfer-encoding") => return Ok(Err("411 Length Required")),
+            Err(_) => return Ok(Err("400 Bad Request")),
+            Ok(length) if longest < length => return Ok(Err("413 Content Too Large")),
+            Ok(length) => end + length,
+        };
+        while bytes.len() < whole {
+            read_more(input, &mut bytes)?;
+        }
+        request.body = bytes[end..whole].to_vec();
+        Ok(Ok(request))
+    }
+
+    fn new(head: &httparse::Request<'_, '_>) -> Self {
         let value = |header: &Header<'_>| String::from_utf8_lossy(header.value).into_owned();
         let headers = head.headers.iter().map(|header| (header.name.to_lowercase(), value(header)));
         let mut headers: BTreeMap<_, _> = headers.collect();
@@ -58,15 +94,16 @@ impl<'a> Request<'a> {
         }
         let path = target.split('?').next().filter(|path| !path.is_empty()).unwrap_or("/").to_owned();
         let method = head.method.unwrap_or_default().to_owned();
-        Self { method, path, headers, body: Vec::new(), connection }
+        Self { method, path, headers, body: Vec::new(), connection: None }
     }
 
     /// Whether the client still waits for the answer.
     #[must_use]
     pub fn is_awaited(&self) -> bool {
-        let _ = self.connection.set_nonblocking(true);
-        let is_closed = matches!(self.connection.peek(&mut [0]), Ok(0));
-        let _ = self.connection.set_nonblocking(false);
+        let Some(connection) = self.connection else { return false };
+        let _ = connection.set_nonblocking(true);
+        let is_closed = matches!(connection.peek(&mut [0]), Ok(0));
+        let _ = connection.set_nonblocking(false);
         !is_closed
     }
 }
@@ -146,9 +183,10 @@ impl Drop for Server {
 
 /// Answers the request of one connection.
 fn serve(mut connection: &TcpStream, longest: usize, answer: &impl Fn(&Request<'_>) -> Response) -> io::Result<()> {
-    let mut input = Input { connection, bytes: Vec::new(), deadline: Instant::now() + SILENCE };
-    let (response, has_content) = match input.request(longest)? {
+    let mut input = Input { connection, is_silent: true, deadline: Instant::now() + SILENCE };
+    let (response, has_content) = match Request::read(&mut input, longest)? {
         Ok(request) => {
+            let request = Request { connection: Some(connection), ..request };
             // An assertion in a node can fail, for example in a mutant.
             let response = catch_unwind(AssertUnwindSafe(|| answer(&request)));
             let failed = |_| Response::text("500 Internal Server Error", "The request has failed.\n");
@@ -167,73 +205,42 @@ fn serve(mut connection: &TcpStream, longest: usize, answer: &impl Fn(&Request<'
     // If there were unread bytes when the connection is closed, the system would send a reset, and the client could lose
     // the answer (RFC 9112, §9.6).
     input.deadline = Instant::now() + PAUSE;
-    while input.read_more().is_ok() {
-        input.bytes.clear();
-    }
+    while read_more(&mut input, &mut Vec::new()).is_ok() {}
     Ok(())
 }
 
-/// The bytes of a request that have arrived.
+/// Waits for more bytes, and appends them to `bytes`.
+fn read_more(input: &mut impl Read, bytes: &mut Vec<u8>) -> io::Result<()> {
+    let mut buffer = [0; 16 << 10];
+    match input.read(&mut buffer)? {
+        0 => Err(io::ErrorKind::UnexpectedEof.into()),
+        read => {
+            bytes.extend_from_slice(&buffer[..read]);
+            Ok(())
+        }
+    }
+}
+
+/// A connection that can be read until a deadline.
 struct Input<'a> {
     connection: &'a TcpStream,
-    bytes: Vec<u8>,
+    is_silent: bool,
     deadline: Instant,
 }
 
-impl<'a> Input<'a> {
-    /// Reads a request, with a content of up to `longest` bytes. If the request is refused, returns the status of the
-    /// response.
-    fn request(&mut self, longest: usize) -> io::Result<Result<Request<'a>, &'static str>> {
-        let (mut request, end) = loop {
-            let mut headers = [EMPTY_HEADER; HEADERS];
-            let mut head = httparse::Request::new(&mut headers);
-            match head.parse(&self.bytes) {
-                Ok(Status::Complete(end)) => break (Request::new(&head, self.connection), end),
-                Ok(Status::Partial) if self.bytes.len() < LONGEST => {}
-                Ok(Status::Partial) | Err(httparse::Error::TooManyHeaders) => {
-                    return Ok(Err("431 Request Header Fields Too Large"));
-                }
-                Err(_) => return Ok(Err("400 Bad Request")),
-            }
-            let was_silent = self.bytes.is_empty();
-            self.read_more()?;
-            if was_silent {
-                self.deadline = Instant::now() + CLIENT_TIMEOUT;
-            }
-        };
-        if longest == 0 {
-            return Ok(Ok(request));
-        }
-        let length = request.headers.get("content-length").map_or(Ok(0), |length| length.parse::<usize>());
-        let whole = match length {
-            // A server may insist on the length (RFC 9112, §6.3).
-            _ if request.headers.contains_key("transfer-encoding") => return Ok(Err("411 Length Required")),
-            Err(_) => return Ok(Err("400 Bad Request")),
-            Ok(length) if longest < length => return Ok(Err("413 Content Too Large")),
-            Ok(length) => end + length,
-        };
-        while self.bytes.len() < whole {
-            self.read_more()?;
-        }
-        request.body = self.bytes[end..whole].to_vec();
-        Ok(Ok(request))
-    }
-
-    /// Waits for more bytes until the deadline.
-    fn read_more(&mut self) -> io::Result<()> {
+impl Read for Input<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let left = self.deadline.saturating_duration_since(Instant::now());
         if left.is_zero() {
             return Err(io::ErrorKind::TimedOut.into());
         }
         self.connection.set_read_timeout(Some(left))?;
-        let mut buffer = [0; 16 << 10];
-        match self.connection.read(&mut buffer)? {
-            0 => Err(io::ErrorKind::UnexpectedEof.into()),
-            read => {
-                self.bytes.extend_from_slice(&buffer[..read]);
-                Ok(())
-            }
+        let read = self.connection.read(buffer)?;
+        if self.is_silent {
+            self.is_silent = false;
+            self.deadline = Instant::now() + CLIENT_TIMEOUT;
         }
+        Ok(read)
     }
 }
 

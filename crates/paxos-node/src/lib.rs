@@ -206,8 +206,11 @@ pub use data::{Beginning, NodeData, expect_data, found, known_nodes};
 pub use drive::drive;
 pub use environment::{Disk, Observer, Outbox};
 #[doc(hidden)]
-pub use fuzzing::{Heard, heard_by_client, heard_by_node};
+pub use fuzzing::{Heard, heard_by_client, heard_by_http_server, heard_by_node};
 pub use leases::Leases;
+#[cfg(feature = "tls")]
+#[doc(hidden)]
+pub use link::check_certificates;
 pub use link::{Address, ClientError, Key, KeyError, Tls, TlsOptions};
 pub use link::{Fingerprint, HttpTls, Roster};
 pub use local::Local;

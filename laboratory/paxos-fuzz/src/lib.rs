@@ -1,6 +1,7 @@
 //! Fuzzing: rules that must hold for every input.
 //!
-//! Code that reads external data has a *target* here: a function that takes bytes and panics if a rule does not hold.
+//! Our readers of connections, logs, snapshots, certificates and recorded runs each have a *target* here:
+//! a function that takes bytes and panics if a rule does not hold.
 //! Every target checks more than "the code does not panic". The first comment of each file in `targets` lists the
 //! rules, for example:
 //!
@@ -26,10 +27,17 @@
 //!
 //! # What it does not do
 //!
+//! - Options, backups, the tables of the comparison and the requests of the coordination service have no target.
 //! - Fuzzing finds no deadlocks and no races, because each target uses one thread.
 //! - Paxos trusts the nodes of its cluster. So no target sends false messages of such a node to a process. The only
 //!   exception is `parts`, which sends false parts of snapshots.
 
+// The header filter of `paxos-etcd`. With a dependency on that crate, the first build of the laboratory would include the whole
+// gRPC server.
+#[path = "../../../crates/paxos-etcd/src/frames.rs"]
+mod frames;
+#[path = "../../../crates/paxos-etcd/src/headers.rs"]
+mod headers;
 mod mutator;
 mod runner;
 mod targets;

@@ -1,14 +1,17 @@
 //! The targets, sorted by the source of the data: first the network, then the disk, then other files.
 
-/// The seeds with these names in a folder of `corpus`. They are texts, so the corpus has the only copy.
+/// The seeds with these names in a folder of `corpus`. No code creates them, so the corpus has the only copy.
 macro_rules! stored {
     ($folder:literal: $($name:literal),+) => {
         vec![$(($name, include_bytes!(concat!("../../corpus/", $folder, "/", $name)).to_vec())),+]
     };
 }
 
+mod certificates;
 mod frames;
 mod history;
+mod http;
+mod http2;
 mod kv;
 mod link;
 mod parts;
@@ -41,7 +44,7 @@ pub type Seed = (&'static str, Vec<u8>);
 
 impl Target {
     /// All targets.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 18] = [
         Self::new("frames", "a stream of frames", 4096, paxos_codec::MAX_FRAME + 64 * 1024, frames::run, frames::seeds),
         Self::new(
             "hello",
@@ -55,6 +58,16 @@ impl Target {
         Self::new("answers", "responses of nodes to clients", 4096, 4 * MIB, link::answers, link::answer_seeds),
         Self::new("messages", "messages between nodes", 4096, 4 * MIB, values::messages, values::message_seeds),
         Self::new("parts", "parts of snapshots, in any order", 512, 8 * MIB, parts::run, parts::seeds),
+        Self::new("http", "a request to the HTTP server", 2048, MIB, http::run, http::seeds),
+        Self::new("http2", "frames of HTTP/2, through the header filter", 4096, 8 * MIB, http2::run, http2::seeds),
+        Self::new(
+            "certificates",
+            "X.509 certificates and their chains",
+            4096,
+            MIB,
+            certificates::run,
+            certificates::seeds,
+        ),
         Self::new("records", "records in the log of a node", 4096, 4 * MIB, values::records, values::record_seeds),
         Self::new("wal_bytes", "a log file with arbitrary bytes", 4096, MIB, wal::bytes, wal::byte_seeds),
         Self::new("wal_damage", "a valid log, damaged step by step", 128, MIB, wal::damage, wal::damage_seeds),

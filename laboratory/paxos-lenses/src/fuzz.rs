@@ -1,4 +1,4 @@
-//! `paxos fuzz`: sends generated input to all code that reads external data.
+//! `paxos fuzz`: sends generated input to code that reads external data.
 
 use std::{
     fs, panic,

@@ -40,6 +40,8 @@ pub use fingerprint::Fingerprint;
 pub(crate) use hello::is_older;
 pub use key::{Key, KeyError};
 pub use roster::Roster;
+#[cfg(feature = "tls")]
+pub use tls::check_certificates;
 pub use tls::{HttpTls, Tls, TlsOptions};
 
 pub(crate) use address::{more_telling, shares};

@@ -6,6 +6,7 @@
 //! - `sessions` begins connections, `records` reads and writes them, and `causes` explains their errors.
 //! - `absent` replaces all that needs rustls, in a program without the feature `tls`.
 //! - `watch` tells the operator of a node when its certificate ends, and when all its connections use TLS.
+//! - `fuzzing` has the rules that `certificate` and `chain` must keep for any bytes.
 
 use std::{
     fmt, fs, io,
@@ -33,6 +34,8 @@ mod chain;
 mod checks;
 #[cfg(feature = "tls")]
 mod files;
+#[cfg(feature = "tls")]
+mod fuzzing;
 mod names;
 mod options;
 #[cfg(feature = "tls")]
@@ -45,6 +48,8 @@ mod words;
 
 #[cfg(not(feature = "tls"))]
 pub(super) use absent::{Session, Sessions};
+#[cfg(feature = "tls")]
+pub use fuzzing::check_certificates;
 use names::Names;
 pub use options::TlsOptions;
 #[cfg(feature = "tls")]

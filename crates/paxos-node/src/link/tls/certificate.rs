@@ -134,7 +134,7 @@ fn elements(mut der: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
 }
 
 /// The tag and the content of the first element in `der`, and what follows it.
-fn split(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
+pub(super) fn split(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (&[tag, length], rest) = der.split_first_chunk()?;
     let (length, rest) = match length {
         0..=0x7f => (length.into(), rest),
@@ -168,7 +168,7 @@ fn host((tag, name): (u8, &[u8])) -> Option<String> {
 }
 
 /// Reads `YYMMDDhhmmssZ` or `YYYYMMDDhhmmssZ`.
-fn seconds(text: &[u8]) -> Option<u64> {
+pub(super) fn seconds(text: &[u8]) -> Option<u64> {
     let number: u64 = str::from_utf8(text).ok()?.strip_suffix('Z')?.parse().ok()?;
     let [month, day, hour, minute, second] = [8, 6, 4, 2, 0].map(|digits| number / 10_u64.pow(digits) % 100);
     let year = match (text.len(), number / 10_u64.pow(10)) {
