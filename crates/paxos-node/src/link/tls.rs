@@ -58,8 +58,8 @@ pub(super) use {records::Session, sessions::Sessions};
 /// The certificates of a node or a client. They need the feature `tls`.
 ///
 /// They go wherever a [`Key`](crate::Key) goes: use [`Key::with_tls`](crate::Key::with_tls), or `Key::from` if the cluster
-/// has no secret. Each new connection uses the current content of the files, unless that fails a check which the earlier
-/// content passes: see [`has_refused_renewal`](Self::has_refused_renewal).
+/// has no secret. Each new connection uses the current content of the files, unless that is worse than the earlier
+/// content: see [`has_refused_renewal`](Self::has_refused_renewal).
 ///
 /// ```no_run
 /// use paxos_node::{Key, Tls, TlsOptions};
@@ -194,6 +194,9 @@ impl Last {
     fn renew(&mut self, read: Result<Sessions, String>, names: &Names, logged: Option<&str>) {
         let (why, sessions) = match read.map(|new| (new.worse_than(&self.sessions, names), new)) {
             Ok((None, new)) => {
+                if let Some(doubt) = new.doubt(&self.sessions) {
+                    warn!(target: "paxos::link", "the changed files of TLS are taken, but {doubt}");
+                }
                 (self.sessions, self.refused) = (Arc::new(new), None);
                 return info!(target: "paxos::link", "new connections use the changed files of TLS");
             }

@@ -43,6 +43,10 @@ impl Sessions {
         match self.0 {}
     }
 
+    pub(crate) fn doubt(&self, _: &Self) -> Option<String> {
+        match self.0 {}
+    }
+
     pub(crate) fn warning(&self) -> Option<String> {
         match self.0 {}
     }

@@ -27,7 +27,8 @@ impl Chain {
     pub(super) fn best(all: &[Self], now: u64) -> &Self {
         let rank = |chain: &&Self| {
             let is_valid = |certificate: &Certificate| certificate.is_valid_at(now);
-            (chain.is_trusted, chain.shown().all(is_valid), chain.whole().all(is_valid), chain.first_to_end().end)
+            let validity = [chain.needed().all(is_valid), chain.shown().all(is_valid), chain.whole().all(is_valid)];
+            (chain.is_trusted, validity, chain.first_to_end().end)
         };
         all.iter().max_by_key(rank).expect("there is a chain")
     }
@@ -35,6 +36,17 @@ impl Chain {
     /// The certificates without the authority.
     pub(super) fn shown(&self) -> impl Iterator<Item = &Certificate> {
         iter::once(&self.own).chain(&self.intermediates).map(Arc::as_ref)
+    }
+
+    /// The shown certificates that every verifier needs. Without a trusted authority, these are only the own one and its
+    /// issuer: a client can trust any certificate above them, such as a root that the file has in a cross-signed form.
+    pub(super) fn needed(&self) -> impl Iterator<Item = &Certificate> {
+        self.shown().take(if self.is_trusted { usize::MAX } else { 2 })
+    }
+
+    /// The authority, if it is trusted or has issued the own certificate.
+    pub(super) fn needed_authority(&self) -> Option<&Certificate> {
+        self.authority.as_deref().filter(|_| self.is_trusted || self.intermediates.is_empty())
     }
 
     pub(super) fn whole(&self) -> impl Iterator<Item = &Certificate> {

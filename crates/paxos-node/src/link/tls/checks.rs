@@ -1,7 +1,8 @@
 //! Verifies the own certificate as the other end of a connection will.
 //!
-//! A node cannot know all that its callers check: they may trust other authorities, and use other names. So new files
-//! must pass each check that the files in use pass. A check that these fail does not seem to matter to the callers.
+//! A node cannot know all that its callers check: they may trust other authorities, and use other names. So new files may
+//! lack a name, a usage or a trusted authority if the files in use lack the same. But no fault of the files in use excuses
+//! another fault, and their dates excuse nothing.
 
 use std::{ptr, time::Duration};
 
@@ -31,25 +32,28 @@ impl Files {
     /// Why these files must not replace `old`, for a node that shows them at these `ends` and is called by these `names`.
     pub(super) fn worse_than(&self, old: &Self, ends: &[End], names: &[String]) -> Option<String> {
         let lost = |check: &dyn Fn(&Self) -> Option<String>| check(self).filter(|_| check(old).is_none());
-        let at_an_end =
-            |check: fn(&Self, End) -> Option<String>| ends.iter().find_map(|end| lost(&|files| check(files, *end)));
-        // Callers have their own copy of the authority, so an expired one in this file alone harms no connection.
-        let is_new_pair = self.certified.cert != old.certified.cert;
-        lost(&Self::untimely_without_authority)
-            .or_else(|| lost(&Self::untimely).filter(|_| is_new_pair))
-            .or_else(|| at_an_end(Self::lacks_usage))
+        self.newly_untimely(old)
+            .or_else(|| ends.iter().find_map(|end| lost(&|files| files.lacks_usage(*end))))
             // rustls ignores this extension, but OpenSSL does not.
             .or_else(|| lost(&|files| files.own.lacks_key_usage.then(|| "lacks the keyUsage digitalSignature".into())))
-            .or_else(|| at_an_end(Self::defect))
-            .or_else(|| at_an_end(|files, end| Some(invalid(&files.verify(end).err()?, &files.ca_file))))
+            .or_else(|| {
+                ends.iter().find_map(|end| self.defect(*end).filter(|why| old.defect(*end).as_ref() != Some(why)))
+            })
+            .or_else(|| ends.iter().find_map(|end| self.has_lost_its_authority(old, *end)))
             .or_else(|| self.has_lost_its_issuer(old))
             .or_else(|| names.iter().find_map(|name| lost(&|files| files.lacks_name(name))))
     }
 
     /// The same for a client. Its file of authorities is for the nodes, and says nothing about its own certificate.
     pub(super) fn worse_for_a_client_than(&self, old: &Self) -> Option<String> {
-        let why = |files: &Self| files.untimely_without_authority().or_else(|| files.lacks_usage(End::Client));
-        why(self).filter(|_| why(old).is_none())
+        let lost_usage = || self.lacks_usage(End::Client).filter(|_| old.lacks_usage(End::Client).is_none());
+        self.first_untimely(self.chain().needed().filter(|it| self.is_new(it, old))).or_else(lost_usage)
+    }
+
+    /// What some callers may miss in these files, although they can replace `old`.
+    pub(super) fn doubt(&self, old: &Self) -> Option<String> {
+        let dropped = self.dropped_issuer(old)?;
+        Some(format!("is no longer followed by the certificate{}. {ONLY_SOME}", named(dropped)))
     }
 
     /// When the first certificate of the chain ends, which can be that of the authority.
@@ -57,16 +61,12 @@ impl Files {
         self.chain().first_to_end().end
     }
 
-    /// Whether no verifier accepts the certificate any more.
-    pub(super) fn has_expired(&self) -> bool {
-        self.chain().shown().any(|certificate| certificate.end < now())
-    }
-
     /// Why the chain is not valid at the time of this machine. rustls ignores the dates of an authority, but the clients
     /// of other programs do not.
     pub(super) fn untimely(&self) -> Option<String> {
         let chain = self.chain();
-        chain.whole().find_map(|certificate| Some(self.because_of(chain, certificate, &untimely(certificate)?)))
+        let of_the_rest = || self.first_untimely(chain.whole()).map(|why| format!("{why}. {ONLY_SOME}"));
+        self.first_untimely(chain.needed().chain(chain.needed_authority())).or_else(of_the_rest)
     }
 
     /// Warns during the last tenth of the validity. Tools that renew certificates do so earlier.
@@ -97,9 +97,36 @@ impl Files {
         (!has_name).then(|| lacks_name(name, &self.own.hosts))
     }
 
-    fn untimely_without_authority(&self) -> Option<String> {
+    /// Why a needed certificate that these files bring is not valid now.
+    fn newly_untimely(&self, old: &Self) -> Option<String> {
         let chain = self.chain();
-        chain.shown().find_map(|certificate| Some(self.because_of(chain, certificate, &untimely(certificate)?)))
+        // Callers have their own copy of the authority, so an expired one harms no connection if the pair or the authority stays.
+        let is_other = |authority: &&Certificate| self.is_new_pair(old) && !old.uses(authority);
+        let shown = chain.needed().filter(|certificate| self.is_new(certificate, old));
+        self.first_untimely(shown.chain(chain.needed_authority().filter(is_other)))
+    }
+
+    fn first_untimely<'a>(&self, mut certificates: impl Iterator<Item = &'a Certificate>) -> Option<String> {
+        certificates.find_map(|certificate| Some(self.because_of(self.chain(), certificate, &untimely(certificate)?)))
+    }
+
+    /// Whether a shown certificate must be checked. If only the file of authorities has changed, those in use need not.
+    fn is_new(&self, certificate: &Certificate, old: &Self) -> bool {
+        self.is_new_pair(old) || !old.uses(certificate)
+    }
+
+    fn is_new_pair(&self, old: &Self) -> bool {
+        self.certified.cert != old.certified.cert
+    }
+
+    fn uses(&self, certificate: &Certificate) -> bool {
+        self.chain().whole().any(|used| used.der == certificate.der)
+    }
+
+    fn has_lost_its_authority(&self, old: &Self, end: End) -> Option<String> {
+        let error = self.verify(end).err()?;
+        let is_lost = old.verify(end).is_ok() || old.chain().is_trusted && !self.chain().is_trusted;
+        is_lost.then(|| invalid(&error, &self.ca_file))
     }
 
     /// Finds two mistakes even if only the callers know the authority.
@@ -109,17 +136,22 @@ impl Files {
         if is_self_signed(self) && !is_self_signed(old) {
             return Some("is self-signed, unlike the one in use: use one that an authority has signed".into());
         }
-        let is_missing = |issuer: &Certificate| chain.authority.is_none() && chain.top().is_signed_by(issuer);
-        let missing = old.chain().shown().skip(1).find(|issuer| is_missing(issuer))?;
+        let missing = self.dropped_issuer(old).filter(|_| chain.intermediates.is_empty())?;
         Some(format!("lacks the intermediate certificate{}. {CHAIN}", named(missing)))
+    }
+
+    /// The intermediate certificate of `old` that would continue this chain, if it reaches no authority.
+    fn dropped_issuer<'a>(&self, old: &'a Self) -> Option<&'a Certificate> {
+        let chain = Some(self.chain()).filter(|chain| chain.authority.is_none())?;
+        old.chain().shown().skip(1).find(|issuer| chain.top().is_signed_by(issuer))
     }
 
     /// Runs the verifier of a connection, at a time when the chain is valid.
     fn verify(&self, end: End) -> Result<(), CertificateError> {
         let chain = self.chain();
-        let begin = chain.shown().map(|certificate| certificate.begin).max().unwrap_or_default();
+        let begin = chain.needed().map(|certificate| certificate.begin).max().unwrap_or_default();
         let time = UnixTime::since_unix_epoch(Duration::from_secs(begin));
-        let others: Vec<_> = chain.intermediates.iter().map(|certificate| certificate.der.clone()).collect();
+        let others: Vec<_> = chain.needed().skip(1).map(|certificate| certificate.der.clone()).collect();
         let verified = match (end, self.verifier_of_callers()) {
             (End::Client, Some(verifier)) => verifier.verify_client_cert(&self.own.der, &others, time).map(drop),
             (End::Client, None) => Err(CertificateError::UnknownIssuer.into()),
@@ -163,3 +195,5 @@ fn named(certificate: &Certificate) -> String {
 fn now() -> u64 {
     UnixTime::now().as_secs()
 }
+
+const ONLY_SOME: &str = "This concerns only callers that need this certificate to reach their authority";

@@ -166,7 +166,6 @@ impl Sessions {
         [true, false].into_iter().find_map(|is_peer| {
             let (files, earlier) = (&self.configs(is_peer).files, &old.configs(is_peer).files);
             let why = match names.of(is_peer) {
-                _ if earlier.has_expired() => None,
                 None => files.worse_for_a_client_than(earlier).filter(|_| is_peer == self.has_peer_files),
                 Some(names) => files.worse_than(earlier, self.ends(is_peer), &names).or_else(|| {
                     self.other_common_name(Some(&files.own))
@@ -174,6 +173,14 @@ impl Sessions {
                 }),
             };
             why.map(|why| sentence(files, &why))
+        })
+    }
+
+    /// What some callers may miss if these files replace those of `old`.
+    pub(crate) fn doubt(&self, old: &Self) -> Option<String> {
+        [true, false].into_iter().find_map(|is_peer| {
+            let files = &self.configs(is_peer).files;
+            files.doubt(&old.configs(is_peer).files).map(|why| sentence(files, &why))
         })
     }
 

@@ -2,6 +2,7 @@
 
 use std::{fs, time::UNIX_EPOCH};
 
+use paxos_node::HttpTls;
 use paxos_server::{Tls, TlsOptions};
 use paxos_testbed::{needs, reserve_address};
 
@@ -81,19 +82,63 @@ fn a_bad_certificate_never_replaces_a_good_one() {
 
 #[needs("openssl")]
 #[test]
-fn an_expired_certificate_is_always_replaced_and_no_chain_loses_a_link() {
+fn an_expired_certificate_is_replaced_only_by_a_good_one() {
     let files = Authority::new();
-    // Only the callers know this authority.
-    files.issue("public", "public", CA, VALID);
-    files.issue("middle", "public", CA, VALID);
+    files.issue("foreign", "foreign", CA, VALID);
     files.sign("node", "ca", NODE, [2020, 2021]);
     let metrics = reserve_address().to_string();
     let cluster = single(files.using("node", &format!("--new-cluster --metrics {metrics}")));
     replace(&files, "new.key", &["node.key"]);
-    files.sign("new", "middle", NODE, [2020, 2100]);
-    replace(&files, "node.pem", &["new.pem", "middle.pem"]);
-    has_metric(&metrics, &format!("{EXPIRY} {IN_2100}"));
+    for (signer, extensions, years, cause) in [
+        ("ca", NODE, [2021, 2022], "has expired at 2022-01-01"),
+        ("ca", NAMED, VALID, "is not valid for the name 127.0.0.1"),
+        ("foreign", NODE, VALID, "is signed by an unknown authority"),
+    ] {
+        files.sign("new", signer, extensions, years);
+        replace(&files, "node.pem", &["new.pem"]);
+        logs(&cluster, 1, &format!("the certificate in node.pem {cause}"));
+        has_metric(&metrics, &format!("{REFUSED} 1"));
+    }
+    files.sign("new", "ca", NODE, [2020, 2100]);
     replace(&files, "node.pem", &["new.pem"]);
+    has_metric(&metrics, &format!("{EXPIRY} {IN_2100}"));
+}
+
+#[needs("openssl")]
+#[test]
+fn without_a_known_authority_only_the_certificate_and_its_issuer_decide() {
+    let files = Authority::new();
+    // Only the callers know these authorities. `earlier` has cross-signed `root`, and this signature has expired.
+    files.issue("earlier", "earlier", CA, VALID);
+    files.issue("root", "earlier", CA, [2020, 2021]);
+    files.issue("middle", "root", CA, [2020, 2021]);
+    replace(&files, "ended.pem", &["middle.pem"]);
+    files.sign("middle", "root", CA, VALID);
+    files.issue("leaf", "middle", NODE, [2022, 2200]);
+    replace(&files, "used.pem", &["leaf.pem", "middle.pem", "root.pem"]);
+    let options = TlsOptions::new(files.path("used.pem"), files.path("leaf.key"), files.path("ca.pem"));
+    let tls = HttpTls::read(options).unwrap();
+    tls.is_reached_at("127.0.0.1:2379");
+    for (extensions, years, above, is_refused) in [
+        (NODE, [2020, 2021], &["middle.pem", "root.pem"][..], true),
+        (NAMED, VALID, &["middle.pem", "root.pem"], true),
+        (&format!("{NODE}\n{CA}"), VALID, &["middle.pem", "root.pem"], true),
+        (NODE, VALID, &["ended.pem", "root.pem"], true),
+        (NODE, VALID, &[], true),
+        (NODE, VALID, &["middle.pem"], false),
+        (NODE, VALID, &["middle.pem", "root.pem"], false),
+    ] {
+        files.sign("leaf", "middle", extensions, years);
+        replace(&files, "used.pem", &[&["leaf.pem"], above].concat());
+        assert_eq!(tls.has_refused_renewal(), is_refused, "{extensions}, {years:?}, {above:?}");
+    }
+
+    let cluster =
+        single(files.using("", "--new-cluster --cert-file used.pem --key-file leaf.key --trusted-ca-file ca.pem"));
+    logs(&cluster, 1, "which has expired at 2021-01-01 00:00:00 UTC: renew it. This concerns only callers");
+    replace(&files, "used.pem", &["leaf.pem", "middle.pem"]);
+    logs(&cluster, 1, "is no longer followed by the certificate \"root\"");
+    replace(&files, "used.pem", &["leaf.pem"]);
     logs(&cluster, 1, "lacks the intermediate certificate \"middle\"");
 }
 
