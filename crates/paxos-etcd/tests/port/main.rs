@@ -263,6 +263,8 @@ fn clients_need_a_certificate_if_the_node_has_an_authority() {
         assert_eq!(["", "-cert other.pem -key other.key"].map(is_served), [authority.ends_with("false"); 2]);
         assert!(!get(node.clients, "/version").contains("etcdserver"));
         node.logs("does not use TLS");
+        assert!(!is_served("-servername localhost:2379"));
+        node.logs("invalid server name (SNI)");
         if authority.ends_with("false") {
             let metrics = client.replace("/version", "/metrics");
             until("\npaxos_etcd_certificate_expiry_timestamp_seconds ", || node.shell(&metrics));

@@ -11,7 +11,7 @@ use std::{
 use paxos_node::{Address, Key, Tls, TlsOptions};
 use paxos_process::NodeId;
 use paxos_text::{MAX_TEXT, read_file};
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 
 use super::{Client, Config};
 
@@ -22,6 +22,11 @@ struct Description {
     cluster: String,
     key: Option<PathBuf>,
     peers: BTreeMap<String, String>,
+}
+
+#[derive(Deserialize)]
+struct Names {
+    peers: BTreeMap<String, IgnoredAny>,
 }
 
 #[derive(Deserialize)]
@@ -44,6 +49,7 @@ pub fn read(file: &Path) -> io::Result<(BTreeMap<NodeId, Address>, Config)> {
     let wrong = |why: String| io::Error::new(ErrorKind::InvalidData, format!("{}: {why}", file.display()));
     let text = read_file(file, MAX_TEXT)
         .map_err(|error| io::Error::new(error.kind(), format!("cannot read {}: {error}", file.display())))?;
+    check_peers(&text).map_err(wrong)?;
     let Description { cluster, key, peers } = toml::from_str(&text).map_err(|error| wrong(format!("{error}")))?;
     let mut nodes = BTreeMap::new();
     let mut resolved = BTreeMap::new();
@@ -61,6 +67,19 @@ pub fn read(file: &Path) -> io::Result<(BTreeMap<NodeId, Address>, Config)> {
     // A client can replace these certificates by its own, and may have no permission to read them.
     let key = Key::combine(key, Some(tls_options(file, &text)?).filter(|tls| !tls.is_empty()).map(Tls::unread));
     Ok((nodes, Config { key, ..Config::new(resolved, cluster) }))
+}
+
+/// Refuses an option at the end of a file, where TOML takes it for a node. The name of each node has a number, and that of no
+/// option has one. Other mistakes are left to the reader of the file.
+#[doc(hidden)]
+pub fn check_peers(text: &str) -> Result<(), String> {
+    let Ok(Names { peers }) = toml::from_str(text) else { return Ok(()) };
+    match peers.keys().find(|name| !name.contains(|letter: char| letter.is_ascii_digit())) {
+        Some(name) => Err(format!(
+            "`{name}` is below [peers], where each line is a node. If it is an option, move it above [peers]"
+        )),
+        None => Ok(()),
+    }
 }
 
 /// The options of TLS in `text`, which is the content of `file`. They apply to the addresses in `[peers]`.

@@ -355,6 +355,7 @@ fn read(directory: &Path) -> anyhow::Result<(PathBuf, Description)> {
         }
         Err(error) => return Err(error).with_context(|| format!("cannot read {}", file.display())),
     };
+    paxos_kv::client::file::check_peers(&text).map_err(|why| anyhow::anyhow!("{}: {why}", file.display()))?;
     let description =
         toml::from_str(&text).with_context(|| format!("{} does not describe a cluster", file.display()))?;
     Ok((file, description))

@@ -41,6 +41,10 @@ pub(super) fn explained_with_name(error: io::Error, own: &Files, other: &str, na
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
             format!("{other} does not use TLS: start it with certificates, or connect without them")
         }
+        Error::InvalidMessage(InvalidMessage::InvalidServerName)
+        | Error::PeerMisbehaved(PeerMisbehaved::ServerNameMustContainOneHostName) => format!(
+            "{other} has sent an invalid server name (SNI). It must be one host name without a port: check the proxy, if there is one"
+        ),
         Error::PeerIncompatible(why) => format!("{other} {}", incompatible(why)),
         error => error.to_string(),
     })

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use paxos_kv::client::file::tls_options;
+use paxos_kv::client::file::{check_peers, tls_options};
 use paxos_node::TlsOptions;
 use paxos_text::{MAX_TEXT, read_file};
 use serde::{Deserialize, de::IgnoredAny};
@@ -128,6 +128,7 @@ pub(super) fn members(given: Vec<Member>, written: &BTreeMap<String, String>) ->
 /// Reads a configuration file. If it describes a local cluster, the options of `paxos cluster` are in a second file.
 pub(crate) fn read(file: &Path) -> Result<Written, String> {
     let text = read_file(file, MAX_TEXT).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
+    check_peers(&text).map_err(|why| format!("{}: {why}", file.display()))?;
     let mut written: Written = toml::from_str(&text)
         .map_err(|error| format!("{} is not a valid configuration file: {error}", file.display()))?;
     let of_clients = written.client_cert_auth.filter(|_| written.machine.as_deref() != Some(COORDINATION));
@@ -152,4 +153,27 @@ pub(crate) fn read(file: &Path) -> Result<Written, String> {
         election: options.election.or(written.election),
         ..written
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::cluster::LocalCluster;
+
+    #[test]
+    fn an_option_below_the_peers_is_named_with_its_right_place() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join(DESCRIPTION);
+        for (name, value) in [("leases", "true"), ("heartbeat", "'50ms'")] {
+            fs::write(&file, format!("cluster = 'shop'\n[peers]\nn1 = '127.0.0.1:7001'\n{name} = {value}\n")).unwrap();
+            let of_node = read(&file).err().unwrap();
+            let of_client = paxos_kv::client::file::read(&file).err().unwrap().to_string();
+            let of_cluster = format!("{:#}", LocalCluster::open(directory.path()).err().unwrap());
+            for error in [of_node, of_client, of_cluster] {
+                assert!(error.contains(&format!("`{name}` is below")) && error.ends_with("above [peers]"), "{error}");
+            }
+        }
+    }
 }
