@@ -51,9 +51,8 @@ impl Results {
     fn with_other_leader(&self, cell @ Cell { contender, setting, .. }: &Cell) -> Option<Cell> {
         let typed = self.changed_keys();
         // As with `--set leader=`, the faults of a scenario follow the leader. Those of the user come first, and stay.
-        let has_schedule = typed.contains(&"faults") || self.options.contains(" --schedule ");
         let slow = typed.iter().filter(|key| key.starts_with("slow-")).count();
-        let own = if has_schedule { setting.faults.len() } else { slow.min(setting.faults.len()) };
+        let own = if self.has_own_faults() { setting.faults.len() } else { slow.min(setting.faults.len()) };
         let leaders = setting.leaders(contender, &setting.faults[..own]);
         let (present, _) = leaders.iter().find(|(_, node)| *node == setting.leader)?;
         let (_, leader) = *leaders.iter().find(|(rank, _)| rank != present)?;

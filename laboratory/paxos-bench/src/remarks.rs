@@ -14,7 +14,7 @@ impl Results {
         let (workload, has_leader) = (&setting.workload, contender.protocol.has_leader());
         let changed = self.changed_keys();
         let mut all: Vec<Remark> = point.cell.ignoring(&changed).into_iter().map(|it| (it, String::new())).collect();
-        if self.options.contains(" --schedule ") || changed.contains(&"faults") {
+        if self.has_own_faults() {
             all.extend(point.cell.idle_faults().map(|it| (it, String::new())));
         }
         let mut remark =

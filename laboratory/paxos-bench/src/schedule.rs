@@ -57,7 +57,7 @@ impl Setting {
     /// # Ok::<(), String>(())
     /// ```
     pub fn failing(&self, text: &str) -> Result<Self, String> {
-        let planned = lines::read(text)
+        let planned = lines::read(text)?
             .into_iter()
             .map(|(number, words)| self.planned(&words).map_err(|why| format!("line {number}: {why}")));
         Ok(Self { faults: planned.collect::<Result<_, _>>()?, ..self.clone() })

@@ -7,12 +7,13 @@ use crate::{Arrivals, Backend, Cell, Measured, Reads, Region, Results, Setting, 
 impl Results {
     /// A sentence for each part of the set-up. If the rows differ in a part, each of its sentences names its rows.
     pub fn setup(&self) -> Vec<String> {
-        let parts: [Part<'_>; 5] = [
+        let parts: [Part<'_>; 6] = [
             ("Nodes", &|cell| Some(nodes(&cell.setting, &self.backend))),
             ("Leader", &leader),
             ("Clients", &|cell| Some(clients(cell))),
             ("Reads", &reads),
             ("Variant", &variant),
+            ("Faults", &|cell| faults(cell).filter(|_| self.has_own_faults())),
         ];
         let mut lines = Vec::new();
         for (name, text_of) in parts {
@@ -33,6 +34,11 @@ impl Results {
             }));
         }
         lines
+    }
+
+    /// Whether the user has replaced the faults of the scenario.
+    pub(crate) fn has_own_faults(&self) -> bool {
+        self.options.contains(" --schedule ") || self.changed_keys().contains(&"faults")
     }
 
     /// The name of a point in a table.
@@ -126,6 +132,12 @@ fn reads(Cell { contender, setting, .. }: &Cell) -> Option<String> {
         _ => "a node answers after a quorum has confirmed that its state is current",
     };
     (0.0 < setting.workload.reads).then(|| how.to_owned())
+}
+
+/// The faults as they were understood, in the words of a schedule.
+fn faults(Cell { setting, .. }: &Cell) -> Option<String> {
+    let lines: Vec<_> = setting.faults.iter().map(|(at, fault)| format!("{} {fault}", shown(*at))).collect();
+    (!lines.is_empty()).then(|| lines.join("; "))
 }
 
 /// What the name of a protocol means, if its leader does not simply ask all nodes.

@@ -7,6 +7,10 @@ pub(super) type Row = (usize, Vec<String>);
 
 /// The lines with fields, without titles and empty columns.
 pub(super) fn rows(text: &str) -> Result<Vec<Row>, String> {
+    let broken = paxos_text::lines(text).find_map(|(number, line)| Some((number, error_cell(line)?)));
+    if let Some((number, cell)) = broken {
+        return Err(format!("line {number}: {cell} {ERROR_CELL}"));
+    }
     let lines = lines(text);
     let separates = |mark: &u8| lines.len() <= 2 * lines.iter().filter(|(_, line)| has(line, (*mark).into())).count();
     let separator = [b';', b'|', b'\t', b','].into_iter().find(separates).unwrap_or(b' ');
@@ -36,6 +40,18 @@ pub(super) fn is_header(fields: &[String]) -> bool {
 /// Whether a field means "no time" if it stands where a time belongs.
 pub(crate) fn is_blank(field: &str) -> bool {
     DASHES.contains(&field) || ["x", "n/a", "#n/a", "na", "nan", "null"].iter().any(|it| it.eq_ignore_ascii_case(field))
+}
+
+/// The error of a spreadsheet with which `text` begins, such as `#REF!`, `#N/A` or `#####`. It looks like a comment. Each
+/// language has its own errors, so only their form counts: capitals, with a mark or as a whole field.
+pub(crate) fn error_cell(text: &str) -> Option<&str> {
+    let end = text.find([',', ';', '|', '\t', '"', ' ']).unwrap_or(text.len());
+    let (cell, rest) = text.split_at(end);
+    let name = cell.strip_prefix('#').filter(|name| !name.is_empty())?;
+    let has_capitals = !name.starts_with(|letter: char| letter.is_ascii_digit()) && !name.contains(char::is_lowercase);
+    let has_mark = name.ends_with(['!', '?']) || name.contains('/');
+    let is_field = !rest.is_empty() && !rest.starts_with(' ');
+    (has_capitals && (has_mark || is_field)).then_some(cell)
 }
 
 /// Whether a field is a name if it stands where a name belongs. There, `NA` can be North America.
@@ -150,4 +166,7 @@ fn without_markup(field: &str) -> String {
     text.strip_prefix('[').and_then(|link| link.split_once("](")).map_or(text, |(text, _)| text).trim().to_owned()
 }
 
+/// What to say after an [`error_cell`].
+pub(crate) const ERROR_CELL: &str =
+    "looks like an error of a spreadsheet: repair the cell, or begin a comment with # and a space";
 const DASHES: [&str; 5] = ["", "-", "--", "–", "—"];

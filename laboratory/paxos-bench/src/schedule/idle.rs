@@ -10,7 +10,7 @@ use crate::{Cell, Costs, Fault, Flaw, Setting, Time, flaw::Harm};
 impl Cell {
     /// A sentence for each line without an effect in the schedule from which this point has its faults.
     pub fn idle_lines(&self, schedule: &str) -> Vec<String> {
-        let lines = lines::read(schedule);
+        let lines = lines::read(schedule).unwrap_or_default(); // the point has its faults, so the text is valid
         // `slow-disk` and `slow-node` put their faults before those of a schedule.
         let first = self.setting.faults.len().saturating_sub(lines.len());
         let sentence = |(nth, why): (usize, String)| {

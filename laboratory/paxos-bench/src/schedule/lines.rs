@@ -1,12 +1,14 @@
 //! Splits a schedule into words, as a person or a spreadsheet has written it.
 
 use crate::{
-    place::fields::{is_blank, split},
+    place::fields::{ERROR_CELL, error_cell, is_blank, split},
     units::{node, time, time_unit},
 };
 
 /// The number and the words of each line with a fault. The time is the first word, and a number has its unit.
-pub(super) fn read(text: &str) -> Vec<(usize, Vec<String>)> {
+///
+/// The error names a line that could be both a comment and a part of a fault.
+pub(super) fn read(text: &str) -> Result<Vec<(usize, Vec<String>)>, String> {
     let is_rule = |line: &str| line.chars().all(|letter| "-+|:= ".contains(letter));
     let lines = paxos_text::lines(text)
         .filter(|(_, line)| !is_rule(line) && !line.starts_with("sep=") && !line.starts_with("```"));
@@ -16,11 +18,30 @@ pub(super) fn read(text: &str) -> Vec<(usize, Vec<String>)> {
         |words: Vec<String>| words.first().is_some_and(|it| is_number(it)) || words.iter().any(|it| time(it).is_some());
     let above = lines.iter().take_while(|(_, line)| !has_time(words(line)));
     let header = above.filter_map(|(number, line)| Some((*number, Header::of(line)?))).last();
+    for (number, line) in &lines {
+        let above = header.as_ref().filter(|(first, _)| first < number).map(|(_, header)| header);
+        check_comment(line, above).map_err(|why| format!("line {number}: {why}"))?;
+    }
     let rows = lines.iter().filter(|(number, _)| header.as_ref().is_none_or(|(first, _)| first < number));
     let row = |(number, line): &(usize, &str)| {
         (*number, header.as_ref().map_or_else(|| words(line), |(_, header)| header.words(line)))
     };
-    rows.map(row).filter(|(_, words)| !words.is_empty()).collect()
+    Ok(rows.map(row).filter(|(_, words)| !words.is_empty()).collect())
+}
+
+/// Refuses a line in which `#` may begin a cell instead of a comment.
+fn check_comment(line: &str, header: Option<&Header>) -> Result<(), String> {
+    // In a table, a comment in one column does not hide the later columns.
+    let is_row = header.is_some_and(|header| header.separates(line));
+    let mut marks = line.match_indices('#').take(if is_row && !line.starts_with('#') { usize::MAX } else { 1 });
+    if let Some(cell) = marks.find_map(|(at, _)| error_cell(&line[at..])) {
+        return Err(format!("{cell} {ERROR_CELL}"));
+    }
+    let has_index = is_row && header.is_some_and(|header| header.columns[0].0 == Column::Unused);
+    if has_index && line.strip_prefix('#').is_some_and(is_number) {
+        return Err("# can begin the number of this row, or a comment: remove it, or write a space after it".into());
+    }
+    Ok(())
 }
 
 /// The header of a table.
@@ -72,6 +93,10 @@ impl Header {
         let is_fault = words(line).iter().any(|word| super::FAULTS.iter().any(|(form, ..)| form == word));
         let is_header = !is_comment && !is_fault && 1 < names.len() && !names.iter().any(|name| is_number(name));
         is_header.then_some(Self { separator, columns, unit })
+    }
+
+    fn separates(&self, line: &str) -> bool {
+        self.separator.is_some_and(|mark| line.as_bytes().contains(&mark))
     }
 
     fn words(&self, line: &str) -> Vec<String> {

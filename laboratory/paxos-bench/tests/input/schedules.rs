@@ -24,6 +24,7 @@ fn all_forms_give_the_same_faults() {
         ",node,fault,time_ms\n0,2,crash,500\n1,2,restart,1500\n2,1 3,cut,2000",
         "\ttime\tfault\n0\t500ms\tcrash 2\n1\t1500ms\trestart 2\n2\t2s\tcut 1 3",
         "```csv\ntime,fault,node,peer,Remarks\n500ms,crash,2.0,NaN,ok\n1.5s,restart,2.0,-\n2s,cut,1.0,3.0\n```",
+        "#####\n#TODO: more\n# REF!\n#1s crash 1\n500ms crash 2 #first, then\n1.5s restart 2\n2s cut 1 3",
         "#,when,what\n1,500ms,crash 2\n2,1500ms,restart 2\n3,2s,cut 1 3",
         "time/ms fault\n500 crash 2\n1500 restart 2\n2s cut 1 3",
         "| time | fault |\n|--|--|\n| 500 ms | `crash 2` |\n| 1.5 s | restart 2 |\n| 2 s | cut 1–3 |",
@@ -70,6 +71,12 @@ fn an_error_names_its_line_and_its_cause() {
         ("2,1s,crash,2", r#"line 1: invalid time "2""#),
         ("1s crash 2\n+1s restart", r#"line 2: invalid time "+1s""#),
         ("1s", r#"line 1: invalid fault "1s": expected a time and a fault"#),
+        ("time (ms),fault,node\n#REF!,crash,1\n900,heal", "line 2: #REF! looks like an error of a spreadsheet"),
+        ("time;fault\n1s;heal\n#NV;crash 1", "line 3: #NV looks like"),
+        ("#####,crash,1\n1s,heal", "line 1: ##### looks like"),
+        ("1s crash 2\n2s restart #DIV/0!", "line 2: #DIV/0! looks like"),
+        ("time,fault,note,node\n1s,restart,see #1,#N/A", "line 2: #N/A looks like"),
+        ("no,time,fault\n#1,1s,crash 2\n2,2s,restart", "line 2: # can begin the number of this row"),
         ("1s heal\n4100ms heal", "line 2: at 4100ms the run is over"),
     ] {
         let found = faults(lines).expect_err(lines);
@@ -120,6 +127,20 @@ fn the_table_and_the_json_name_a_fault_without_an_effect() {
     let sentence = "Ignores a fault `replace 2`, because n2 is running";
     assert!(experiment.table(false).contains(sentence));
     assert!(experiment.to_json(false)["warnings"].to_string().contains(sentence));
+}
+
+#[test]
+fn the_table_has_the_faults_as_they_were_understood() {
+    let table = measured("time (ms);fault;node\n500;Crash;n2\n1500;restart;-").table(false);
+    assert!(table.contains("\nFaults: 500ms crash 2; 1.5s restart.\n"), "{table}");
+}
+
+#[test]
+fn a_file_of_round_trips_loses_no_row_with_an_error_cell() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "Oslo,Rome,22\n#REF!,Lima,202\n").unwrap();
+    let error = Setting::default().with(&format!("network={}", file.path().display())).unwrap_err();
+    assert!(error.contains("line 2: #REF! looks like"), "{error}");
 }
 
 /// With one node of three, no write is answered. With two, each write needs two syncs instead of three.
