@@ -7,9 +7,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 use paxos_server::{
     Key, Protocol, Tls,
-    cluster::{
-        Events, LocalCluster, MAX_NODES, NodeEvent, Restarter, Supervisor, has_disagreed, has_old_copy, is_port_taken,
-    },
+    cluster::{Cause, Events, LocalCluster, MAX_NODES, NodeEvent, Restarter, Supervisor},
     lines::on_stdout,
     tls::NodeFlags,
     tools::command_line::{STORE_DIRECTORY, any_case, cluster_directory, needs_leader, protocols},
@@ -257,7 +255,7 @@ impl Cluster {
                 let text = format!("{node} was stopped on purpose, and stays down");
                 self.tell("stopped on purpose", json!({ "node": node.to_string() }), &text);
             }
-            NodeEvent::MustStayDown { node, why } if has_old_copy(why) || has_disagreed(why) => {
+            NodeEvent::MustStayDown { node, why } if cluster.cause(*node) != Cause::NoRecovery => {
                 let text = format!("{node} has stopped, and is not restarted: {why}");
                 self.tell("stays away", json!({ "node": node.to_string(), "why": why }), &text);
             }
@@ -272,7 +270,7 @@ impl Cluster {
             }
             NodeEvent::Failed { node, status, why, times } => {
                 // If another program uses the port of the node, only the user can free it.
-                let advice = (HOPELESS <= *times && is_port_taken(why)).then(|| {
+                let advice = (HOPELESS <= *times && cluster.cause(*node) == Cause::PortTaken).then(|| {
                     let (address, file) = (cluster.members[node], cluster.description());
                     format!(
                         "another program uses {address}: end that program, or stop this cluster and change the address \

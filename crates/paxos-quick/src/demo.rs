@@ -7,7 +7,7 @@ use std::process::{ExitCode, ExitStatus};
 
 use anyhow::anyhow;
 use paxos_process::NodeId;
-use paxos_server::cluster::{Interrupted, is_port_taken};
+use paxos_server::cluster::{Cause, Interrupted};
 
 use crate::output::{Directory, on_stderr};
 
@@ -71,10 +71,9 @@ fn is_started(ready: anyhow::Result<()>) -> anyhow::Result<bool> {
     }
 }
 
-/// The error for a node that has ended by itself. `last_words` is the end of its log, and shows whether another program
-/// uses its port.
-fn ended(node: NodeId, status: ExitStatus, last_words: &str) -> anyhow::Error {
-    if is_port_taken(last_words) {
+/// The error for a node that has ended by itself. `last_words` is the end of its log.
+fn ended(node: NodeId, status: ExitStatus, cause: Cause, last_words: &str) -> anyhow::Error {
+    if cause == Cause::PortTaken {
         return anyhow::Error::msg(PORT_TAKEN);
     }
     anyhow!("{node} ended unexpectedly ({status}): {}", last_words.trim())

@@ -14,7 +14,7 @@ use std::{
 use paxos_kv::members::Goal;
 use paxos_process::NodeId;
 use paxos_quick::flags::torture::Fault;
-use paxos_server::cluster::{Event, Supervisor, is_port_taken};
+use paxos_server::cluster::{Cause, Event, Supervisor};
 use rand::RngExt;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
@@ -282,7 +282,7 @@ impl Nemesis {
             self.down.remove(&node);
             return Ok(());
         }
-        if failed && is_port_taken(&words) {
+        if failed && self.supervisor.cluster.cause(node) == Cause::PortTaken {
             return Ok(()); // another program uses the port for a moment
         }
         if failed && self.failing.contains(&node) && words.contains("injected by --disk-faults") {

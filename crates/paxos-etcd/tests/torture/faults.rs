@@ -12,7 +12,7 @@ use paxos_coordination::api::{Empty, StatusResponse};
 use paxos_node::free_addresses;
 use paxos_process::{NodeId, NodeSet};
 use paxos_server::{
-    cluster::{Event, Events, LocalCluster, Supervisor, has_old_copy, is_port_taken},
+    cluster::{Cause, Event, Events, LocalCluster, Supervisor},
     etcd::MACHINE,
 };
 use paxos_testbed::Deadline;
@@ -167,14 +167,18 @@ impl Cluster {
             while let Some(event) = self.supervisor.next_event(Instant::now()).unwrap() {
                 let Event::Ended { node, status } = event else { continue };
                 let words = self.supervisor.cluster.last_words(node);
-                if has_old_copy(&words) && self.old_copy.take_if(|copied| *copied == node).is_some() {
+                let cause = self.supervisor.cluster.cause(node);
+                if cause == Cause::OldCopy && self.old_copy.take_if(|copied| *copied == node).is_some() {
                     continue;
                 }
                 if status.success() && !NODES.contains(node) {
                     continue; // it was removed
                 }
                 // Another test can use a port for a moment.
-                assert!(is_port_taken(&words) || words.contains("cannot serve clients"), "{node}: {status}: {words}");
+                assert!(
+                    cause == Cause::PortTaken || words.contains("cannot serve clients"),
+                    "{node}: {status}: {words}"
+                );
                 self.start_node(node);
             }
         }

@@ -18,7 +18,7 @@ use paxos_node::free_addresses;
 use paxos_process::NodeId;
 use paxos_server::{
     Decree, args,
-    cluster::{Event, Events, Supervisor},
+    cluster::{Cause, Event, Events, Supervisor},
 };
 use paxos_text::{lines, read};
 use serde_json::Value;
@@ -126,7 +126,7 @@ struct Run {
     nodes: Supervisor<Cluster>,
     answers: Receiver<Answer>,
     /// The lines of each node's log that are not events. If the node ends by itself, they contain the reason.
-    errors: BTreeMap<NodeId, String>,
+    errors: BTreeMap<NodeId, (Cause, String)>,
     tally: Tally,
     screen: Screen,
 }
@@ -269,14 +269,20 @@ impl Run {
             None | Some(Event::Ready { .. }) => {}
             Some(Event::Interrupted) => return Err(Interrupted.into()),
             Some(Event::Printed { node, line: Value::String(line), .. }) => {
-                *self.errors.entry(node).or_default() += &(line + "\n");
+                self.errors.entry(node).or_default().1 += &(line + "\n");
+            }
+            Some(Event::Printed { node, line, .. }) if line.get("cause").is_some() => {
+                let (cause, words) = self.errors.entry(node).or_default();
+                *cause = Cause::in_line(&line);
+                words.extend([line["message"].as_str().unwrap_or_default(), "\n"]);
             }
             Some(Event::Printed { node, process, line }) => {
                 self.screen.event(node, &line)?;
                 self.tally.logged(node, process, &line);
             }
             Some(Event::Ended { node, status }) => {
-                return Err(ended(node, status, &self.errors.remove(&node).unwrap_or_default()));
+                let (cause, words) = self.errors.remove(&node).unwrap_or_default();
+                return Err(ended(node, status, cause, &words));
             }
         }
         Ok(())

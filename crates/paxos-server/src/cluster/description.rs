@@ -32,6 +32,7 @@ use paxos_text::{MAX_TEXT, read_file};
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::Cause;
 use super::Nodes;
 use crate::{
     Protocol,
@@ -268,16 +269,23 @@ impl LocalCluster {
 
     /// The message of the last line in the log file of a node. A process that has ended before can have written it.
     pub fn last_words(&self, id: NodeId) -> String {
+        let last = self.last_line(id).unwrap_or_else(|error| format!("cannot read its log: {error}"));
+        let line: Value = serde_json::from_str(&last).unwrap_or_default();
+        line["message"].as_str().unwrap_or(&last).to_owned()
+    }
+
+    /// The cause in the same line as the [last words](Self::last_words).
+    pub fn cause(&self, id: NodeId) -> Cause {
+        let line = self.last_line(id).ok().and_then(|last| serde_json::from_str(&last).ok());
+        Cause::in_line(&line.unwrap_or_default())
+    }
+
+    fn last_line(&self, id: NodeId) -> io::Result<String> {
         let bytes = match fs::read(self.log(id)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                return format!("cannot read its log: {error}");
-            }
-            read => read.unwrap_or_default(),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            read => read?,
         };
-        let text = String::from_utf8_lossy(&bytes);
-        let last = text.lines().next_back().unwrap_or("its log is empty");
-        let line: Value = serde_json::from_str(last).unwrap_or_default();
-        line["message"].as_str().unwrap_or(last).to_owned()
+        Ok(String::from_utf8_lossy(&bytes).lines().next_back().unwrap_or("its log is empty").to_owned())
     }
 
     /// The identity of a node, as it is stored with its data.

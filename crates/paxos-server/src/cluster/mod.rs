@@ -27,8 +27,9 @@
 //! 1. `description.rs` has the directory of a cluster with its file `cluster.toml`, and `creation.rs` creates it.
 //! 2. `process.rs` starts and ends one process.
 //! 3. `supervisor.rs` starts and ends the processes of a cluster.
-//! 4. `restarter.rs` decides which nodes are started again, and when.
+//! 4. `restarter.rs` decides which nodes are started again, and when. `cause.rs` tells it why a node has ended.
 
+mod cause;
 mod creation;
 mod description;
 mod process;
@@ -39,7 +40,7 @@ use std::path::Path;
 
 use crate::{Protocol, StateMachine, os::lines::on_stderr};
 
-pub use crate::data::disagreement::has_disagreed;
+pub use crate::{data::disagreement::has_disagreed, os::cause::Cause};
 pub use creation::{MAX_NODES, is_empty};
 pub use description::LocalCluster;
 pub(crate) use description::{DESCRIPTION, OPTIONS, description_at};

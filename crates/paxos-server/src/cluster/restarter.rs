@@ -12,7 +12,7 @@ use anyhow::bail;
 use paxos_process::NodeId;
 use serde_json::Value;
 
-use super::{Event, Supervisor, has_disagreed, has_old_copy, must_stay_down};
+use super::{Event, Supervisor};
 use crate::os::lines::on_stderr;
 
 /// A running cluster, whose nodes are started again when they fail.
@@ -45,8 +45,8 @@ pub enum NodeEvent {
     },
     /// The user has stopped this node, or has [removed](super::LocalCluster::removed) it. It stays down.
     Stopped(NodeId),
-    /// A node [disagrees](has_disagreed) with the others, has an [old copy](has_old_copy) of its data, or has lost them and
-    /// its protocol has no recovery rule. It stays down.
+    /// A node disagrees with the others, has an old copy of its data, or has lost them and its protocol has no recovery rule.
+    /// It stays down. [`LocalCluster::cause`](super::LocalCluster::cause) says which of these it is.
     MustStayDown {
         /// The node.
         node: NodeId,
@@ -154,7 +154,7 @@ impl Restarter {
             Some(_) => why(),
             None => String::new(),
         };
-        if must_stay_down(&why) || has_old_copy(&why) || has_disagreed(&why) {
+        if status.code().is_some() && self.supervisor.cluster.cause(node).is_final() {
             return Ok(NodeEvent::MustStayDown { node, why });
         }
         let before = self.down.remove(&node);

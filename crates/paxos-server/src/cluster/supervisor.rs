@@ -264,20 +264,18 @@ impl<N: Nodes> Supervisor<N> {
     }
 }
 
-/// Whether the last log line of a node reports that another program uses its port. The exit code does not show this
-/// reason, so this function searches for the text that `paxos node` prints.
+/// Whether the last words of a node up to 0.5.0 mean [`PortTaken`](super::Cause::PortTaken). [`LocalCluster::cause`] works
+/// with all versions.
 pub fn is_port_taken(last_words: &str) -> bool {
     last_words.contains("cannot listen on")
 }
 
-/// Whether the last log line of a node reports that the node has lost its data, and that its protocol has no recovery
-/// rule for this. The text comes from `options/advice.rs`, and from `MUST_STAY_DOWN` in
-/// `program/basic.rs`.
+/// The same for [`NoRecovery`](super::Cause::NoRecovery).
 pub fn must_stay_down(last_words: &str) -> bool {
     last_words.contains("must stay down permanently")
 }
 
-/// Whether the last log line of a node reports that its data are an old copy. The text comes from `OldCopy` of `paxos-node`.
+/// The same for [`OldCopy`](super::Cause::OldCopy).
 pub fn has_old_copy(last_words: &str) -> bool {
     last_words.contains("has an old copy of its data")
 }

@@ -53,14 +53,14 @@ impl Evidence {
     }
 }
 
-/// Whether the last log line of a node reports that it disagrees with other nodes about what is chosen. Its directory may
-/// then have the only copy of acknowledged writes.
+/// Whether the last words of a node up to 0.5.0 mean [`Disagreement`](crate::cluster::Cause::Disagreement).
+/// [`LocalCluster::cause`](crate::cluster::LocalCluster::cause) works with all versions.
 pub fn has_disagreed(last_words: &str) -> bool {
     last_words.contains(ONLY_COPY)
 }
 
 /// Whether a panic with this message reports that the nodes contradict each other.
-fn is_disagreement(message: &str) -> bool {
+pub(crate) fn is_disagreement(message: &str) -> bool {
     message.split_once(": ").is_some_and(|(name, _)| INVARIANTS.contains(&name))
 }
 

@@ -9,6 +9,7 @@ use tokio::sync::oneshot;
 
 use crate::{
     NodeError,
+    cluster::Cause,
     node::{recovery::Recovery, settings::Settings},
     operator::wire::WireAsk,
 };
@@ -37,6 +38,9 @@ pub(crate) trait Owner: Send + Sync {
     fn before_stop(&self, stop: Box<dyn FnOnce() + Send>) {
         stop();
     }
+
+    /// The node is about to fail for a cause that its [`NodeError`] shows only in words.
+    fn fails(&self, _cause: Cause) {}
 
     /// Further metrics, in the text format of Prometheus.
     fn metrics(&self) -> Option<String> {

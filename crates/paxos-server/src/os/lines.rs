@@ -10,7 +10,7 @@ use std::{
     fmt::Display,
     io::{self, Write},
     sync::{
-        LazyLock,
+        LazyLock, OnceLock,
         atomic::{AtomicBool, Ordering::Relaxed},
         mpsc::{RecvTimeoutError, SyncSender, TrySendError, sync_channel},
     },
@@ -24,7 +24,7 @@ use tracing_subscriber::fmt::{
     time::{FormatTime as _, SystemTime},
 };
 
-use crate::os::threads::spawn;
+use crate::os::{cause::Cause, threads::spawn};
 
 /// Prints a line on stderr, after all earlier lines of the log, and waits up to 5 seconds until it is written. The
 /// program can end right after this line, and the line is often the only explanation. A line that is not written in
@@ -44,12 +44,18 @@ pub(crate) fn set_json(is_json: bool) {
     IS_JSON.store(is_json, Relaxed);
 }
 
-/// Returns a line of the log with this text, with the same fields as the other lines.
+/// Notes why this process ends, for its last line. The first cause counts.
+pub(crate) fn set_cause(cause: Cause) {
+    let _ = CAUSE.set(cause);
+}
+
+/// Returns a line of the log with this text, with the same fields as the other lines, and with the cause.
 fn in_json(text: &str) -> Value {
     let mut timestamp = String::new();
     let _ = SystemTime.format_time(&mut Writer::new(&mut timestamp)); // never fails for a `String`
     let message = text.strip_prefix("error: ").unwrap_or(text);
-    json!({ "timestamp": timestamp, "level": "ERROR", "message": message, "target": "paxos::node" })
+    let cause = CAUSE.get().copied().unwrap_or_default();
+    json!({ "timestamp": timestamp, "level": "ERROR", "message": message, "target": "paxos::node", "cause": cause })
 }
 
 /// Prints a line on stdout, and waits up to 5 seconds until it is written. A line that is not written in this time may
@@ -75,6 +81,7 @@ impl Write for Log {
 }
 
 static IS_JSON: AtomicBool = AtomicBool::new(false);
+static CAUSE: OnceLock<Cause> = OnceLock::new();
 static STDERR: LazyLock<Lines> = LazyLock::new(|| Lines::to(io::stderr()));
 static STDOUT: LazyLock<Lines> = LazyLock::new(|| Lines::to(io::stdout()));
 

@@ -15,7 +15,8 @@ use serde_json::json;
 
 use crate::{
     LogFormat, NodeError,
-    data::members_file::MEMBERS,
+    cluster::Cause,
+    data::{disagreement::is_disagreement, members_file::MEMBERS},
     node::{
         owner::{Access, Owner, Ready},
         settings::Settings,
@@ -60,7 +61,10 @@ impl Flags {
                 let stopping = Stopping::listen(with_stdin)?;
                 let owner = Arc::new(Program { id, format, serve });
                 let evidence = settings.evidence();
-                ending::at_a_panic_with(Box::new(move |message| evidence.secure(message)));
+                ending::at_a_panic_with(Box::new(move |message| {
+                    note_panic(message);
+                    evidence.secure(message)
+                }));
                 run(Host { settings, stopping, owner }, &given)
             }
             Err(error @ (NodeError::Removed | NodeError::Panicked(_) | NodeError::Disk(_))) => Err(error),
@@ -70,9 +74,22 @@ impl Flags {
         match ended {
             Ok(()) | Err(NodeError::Stopped) => {}
             Err(NodeError::Removed) => logging::say_removed(id, format),
-            Err(error) => return Err(error.into()),
+            Err(error) => {
+                match &error {
+                    NodeError::OldCopy(_) => lines::set_cause(Cause::OldCopy),
+                    NodeError::Panicked(message) => note_panic(message),
+                    _ => {}
+                }
+                return Err(error.into());
+            }
         }
         Ok(ExitCode::SUCCESS)
+    }
+}
+
+fn note_panic(message: &str) {
+    if is_disagreement(message) {
+        lines::set_cause(Cause::Disagreement);
     }
 }
 
@@ -125,6 +142,10 @@ impl Owner for Program {
             Some(serve) => serve.before_stop(stop),
             None => stop(),
         }
+    }
+
+    fn fails(&self, cause: Cause) {
+        lines::set_cause(cause);
     }
 
     fn metrics(&self) -> Option<String> {

@@ -57,9 +57,21 @@ impl Host {
             config.listen.or_else(|| listen_address::at(*id, own, peers, &self.stopping, || self.owner.waits()));
         let listen = listen.ok_or(NodeError::Stopped)?;
         if cluster::is_empty(data) {
-            TcpListener::bind(listen).map_err(|error| NodeError::listen(listen, &error))?;
+            TcpListener::bind(listen).map_err(|error| self.cannot_listen(listen, &error))?;
         }
         Ok(listen)
+    }
+
+    fn cannot_listen(&self, address: SocketAddr, error: &std::io::Error) -> NodeError {
+        self.owner.fails(cluster::Cause::PortTaken);
+        NodeError::listen(address, error)
+    }
+
+    /// The node is about to fail because it has no usable data. That is final if its protocol has no recovery rule.
+    pub(super) fn has_lost_its_data(&self) {
+        if !self.settings.protocol.recalls() {
+            self.owner.fails(cluster::Cause::NoRecovery);
+        }
     }
 
     /// Runs the process until it is stopped or removed, or until a peer shows that the node has lost its data. `begun` gets
@@ -87,7 +99,7 @@ impl Host {
             warn!(target: "paxos::node", node = %id, ?faults, "disk faults are injected, as requested");
         }
         let node = Node::start_among(peers, config, process, records, Faulty::new(store, faults), observer)
-            .map_err(|error| NodeError::listen(listen, &error))?;
+            .map_err(|error| self.cannot_listen(listen, &error))?;
         let address = node.address();
         let handle = node.handle();
         let server = begun(handle.clone());

@@ -92,7 +92,7 @@ impl Life {
                 match start(&self.options, &self.disk, &self.answers) {
                     Step::Found(run) | Step::Resume(run) | Step::Join(run) => break (run, make(node, run.first)),
                     Step::Recover(run) => break (run, without_memory(node, make(node, run.first))),
-                    Step::Refuse(refusal) => return Err(refused(&self.host.settings, refusal)),
+                    Step::Refuse(refusal) => return Err(refused(&self.host, refusal)),
                     Step::Wait(why) => {
                         self.leader.as_mut().expect("a node waits only for the leader").wait(&self.host, &why)?;
                         self.answers.leader.clear();
@@ -102,7 +102,7 @@ impl Life {
                     Step::AskLeader(question, guide) => self.ask_leader(question, guide.as_ref())?,
                     Step::Open(plan) => {
                         let listen = self.prepare(&plan)?;
-                        let log = OpenLog::<R>::open(&self.host.settings, plan.beginning)?;
+                        let log = OpenLog::<R>::open(&self.host, plan.beginning)?;
                         self.answers.opened = Some(log.content());
                         opened = Some((log, listen));
                     }
@@ -112,11 +112,11 @@ impl Life {
             let end = self.host.run_once(run, process, log, listen)?;
             match after_run(&self.options, &run, end) {
                 Next::Exit => return Ok(()),
-                Next::Refuse(refusal) => return Err(refused(&self.host.settings, refusal)),
+                Next::Refuse(refusal) => return Err(refused(&self.host, refusal)),
                 Next::MarkSecondCluster(why) => return Err(self.mark_second_cluster(why)),
                 Next::Recover(why) => self.note_loss(&why),
                 Next::RemoveLog(peer) => {
-                    let is_removed = OpenLog::<R>::remove_if_unused(&self.host.settings)?;
+                    let is_removed = OpenLog::<R>::remove_if_unused(&self.host)?;
                     self.answers.note_contradiction(peer, is_removed);
                 }
             }
@@ -187,7 +187,7 @@ impl Life {
         if let Err(error) = marks::write(&settings.data, marks::SECOND_CLUSTER, &why) {
             warn!(target: "paxos::node", node = %settings.id, %error, "the data directory cannot be marked as a second cluster");
         }
-        refused(settings, Refusal::SecondCluster(why))
+        refused(&self.host, Refusal::SecondCluster(why))
     }
 
     /// Adds what the peers and the protocol say about an error.

@@ -7,10 +7,7 @@ use paxos_host::start::{Opened, data::Records};
 use paxos_node::{Beginning, KnownNodes, NodeData};
 
 use crate::{
-    NodeError,
-    node::{settings::Settings, target::target},
-    operator::readiness::last_write,
-    options::advice::advised,
+    NodeError, node::target::target, operator::readiness::last_write, options::advice::advised, start::host::Host,
 };
 
 /// An open log, with the traces of earlier runs that this run will overwrite.
@@ -23,11 +20,17 @@ pub(super) struct OpenLog<R: StoreNode> {
 }
 
 impl<R: StoreNode> OpenLog<R> {
-    pub(super) fn open(settings: &Settings, beginning: Beginning) -> Result<Self, NodeError> {
+    pub(super) fn open(host: &Host, beginning: Beginning) -> Result<Self, NodeError> {
+        let settings = &host.settings;
         settings.expect_data()?; // a disk can go away while the node waits for peers or for a name server
         let last_write = last_write(&settings.data);
         let mut data = NodeData::open_with(&settings.data, settings.identity(), beginning, Self::begins_recovery)
-            .map_err(|error| advised(error, settings.protocol, settings.id, &settings.data, &target(settings, None)))?;
+            .map_err(|error| advised(error, settings.protocol, settings.id, &settings.data, &target(settings, None)))
+            .inspect_err(|error| {
+                if let NodeError::DamagedData(_) = error {
+                    host.has_lost_its_data();
+                }
+            })?;
         data.store = data.store.long_past(settings.config.checkpoint_past);
         Ok(Self { data, last_write, was_connected: KnownNodes::exist_in(&settings.data) })
     }
@@ -37,9 +40,9 @@ impl<R: StoreNode> OpenLog<R> {
     }
 
     /// Removes the log if it has no promise and no vote. Returns whether it has done so.
-    pub(super) fn remove_if_unused(settings: &Settings) -> Result<bool, NodeError> {
-        let removed = Self::open(settings, Beginning::Member)?.data.remove_if_unused(Self::begins_recovery);
-        let data = settings.data.display();
+    pub(super) fn remove_if_unused(host: &Host) -> Result<bool, NodeError> {
+        let removed = Self::open(host, Beginning::Member)?.data.remove_if_unused(Self::begins_recovery);
+        let data = host.settings.data.display();
         removed.map_err(|error| NodeError::Disk(format!("cannot remove the unused log in {data}: {error}")))
     }
 

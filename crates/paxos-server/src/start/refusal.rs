@@ -4,6 +4,7 @@ use paxos_host::start::{Refusal, Remedy, Sighting};
 use paxos_kv::members::Objection;
 use paxos_process::NodeId;
 
+use super::host::Host;
 use crate::{
     NodeError, Start,
     data::marks::SECOND_CLUSTER,
@@ -14,10 +15,14 @@ use crate::{
     },
 };
 
-pub(super) fn refused(settings: &Settings, refusal: Refusal) -> NodeError {
+pub(super) fn refused(host: &Host, refusal: Refusal) -> NodeError {
     use NodeError::{Config, ForeignData, LostData};
 
+    let settings = &host.settings;
     let Settings { id, protocol, ref data, .. } = *settings;
+    if matches!(refusal, Refusal::SecondCluster(_) | Refusal::NoData | Refusal::NotNew(_) | Refusal::LostVoter(_)) {
+        host.has_lost_its_data();
+    }
     match refusal {
         Refusal::Removed => NodeError::Removed,
         Refusal::Disagreement(message) => NodeError::Panicked(settings.evidence().explained(&message)),

@@ -15,7 +15,7 @@ use paxos_kv::{Ask, Reply, client::Config};
 use paxos_process::{NodeId, NodeSet};
 use paxos_server::{
     Inspection,
-    cluster::{Event, Events, LocalCluster, Remote, Supervisor, is_port_taken},
+    cluster::{Cause, Event, Events, LocalCluster, Remote, Supervisor},
     inspect::{ask, transfer},
 };
 use serde::{Deserialize, Serialize};
@@ -153,7 +153,7 @@ impl Cluster for Running {
         while self.ready.len() < self.config.nodes.len() {
             let Some(node) = self.next_event(end)? else { continue };
             let why = self.supervisor.cluster.last_words(node);
-            if !is_port_taken(&why) {
+            if self.supervisor.cluster.cause(node) != Cause::PortTaken {
                 return Err(format!("the nodes could not start: {why}"));
             }
             thread::sleep(AGAIN);

@@ -4,7 +4,7 @@ use std::{fs, io, path::Path, process::ExitStatus, time::Instant};
 
 use anyhow::Context;
 use paxos_process::NodeId;
-use paxos_server::cluster::has_old_copy;
+use paxos_server::cluster::Cause;
 
 use super::Nemesis;
 use crate::combination::survives_a_lost_disk;
@@ -44,7 +44,7 @@ impl Nemesis {
         let failed = status.code() == Some(4);
         if self.old_copy.take_if(|copied| *copied == node).is_some() {
             self.down.remove(&node);
-            if !(failed && has_old_copy(words)) {
+            if !(failed && self.supervisor.cluster.cause(node) == Cause::OldCopy) {
                 self.record.wrong.push(format!("{node} does not report its old copy ({status}): {words}"));
             }
             return Ok(true);

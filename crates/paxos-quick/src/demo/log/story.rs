@@ -256,7 +256,8 @@ impl Story {
                 None | Some(Event::Printed { .. }) => {}
                 Some(Event::Ready { node, .. }) => drop(self.ready.insert(node)),
                 Some(Event::Ended { node, status }) => {
-                    return Err(ended(node, status, &self.supervisor.cluster.last_words(node)));
+                    let cluster = &self.supervisor.cluster;
+                    return Err(ended(node, status, cluster.cause(node), &cluster.last_words(node)));
                 }
                 Some(Event::Interrupted) => return Err(Interrupted.into()),
             }

@@ -10,7 +10,7 @@ use paxos_kv::{Ask, Reply};
 use paxos_messages::Slot;
 use paxos_process::NodeId;
 use paxos_server::{
-    cluster::{LocalCluster, has_disagreed, has_old_copy, must_stay_down},
+    cluster::{Cause, LocalCluster},
     inspect::{Inspected, ask_all},
     states::{ADVICE, Comparison},
 };
@@ -132,9 +132,13 @@ fn wait_for_each_other(nodes: &BTreeSet<NodeId>) -> Warning {
 /// The warning about a node that does not start, because it disagrees with the others, has an old copy of its data, or has
 /// lost them and its protocol has no recovery rule. `None` if the node is down for another reason.
 fn is_gone(cluster: &LocalCluster, node: NodeId) -> Option<Warning> {
-    let last_words = cluster.last_words(node);
-    if has_old_copy(&last_words) || has_disagreed(&last_words) {
-        return Some(Warning { is_alarm: has_disagreed(&last_words), nodes: [node].into(), text: last_words });
+    let cause = cluster.cause(node);
+    if matches!(cause, Cause::OldCopy | Cause::Disagreement) {
+        return Some(Warning {
+            is_alarm: cause == Cause::Disagreement,
+            nodes: [node].into(),
+            text: cluster.last_words(node),
+        });
     }
     let directory = quoted(&cluster.directory.display().to_string());
     let advice = match cluster.protocol.has_leader() {
@@ -150,7 +154,7 @@ fn is_gone(cluster: &LocalCluster, node: NodeId) -> Option<Warning> {
          other nodes continue as long as they are a majority. {advice}",
         cluster.protocol.title()
     );
-    must_stay_down(&last_words).then(|| Warning { is_alarm: false, nodes: [node].into(), text })
+    (cause == Cause::NoRecovery).then(|| Warning { is_alarm: false, nodes: [node].into(), text })
 }
 
 fn names(nodes: &BTreeSet<NodeId>) -> Vec<String> {

@@ -1,0 +1,54 @@
+//! Reads the cause of a node's end from its log.
+
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::{Cause, has_disagreed, has_old_copy, is_port_taken, must_stay_down};
+
+impl Cause {
+    /// The cause in a line of a log in JSON.
+    #[must_use]
+    pub fn in_line(line: &Value) -> Self {
+        match line.get("cause") {
+            Some(cause) => Self::deserialize(cause).unwrap_or_default(),
+            None => Self::of_earlier_release(line["message"].as_str().unwrap_or_default()),
+        }
+    }
+
+    /// Whether another start would fail again, or could do harm.
+    pub(super) const fn is_final(self) -> bool {
+        matches!(self, Self::OldCopy | Self::Disagreement | Self::NoRecovery)
+    }
+
+    /// Nodes up to 0.5.0 write only a message, and a newer tool can read their logs.
+    fn of_earlier_release(message: &str) -> Self {
+        match message {
+            _ if has_disagreed(message) => Self::Disagreement,
+            _ if has_old_copy(message) => Self::OldCopy,
+            _ if must_stay_down(message) => Self::NoRecovery,
+            _ if is_port_taken(message) => Self::PortTaken,
+            _ => Self::Other,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_message_counts_only_in_a_line_without_a_cause() {
+        let message = "cannot read /must stay down permanently/wal";
+        for (line, expected) in [
+            (json!({ "message": "any words", "cause": "old-copy" }), Cause::OldCopy),
+            (json!({ "message": message, "cause": "other" }), Cause::Other),
+            (json!({ "message": message, "cause": "of-a-later-version" }), Cause::Other),
+            (json!({ "message": "cannot listen on 127.0.0.1:7001" }), Cause::PortTaken),
+            (Value::Null, Cause::Other),
+        ] {
+            assert_eq!(Cause::in_line(&line), expected, "{line}");
+        }
+    }
+}
