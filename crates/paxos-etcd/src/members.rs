@@ -27,8 +27,8 @@ use tokio::{
 };
 
 use crate::{
-    node::{Node, PAUSE, STOPPED, status},
-    status::Status,
+    node::{Node, PAUSE, status},
+    status::{Cause, Status},
 };
 
 mod roles;
@@ -74,7 +74,7 @@ pub(crate) async fn add(
                 let added = add_and_claim(&node, address, (!is_learner, call), time, || !client.is_closed()).await;
                 let _ = client.send(added); // the client may have gone
             });
-            added.await.map_err(|_| Status::unavailable(STOPPED))??
+            added.await.map_err(|_| Status::from(Cause::Stopped))??
         }
         now => {
             let now = now.map_err(unanswered)?;

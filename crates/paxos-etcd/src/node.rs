@@ -32,7 +32,7 @@ use tokio::{
 
 use crate::{
     candidates::Candidates,
-    status::{Code, Status},
+    status::{Cause, Code, Status},
 };
 
 /// What the port does with calls. `stages.rs` moves it through these stages, in their order.
@@ -113,7 +113,7 @@ impl Node {
             AskError::Busy => status(Error::TooManyRequests),
             AskError::TooLong | AskError::Unwritable(_) => status(Error::TooLarge),
         });
-        async { asked?.await.map_err(|_| Status::unavailable(STOPPED)) }
+        async { asked?.await.map_err(|_| Status::from(Cause::Stopped)) }
     }
 
     /// Sends a request at once, and returns a future with its response. The header lacks the IDs: see [`sign`](Self::sign).
@@ -246,7 +246,7 @@ impl Node {
                 let end = Restore::PREPARED.end(UNIX_EPOCH.elapsed().unwrap_or_default());
                 self.shared.running.client.execute(end).await.map(drop).map_err(|_| status(Error::TimedOut))
             }
-            Some(Restore::LOADING) => Err(Status::unavailable(Restore::LOADING)),
+            Some(Restore::LOADING) => Err(Cause::Restoring.into()),
             _ => Ok(()),
         }
     }
@@ -271,7 +271,7 @@ impl Node {
     /// Waits until a stream must end: when the node stops, or lacks a leader that the client needs.
     pub(crate) async fn interruption(&self) -> Status {
         select! {
-            () = self.shared.reaches(Stage::Leaving) => Status::unavailable(STOPPED),
+            () = self.shared.reaches(Stage::Leaving) => Cause::Stopped.into(),
             () = self.shared.no_leader.notified(), if self.needs_leader => status(Error::NoLeader),
         }
     }
@@ -381,10 +381,9 @@ pub(crate) fn read<T: Message + Default>(bytes: Bytes) -> Result<T, Status> {
 }
 
 pub(crate) fn status(error: Error) -> Status {
-    Status::new(Code::from_i32(error.code()), error.to_string())
+    Cause::Refused(error).into()
 }
 
-pub(crate) const STOPPED: &str = "etcdserver: server stopped";
 /// The pause between two looks at the node, and how often to look: for a minute.
 pub(crate) const PAUSE: Duration = Duration::from_millis(20);
 const LOOKS: usize = 3_000;

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use paxos_coordination::{Member, Restore, TICK};
+use paxos_coordination::{Member, TICK};
 use tokio::{
     select,
     time::{Instant, sleep},
@@ -20,6 +20,7 @@ use crate::{
     metrics::Monitor,
     node::{Node, PAUSE, Stage},
     queue::LEFT_KEYS,
+    status::Cause,
 };
 
 /// Opens the port when the node has caught up, or has found no leader for too long. From then on, ends the streams that need
@@ -46,7 +47,7 @@ async fn catch_up(node: Node) {
     // After a slow round, the node still lacks what was written during that round.
     for _ in 0..ROUNDS {
         let begin = Instant::now();
-        while node.catch_up().await.is_err_and(|refusal| refusal.message() != Restore::LOADING) {
+        while node.catch_up().await.is_err_and(|refusal| !refusal.has(Cause::Restoring)) {
             sleep(PAUSE).await;
         }
         if begin.elapsed() < TICK {

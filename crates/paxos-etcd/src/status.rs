@@ -1,7 +1,7 @@
 //! How a call of gRPC ends.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
-use paxos_coordination::Error;
+use paxos_coordination::{Error, Restore};
 
 macro_rules! codes {
     ($($name:ident $(= $make:ident)?,)+) => {
@@ -43,15 +43,35 @@ impl Code {
     }
 }
 
-/// A code, and a text for the user.
+/// A code, a text for the user, and the cause if this program acts on it.
 #[derive(Clone, Debug)]
-pub(crate) struct Status(Code, String);
+pub(crate) struct Status(Code, String, Option<Cause>);
+
+/// Why a call has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    Refused(Error),
+    /// A backup is being loaded.
+    Restoring,
+    Stopped,
+}
+
+impl From<Cause> for Status {
+    fn from(cause: Cause) -> Self {
+        let (code, message) = match cause {
+            Cause::Refused(error) => (Code::from_i32(error.code()), error.to_string()),
+            Cause::Restoring => (Code::Unavailable, Restore::LOADING.into()),
+            Cause::Stopped => (Code::Unavailable, "etcdserver: server stopped".into()),
+        };
+        Self(code, message, Some(cause))
+    }
+}
 
 impl Status {
-    pub(crate) const OK: Self = Self(Code::Ok, String::new());
+    pub(crate) const OK: Self = Self(Code::Ok, String::new(), None);
 
     pub(crate) fn new(code: Code, message: impl Into<String>) -> Self {
-        Self(code, message.into())
+        Self(code, message.into(), None)
     }
 
     pub(crate) const fn code(&self) -> Code {
@@ -64,7 +84,11 @@ impl Status {
 
     /// Whether this is the status for `error`.
     pub(crate) fn is(&self, error: Error) -> bool {
-        self.1 == error.to_string()
+        self.has(Cause::Refused(error))
+    }
+
+    pub(crate) fn has(&self, cause: Cause) -> bool {
+        self.2 == Some(cause)
     }
 
     /// The last headers of a response.

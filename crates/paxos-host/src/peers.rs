@@ -30,7 +30,7 @@ mod pasts;
 pub use data_ids::{DataIds, Introduction};
 pub use directory::{Directory, Files};
 pub use handshake::{Handshake, Statement};
-pub use identity::{Identity, WITH_LEASES, without_leases};
+pub use identity::{Identity, OTHER_NAME, WITH_LEASES, without_leases};
 pub use known::{Known, OWN_PEERS_ONLY};
 pub use outcome::{Notice, Unmet};
 pub use pasts::{Entries, Pasts, Testimony};

@@ -345,6 +345,13 @@ impl Client {
             _ => Err(Error::mismatch()),
         }
     }
+
+    /// Why a node has refused this client, if one has. An [`Error`] says this only in words.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn mismatch(&self) -> Option<paxos_node::Mismatch> {
+        *self.0.leader.mismatch()
+    }
 }
 
 /// Why a request has no result.

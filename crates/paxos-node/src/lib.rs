@@ -208,6 +208,8 @@ pub use environment::{Disk, Observer, Outbox};
 #[doc(hidden)]
 pub use fuzzing::{Heard, heard_by_client, heard_by_http_server, heard_by_node};
 pub use leases::Leases;
+#[doc(hidden)]
+pub use link::Mismatch;
 #[cfg(feature = "tls")]
 #[doc(hidden)]
 pub use link::check_certificates;

@@ -202,14 +202,17 @@ impl Kv {
 /// Lets a client send requests, and prints the answer.
 fn ask(target: &Target, asking: impl AsyncFnOnce(Client) -> Result<Told, Error>) -> anyhow::Result<ExitCode> {
     let client = client(target.unbound_config()?);
-    let told = crate::load::runtime()?.block_on(asking(client)).map_err(|error| target.unanswered(&error))?;
+    let told = crate::load::runtime()?.block_on(asking(client.clone()));
+    let told = told.map_err(|error| target.unanswered(&client, &error))?;
     Ok(told.print(target.json()))
 }
 
 fn read_stale(key: &str, raw: bool, target: &Target) -> anyhow::Result<ExitCode> {
     let (config, knows) = stale::one_node(target)?;
-    let found = crate::load::runtime()?.block_on(client(config).read_stale(Query::Get { key: bytes(key) }));
-    let value = if let Found::Value(value) = found.map_err(|error| target.unanswered(&error))? { value } else { None };
+    let client = client(config);
+    let found = crate::load::runtime()?.block_on(client.read_stale(Query::Get { key: bytes(key) }));
+    let found = found.map_err(|error| target.unanswered(&client, &error))?;
+    let value = if let Found::Value(value) = found { value } else { None };
     let mut told = Told { raw, ..Told::value(key, value) };
     told.json["knows"] = knowledge::to_json(&knows);
     stale::warning(&knows, target).into_iter().for_each(output::on_stderr);

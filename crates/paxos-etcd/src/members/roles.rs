@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use paxos_coordination::{
-    Call, Restore,
+    Call,
     api::{Done, Id, Member},
 };
 use paxos_kv::members::{Configuration, Members, Roles};
@@ -17,7 +17,10 @@ use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use super::{Time, configuration, promote, published, unanswered};
-use crate::{node::Node, status::Status};
+use crate::{
+    node::Node,
+    status::{Cause, Status},
+};
 
 /// Publishes where this node serves clients, which can take until there is a quorum. Then looks after the learners, until the
 /// node stops.
@@ -25,9 +28,7 @@ pub(crate) async fn introduce(node: Node) {
     let (id, url) = (node.shared.running.id, node.shared.running.advertised.clone());
     let introduce = async || {
         // A restore can load a large value only when all nodes are introduced.
-        node.catch_up()
-            .await
-            .or_else(|refusal| if refusal.message() == Restore::LOADING { Ok(()) } else { Err(refusal) })?;
+        node.catch_up().await.or_else(|refusal| if refusal.has(Cause::Restoring) { Ok(()) } else { Err(refusal) })?;
         // If an update restarts each node, the last one finds all flags that earlier versions have left.
         if has_run(id, &published(&node).await?.members) {
             clear_unused_flags(&node).await?;

@@ -22,8 +22,8 @@ use tracing::warn;
 use super::{CampaignResponse, Candidate, Place, created, found, revision, wait};
 use crate::{
     candidates::Writes,
-    node::{Node, STOPPED, status},
-    status::{Code, Status},
+    node::{Node, status},
+    status::{Cause, Code, Status},
 };
 
 /// Enters the queue, and waits until this client is first.
@@ -31,7 +31,7 @@ pub(crate) async fn campaign(node: &Node, request: Candidate) -> Result<Campaign
     let (client, answer) = oneshot::channel();
     let candidacy = Candidacy { node: node.clone(), client: Some(client), stopping: node.shared.stopping.subscribe() };
     tokio::spawn(candidacy.run(request));
-    answer.await.unwrap_or_else(|_| Err(Status::unavailable(STOPPED)))
+    answer.await.unwrap_or_else(|_| Err(Cause::Stopped.into()))
 }
 
 struct Candidacy {
@@ -118,7 +118,7 @@ impl Candidacy {
                 Ok(()) => return self.node.repeat(late_answer(id)).await.ok(),
                 Err(undecided) => failure = undecided,
             }
-        } else if failure.message() != STOPPED {
+        } else if !failure.has(Cause::Stopped) {
             return None; // it was refused
         }
         self.give_up(&failure);
@@ -132,7 +132,7 @@ impl Candidacy {
         select! {
             biased;
             () = client.closed() => gone(),
-            _ = self.stopping.wait_for(|stops| *stops) => Err(Status::unavailable(STOPPED)),
+            _ = self.stopping.wait_for(|stops| *stops) => Err(Cause::Stopped.into()),
             result = work => result,
         }
     }
@@ -146,7 +146,7 @@ impl Candidacy {
         // The process of a removed or failed node has ended, but the other nodes may still run.
         let (running, command) = (&self.node.shared.running, self.node.request());
         let command = Request { call: Some(undo), needs_leader: false, ..command }.encode_to_vec().into();
-        if failure.message() != STOPPED
+        if !failure.has(Cause::Stopped)
             || running.client.execute(paxos_kv::Operation::Custom { command }).await.is_err()
         {
             self.give_up(&failure);
@@ -167,7 +167,7 @@ impl Candidacy {
                 Code::NotFound => break, // the lease has ended by itself
                 _ => return Err(failure),
             }
-            if *self.stopping.borrow() && (failure.message() == STOPPED || failure.is(Error::NoLeader)) {
+            if *self.stopping.borrow() && (failure.has(Cause::Stopped) || failure.is(Error::NoLeader)) {
                 return Err(failure);
             }
             sleep(PAUSE).await;

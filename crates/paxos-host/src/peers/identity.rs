@@ -17,13 +17,16 @@ pub struct Identity<'a> {
     pub protocol: &'a str,
 }
 
+/// The refusal of a caller that wants another cluster begins with these words, in all versions.
+pub const OTHER_NAME: &str = "the caller wants cluster";
+
 impl Identity<'_> {
     /// Checks the name of the cluster that a caller wants. An error is the reason for a refusal.
     pub fn check_cluster(&self, wanted: &str) -> Result<(), String> {
         if wanted == self.cluster {
             return Ok(());
         }
-        Err(format!("the caller wants cluster {wanted:?}, but this node belongs to cluster {:?}", self.cluster))
+        Err(format!("{OTHER_NAME} {wanted:?}, but this node belongs to cluster {:?}", self.cluster))
     }
 
     /// Checks a node that calls, and expects the node `to`. An error is the reason for a refusal.

@@ -14,7 +14,7 @@ use paxos_host::{
     search::Search,
 };
 use paxos_members::Objection;
-use paxos_node::{Address, ClientError, Connection};
+use paxos_node::{Address, ClientError, Connection, Mismatch};
 use paxos_process::{NodeId, NodeSet};
 use tokio::{
     task::JoinHandle,
@@ -41,6 +41,8 @@ pub(super) struct Leader {
     search: Mutex<Search>,
     /// The task that asks for the members. It ends with this value, or with the runtime on which it was started.
     following: Mutex<Option<JoinHandle<()>>>,
+    /// The cause of the last refused connection that had one.
+    mismatch: Mutex<Option<Mismatch>>,
 }
 
 /// A final reply, after which the request is not repeated.
@@ -75,7 +77,12 @@ impl Leader {
             patience: Mutex::new(Patience::new(config.attempt)),
             search,
             following,
+            mismatch: Mutex::default(),
         }
+    }
+
+    pub(super) fn mismatch(&self) -> MutexGuard<'_, Option<Mismatch>> {
+        self.mismatch.lock().expect("the lock is never poisoned")
     }
 
     /// Asks for the members from time to time, also while no caller has a request. Otherwise all nodes that the client
@@ -219,6 +226,9 @@ impl Leader {
         };
         if link.is_err() && deadline <= Instant::now() {
             self.patience().missed_connection(node, limit);
+        }
+        if let Some(mismatch) = link.as_ref().err().and_then(|failed| failed.error.mismatch()) {
+            *self.mismatch() = Some(mismatch);
         }
         link.map_err(|ConnectError { error, cause }| FailedAttempt { cause, ..FailedAttempt::of(&error, false) })
     }

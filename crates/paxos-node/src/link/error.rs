@@ -3,6 +3,7 @@
 use std::{error::Error, fmt, io};
 
 use paxos_codec::{DecodeError, FrameError};
+use paxos_host::peers::OTHER_NAME;
 
 use super::tls::is_about_tls;
 
@@ -98,6 +99,17 @@ pub enum ClientError {
     Misunderstood(String),
 }
 
+/// Why a client and a node refuse each other, if only other options can repair this.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Mismatch {
+    /// Their certificates do not fit, or only one side has some.
+    Tls,
+    /// The node belongs to a cluster with another name.
+    Name,
+}
+
 impl ClientError {
     /// Whether the request may have been executed, or may still be. If this returns false, it was not executed and
     /// never will be.
@@ -114,6 +126,17 @@ impl ClientError {
     #[must_use]
     pub fn is_about_tls(&self) -> bool {
         matches!(self, Self::Refused(reason) if is_about_tls(reason))
+    }
+
+    /// The cause of a refusal. The released handshake carries it only as text, and this is where it becomes a value.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn mismatch(&self) -> Option<Mismatch> {
+        match self {
+            Self::Refused(reason) if is_about_tls(reason) => Some(Mismatch::Tls),
+            Self::Refused(reason) if reason.contains(OTHER_NAME) => Some(Mismatch::Name),
+            _ => None,
+        }
     }
 
     /// Why a client is not connected, if the handshake has failed.

@@ -35,7 +35,7 @@ mod tls;
 mod versions;
 
 pub use address::Address;
-pub use error::ClientError;
+pub use error::{ClientError, Mismatch};
 pub use fingerprint::Fingerprint;
 pub(crate) use hello::is_older;
 pub use key::{Key, KeyError};

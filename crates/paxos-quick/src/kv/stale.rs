@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use paxos_kv::client::Config;
+use paxos_node::ClientError;
 use paxos_server::{overview::readiness, readiness::Readiness, survey::bind};
 
 use super::Target;
@@ -14,6 +15,7 @@ pub(super) fn one_node(target: &Target) -> Result<(Config, Readiness), Reported>
     let mut patience = Duration::from_secs(1);
     loop {
         let errors = bind(&mut config, deadline).err().unwrap_or_default();
+        let mut mismatch = errors.values().find_map(ClientError::mismatch);
         let mut failures: Vec<_> = errors.iter().map(|(node, error)| format!("{node}: {error}")).collect();
         for node in config.nodes.clone().into_keys().filter(|node| !errors.contains_key(node)) {
             match readiness(&config, node, deadline.min(Instant::now() + patience)) {
@@ -21,11 +23,14 @@ pub(super) fn one_node(target: &Target) -> Result<(Config, Readiness), Reported>
                     config.nodes.retain(|other, _| *other == node);
                     return Ok((config, knows));
                 }
-                Err(error) => failures.push(format!("{node}: {error}")),
+                Err(error) => {
+                    mismatch = mismatch.or(error.mismatch());
+                    failures.push(format!("{node}: {error}"));
+                }
             }
         }
         if deadline <= Instant::now() + PAUSE {
-            return Err(target.failed(format_args!("not done: {}", failures.join("; ")), false));
+            return Err(target.not_done(format_args!("not done: {}", failures.join("; ")), mismatch));
         }
         patience = config.deadline / 2;
         std::thread::sleep(PAUSE);

@@ -207,14 +207,15 @@ fn to_json(node: NodeId, config: &Config, found: &Result<Inspection, ClientError
 impl Transfer {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let (mut named, deadline) = (self.target.find()?, self.target.deadline());
-        let (_, members) = inspect_members(&mut named.config, deadline);
+        let (inspected, members) = inspect_members(&mut named.config, deadline);
+        let mismatch = inspected.values().find_map(|found| found.as_ref().err()?.mismatch());
         let config = &named.config;
         if !config.nodes.contains_key(&self.node) {
             return Err(self.no_such_node(&named, members.as_ref()).into());
         }
         let from = transfer(config, self.node, deadline).map_err(|error| match error {
             TransferError::Leaderless => invalid(error),
-            TransferError::Failed(_) => self.target.failed(self.target.advice(error), false),
+            TransferError::Failed(_) => self.target.not_done(self.target.advice(error), mismatch),
         })?;
         let fields = json!({ "leader": self.node.to_string(), "from": from.map(|from| from.to_string()) });
         tell(self.target.json(), &fields, format_args!("{} leads", self.node));
@@ -235,6 +236,6 @@ impl Transfer {
             return invalid(missing);
         }
         let silent: Vec<_> = named.silent.iter().map(|(address, why)| format!("{address}: {why}")).collect();
-        self.target.failed(format_args!("{missing}; {}", silent.join("; ")), false)
+        self.target.not_done(format_args!("{missing}; {}", silent.join("; ")), named.mismatch)
     }
 }

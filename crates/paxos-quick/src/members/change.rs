@@ -39,7 +39,7 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
     let (target, config, runtime) = (&how.target, how.target.config()?, crate::load::runtime()?);
     let client = client(config.clone()).stay();
     let asked = runtime.block_on(async { Ok((client.founding().await?, client.members().await?.configuration)) });
-    let ((first, protocol), before) = asked.map_err(|error| failed(&error, target))?;
+    let ((first, protocol), before) = asked.map_err(|error| unreached(&error, &client, target))?;
     if let (Some(old), Some((node, _))) = (goal.leaves, &new)
         && before.members.nodes().contains(old)
         && (old == *node || before.members.voters().contains(*node))
@@ -165,8 +165,16 @@ pub(super) fn failed_at(error: &ChangeError, goal: &Goal, now: &Configuration, t
     reported
 }
 
+/// Reports an error of the first request, at which the nodes may have refused the client.
+pub(super) fn unreached(error: &ChangeError, client: &paxos_kv::client::Client, target: &Target) -> Reported {
+    match (error, client.mismatch()) {
+        (ChangeError::Unanswered(error @ Error::NotDone(_)), mismatch @ Some(_)) => target.not_done(error, mismatch),
+        _ => failed(error, target),
+    }
+}
+
 /// Reports an error, and what the user can do.
-pub(super) fn failed(error: &ChangeError, target: &Target) -> Reported {
+fn failed(error: &ChangeError, target: &Target) -> Reported {
     match error {
         ChangeError::Refused(objection) => {
             let advice =

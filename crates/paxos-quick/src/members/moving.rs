@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::{
     How,
-    change::{FIRST_CHANGE, failed, failed_at, refused},
+    change::{FIRST_CHANGE, failed_at, refused, unreached},
 };
 use crate::{
     kv::client,
@@ -29,7 +29,7 @@ pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
     find(&mut config); // the leader can be one of the nodes that have moved
     let client = client(config).stay();
     let asked = runtime.block_on(async { Ok((client.founding().await?.0, client.members().await?.configuration)) });
-    let (first, before) = asked.map_err(|error| failed(&error, target))?;
+    let (first, before) = asked.map_err(|error| unreached(&error, &client, target))?;
     let moved = runtime.block_on(client.move_members(&addresses, how.wait));
     let now = moved
         .map_err(|error| match error {

@@ -40,7 +40,8 @@ pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
             Some(found) if found.status.leaderless => Objection::Fixed.to_string(),
             Some(_) => Objection::Version(running).to_string(),
         };
-        return Err(target.failed(why, false).into());
+        let mismatch = inspected.values().find_map(|found| found.as_ref().err()?.mismatch());
+        return Err(target.not_done(why, mismatch.filter(|_| running.is_empty())).into());
     };
     // A command that was interrupted, or that had no --cluster, has not updated the file.
     if let Some(file) = target.description().filter(|_| 0 < now.members.number)

@@ -192,7 +192,8 @@ impl Save {
     }
 
     fn refused(&self, error: &BackupError) -> Reported {
-        let reported = self.target.failed(error, false);
+        let mismatch = if let BackupError::Unanswered(_, error) = error { error.mismatch() } else { None };
+        let reported = self.target.not_done(error, mismatch);
         match error {
             BackupError::Damaged
             | BackupError::Format

@@ -16,7 +16,7 @@ use paxos_kv::{
     Ask, Reply,
     client::{Client, Config, Error},
 };
-use paxos_node::{Address, ClientError, Key};
+use paxos_node::{Address, ClientError, Key, Mismatch};
 use paxos_process::NodeSet;
 
 use super::{
@@ -153,6 +153,8 @@ pub struct Named {
     /// The addresses whose nodes have not reported their numbers, each with the reason. They come from --to, or are
     /// host names in `cluster.toml`.
     pub silent: BTreeMap<String, String>,
+    /// Why one of these nodes has refused this client.
+    pub mismatch: Option<Mismatch>,
     /// Whether the cluster is given by --to.
     pub by_address: bool,
     /// The directory of the cluster. `None` if the cluster is given by --to, or if `cluster.toml` contains host names.
@@ -244,17 +246,17 @@ impl Target {
         if let Some(directory) = &self.0.cluster {
             let (mut config, names) = LocalCluster::contact(directory)?;
             config.key = self.0.tls.added_to(config.key)?;
-            let silent = self.identify(&names, &mut config)?;
+            let (silent, mismatch) = self.identify(&names, &mut config)?;
             // `LocalCluster::open` resolves all host names, which can take longer than the client wants to wait. So it
             // is called only if the cluster has no host names.
             let local = (names.is_empty() && directory.is_dir()).then(|| LocalCluster::open(directory)).transpose()?;
-            return Ok(Named { config, silent, by_address: false, local });
+            return Ok(Named { config, silent, mismatch, by_address: false, local });
         }
         let key = self.0.tls.added_to(self.0.key.as_ref().map(Key::read).transpose()?)?;
         let mut config = Config { key, ..Config::new(BTreeMap::new(), self.0.name.clone()) };
         let to: Vec<_> = self.0.to.iter().flatten().cloned().collect();
-        let silent = self.identify(&to, &mut config)?;
-        Ok(Named { config, silent, by_address: true, local: None })
+        let (silent, mismatch) = self.identify(&to, &mut config)?;
+        Ok(Named { config, silent, mismatch, by_address: true, local: None })
     }
 
     /// The configuration for a client, with at least one known node.
@@ -263,10 +265,10 @@ impl Target {
     ///
     /// The same as for [`find`](Self::find), and if no node is known.
     pub fn config(&self) -> Result<Config, Reported> {
-        let Named { config, silent, .. } = self.find()?;
+        let Named { config, silent, mismatch, .. } = self.find()?;
         if config.nodes.is_empty() {
             let why: Vec<_> = silent.iter().map(|(address, why)| format!("{address}: {why}")).collect();
-            return Err(self.failed(format_args!("no node at --to accepts requests: {}", why.join("; ")), false));
+            return Err(self.not_done(format_args!("no node at --to accepts requests: {}", why.join("; ")), mismatch));
         }
         Ok(config)
     }
@@ -282,19 +284,32 @@ impl Target {
 
     /// Reports an error in the format that the user wants.
     pub fn failed(&self, error: impl Display, is_unknown: bool) -> Reported {
-        let advice = match (error.to_string().contains(OTHER_NAME), self.description()) {
-            (false, _) => String::new(),
-            (true, None) => ". If these are the right nodes, give the name of their cluster with --name".into(),
-            (true, Some(file)) => format!(". Check the line `cluster` and the addresses in {}", file.display()),
+        output::failed(error, is_unknown, self.json())
+    }
+
+    /// The same for an operation that was not executed, with advice if a node has refused this client.
+    pub fn not_done(&self, error: impl Display, mismatch: Option<Mismatch>) -> Reported {
+        let advice = match (mismatch, self.description()) {
+            (Some(Mismatch::Name), None) => {
+                ". If these are the right nodes, give the name of their cluster with --name".into()
+            }
+            (Some(Mismatch::Name), Some(file)) => {
+                format!(". Check the line `cluster` and the addresses in {}", file.display())
+            }
+            _ => String::new(),
         };
-        output::failed(format_args!("{error}{advice}"), is_unknown, self.json())
+        self.failed(format_args!("{error}{advice}"), false)
     }
 
     /// Adds the nodes at `names` to `config`, and binds it to their cluster. Returns the reason for each name without such a
-    /// node.
-    fn identify(&self, names: &[Address], config: &mut Config) -> anyhow::Result<BTreeMap<String, String>> {
+    /// node, and the cause of a refusal among them.
+    fn identify(
+        &self,
+        names: &[Address],
+        config: &mut Config,
+    ) -> anyhow::Result<(BTreeMap<String, String>, Option<Mismatch>)> {
         if names.is_empty() {
-            return Ok(BTreeMap::new()); // the client or the tool finds its cluster when it connects
+            return Ok((BTreeMap::new(), None)); // the client or the tool finds its cluster when it connects
         }
         // The nodes whose numbers are known have a vote too.
         let all: Vec<_> = names.iter().cloned().chain(config.nodes.values().copied().map(Address::from)).collect();
@@ -303,6 +318,7 @@ impl Target {
         let _ = handshakes.bind(config); // without a cluster, the roll rejects each node with the same reason
         let mut roll = Roll::new(&handshakes.survey);
         let mut silent = BTreeMap::new();
+        let mismatch = handshakes.results.iter().find_map(|result| result.as_ref().err()?.mismatch());
         for (name, result) in names.iter().zip(handshakes.results) {
             let why = match result {
                 Err(error) => unreached(&error),
@@ -317,13 +333,15 @@ impl Target {
             };
             silent.insert(name.to_string(), why);
         }
-        Ok(silent)
+        Ok((silent, mismatch))
     }
 
     /// Reports why a client has no answer.
-    pub fn unanswered(&self, error: &Error) -> Reported {
-        let reported = self.failed(error, matches!(error, Error::Unknown(_)));
-        if matches!(error, Error::NotDone(why) if !why.contains("TLS: ") && !why.contains(OTHER_NAME)) {
+    pub fn unanswered(&self, client: &Client, error: &Error) -> Reported {
+        let Error::NotDone(_) = error else { return self.failed(error, matches!(error, Error::Unknown(_))) };
+        let mismatch = client.mismatch();
+        let reported = self.not_done(error, mismatch);
+        if mismatch.is_none() {
             on_stderr("Check that more than half of the nodes are running, and that you can reach them.");
             on_stderr(self.advice(
                 "`paxos members` shows what to do if a store has lost its leader. `kv get --stale` needs no quorum, but its \
@@ -352,7 +370,5 @@ fn introduction(&Contact { node, address, .. }: &Contact, config: &Config) -> St
     format!("This is {node}{members}")
 }
 
-/// A node refuses a client of another cluster with these words.
-const OTHER_NAME: &str = "the caller wants cluster";
 /// The advice if a program accepts the connection, but does not complete the handshake.
 const OTHER_PORT: &str = "Is this the port for clients of etcd, or for metrics? Use the address of the node in --peers";
