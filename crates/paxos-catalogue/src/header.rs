@@ -81,10 +81,12 @@ pub fn options_for(protocol: &str, tuning: Tuning) -> impl Iterator<Item = (Stri
 /// The switches that the processes of a protocol have.
 fn switches(protocol: &str) -> &'static [&'static str] {
     match protocol {
-        "multi" | "kv" => &["receipts", "short_waits", "measured"],
+        "multi" => &["receipts", "short_waits", "measured"],
+        "kv" => &["receipts", "short_waits", "measured", "shrinking"],
         "raft" => &["receipts", "early_answers", "short_waits"],
-        "kv-raft" => &["receipts", "early_answers", "short_waits", "measured"],
-        "epaxos" | "kv-epaxos" | "kv-basic" | "kv-fast" => &["short_waits"],
+        "kv-raft" => &["receipts", "early_answers", "short_waits", "measured", "shrinking"],
+        "kv-basic" | "kv-fast" => &["short_waits", "shrinking"],
+        "epaxos" | "kv-epaxos" => &["short_waits"],
         _ => &[],
     }
 }

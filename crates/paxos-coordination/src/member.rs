@@ -85,7 +85,8 @@ impl<S: Hosted> Member<S> {
     /// Creates a node without data, with the [tuning](Tunable) of `replica`. With `keeps_history`, it never decides to compact the history.
     #[must_use]
     pub fn new(replica: Replica<Batch>, options: Options, keeps_history: bool) -> Self {
-        let tuning = replica.tuning();
+        let mut tuning = replica.tuning();
+        tuning.shrinking = true; // a replica has no such switch
         let service = Service::of(replica.changeable(Batch::CHANGES).with_equal_snapshots(true), options).tuned(tuning);
         Self::around(service.changeable(), keeps_history)
     }
@@ -309,6 +310,10 @@ impl<S: Hosted> Process for Member<S> {
 
     fn past(&self, node: NodeId) -> Past {
         self.service.past(node)
+    }
+
+    fn times_shrunk(&self) -> u64 {
+        self.service.times_shrunk()
     }
 
     fn past_in(message: &Message) -> Past {

@@ -2,7 +2,7 @@
 //!
 //! The service is a process that contains another process, the replica. All messages, records and timers belong to the
 //! replica. The service takes the place of the replica's application: it combines commands into batches, applies the
-//! chosen entries, sends each client its outcome, and makes a snapshot when the log has grown.
+//! chosen entries, sends each client its outcome, and makes a snapshot when the log has grown or the state has shrunk.
 //!
 //! Three rules for answers are easy to get wrong:
 //!
@@ -15,6 +15,7 @@
 mod members;
 mod node_part;
 mod receive;
+mod shrinking;
 mod snapshots;
 mod status;
 mod time;
@@ -32,6 +33,7 @@ use paxos_process::{
     Awaited, BulkId, Effects, EffectsOf, Event, EventOf, MissingPast, NodeId, NodeSet, Past, Process, Wait,
 };
 
+use self::shrinking::Shrinking;
 use crate::{
     Actions, AfterSlot, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Query, Reply, Request,
     SessionId, State, Store,
@@ -84,6 +86,7 @@ pub struct Service<R, S: State = Store> {
     writing: Option<Writing<S>>,
     /// The last snapshot, until all unchanged values in the store share its memory.
     sharing: Option<Sharing>,
+    shrinking: Shrinking,
     /// What the driver has last reported about the programs of the members.
     survey: Option<Bytes>,
     after_slot: Option<AfterSlot>,
@@ -133,6 +136,7 @@ impl<R: Log, S: State> Service<R, S> {
             may_write: 0,
             writing: None,
             sharing: None,
+            shrinking: Shrinking::OFF,
             survey: None,
             after_slot: None,
             options,
@@ -267,16 +271,9 @@ impl<R: Log, S: State> Service<R, S> {
         // A change of members has a token, but no command.
         tokens.for_each(|token| out.emit(Output::Answer { token, reply: self.members() }));
         self.act(actions, out);
+        self.follow_size();
         self.after_slot.iter().for_each(|after| (after.see)(&self.machine));
         out.emit(Output::Applied { slot, entry });
-    }
-
-    /// This node no longer leads. It refuses the waiting reads, and the commands that it has not proposed. Proposed
-    /// commands may still be chosen.
-    fn stop_leading(&mut self, out: &mut EffectsOf<Self>) {
-        let reply = Reply::NotLeader { leader: self.leader };
-        answer_all(self.queue.stop_leading(OLD_BATCH_TICKS), &reply, out);
-        answer_all(self.reads.take_all().into_iter().map(|(token, _)| token), &reply, out);
     }
 
     /// The next request to the replica: a batch, a confirmation for reads, or a snapshot.
@@ -382,6 +379,10 @@ impl<R: Log, S: State> Process for Service<R, S> {
     fn missing_past(&self) -> Option<MissingPast> {
         self.replica.missing_past()
     }
+
+    fn times_shrunk(&self) -> u64 {
+        self.shrinking.times
+    }
 }
 
 fn answer_all<M, R, T>(tokens: impl IntoIterator<Item = u64>, reply: &Reply, out: &mut Effects<M, R, T, Output>) {
@@ -392,6 +393,3 @@ fn answer_all<M, R, T>(tokens: impl IntoIterator<Item = u64>, reply: &Reply, out
 /// The minimum number of bytes of a snapshot that are written for each applied batch. This takes less than a
 /// millisecond.
 const PIECE: usize = 256 << 10;
-/// The number of heartbeats and timeouts after which a former leader no longer waits for its batches. A new leader
-/// first gets those values chosen that have votes in earlier ballots. So a batch is probably chosen soon or never.
-const OLD_BATCH_TICKS: u8 = 4;

@@ -16,14 +16,18 @@ pub struct Tuning {
     /// A process does not guess from the number of slots whether a node lags too much for a transfer or a change of members.
     /// The caller decides this. A real node measures the lag in time.
     pub measured: bool,
+    /// A store makes a snapshot when its state has shrunk to a half, and finishes it also without further writes.
+    pub shrinking: bool,
 }
 
 impl Tuning {
     /// No improvement, as after `new`. This never changes.
-    pub const NONE: Self = Self { receipts: false, early_answers: false, short_waits: false, measured: false };
+    pub const NONE: Self =
+        Self { receipts: false, early_answers: false, short_waits: false, measured: false, shrinking: false };
 
     /// What a real node turns on. A later version can add to it.
-    pub const SHIPPED: Self = Self { receipts: true, early_answers: true, short_waits: true, measured: true };
+    pub const SHIPPED: Self =
+        Self { receipts: true, early_answers: true, short_waits: true, measured: true, shrinking: true };
 
     /// Turns on the switches with these [names](Self::names). Ignores other names.
     #[must_use]
@@ -40,9 +44,15 @@ impl Tuning {
         self.switches().map(|(name, is_on)| is_on.then_some(name)).into_iter().flatten()
     }
 
-    const fn switches(&mut self) -> [(&'static str, &mut bool); 4] {
-        let Self { receipts, early_answers, short_waits, measured } = self;
-        [("receipts", receipts), ("early_answers", early_answers), ("short_waits", short_waits), ("measured", measured)]
+    const fn switches(&mut self) -> [(&'static str, &mut bool); 5] {
+        let Self { receipts, early_answers, short_waits, measured, shrinking } = self;
+        [
+            ("receipts", receipts),
+            ("early_answers", early_answers),
+            ("short_waits", short_waits),
+            ("measured", measured),
+            ("shrinking", shrinking),
+        ]
     }
 }
 

@@ -50,6 +50,10 @@ pub trait Disk<R> {
         false
     }
 
+    /// The checkpoint of the process has become much shorter, so the log may be [long](Self::is_long) without having grown. The
+    /// default does nothing.
+    fn expect_shorter_checkpoint(&mut self) {}
+
     /// Makes sure that programs which cannot read changes of members refuse this log from now on. Further calls do
     /// nothing, and so does the default.
     ///

@@ -211,6 +211,10 @@ impl<R, D: Disk<R>> Disk<R> for Measured<D> {
         self.disk.wants_snapshot()
     }
 
+    fn expect_shorter_checkpoint(&mut self) {
+        self.disk.expect_shorter_checkpoint();
+    }
+
     fn raise_version(&mut self) -> Result<(), D::Error> {
         self.disk.raise_version()
     }

@@ -267,6 +267,12 @@ pub trait Process {
     fn missing_past(&self) -> Option<MissingPast> {
         None
     }
+
+    /// How often the [`checkpoint`](Self::checkpoint) has become much shorter because data were deleted. When this number
+    /// changes, a driver should replace its log soon, even if the log does not grow.
+    fn times_shrunk(&self) -> u64 {
+        0
+    }
 }
 
 /// The time for which an idle driver may keep records unsynced that no vote waits for. If a crash destroys them, this

@@ -19,7 +19,8 @@ impl<R: Log + Changeable, S: State> Service<R, S> {
 /// Tunes the replica too.
 impl<R: Log + Tunable, S: State> Tunable for Service<R, S> {
     fn tuned(self, tuning: Tuning) -> Self {
-        let service = self.map_replica(|replica| replica.tuned(tuning)).with_overlapping_reads(tuning.short_waits);
+        let mut service = self.map_replica(|replica| replica.tuned(tuning)).with_overlapping_reads(tuning.short_waits);
+        service.shrinking.is_on = tuning.shrinking;
         if tuning.measured { service.measured() } else { Self { ready: Function(Report::ready), ..service } }
     }
 }

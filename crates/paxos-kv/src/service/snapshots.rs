@@ -17,9 +17,20 @@ impl<R: Log, S: State> Service<R, S> {
         self.machine = machine;
         (self.since_snapshot, self.writing, self.sharing) = (0, None, None);
         self.compact_after = self.next_after(state);
+        self.shrinking.times += u64::from(self.shrinking.note(self.machine.bytes()));
         self.after_slot.iter().flat_map(|after| &after.witnesses).for_each(|witness| witness.restored());
         out.emit(Output::Restored { upto });
         self.with_part(out, S::restored);
+    }
+
+    /// If the state has shrunk, the next snapshot begins at once. It replaces an unfinished one, which has the deleted data.
+    pub(super) fn follow_size(&mut self) {
+        if self.shrinking.note(self.machine.bytes()) {
+            self.shrinking.is_urgent = true;
+            self.compact_after = 0;
+            self.writing = None;
+            self.sharing = None;
+        }
     }
 
     /// How many bytes must be applied before the next snapshot. The log keeps them in memory until then. So for a large
@@ -38,6 +49,7 @@ impl<R: Log, S: State> Service<R, S> {
         }
         self.sharing.take_if(|sharing| !sharing.advance(&mut self.machine, piece));
         if self.sharing.is_some() || (self.writing.is_none() && self.since_snapshot < self.compact_after) {
+            self.shrinking.is_urgent &= self.sharing.is_some();
             return None;
         }
         let mut writing = self.writing.take().unwrap_or_else(|| {
@@ -49,6 +61,7 @@ impl<R: Log, S: State> Service<R, S> {
             return None;
         };
         self.compact_after = self.next_after(&state);
+        self.shrinking.times += u64::from(self.shrinking.is_urgent);
         // If the snapshot is small, all values share its memory after this step. Values that do not share it yet can
         // keep the memory of an earlier, larger snapshot.
         let mut sharing = writing.sharing(state.clone());

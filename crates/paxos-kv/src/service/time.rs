@@ -1,9 +1,9 @@
-//! How the service notices that time passes.
+//! How the service notices that time passes, and how long commands wait for their outcome.
 
 use paxos_messages::multi::Heartbeat;
 use paxos_process::{EffectsOf, Event, EventOf};
 
-use super::{Log, Service, answer_all};
+use super::{Log, PIECE, Service, answer_all};
 use crate::{Reply, State};
 
 impl<R: Log, S: State> Service<R, S> {
@@ -19,5 +19,20 @@ impl<R: Log, S: State> Service<R, S> {
             Event::Start | Event::Request(_) => return,
         }
         answer_all(self.queue.expire(), &Reply::Unknown, out);
+        if self.shrinking.is_urgent {
+            self.may_write += 4 * PIECE;
+        }
+    }
+
+    /// This node no longer leads. It refuses the waiting reads, and the commands that it has not proposed. Proposed
+    /// commands may still be chosen.
+    pub(super) fn stop_leading(&mut self, out: &mut EffectsOf<Self>) {
+        let reply = Reply::NotLeader { leader: self.leader };
+        answer_all(self.queue.stop_leading(OLD_BATCH_TICKS), &reply, out);
+        answer_all(self.reads.take_all().into_iter().map(|(token, _)| token), &reply, out);
     }
 }
+
+/// The number of heartbeats and timeouts after which a former leader no longer waits for its batches. A new leader
+/// first gets those values chosen that have votes in earlier ballots. So a batch is probably chosen soon or never.
+const OLD_BATCH_TICKS: u8 = 4;

@@ -125,3 +125,9 @@ impl<S: State> TestNode<S> {
         self.out.outputs.drain(..).filter_map(Output::answer).collect()
     }
 }
+
+impl paxos_kv::Tunable for Scripted {
+    fn tuned(self, _: paxos_kv::Tuning) -> Self {
+        self
+    }
+}

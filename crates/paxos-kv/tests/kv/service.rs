@@ -1,13 +1,14 @@
 //! Tests of the service: its requests to the log, and its answers to clients.
 
 use paxos_kv::{
-    Ask, Batch, Command, Failure, Found, MAX_KEY, Operation, Options, Outcome, Query, Reply, Status, Written,
+    Ask, Batch, Command, Failure, Found, MAX_KEY, Operation, Options, Outcome, Query, Reply, Status, Tunable as _,
+    Tuning, Written,
 };
 use paxos_messages::{
     Bytes, Slot,
     multi::{Entry, Output, Refusal, Request, Timer},
 };
-use paxos_process::{Event, NodeId};
+use paxos_process::{Event, NodeId, Process as _};
 
 use crate::{
     append, bytes, command, get, put,
@@ -291,6 +292,26 @@ fn a_snapshot_replaces_a_log_that_has_grown() {
     other.choose(Entry::Command(Batch::of(&[retried])));
     let done = Reply::Done(Outcome::Wrote(Written::Put { existed: false }));
     assert_eq!(other.answers(), [(1, done)], "the same answer as the first time");
+}
+
+#[test]
+fn a_state_that_has_shrunk_gets_a_snapshot_without_further_writes_unless_the_run_is_old() {
+    for (tuning, is_expected) in [(Tuning::SHIPPED, true), (Tuning::named(&["short_waits", "measured"]), false)] {
+        let mut node = TestNode::leading(Options::default());
+        node.service = node.service.tuned(tuning);
+        let value = "v".repeat(100_000);
+        let puts = (0..40).map(|key| put(&key.to_string(), &value));
+        let deletions = (0..21).map(|key| Operation::Delete { key: bytes(&key.to_string()) });
+        for (sequence, operation) in (0..).zip(puts.chain(deletions)) {
+            node.choose(Entry::Command(Batch::of(&[command(sequence, operation)])));
+        }
+        assert!(node.asked().is_empty(), "one step writes only a piece");
+        (0..10).for_each(|_| node.step(Event::Timeout(Timer::Heartbeat)));
+        let is_short =
+            |request: &Request<Batch>| matches!(request, Request::Compact { state, .. } if state.len() < 2_000_000);
+        assert_eq!(node.asked().iter().map(is_short).collect::<Vec<_>>(), Vec::from_iter(is_expected.then_some(true)));
+        assert_eq!(node.service.times_shrunk(), u64::from(is_expected));
+    }
 }
 
 #[test]

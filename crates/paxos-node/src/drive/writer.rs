@@ -29,6 +29,8 @@ pub(super) struct Writer<'a, 'd, P: Process, D, E> {
     checkpoint: Option<Vec<P::Record>>,
     /// The fields of the next [`Job::Replace`].
     new_log: Option<(usize, Option<Vec<P::Record>>)>,
+    /// The last [`Process::times_shrunk`] that the disk knows of.
+    times_shrunk: u64,
 }
 
 impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P, D, E> {
@@ -43,6 +45,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
             votes: Vec::new(),
             checkpoint: None,
             new_log: None,
+            times_shrunk: 0,
         }
     }
 
@@ -109,6 +112,10 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         let mut desk = self.desk.lock();
         let disk = &mut *desk.disk;
         self.records.drain(..).try_for_each(|record| append(&record, disk, observer))?;
+        if self.times_shrunk != process.times_shrunk() {
+            self.times_shrunk = process.times_shrunk();
+            disk.expect_shorter_checkpoint();
+        }
         let log = Appended {
             is_long: disk.is_long(),
             has_given_up: !disk.has_checkpoint(),

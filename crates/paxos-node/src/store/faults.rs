@@ -165,6 +165,10 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Faulty<R> {
         self.store.wants_snapshot()
     }
 
+    fn expect_shorter_checkpoint(&mut self) {
+        self.store.expect_shorter_checkpoint();
+    }
+
     fn raise_version(&mut self) -> Result<(), StoreError> {
         self.store.raise_version()
     }

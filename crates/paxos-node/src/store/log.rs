@@ -47,6 +47,8 @@ struct Checkpoint<R> {
     /// The bytes that were appended since the last piece. The next piece is longer by twice this number. Otherwise, the
     /// process could append records faster than the checkpoint copies them.
     appended: u64,
+    /// Whether the state has shrunk since the checkpoint began, so that another one must follow.
+    is_outdated: bool,
 }
 
 impl<R: Serialize + DeserializeOwned> Store<R> {
@@ -104,7 +106,8 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
     }
 
     /// Sets the length in bytes above which the log should be replaced by a checkpoint. The default is 1 MiB. A
-    /// checkpoint writes the whole durable state of the process. If the disk is nearly full, the log is replaced earlier.
+    /// checkpoint writes the whole durable state of the process. If the disk is nearly full, the log is replaced earlier. After
+    /// the state has shrunk, an eighth of this length is enough.
     #[must_use]
     pub const fn long_past(mut self, bytes: u64) -> Self {
         self.replacement.long = bytes;
@@ -168,7 +171,15 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
             encode(&Entry::<Identity, R>::Changed, &mut self.buffer)?;
             new.push(&self.buffer)?;
         }
-        Ok(Checkpoint { new, left: records.into_iter(), since: VecDeque::new(), written: 0, piece, appended: 0 })
+        Ok(Checkpoint {
+            new,
+            left: records.into_iter(),
+            since: VecDeque::new(),
+            written: 0,
+            piece,
+            appended: 0,
+            is_outdated: false,
+        })
     }
 
     /// Reports that the checkpoint is postponed, but not again before the log has grown by an eighth. The node continues
@@ -214,6 +225,13 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
 
     fn wants_snapshot(&mut self) -> bool {
         mem::take(&mut self.wants_snapshot)
+    }
+
+    fn expect_shorter_checkpoint(&mut self) {
+        match &mut self.checkpoint {
+            Some(checkpoint) => checkpoint.is_outdated = true,
+            None => self.replacement.shrunk(),
+        }
     }
 
     fn raise_version(&mut self) -> Result<(), StoreError> {
@@ -265,6 +283,9 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
         if let Some(checkpoint) = self.checkpoint.take() {
             self.wal.replace_by(checkpoint.new)?;
             self.replacement.replaced(self.wal.len_bytes());
+            if checkpoint.is_outdated {
+                self.replacement.shrunk();
+            }
             self.warned = 0;
             self.look();
         }

@@ -24,6 +24,8 @@ pub(super) struct Replacement {
     asked: bool,
     /// Whether the last attempt has asked for a snapshot although the disk had much space.
     waits: bool,
+    /// Whether the state has shrunk since the last replacement.
+    has_shrunk: bool,
 }
 
 /// What to do with a log that may be too long.
@@ -58,7 +60,12 @@ impl Replacement {
             return self.shortest + gain(self.shortest) <= length && self.has_grown(length, 64, STEP / 4);
         }
         let (part, least) = if self.waits { (64, STEP / 2) } else { (4, STEP) };
-        self.long.max(2 * self.shortest) < length && self.has_grown(length, part, least)
+        self.limit().max(2 * self.shortest) < length && self.has_grown(length, part, least)
+    }
+
+    /// A log of at most this length stays, unless the disk gets full. Deleted data leave the disk sooner than old commands.
+    const fn limit(&self) -> u64 {
+        if self.has_shrunk { self.long / 8 } else { self.long }
     }
 
     /// Whether the log has grown by this part and by `least` bytes since the last attempt.
@@ -70,7 +77,7 @@ impl Replacement {
     pub(super) fn decide(&mut self, length: u64, needed: u64, free: Option<u64>) -> Decision {
         (self.needed, self.tried) = (Some(needed), Some(length));
         if !is_nearly_full(free, needed) {
-            let is_worth_it = self.long < length && (needed <= STEP || 2 * needed <= length);
+            let is_worth_it = self.limit() < length && (needed <= STEP || 2 * needed <= length);
             // A new log that is much shorter than this one often consists mostly of commands that a snapshot would replace.
             let can_wait = free.is_none_or(|free| 8 * length < free);
             self.waits = is_worth_it && can_wait && !self.waits && STEP < needed && 4 * needed <= length;
@@ -87,6 +94,11 @@ impl Replacement {
             (true, true) => Decision::Snapshot,
             (true, false) => Decision::NoSpace,
         }
+    }
+
+    /// The state has shrunk, so the earlier lengths say nothing about the next log. Its snapshot is new, so none is asked for.
+    pub(super) fn shrunk(&mut self) {
+        *self = Self { free: self.free, asked: true, waits: true, has_shrunk: true, ..Self::new(self.long) };
     }
 
     /// The log was replaced, and has this length now.

@@ -116,6 +116,34 @@ fn fill(store: &mut Store<String>) -> usize {
 }
 
 #[test]
+fn a_log_is_replaced_without_growing_when_the_state_has_shrunk() {
+    let record = "x".repeat(LONG as usize / 2);
+    for is_copying in [false, true] {
+        let directory = tempfile::tempdir().unwrap();
+        let mut store = open(&directory).0;
+        (0..48).for_each(|_| store.append(&record).unwrap());
+        store.sync().unwrap();
+        let replace = |store: &mut Store<String>, records: usize, has_shrunk_meanwhile: bool| {
+            assert!(store.is_long());
+            store.begin_checkpoint(vec![record.clone(); records]).unwrap();
+            if has_shrunk_meanwhile {
+                store.expect_shorter_checkpoint();
+            }
+            assert!((0..100).any(|_| store.continue_checkpoint().unwrap().is_some()));
+            store.end_checkpoint().unwrap();
+        };
+        replace(&mut store, 16, is_copying);
+        if !is_copying {
+            assert!(!store.is_long());
+            store.expect_shorter_checkpoint();
+        }
+        store = store.long_past(16 * LONG);
+        replace(&mut store, 3, false);
+        assert!(store.len_bytes() < 2 * LONG && !store.is_long());
+    }
+}
+
+#[test]
 fn a_log_is_long_past_its_limit_and_twice_its_shortest_length() {
     let directory = tempfile::tempdir().unwrap();
     let mut store = open(&directory).0;

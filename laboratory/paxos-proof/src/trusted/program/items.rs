@@ -263,4 +263,4 @@ const OTHER_IMPORTS: &[&str] = &["Process", "Value", "Memory", "Past", "Slot"];
 /// The functions of the prelude, the methods of its traits that these types have, those of `Process`, and those of the claims.
 const TAKEN: &str = "drop size_of size_of_val align_of align_of_val clone clone_from eq ne cmp partial_cmp lt le gt ge max min
     clamp into try_into as_ref as_mut into_iter step replay checkpoint step_all parts record_parts bulk awaited wait is_quorum
-    past past_in missing_past all exists implies ever SLOT";
+    past past_in missing_past times_shrunk all exists implies ever SLOT";

@@ -1,0 +1,47 @@
+//! Notices that the state has shrunk.
+//!
+//! Snapshots usually follow the bytes that were applied, and a deletion has hardly any. So the last snapshot would keep the
+//! deleted data in memory, on disk and in each backup, until many new bytes have been written.
+
+use core::hash::{Hash, Hasher};
+
+/// The size of the state over time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Shrinking {
+    /// See [`Tuning::shrinking`](crate::Tuning::shrinking).
+    pub(super) is_on: bool,
+    /// The largest size since the state has last shrunk, or 0 if this is less than [`LEAST`].
+    largest: usize,
+    /// Whether the snapshot of a state that has shrunk is not finished. It then also advances without writes.
+    pub(super) is_urgent: bool,
+    /// How often such a snapshot has replaced a larger one.
+    pub(super) times: u64,
+}
+
+impl Shrinking {
+    pub(super) const OFF: Self = Self { is_on: false, largest: 0, is_urgent: false, times: 0 };
+
+    /// Notes the size of the state. Returns whether it has shrunk to a half, and by at least [`LEAST`] bytes.
+    pub(super) fn note(&mut self, bytes: usize) -> bool {
+        let has_shrunk = bytes + bytes.max(LEAST) <= self.largest;
+        if has_shrunk {
+            self.largest = 0;
+        }
+        if self.is_on && LEAST <= bytes {
+            self.largest = self.largest.max(bytes);
+        }
+        has_shrunk
+    }
+}
+
+/// A small state adds nothing, because saved searches contain such hashes.
+impl Hash for Shrinking {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        if *self != (Self { is_on: self.is_on, ..Self::OFF }) {
+            (self.largest, self.is_urgent, self.times).hash(state);
+        }
+    }
+}
+
+/// Fewer bytes are not worth a snapshot.
+const LEAST: usize = 1 << 20;
