@@ -44,7 +44,7 @@ struct Checkpoint<R> {
     written: usize,
     /// The size of a piece in bytes.
     piece: u64,
-    /// The bytes that were appended since the last piece. The next piece is longer by twice this number. Otherwise, the
+    /// The bytes that were appended since the last piece. The next piece is longer by at least twice this number. Otherwise, the
     /// process could append records faster than the checkpoint copies them.
     appended: u64,
     /// Whether the state has shrunk since the checkpoint began, so that another one must follow.
@@ -296,7 +296,10 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
 impl<R: Serialize> Checkpoint<R> {
     /// Writes the next piece. Returns whether everything is written and stable.
     fn advance(&mut self, buffer: &mut Vec<u8>) -> Result<bool, StoreError> {
-        let end = self.new.len_bytes() + self.piece + 2 * mem::take(&mut self.appended);
+        let appended = mem::take(&mut self.appended);
+        // A checkpoint keeps its snapshot and the later records in memory. So it hurries, but votes wait for each piece.
+        let haste = (6 * appended).min(16 * PIECE);
+        let end = self.new.len_bytes() + self.piece + 2 * appended + haste;
         while self.new.len_bytes() < end {
             if let Some(record) = self.left.next() {
                 buffer.clear();
