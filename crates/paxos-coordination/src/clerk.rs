@@ -130,21 +130,32 @@ impl Clerk {
         self.halves.iter().filter(|(_, ticks)| ABANDONED <= **ticks).map(|(id, _)| *id)
     }
 
-    fn tidy(&mut self, store: &Store) -> Option<Call> {
+    fn tidy(&mut self, store: &Store) -> Vec<Call> {
         let (history, compacted) = (&store.history, store.compacted());
         if history.freed < compacted {
             let (revision, ticks) = self.freeing.get_or_insert((compacted, 0));
             *ticks = (*ticks + 1) % GRACE;
-            return (*ticks == 0).then_some(Call::Free(Free { revision: *revision }));
+            return Vec::from_iter((*ticks == 0).then_some(Call::Free(Free { revision: *revision })));
         }
         self.freeing = None;
-        let is_long = MAX_STORE.saturating_sub(history.current_bytes) / 2 < history.past_bytes;
-        let revision = compacted.midpoint(store.revision() + 1);
-        (is_long && !self.keeps_history && compacted < store.revision())
-            .then_some(Call::Compact(CompactionRequest { revision, physical: false }))
+        if self.keeps_history {
+            return Vec::new();
+        }
+        let compact = |revision| Call::Compact(CompactionRequest { revision, physical: false });
+        let start = history.is_longer_than(KEPT + KEPT / 32).then(|| history.start_of_last(KEPT));
+        if let Some(revision) = start.filter(|start| compacted.max(0) < *start) {
+            // A watch that is so far behind needs no grace, during which fast writes would double the history.
+            self.freeing = Some((revision, 0));
+            return [compact(revision), Call::Free(Free { revision })].into();
+        }
+        let lacks_room = MAX_STORE.saturating_sub(history.current_bytes) / 2 < history.past_bytes;
+        let half = compacted.midpoint(store.revision() + 1);
+        Vec::from_iter((lacks_room && compacted < store.revision()).then(|| compact(half)))
     }
 }
 
+/// The bytes of the last changes that a leader does not compact, unless the store lacks room.
+const KEPT: usize = 64 << 20;
 /// The ticks after which a half is removed. Its node has stopped repeating the other half by then.
 const ABANDONED: u8 = 60;
 /// How many leases the leader ends at one tick.

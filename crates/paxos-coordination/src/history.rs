@@ -27,6 +27,8 @@ pub(crate) struct History {
     pub(crate) hash: u64,
     pub(crate) current_bytes: usize,
     pub(crate) past_bytes: usize,
+    /// The size of the versions in `changes`.
+    changed_bytes: usize,
 }
 
 impl History {
@@ -41,6 +43,7 @@ impl History {
         let new = Version { kv: new.into(), position };
         self.last = new.stamp();
         self.changes.insert(self.last, (new.clone(), self.hash));
+        self.changed_bytes += size(&new);
         self.hash = hash(self.hash, &new);
         self.insert_at(place, new);
     }
@@ -87,6 +90,23 @@ impl History {
         self.changes.from(&(revision, 0)).map(|(_, (version, _))| version)
     }
 
+    /// Whether both the old versions and the changes have more than this many bytes.
+    pub(crate) fn is_longer_than(&self, bytes: usize) -> bool {
+        bytes < self.past_bytes.min(self.changed_bytes)
+    }
+
+    /// A late revision from which on the changes have at least this many bytes, or 0. It is the last such revision, unless
+    /// more than [`VISITS`] changes come before that.
+    pub(crate) fn start_of_last(&self, bytes: usize) -> i64 {
+        let mut rest = self.changed_bytes;
+        let enough = self.changes.iter().take(VISITS).take_while(|(_, (change, _))| {
+            let is_enough = bytes <= rest;
+            rest -= size(change);
+            is_enough
+        });
+        enough.last().map_or(0, |((revision, _), _)| *revision)
+    }
+
     /// The hash of all changes before this revision.
     pub(crate) fn hash_before(&self, revision: i64) -> u64 {
         self.changes.from(&(revision, 0)).next().map_or(self.hash, |(_, (_, before))| *before)
@@ -112,6 +132,7 @@ impl History {
         let changes = self.changes.iter().take_while(|((revision, _), _)| *revision <= self.freed);
         for (stamp, change) in changes.map(|(stamp, (change, _))| (*stamp, change.clone())).collect::<Vec<_>>() {
             let is_gone = stamp.0 < self.freed && self.changes.remove(&stamp).is_some();
+            self.changed_bytes -= if is_gone { size(&change) } else { 0 };
             self.remove_before(&change.key, stamp.0 + i64::from(is_gone && change.version == 0));
         }
         if self.changes.is_empty() {
@@ -146,6 +167,8 @@ pub(crate) fn size(version: &KeyValue) -> usize {
     (version.key.len() + version.value.len() + OVERHEAD) / if version.version == 0 { 2 } else { 1 }
 }
 
+/// A search visits at most this many changes, which takes a few milliseconds.
+const VISITS: usize = 1 << 17;
 /// About the memory that a version or a lease needs in the maps. Work is also counted in bytes, and this is the work of
 /// visiting a version.
 pub(crate) const OVERHEAD: usize = 256;

@@ -7,7 +7,7 @@
 //! 1. `server.rs` accepts connections, within the `limits.rs`, and `stages.rs` decides when it takes calls.
 //!    `wire.rs`, `frames.rs` and `headers.rs` pass the bytes of a connection to the crate h2.
 //!    `grpc.rs`, `requests.rs`, `responses.rs` and `status.rs` run one call. `methods.rs` and `routes.rs` list all calls.
-//! 2. `node.rs` passes a request to the process of the node, and `clock.rs` the time.
+//! 2. `node.rs` passes a request to the process of the node, and `clock.rs` the time. `compactor.rs` removes old history.
 //! 3. `streams.rs` has the streams of watches and of renewals, and `events.rs` the responses of watches.
 //! 4. `queue.rs` builds locks and elections from keys, leases and watches, as a client could. `candidates.rs` decides
 //!    when the key of a failed call is removed.
@@ -23,6 +23,7 @@ use paxos_server::{ending, etcd::Commands, tools::command_line};
 mod backup;
 mod candidates;
 mod clock;
+mod compactor;
 mod events;
 mod frames;
 mod grpc;

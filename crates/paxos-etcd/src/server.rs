@@ -30,7 +30,7 @@ use tokio::{
 use tracing::{info, warn};
 
 use crate::{
-    clock, grpc,
+    clock, compactor, grpc,
     limits::{self, Account, BACKLOG, HANDSHAKE, PROBES},
     members,
     metrics::Monitor,
@@ -80,6 +80,9 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
     let shared = Arc::new(Shared::new(running));
     clock::start(&shared)?;
     runtime.spawn(members::introduce(Node::new(Arc::clone(&shared), false)));
+    if let Some(retention) = port.retention() {
+        runtime.spawn(compactor::run(Node::new(Arc::clone(&shared), false), retention));
+    }
     info!(target: "paxos::node", node = %id, %address, connections, tls = tls.is_some(), "serves the clients of etcd");
     let before_stop = port.before_stop();
     let monitor = Monitor::new(shared, port, runtime.handle().clone());

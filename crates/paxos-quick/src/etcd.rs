@@ -5,7 +5,7 @@ use std::{net::Ipv4Addr, path::PathBuf, process::ExitCode};
 use paxos_server::{
     IS_OPTIMISED,
     cluster::MAX_NODES,
-    etcd::{Clients, Commands, Progress, stored_options},
+    etcd::{Clients, Commands, Compaction, Progress, stored_options},
     tools::command_line::{ETCD_DIRECTORY, cluster_directory},
 };
 
@@ -45,6 +45,8 @@ pub(crate) struct Etcd {
     #[arg(long)]
     keep_history: bool,
     #[command(flatten)]
+    compaction: Compaction,
+    #[command(flatten)]
     progress: Progress,
     /// Each node serves its counters over HTTP at a free port, in the Prometheus text format
     #[arg(long)]
@@ -70,17 +72,30 @@ Exit code: 0 stopped on request; 2 invalid arguments; 4 the command failed.";
 
 impl Etcd {
     pub(crate) fn run(self, code: EtcdCode) -> anyhow::Result<ExitCode> {
-        let Self { command, data, nodes, port, release, keep_history, progress, metrics, json, stop_with_stdin } = self;
+        let Self {
+            command,
+            data,
+            nodes,
+            port,
+            release,
+            keep_history,
+            compaction,
+            progress,
+            metrics,
+            json,
+            stop_with_stdin,
+        } = self;
         if let Some(command) = command {
             return code.run(command, 2);
         }
         let (clients, has_kept) = stored_options(&data).map_err(invalid)?;
         let keep_history = keep_history || has_kept;
-        let progress = progress.for_nodes(&data).map_err(invalid)?;
+        let mut options = compaction.for_nodes(&data, keep_history).map_err(invalid)?;
+        options.extend(progress.for_nodes(&data).map_err(invalid)?);
         let clients = port.map_or(clients, |port| Clients::From((Ipv4Addr::LOCALHOST, port).into()));
         let is_optimised = IS_OPTIMISED || (release && !code.is_linked());
         let mut cluster = Cluster::default();
-        cluster.etcd = Some(Nodes { clients, keep_history, progress, code, is_optimised });
+        cluster.etcd = Some(Nodes { clients, keep_history, options, code, is_optimised });
         (cluster.data, cluster.nodes, cluster.metrics) = (data, nodes, metrics);
         (cluster.json, cluster.stop_with_stdin) = (json, stop_with_stdin);
         cluster.run()

@@ -234,6 +234,28 @@ fn a_lease_ends_on_time_with_late_ticks_and_a_late_reading() {
     assert_eq!(ended, Some(105_200));
 }
 
+/// Most revisions are small and old, so their number says nothing about the bytes.
+#[test]
+fn the_leader_keeps_64_mib_of_history_and_little_more() {
+    const MIB: usize = 1 << 20;
+    // The versions share the memory of one value.
+    let again = || Call::Put(PutRequest { key: "key".into(), ignore_value: true, ..PutRequest::default() });
+    for keeps_history in [false, true] {
+        let mut cluster = Cluster::keeping(keeps_history);
+        cluster.run(N1, (1..=500).map(|id| ask(id, put(0))).chain([ask(501, put(MIB / 2))]));
+        for id in 502..700 {
+            cluster.run(N1, [ask(id, again()), TICKED]);
+            let store = cluster.store();
+            let readable: usize = store.changes(store.compacted()).map(|change| change.value.len() + 256).sum();
+            assert!(store.compacted() < 0 || 64 * MIB <= readable, "{readable} bytes");
+            assert!(keeps_history || store.size() < 68 * MIB, "{} bytes", store.size());
+        }
+        cluster.run(N1, [ask(700, put(0))]); // the followers learn of the last slot with the next one
+        assert_eq!(cluster.store().compacted() < 0, keeps_history);
+        assert_eq!(cluster.members[&N2].store().compacted(), cluster.store().compacted());
+    }
+}
+
 struct Cluster {
     members: BTreeMap<NodeId, Member>,
     /// The messages of the last run.
@@ -244,8 +266,12 @@ struct Cluster {
 impl Cluster {
     /// n1 leads. Each member has introduced itself, so it has a session.
     fn new() -> Self {
+        Self::keeping(true)
+    }
+
+    fn keeping(history: bool) -> Self {
         let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
-        let member = |id| (id, Member::new(Replica::new(id, quorums, Default::default()), Options::default(), true));
+        let member = |id| (id, Member::new(Replica::new(id, quorums, Default::default()), Options::default(), history));
         let mut cluster = Self { members: [N1, N2, N3].map(member).into(), sent: Vec::new(), answers: BTreeMap::new() };
         cluster.run(N1, [Event::Request(Campaign)]);
         for (id, node) in (10_000..).zip([N1, N3, N2]) {

@@ -1,9 +1,10 @@
 //! The port for clients, on one real node: bursts, too many connections, probes and TLS. The modules have failed calls,
-//! backups, starts and stops.
+//! backups, the size of the store, starts and stops.
 #![cfg(unix)]
 
 mod backups;
 mod failures;
+mod space;
 mod stages;
 
 use std::{

@@ -24,8 +24,8 @@ use crate::{output::called, whole};
 pub(crate) struct Nodes {
     pub(crate) clients: Clients,
     pub(crate) keep_history: bool,
-    /// The option for the reports of progress, with its name.
-    pub(crate) progress: Option<String>,
+    /// The options for compaction and for the reports of progress, with their names.
+    pub(crate) options: Vec<String>,
     pub(crate) code: EtcdCode,
     pub(crate) is_optimised: bool,
 }
@@ -48,7 +48,7 @@ impl Nodes {
     /// The options of each node. Their names are also the keys in `options.toml`.
     pub(crate) fn options(&self) -> impl Iterator<Item = String> {
         let clients = (!matches!(self.clients, Clients::Examples)).then(|| format!("--clients={}", self.clients));
-        clients.into_iter().chain(self.keep_history.then(|| "--keep-history".into())).chain(self.progress.clone())
+        clients.into_iter().chain(self.keep_history.then(|| "--keep-history".into())).chain(self.options.clone())
     }
 
     /// The address at which a node serves clients.

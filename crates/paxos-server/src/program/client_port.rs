@@ -4,6 +4,7 @@ use std::{
     any::Any,
     net::SocketAddr,
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use paxos_kv::{Ask, Output, Query, Reply, client::Client};
@@ -32,6 +33,18 @@ pub struct Running {
 /// Starts a server. It stops when the result is dropped.
 pub type Start = fn(Running) -> anyhow::Result<Box<dyn Any>>;
 
+/// The history that a leader keeps, if the operator has chosen it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Retention {
+    /// Only clients compact.
+    All,
+    /// The revisions of this time.
+    Time(Duration),
+    /// This number of revisions.
+    Revisions(u32),
+}
+
 /// What a server needs for TLS and for metrics.
 pub struct Port {
     /// The certificates, if clients must use TLS.
@@ -40,6 +53,7 @@ pub struct Port {
     metrics: Metrics,
     warning: Warning,
     leaders: Leaders,
+    retention: Option<Retention>,
 }
 
 /// A request of the user to stop the node. The node continues to run until this is dropped.
@@ -65,6 +79,12 @@ impl Port {
     #[must_use]
     pub fn counts(&self) -> Counts {
         self.node.stats().counts()
+    }
+
+    /// The history that the operator wants. If there is one, the process does not compact, and leaves this to the server.
+    #[must_use]
+    pub const fn retention(&self) -> Option<Retention> {
+        self.retention
     }
 
     /// How often the node has got a leader: the first one, another one, or the same after a time without one.
@@ -105,6 +125,7 @@ pub(crate) struct Serve {
     pub(crate) metrics: Metrics,
     pub(crate) warning: Warning,
     pub(crate) leaders: Leaders,
+    pub(crate) retention: Option<Retention>,
     pub(crate) listen: SocketAddr,
     pub(crate) advertised: String,
 }
@@ -141,7 +162,14 @@ impl Serve {
         let metrics = Arc::clone(&self.metrics);
         let warning = Arc::clone(&self.warning);
         let leaders = Arc::clone(&self.leaders);
-        let port = Port { tls: self.tls.clone(), node: Arc::clone(&node), metrics, warning, leaders };
+        let port = Port {
+            tls: self.tls.clone(),
+            node: Arc::clone(&node),
+            metrics,
+            warning,
+            leaders,
+            retention: self.retention,
+        };
         let running = Running {
             id: settings.id,
             cluster: settings.cluster.clone(),

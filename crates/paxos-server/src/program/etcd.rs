@@ -18,7 +18,10 @@ use paxos_process::NodeId;
 use paxos_quorums::Quorums;
 
 pub use self::progress::Progress;
-pub use crate::program::client_port::{Port, Running, Start, Stop};
+pub use crate::program::{
+    client_port::{Port, Retention, Running, Start, Stop},
+    flags::compaction::Compaction,
+};
 use crate::{
     Protocol,
     cluster::DESCRIPTION,
@@ -128,6 +131,8 @@ pub struct Node {
     #[arg(long)]
     keep_history: bool,
     #[command(flatten)]
+    compaction: Compaction,
+    #[command(flatten)]
     progress: Progress,
     #[command(flatten)]
     flags: Flags,
@@ -165,6 +170,8 @@ impl Node {
     ) -> anyhow::Result<ExitCode> {
         let start = move |running, port: Port| {
             anyhow::ensure!(port.tls.is_none(), "this program has no TLS for clients: leave out --cert-file");
+            let has_limit = port.retention().is_some_and(|retention| retention != Retention::All);
+            anyhow::ensure!(!has_limit, "this program does not take --auto-compaction-retention");
             start(running)
         };
         self.run_with(move |id, quorums, options, keep_history, _| make(id, quorums, options, keep_history), start)
@@ -180,7 +187,10 @@ impl Node {
         make: impl Fn(NodeId, Quorums, &Options, bool, Duration) -> R + Copy + Send + Sync + 'static,
         start: impl Fn(Running, Port) -> anyhow::Result<Box<dyn Any>> + Send + Sync + 'static,
     ) -> anyhow::Result<ExitCode> {
-        let Self { clients, advertise, keep_history, progress, flags } = self;
+        let Self { clients, advertise, keep_history, compaction, progress, flags } = self;
+        let retention = |given: &Given| {
+            compaction.clone().or(given.compaction.clone()).retention(keep_history || given.keep_history)
+        };
         let prepare = |settings: &Settings, given: &Given| {
             let listen = settings.client_address(clients, given.clients.as_deref())?;
             let tls = given.client_tls.clone();
@@ -192,13 +202,15 @@ impl Node {
                 metrics: Arc::default(),
                 warning: Arc::default(),
                 leaders: Arc::default(),
+                retention: retention(given)?,
                 listen,
                 advertised,
             }))
         };
         flags.run(Some(MACHINE), prepare, |host, given| {
             let options = host.settings.options();
-            let keep_history = keep_history || given.keep_history;
+            // With a retention, the server compacts as a client does.
+            let keep_history = retention(given).map_err(crate::NodeError::Config)?.is_some();
             let progress = progress.watch_progress_notify_interval.or(given.progress).unwrap_or_default();
             host.run(move |id, quorums| make(id, quorums, &options, keep_history, progress))
         })

@@ -25,6 +25,7 @@ use crate::{
     program::tools::command_line::{adapted_option, any_case, needs_leader},
 };
 
+pub(crate) mod compaction;
 pub(crate) mod file;
 
 use file::{Written, WrittenId, in_file, members, or_written, read};
@@ -150,6 +151,7 @@ pub(crate) struct Given {
     pub(crate) clients: Option<String>,
     pub(crate) advertise: Option<String>,
     pub(crate) keep_history: bool,
+    pub(crate) compaction: compaction::Compaction,
     pub(crate) progress: Option<Duration>,
 }
 
@@ -192,8 +194,9 @@ impl Flags {
         }
         let config = self.with_file(&written)?;
         let progress = written.progress()?;
+        let compaction = compaction::Compaction::of_file(&written);
         let Written { clients, advertise, keep_history, .. } = written;
-        Ok(Given { config, log_format, client_tls, clients, advertise, keep_history, progress })
+        Ok(Given { config, log_format, client_tls, clients, advertise, keep_history, compaction, progress })
     }
 
     fn with_file(self, written: &Written) -> Result<Config, Problem> {

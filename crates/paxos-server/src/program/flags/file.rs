@@ -48,6 +48,8 @@ pub(crate) struct Written {
     pub(super) advertise: Option<String>,
     #[serde(default)]
     pub(crate) keep_history: bool,
+    pub(super) auto_compaction_retention: Option<String>,
+    pub(super) auto_compaction_mode: Option<String>,
     #[serde(alias = "experimental-watch-progress-notify-interval")]
     watch_progress_notify_interval: Option<String>,
     /// `data/members_file.rs` reads this option and the next one.
@@ -147,6 +149,8 @@ pub(crate) fn read(file: &Path) -> Result<Written, String> {
         watch_progress_notify_interval: options
             .watch_progress_notify_interval
             .or(written.watch_progress_notify_interval),
+        auto_compaction_retention: options.auto_compaction_retention.or(written.auto_compaction_retention),
+        auto_compaction_mode: options.auto_compaction_mode.or(written.auto_compaction_mode),
         clients: options.clients.or(written.clients),
         metrics: options.metrics.or(written.metrics),
         heartbeat: options.heartbeat.or(written.heartbeat),
