@@ -9,7 +9,7 @@ use std::{
 
 use paxos_coordination::{TICK, clock_reading};
 
-use crate::node::Shared;
+use crate::shared::Shared;
 
 /// Starts a thread, because the thread of the server can be busy too. It ends after the server.
 pub(crate) fn start(shared: &Arc<Shared>) -> io::Result<()> {

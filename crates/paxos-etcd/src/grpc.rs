@@ -121,6 +121,7 @@ impl Call {
             biased;
             status = out.cancelled() => Err(status),
             status = self.expired() => Err(status),
+            status = self.unready(request) => Err(status),
             response = Box::pin(routes::unary(&self.node, self.uri.path(), request.clone(), self.deadline)) => Ok(response),
         };
         if answered.is_err() {
@@ -189,7 +190,24 @@ impl Call {
     }
 
     async fn caught_up(&self) -> Result<(), Status> {
-        if routes::WITHOUT_LEADER.contains(&self.uri.path()) { Ok(()) } else { self.node.caught_up_once().await }
+        if routes::WITHOUT_LEADER.contains(&self.uri.path()) {
+            return Ok(());
+        }
+        self.node.check_ready()?;
+        select! {
+            biased;
+            caught_up = self.node.caught_up_once() => caught_up,
+            status = self.node.unready() => Err(status),
+        }
+    }
+
+    /// Ends a short call that needs a leader when the node is no longer ready. A write may be executed, so it must wait.
+    async fn unready(&self, request: &Bytes) -> Status {
+        let status = self.node.unready().await;
+        if routes::WITHOUT_LEADER.contains(&self.uri.path()) || routes::is_write(self.uri.path(), request.clone()) {
+            return pending().await;
+        }
+        status
     }
 
     async fn expired(&self) -> Status {

@@ -1,4 +1,4 @@
-//! The health check of gRPC. A node is healthy if it can answer a linearizable read.
+//! The health check of gRPC. A node is healthy if it is ready, and can answer a linearizable read.
 
 use std::{future::pending, sync::Arc, time::Duration};
 
@@ -20,6 +20,7 @@ messages! {
 
 pub(crate) async fn can_read(node: &Node) -> Result<(), Status> {
     let node = Node::new(Arc::clone(&node.shared), true);
+    node.check_ready()?;
     timeout(CHECK_TIMEOUT, node.catch_up()).await.map_err(|_| status(Error::TimedOut))?
 }
 

@@ -4,7 +4,7 @@
 //! `paxos-coordination` has all rules, and `paxos-server` runs them as a node. This crate only translates. To read it,
 //! take the files in this order:
 //!
-//! 1. `server.rs` accepts connections, within the `limits.rs`, and `stages.rs` decides when it takes calls.
+//! 1. `server.rs` accepts connections, within the `limits.rs`, and `stages.rs` decides when it takes calls, which `shared.rs` tells them.
 //!    `wire.rs`, `frames.rs` and `headers.rs` pass the bytes of a connection to the crate h2.
 //!    `grpc.rs`, `requests.rs`, `responses.rs` and `status.rs` run one call. `methods.rs` and `routes.rs` list all calls.
 //! 2. `node.rs` passes a request to the process of the node, and `clock.rs` the time. `compactor.rs` removes old history.
@@ -41,6 +41,7 @@ mod responses;
 mod restore;
 mod routes;
 mod server;
+mod shared;
 mod stages;
 mod status;
 mod streams;

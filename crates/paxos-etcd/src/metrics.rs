@@ -13,20 +13,18 @@ use std::{
 
 use paxos_coordination::Member;
 use paxos_node::{Counts, HttpTls};
-use paxos_server::etcd::Port;
 use tokio::{runtime::Handle, time::timeout};
 
 use crate::{
     limits::Usage,
     methods::{METHODS, Shape},
-    node::Shared,
+    shared::Shared,
     status::Code,
 };
 
 /// A node, and the counters of its server.
 pub(crate) struct Monitor {
     pub(crate) shared: Arc<Shared>,
-    pub(crate) port: Port,
     pub(crate) usage: Arc<Usage>,
     pub(crate) closed: AtomicU64,
     pub(crate) renewals: AtomicU64,
@@ -39,12 +37,12 @@ pub(crate) struct Monitor {
 
 impl Monitor {
     /// Also adds the metrics to those of `--metrics`.
-    pub(crate) fn new(shared: Arc<Shared>, port: Port, runtime: Handle) -> Arc<Self> {
+    pub(crate) fn new(shared: Arc<Shared>, runtime: Handle) -> Arc<Self> {
         let (usage, closed, renewals, failed_writes, open) = Default::default();
         let calls = METHODS.iter().map(|_| Default::default()).collect();
-        let this = Arc::new(Self { shared, port, usage, closed, renewals, failed_writes, open, calls });
+        let this = Arc::new(Self { shared, usage, closed, renewals, failed_writes, open, calls });
         let weak = Arc::downgrade(&this);
-        this.port.add_metrics(move || {
+        this.shared.port.add_metrics(move || {
             let (weak, (sender, text)) = (weak.clone(), mpsc::channel());
             runtime.spawn(async move { sender.send(weak.upgrade()?.text().await).ok() });
             text.recv_timeout(2 * MOMENT).unwrap_or_default()
@@ -68,11 +66,11 @@ impl Monitor {
 
     /// All metrics, in the text format of Prometheus. Those of the store are missing while its disk hangs.
     pub(crate) async fn text(&self) -> String {
-        let of_member = timeout(MOMENT, self.port.look(of_member)).await.ok().flatten().unwrap_or_default();
+        let of_member = timeout(MOMENT, self.shared.port.look(of_member)).await.ok().flatten().unwrap_or_default();
         let [connections, bytes] = [&self.usage.connections, &self.usage.bytes].map(|sum| sum.load(Relaxed) as u64);
         let [closed, renewals, failed] =
             [&self.closed, &self.renewals, &self.failed_writes].map(|count| count.load(Relaxed));
-        let changes = self.port.leader_changes();
+        let changes = self.shared.port.leader_changes();
         let of_server = [
             (COUNTER, "etcd_server_leader_changes_seen_total", "How often this node has got a leader.", changes),
             (COUNTER, "etcd_server_proposals_failed_total", "Writes of clients that got no outcome.", failed),
@@ -81,7 +79,7 @@ impl Monitor {
             (COUNTER, "paxos_etcd_connections_closed_total", "Connections refused, or closed after an error.", closed),
             (GAUGE, "paxos_etcd_call_bytes", "Memory of open calls and unsent responses.", bytes),
         ];
-        let expiry = self.port.tls.as_ref().and_then(HttpTls::expiry).map(|end| {
+        let expiry = self.shared.port.tls.as_ref().and_then(HttpTls::expiry).map(|end| {
             (
                 GAUGE,
                 "paxos_etcd_certificate_expiry_timestamp_seconds",
@@ -89,7 +87,7 @@ impl Monitor {
                 end,
             )
         });
-        let refused = self.port.tls.as_ref().map(|tls| {
+        let refused = self.shared.port.tls.as_ref().map(|tls| {
             let what = "Whether the files of TLS for clients have changed, but the earlier ones stay in use.";
             (GAUGE, "paxos_etcd_certificate_renewal_refused", what, tls.has_refused_renewal().into())
         });
@@ -115,7 +113,7 @@ impl Monitor {
                 let _ = writeln!(handled, r#"grpc_server_handled_total{{grpc_code="{code}",{labels}}} {count}"#);
             }
         }
-        text + &syncs(&self.port.counts()) + &started + &handled
+        text + &syncs(&self.shared.port.counts()) + &started + &handled
     }
 }
 

@@ -3,11 +3,8 @@
 //! If the future of a request is dropped, its caller has gone, and the request is withdrawn.
 
 use std::{
-    hash::{BuildHasher as _, RandomState},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
-    },
+    future::pending,
+    sync::{Arc, atomic::Ordering::Relaxed},
     time::{Duration, UNIX_EPOCH},
 };
 
@@ -19,80 +16,19 @@ use paxos_coordination::{
     },
     decode, withdrawal,
 };
-use paxos_kv::{Ask, Fold, Reply};
+use paxos_kv::{Ask, Reply};
 use paxos_node::AskError;
 use paxos_process::{NodeId, NodeSet};
-use paxos_server::etcd::Running;
 use prost::{Message, bytes::Bytes};
 use tokio::{
     select,
-    sync::{Mutex, Notify, watch},
     time::{Instant, sleep, sleep_until},
 };
 
 use crate::{
-    candidates::Candidates,
+    shared::{Shared, Stage},
     status::{Cause, Code, Status},
 };
-
-/// What the port does with calls. `stages.rs` moves it through these stages, in their order.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Stage {
-    /// It holds back the connections of gRPC.
-    #[default]
-    Starting,
-    Serving,
-    /// It has sent GOAWAY and ended the streams, but takes the calls that were on their way.
-    Leaving,
-    /// It only finishes the open calls.
-    Refusing,
-    Closed,
-}
-
-/// What all calls share.
-pub(crate) struct Shared {
-    pub(crate) running: Running,
-    cluster_id: u64,
-    /// The ID of the next request or stream. It begins at a random number, so no other node or start uses the same.
-    next: AtomicU64,
-    has_caught_up: AtomicBool,
-    stage: watch::Sender<Stage>,
-    /// Wakes its waiters at each tick at which the node lacks a leader.
-    pub(crate) no_leader: Notify,
-    /// Long ranges take turns for their further pages, so that the server handles other calls between any two of them.
-    paging: Mutex<()>,
-    /// Whether the node stops. A call keeps a receiver while it has something to take back.
-    pub(crate) stopping: watch::Sender<bool>,
-    candidates: std::sync::Mutex<Candidates>,
-}
-
-impl Shared {
-    pub(crate) fn new(running: Running) -> Self {
-        let cluster_id = Fold::new().bytes(running.cluster.as_bytes()).finish();
-        let next = AtomicU64::new(RandomState::new().hash_one(running.id));
-        let (has_caught_up, stage, no_leader, paging, stopping, candidates) = Default::default();
-        Self { running, cluster_id, next, has_caught_up, stage, no_leader, paging, stopping, candidates }
-    }
-
-    pub(crate) fn stage(&self) -> Stage {
-        *self.stage.borrow()
-    }
-
-    /// Moves to `stage`, unless the port is past it.
-    pub(crate) fn enter(&self, stage: Stage) {
-        self.stage.send_modify(|now| *now = stage.max(*now));
-    }
-
-    /// Waits until the port is at `stage`, or past it.
-    pub(crate) async fn reaches(&self, stage: Stage) {
-        let _ = self.stage.subscribe().wait_for(|now| stage <= *now).await; // the sender lives longer
-    }
-
-    /// The calls for locks and elections at this node.
-    pub(crate) fn candidates(&self) -> std::sync::MutexGuard<'_, Candidates> {
-        self.candidates.lock().expect("a panic ends the node")
-    }
-}
 
 /// The node, for one call.
 #[derive(Clone)]
@@ -268,12 +204,26 @@ impl Node {
             && self.status().await.is_ok_and(|now| 0 < now.raft_applied_index)
     }
 
-    /// Waits until a stream must end: when the node stops, or lacks a leader that the client needs.
+    /// Waits until a stream must end: when the node stops, or is not ready for a client that needs a leader.
     pub(crate) async fn interruption(&self) -> Status {
         select! {
             () = self.shared.reaches(Stage::Leaving) => Cause::Stopped.into(),
-            () = self.shared.no_leader.notified(), if self.needs_leader => status(Error::NoLeader),
+            status = self.unready() => status,
         }
+    }
+
+    /// Refuses a client that needs a leader if the node is not ready. Clients go to another node only after this error.
+    pub(crate) fn check_ready(&self) -> Result<(), Status> {
+        if self.needs_leader && self.shared.obstacle().is_some() { Err(status(Error::NoLeader)) } else { Ok(()) }
+    }
+
+    /// Waits until [`check_ready`](Self::check_ready) fails.
+    pub(crate) async fn unready(&self) -> Status {
+        if !self.needs_leader {
+            return pending().await;
+        }
+        self.shared.unready.notified().await;
+        status(Error::NoLeader)
     }
 
     /// Reads all pages of a range. They are from one revision. If it was the current one, and is compacted between two
@@ -349,7 +299,7 @@ impl Drop for Awaited {
 
 /// A stream of watches in the process. Dropping it ends them.
 pub(crate) struct Watches {
-    node: Node,
+    pub(crate) node: Node,
     stream: u64,
 }
 

@@ -5,6 +5,7 @@ use std::{io, sync::Arc};
 use h2::{Reason, RecvStream, server::SendResponse};
 use http::{Request, Response, StatusCode, header::CONTENT_TYPE};
 use paxos_coordination::{Error, Member};
+use paxos_server::readiness::Obstacle;
 use prost::bytes::Bytes;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _, copy, sink},
@@ -103,10 +104,13 @@ async fn page(monitor: &Monitor, method: &str, target: &str) -> (StatusCode, &'s
 /// Why the node is not healthy, in the words of etcd.
 async fn obstacle(monitor: &Monitor, needs_quorum: bool, counts_alarm: bool) -> Option<String> {
     if needs_quorum && let Err(status) = health::can_read(&Node::new(Arc::clone(&monitor.shared), true)).await {
-        let has_no_leader = status.is(Error::NoLeader);
-        return Some(if has_no_leader { "RAFT NO LEADER".into() } else { format!("RANGE ERROR:{}", status.message()) });
+        return Some(match monitor.shared.obstacle() {
+            None if !status.is(Error::NoLeader) => format!("RANGE ERROR:{}", status.message()),
+            None | Some(Obstacle::NoLeader | Obstacle::NoQuorum(_)) => "RAFT NO LEADER".into(),
+            Some(obstacle) => format!("the node {obstacle}"),
+        });
     }
-    match timeout(health::CHECK_TIMEOUT, monitor.port.look(|member: &Member| member.store().has_alarm())).await {
+    match timeout(health::CHECK_TIMEOUT, monitor.shared.port.look(|member: &Member| member.store().has_alarm())).await {
         Ok(Some(has_alarm)) => (has_alarm && counts_alarm).then(|| "ALARM NOSPACE".into()),
         _ => Some(format!("RANGE ERROR:{}", Error::TimedOut)),
     }

@@ -14,6 +14,7 @@ use paxos_coordination::{
     messages,
 };
 use prost::bytes::Bytes;
+use tokio::select;
 
 pub(crate) use self::candidacy::{LEFT_KEYS, campaign};
 use crate::{
@@ -134,9 +135,13 @@ async fn wait(node: &Node, place: &Place, written: i64) -> Result<Option<Header>
 }
 // ANCHOR_END: wait
 
-/// The next responses, unless the node had no room for a watch.
+/// The next responses, unless the node is not ready, or had no room for a watch.
 async fn next(watches: &Watches) -> Result<Vec<WatchResponse>, Status> {
-    let Events { responses } = watches.next().await?;
+    let Events { responses } = select! {
+        biased;
+        events = watches.next() => events?,
+        status = watches.node.unready() => return Err(status),
+    };
     let is_refused = responses.iter().any(|response| response.created && response.canceled);
     if is_refused { Err(status(Error::TooManyRequests)) } else { Ok(responses) }
 }

@@ -4,7 +4,7 @@ use paxos_coordination::{
     Call, Kind,
     api::{
         AlarmResponse, DeleteRangeResponse, Done, Empty, HashKvRequest, HashKvResponse, Header, LeaseLeasesResponse,
-        LeaseResponse, LeaseTimeToLiveResponse, PutResponse, TxnResponse,
+        LeaseResponse, LeaseTimeToLiveResponse, PutResponse, StatusResponse, TxnResponse,
     },
 };
 use prost::{Message, bytes::Bytes};
@@ -67,7 +67,7 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes, deadline: Optio
             signed!(Box::pin(members::promote(node, read(bytes)?, Time::until(deadline))))
         }
 
-        "/etcdserverpb.Maintenance/Status" => signed!(node.status()),
+        "/etcdserverpb.Maintenance/Status" => signed!(status(node)),
         "/etcdserverpb.Maintenance/HashKV" => signed!(node.call::<HashKvResponse>(Call::Hash(read(bytes)?))),
         "/etcdserverpb.Maintenance/Hash" => signed!(node.call::<HashKvResponse>(Call::Hash(HashKvRequest::default()))),
         "/etcdserverpb.Maintenance/MoveLeader" => {
@@ -88,6 +88,15 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes, deadline: Optio
         _ => return Err(Status::unimplemented(format!("paxos-etcd does not have this call of etcd's API: {path}"))),
     };
     Ok(response.into())
+}
+
+/// The status of the process, with the errors that only the server knows.
+async fn status(node: &Node) -> Result<StatusResponse, Status> {
+    let mut status = node.status().await?;
+    // Without a leader, the process has named the error already.
+    let obstacle = node.shared.obstacle().filter(|_| status.leader != 0);
+    status.errors.extend(obstacle.map(|obstacle| format!("etcdserver: the node {obstacle}")));
+    Ok(status)
 }
 
 paxos_coordination::messages! {

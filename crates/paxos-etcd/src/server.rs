@@ -34,8 +34,10 @@ use crate::{
     limits::{self, Account, BACKLOG, HANDSHAKE, PROBES},
     members,
     metrics::Monitor,
-    node::{Node, PAUSE, Shared, Stage},
-    pages, stages,
+    node::{Node, PAUSE},
+    pages,
+    shared::{Shared, Stage},
+    stages,
     wire::{HTTP2, Io, Wire},
 };
 
@@ -77,16 +79,16 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
         let run = move || _ = runtime.block_on(stopped.changed());
         serving.1.push(thread::Builder::new().name(format!("{id} tls")).spawn(run)?);
     }
-    let shared = Arc::new(Shared::new(running));
+    let shared = Arc::new(Shared::new(running, port));
     clock::start(&shared)?;
     runtime.spawn(members::introduce(Node::new(Arc::clone(&shared), false)));
-    if let Some(retention) = port.retention() {
+    if let Some(retention) = shared.port.retention() {
         runtime.spawn(compactor::run(Node::new(Arc::clone(&shared), false), retention));
     }
     info!(target: "paxos::node", node = %id, %address, connections, tls = tls.is_some(), "serves the clients of etcd");
-    let before_stop = port.before_stop();
-    let monitor = Monitor::new(shared, port, runtime.handle().clone());
-    runtime.spawn(stages::open(Arc::clone(&monitor)));
+    let before_stop = shared.port.before_stop();
+    let monitor = Monitor::new(Arc::clone(&shared), runtime.handle().clone());
+    runtime.spawn(stages::open(shared));
     let server = Arc::new(Server { monitor, tls, stopped, logged: Mutex::new((Instant::now(), 0)) });
     let run = move || runtime.block_on(server.run(listener, connections, before_stop));
     serving.1.push(thread::Builder::new().name(format!("{id} grpc")).spawn(run)?);

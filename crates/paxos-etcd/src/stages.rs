@@ -9,7 +9,8 @@ use std::{
     time::Duration,
 };
 
-use paxos_coordination::{Member, TICK};
+use paxos_coordination::TICK;
+use paxos_server::readiness::Obstacle;
 use tokio::{
     select,
     time::{Instant, sleep},
@@ -18,27 +19,44 @@ use tracing::{info, warn};
 
 use crate::{
     metrics::Monitor,
-    node::{Node, PAUSE, Stage},
+    node::{Node, PAUSE},
     queue::LEFT_KEYS,
+    shared::{Shared, Stage},
     status::Cause,
 };
 
-/// Opens the port when the node has caught up, or has found no leader for too long. From then on, ends the streams that need
-/// a leader when there is none.
-pub(crate) async fn open(monitor: Arc<Monitor>) {
-    let (shared, node) = (&monitor.shared, monitor.shared.running.id);
+/// Opens the port when the node has caught up, or has reached no leader for too long. From then on, follows its readiness.
+pub(crate) async fn open(shared: Arc<Shared>) {
+    let node = shared.running.id;
     let gives_up = async {
-        for _ in 0..LEADERLESS.as_millis() / TICK.as_millis() {
-            without_leader(&monitor).await;
+        let mut left = LEADERLESS;
+        while !left.is_zero() {
+            sleep(TICK).await;
+            if let Some(Obstacle::NoLeader | Obstacle::NoQuorum(_) | Obstacle::Unconnected(_)) = shared.tick() {
+                left -= TICK;
+            }
         }
     };
     select! {
-        () = catch_up(Node::new(Arc::clone(shared), false)) => info!(target: "paxos::node", %node, "takes calls"),
+        () = catch_up(Node::new(Arc::clone(&shared), false)) => {
+            shared.forget_obstacle();
+            info!(target: "paxos::node", %node, "takes calls");
+        }
         () = gives_up => warn!(target: "paxos::node", %node, "takes calls, although it has found no leader"),
     }
     shared.enter(Stage::Serving);
+    let mut was_ready = true;
     loop {
-        without_leader(&monitor).await;
+        sleep(TICK).await;
+        let obstacle = shared.tick();
+        match obstacle {
+            Some(obstacle) if was_ready => {
+                warn!(target: "paxos::node", %node, "refuses calls with hasleader, because it {obstacle}");
+            }
+            None if !was_ready => info!(target: "paxos::node", %node, "is ready for all calls again"),
+            _ => {}
+        }
+        was_ready = obstacle.is_none();
     }
 }
 
@@ -52,16 +70,6 @@ async fn catch_up(node: Node) {
         }
         if begin.elapsed() < TICK {
             return;
-        }
-    }
-}
-
-/// Waits for the next tick at which the node lacks a leader, and reports it to the streams.
-async fn without_leader(monitor: &Monitor) {
-    loop {
-        sleep(TICK).await;
-        if monitor.port.look(|member: &Member| member.lacks_leader()).await == Some(true) {
-            return monitor.shared.no_leader.notify_waiters();
         }
     }
 }

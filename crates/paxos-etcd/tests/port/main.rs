@@ -41,6 +41,27 @@ impl Node {
         node
     }
 
+    /// Starts the node with this ID in a directory of its own. It looks for the nodes 1, 2 and so on at these addresses.
+    fn among(id: usize, addresses: &[SocketAddr]) -> Self {
+        let (clients, metrics, directory) = (reserve_address(), reserve_address(), tempfile::tempdir().unwrap());
+        let peers: String = (1..).zip(addresses).map(|(id, address)| format!("peers.{id} = '{address}'\n")).collect();
+        fs::write(directory.path().join("cluster.toml"), format!("machine = 'etcd/1'\n{peers}")).unwrap();
+        let options = format!("--id {id} --new-cluster --clients {clients} --metrics {metrics}");
+        let node = Self { process: node_in(directory.path(), "", &options), clients, metrics, directory };
+        node.logs("is ready");
+        node
+    }
+
+    /// Makes a call that must fail, and returns the text of its error.
+    fn refusal(&self, path: &str, header: [&str; 2], request: &impl Message) -> String {
+        let socket = self.begin(path, header, request);
+        let (.., mut block) = std::iter::repeat_with(|| next_frame(&socket)).find(|frame| frame.0 == HEADERS).unwrap();
+        let mut fields = Vec::new();
+        httlib_hpack::Decoder::default().decode(&mut block, &mut fields).unwrap();
+        let (_, text, _) = fields.into_iter().find(|(name, ..)| name == b"grpc-message").expect("the call has failed");
+        String::from_utf8(text).unwrap()
+    }
+
     fn restart(&mut self) {
         self.process.signal("TERM");
         self.process.wait();
@@ -91,8 +112,12 @@ impl Node {
 }
 
 fn first_node(directory: &Path, before: &str, options: &str) -> Guard {
+    node_in(directory, before, &format!("--id 1 {options}"))
+}
+
+fn node_in(directory: &Path, before: &str, options: &str) -> Guard {
     let script =
-        format!("exec >log 2>&1; {before}\nexec \"$0\" node --config cluster.toml --id 1 --stop-with-stdin {options}");
+        format!("exec >log 2>&1; {before}\nexec \"$0\" node --config cluster.toml --stop-with-stdin {options}");
     Guard::spawn(Command::new("sh").args(["-c", &script, PROGRAM]).current_dir(directory).stdin(Stdio::piped()))
 }
 

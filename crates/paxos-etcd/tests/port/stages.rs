@@ -1,6 +1,7 @@
 //! A node takes calls only while it can answer them.
 
 use std::{
+    fs,
     io::Write as _,
     time::{Duration, Instant},
 };
@@ -9,7 +10,8 @@ use paxos_coordination::api::{Empty, PutRequest, RangeRequest};
 use prost::Message as _;
 
 use crate::{
-    DATA, GO_AWAY, HEADERS, NO_LIMIT, Node, SETTINGS, call, call_with, exchange, frame, get, http2, next_frame, until,
+    DATA, GO_AWAY, HEADERS, NO_LIMIT, Node, SETTINGS, call, call_with, exchange, frame, get, http2, next_frame,
+    node_in, until,
 };
 
 #[test]
@@ -110,6 +112,37 @@ fn without_a_leader_idle_streams_that_need_one_end_and_the_metrics_for_alerts_co
     assert_eq!([limits[0], limits[9], limits[10], limits[14]], ["0.001", "0.512", "1.024", "+Inf"]);
     assert!(counts.is_sorted() && 0 < counts[13], "{counts:?}");
     assert!(text.contains(&format!("\netcd_disk_wal_fsync_duration_seconds_count {}\n", counts[14])));
+}
+
+/// n1 has wrong addresses of its peers, but they reach it.
+#[test]
+fn a_node_that_hears_the_leader_but_cannot_call_it_says_so_at_every_port() {
+    let addresses = paxos_testbed::reserve_addresses(5);
+    let _others = [2, 3].map(|id| Node::among(id, &addresses[..3]));
+    let mut node = Node::among(1, &addresses[..3]);
+    // A new node takes no caller before it has reached a peer.
+    until("200 OK", || get(node.clients, "/readyz"));
+    node.process.signal("KILL");
+    node.process.wait();
+    let [own, _, _, second, third] = addresses[..] else { panic!("five addresses") };
+    let (clients, metrics) = (node.clients, node.metrics);
+    let file = format!("machine = 'etcd/1'\npeers = {{ 1 = '{own}', 2 = '{second}', 3 = '{third}' }}\n");
+    fs::write(node.directory.path().join("cluster.toml"), file).unwrap();
+    fs::remove_file(node.directory.path().join("log")).unwrap();
+    node.process = node_in(node.directory.path(), "", &format!("--id 1 --clients {clients} --metrics {metrics}"));
+    node.logs("is ready");
+    let cause = "the node has no connection to n";
+    until(cause, || get(node.metrics, "/ready"));
+    for path in ["/readyz", "/health"] {
+        until(cause, || get(node.clients, path));
+    }
+    until(cause, || {
+        let status = node.begin("/etcdserverpb.Maintenance/Status", NO_LIMIT, &Empty {});
+        String::from_utf8_lossy(&exchange(&status, Vec::new(), 1, 1)).into()
+    });
+    let put = PutRequest { key: "key".into(), ..PutRequest::default() };
+    assert_eq!(node.refusal(PUT, NEEDS_LEADER, &put), "etcdserver: no leader");
+    until("200 OK", || get(node.clients, "/livez"));
 }
 
 const PUT: &str = "/etcdserverpb.KV/Put";

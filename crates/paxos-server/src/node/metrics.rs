@@ -79,14 +79,14 @@ fn serve(
         let status = waiting.block_on(status(&*handle));
         let answers = "Whether the process answers immediately. It does not while its disk hangs or while it stops.";
         gauge(text, "process_answers", answers, status.is_some().into());
-        write_readiness(&readiness(&measured, status), text);
+        write_readiness(&measured.verdict(status.is_some()), text);
         if let Some(status) = status {
             write_status(&status, text);
         }
         text.extend(more());
     };
     let ready = move || {
-        let own = readiness(&monitor, runtime.block_on(status(&*asked)));
+        let own = monitor.verdict(runtime.block_on(status(&*asked)).is_some());
         match own.obstacle.or_else(|| probe.as_ref()?.borrow_mut().obstacle(&own)) {
             None => Ok(()),
             Some(Obstacle::NoLeader) => Err("no leader is known".into()),
@@ -94,15 +94,6 @@ fn serve(
         }
     };
     MetricsServer::serve_ready(listener, write, ready).context("cannot serve metrics")
-}
-
-/// The readiness of a node that was just asked for its `status`. One slow sync delays the answer, but is no obstacle.
-fn readiness(monitor: &Monitor, status: Option<Status>) -> Readiness {
-    let mut own = monitor.readiness();
-    if status.is_none() && monitor.is_stuck() {
-        own.obstacle = Some(Obstacle::Stuck);
-    }
-    own
 }
 
 /// Opens the port of the metrics server. With port 0, the system chooses a free port. The data directory `data` stores

@@ -10,7 +10,7 @@ use std::{
 use paxos_catalogue::StoreNode;
 use paxos_host::{
     changes::{Gate, Refusal},
-    readiness::{Links, Meter, Readiness},
+    readiness::{Links, Meter, Obstacle, Readiness},
 };
 use paxos_kv::{
     Output, Reply,
@@ -63,10 +63,15 @@ impl Monitor {
         readiness
     }
 
-    /// See [`Meter::is_stuck`].
-    pub(crate) fn is_stuck(&self) -> bool {
+    /// The readiness that all ports report. A process that `has_answered` a request just now is not stuck. One slow sync delays
+    /// the answer, but is no obstacle.
+    pub(crate) fn verdict(&self, has_answered: bool) -> Readiness {
+        let mut own = self.readiness();
         let Shared { meter, started, .. } = &*self.lock();
-        meter.is_stuck(started.elapsed())
+        if !has_answered && meter.is_stuck(started.elapsed()) {
+            own.obstacle = Some(Obstacle::Stuck);
+        }
+        own
     }
 
     /// The answer of a node that must not propose the members `next` now.

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use crate::{
     NodeError,
     cluster::Cause,
-    node::{recovery::Recovery, settings::Settings},
+    node::{monitor::Monitor, recovery::Recovery, settings::Settings},
     operator::wire::WireAsk,
 };
 
@@ -29,7 +29,7 @@ pub(crate) trait Owner: Send + Sync {
 
     /// The store runs. The result is dropped when it has ended. A node that finds out that it has lost its data starts
     /// again, and calls this a second time.
-    fn attach(&self, settings: &Settings, node: Arc<dyn Access>) -> Result<Box<dyn Any>, NodeError>;
+    fn attach(&self, settings: &Settings, node: Arc<dyn Access>, monitor: &Monitor) -> Result<Box<dyn Any>, NodeError>;
 
     /// The node listens at all its addresses.
     fn ready(&self, ready: &Ready<'_>);

@@ -12,7 +12,10 @@ use paxos_node::{AskError, Counts, HttpTls};
 use paxos_process::NodeId;
 use tokio::sync::oneshot;
 
-use crate::node::{owner::Access, settings::Settings};
+use crate::{
+    node::{monitor::Monitor, owner::Access, settings::Settings},
+    operator::readiness::Obstacle,
+};
 
 /// A running node, for its gRPC server.
 pub struct Running {
@@ -45,11 +48,12 @@ pub enum Retention {
     Revisions(u32),
 }
 
-/// What a server needs for TLS and for metrics.
+/// What a server needs for TLS, metrics, probes and compaction.
 pub struct Port {
     /// The certificates, if clients must use TLS.
     pub tls: Option<HttpTls>,
     node: Arc<dyn Access>,
+    monitor: Monitor,
     metrics: Metrics,
     warning: Warning,
     leaders: Leaders,
@@ -79,6 +83,13 @@ impl Port {
     #[must_use]
     pub fn counts(&self) -> Counts {
         self.node.stats().counts()
+    }
+
+    /// Why the node cannot vote now, as far as it knows without asking another node. `/ready` begins with the same verdict. A
+    /// process without a regular timer counts as stuck while it is idle.
+    #[must_use]
+    pub fn obstacle(&self) -> Option<Obstacle> {
+        self.monitor.verdict(false).obstacle
     }
 
     /// The history that the operator wants. If there is one, the process does not compact, and leaves this to the server.
@@ -153,7 +164,12 @@ impl Serve {
     }
 
     /// Starts the server of this node.
-    pub(crate) fn start(&self, settings: &Settings, node: Arc<dyn Access>) -> anyhow::Result<Box<dyn Any>> {
+    pub(crate) fn start(
+        &self,
+        settings: &Settings,
+        node: Arc<dyn Access>,
+        monitor: Monitor,
+    ) -> anyhow::Result<Box<dyn Any>> {
         let (nodes, config) = settings.for_own_cluster();
         if let Some(tls) = &self.tls {
             tls.is_reached_at(&self.listen.to_string());
@@ -165,6 +181,7 @@ impl Serve {
         let port = Port {
             tls: self.tls.clone(),
             node: Arc::clone(&node),
+            monitor,
             metrics,
             warning,
             leaders,

@@ -18,6 +18,7 @@ use crate::{
     cluster::Cause,
     data::{disagreement::is_disagreement, members_file::MEMBERS},
     node::{
+        monitor::Monitor,
         owner::{Access, Owner, Ready},
         settings::Settings,
     },
@@ -117,8 +118,9 @@ impl Owner for Program {
         true
     }
 
-    fn attach(&self, settings: &Settings, node: Arc<dyn Access>) -> Result<Box<dyn Any>, NodeError> {
-        self.serve.as_ref().map_or(Ok(Box::new(())), |serve| serve.start(settings, node).map_err(NodeError::of_server))
+    fn attach(&self, settings: &Settings, node: Arc<dyn Access>, monitor: &Monitor) -> Result<Box<dyn Any>, NodeError> {
+        let Some(serve) = &self.serve else { return Ok(Box::new(())) };
+        serve.start(settings, node, monitor.clone()).map_err(NodeError::of_server)
     }
 
     fn ready(&self, Ready { address, metrics, log, records }: &Ready<'_>) {

@@ -56,7 +56,7 @@ impl Companions {
                 Some(Scout::new(settings).watch(watch, Arc::clone(&node), roster, known).map_err(NodeError::system)?);
         }
         stop_on_request(host, answers.monitor.clone(), Arc::clone(&node));
-        self.others.push(owner.attach(settings, Arc::clone(&node))?);
+        self.others.push(owner.attach(settings, Arc::clone(&node), &answers.monitor)?);
         let (findings, comparison) =
             comparison::start(settings, answers, Arc::clone(&node)).map_err(NodeError::system)?;
         self.others.push(Box::new(comparison));

@@ -11,6 +11,7 @@ use super::feed::Feed;
 use crate::{
     NodeError,
     node::{
+        monitor::Monitor,
         owner::{Access, Owner, Ready},
         recovery::Recovery,
         settings::Settings,
@@ -77,7 +78,7 @@ impl Owner for Reports {
         Some(self.feed.clone())
     }
 
-    fn attach(&self, _: &Settings, node: Arc<dyn Access>) -> Result<Box<dyn Any>, NodeError> {
+    fn attach(&self, _: &Settings, node: Arc<dyn Access>, _: &Monitor) -> Result<Box<dyn Any>, NodeError> {
         self.store.send_modify(|store| store.access = Some(node));
         Ok(Box::new(Attached(self.store.clone(), self.leader.clone())))
     }

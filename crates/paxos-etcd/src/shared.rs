@@ -1,0 +1,109 @@
+//! What all calls of a node share.
+
+use std::{
+    hash::{BuildHasher as _, RandomState},
+    sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering::Relaxed},
+};
+
+use paxos_kv::Fold;
+use paxos_server::{
+    etcd::{Port, Running},
+    readiness::Obstacle,
+};
+use tokio::sync::{Mutex, Notify, watch};
+
+use crate::candidates::Candidates;
+
+/// What the port does with calls. `stages.rs` moves it through these stages, in their order.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Stage {
+    /// It holds back the connections of gRPC.
+    #[default]
+    Starting,
+    Serving,
+    /// It has sent GOAWAY and ended the streams, but takes the calls that were on their way.
+    Leaving,
+    /// It only finishes the open calls.
+    Refusing,
+    Closed,
+}
+
+/// What all calls share.
+pub(crate) struct Shared {
+    pub(crate) running: Running,
+    pub(crate) port: Port,
+    pub(crate) cluster_id: u64,
+    /// The ID of the next request or stream. It begins at a random number, so no other node or start uses the same.
+    pub(crate) next: AtomicU64,
+    pub(crate) has_caught_up: AtomicBool,
+    stage: watch::Sender<Stage>,
+    /// The ticks since the node was last ready, up to [`LASTING`].
+    unready_ticks: AtomicU8,
+    /// Wakes its waiters at each tick at which the node has an [`obstacle`](Self::obstacle).
+    pub(crate) unready: Notify,
+    /// Long ranges take turns for their further pages, so that the server handles other calls between any two of them.
+    pub(crate) paging: Mutex<()>,
+    /// Whether the node stops. A call keeps a receiver while it has something to take back.
+    pub(crate) stopping: watch::Sender<bool>,
+    candidates: std::sync::Mutex<Candidates>,
+}
+
+impl Shared {
+    pub(crate) fn new(running: Running, port: Port) -> Self {
+        let cluster_id = Fold::new().bytes(running.cluster.as_bytes()).finish();
+        let next = AtomicU64::new(RandomState::new().hash_one(running.id));
+        let (has_caught_up, stage, unready_ticks, unready, paging, stopping, candidates) = Default::default();
+        Self {
+            running,
+            port,
+            cluster_id,
+            next,
+            has_caught_up,
+            stage,
+            unready_ticks,
+            unready,
+            paging,
+            stopping,
+            candidates,
+        }
+    }
+
+    /// The verdict of `/ready`, if the node has not been ready for a second.
+    pub(crate) fn obstacle(&self) -> Option<Obstacle> {
+        (self.unready_ticks.load(Relaxed) == LASTING).then(|| self.port.obstacle()).flatten()
+    }
+
+    /// Call this at each tick. Returns the [`obstacle`](Self::obstacle).
+    pub(crate) fn tick(&self) -> Option<Obstacle> {
+        let ticks = self.port.obstacle().map_or(0, |_| LASTING.min(self.unready_ticks.load(Relaxed) + 1));
+        self.unready_ticks.store(ticks, Relaxed);
+        self.obstacle().inspect(|_| self.unready.notify_waiters())
+    }
+
+    /// The node has caught up at its start, so its earlier obstacles are over, even if the next tick has not come yet.
+    pub(crate) fn forget_obstacle(&self) {
+        self.unready_ticks.store(0, Relaxed);
+    }
+
+    pub(crate) fn stage(&self) -> Stage {
+        *self.stage.borrow()
+    }
+
+    /// Moves to `stage`, unless the port is past it.
+    pub(crate) fn enter(&self, stage: Stage) {
+        self.stage.send_modify(|now| *now = stage.max(*now));
+    }
+
+    /// Waits until the port is at `stage`, or past it.
+    pub(crate) async fn reaches(&self, stage: Stage) {
+        let _ = self.stage.subscribe().wait_for(|now| stage <= *now).await; // the sender lives longer
+    }
+
+    /// The calls for locks and elections at this node.
+    pub(crate) fn candidates(&self) -> std::sync::MutexGuard<'_, Candidates> {
+        self.candidates.lock().expect("a panic ends the node")
+    }
+}
+
+/// The ticks after which an obstacle counts. An election is shorter.
+const LASTING: u8 = 10;
