@@ -23,7 +23,8 @@ messages! {
         /// Refuse the request if the node has not had a leader for a second.
         needs_leader: bool = [bool],
     }
-    /// A request in the stream of watches with this number.
+    /// A request in the stream of watches with this number. Streams whose numbers have the same upper 32 bits belong to one
+    /// connection, which cannot take all room for watches.
     Stream { stream: u64 = [uint64], request: Option<WatchRequest> = [message] }
     /// The next responses of a stream of watches. There may be none.
     Events { responses: Vec<WatchResponse> = [message, repeated, tag = "2"] }

@@ -55,6 +55,8 @@ pub(crate) struct Watches {
     count: usize,
     bytes: usize,
     events: u64,
+    /// The size of the watches of each [`connection`] that has any.
+    shares: BTreeMap<u64, usize>,
     /// The time between the regular reports of progress. Zero means [`BETWEEN_REPORTS`].
     pub(crate) interval: Duration,
 }
@@ -166,15 +168,16 @@ impl Watches {
     }
 
     fn create(&mut self, number: u64, mut request: WatchCreateRequest, store: &Store) {
-        let stream = self.streams.entry(number).or_default();
         request.key = if request.key.is_empty() { Bytes::from_static(&[0]) } else { request.key };
+        let has_room = self.has_room(number, size(&request));
+        let stream = self.streams.entry(number).or_default();
         let id = match request.watch_id {
             0 => (stream.next_id..).find(|id| !stream.watches.contains_key(id)).unwrap_or_default(),
             chosen => chosen,
         };
         let problem = if !contains(&request.key, &request.range_end, &request.key) {
             Some("mvcc: watcher range is empty")
-        } else if MAX_BYTES < self.bytes + size(&request) {
+        } else if !has_room {
             Some("etcdserver: too many requests")
         } else {
             stream.watches.contains_key(&id).then_some("mvcc: duplicate watch ID provided on the WatchStream")
@@ -190,13 +193,25 @@ impl Watches {
             return stream.notices.push(compacted(id, store));
         }
         (self.count, self.bytes) = (self.count + 1, self.bytes + size(&request));
+        *self.shares.entry(connection(number)).or_default() += size(&request);
         let filters = [event::PUT, event::DELETE].into_iter().filter(|kind| request.filters.contains(kind)).collect();
         stream.add(WatchCreateRequest { watch_id: id, start_revision: start, filters, ..request });
+    }
+
+    /// A connection may fill seven eighths of the room that the other connections leave.
+    fn has_room(&self, number: u64, bytes: usize) -> bool {
+        let own = self.shares.get(&connection(number)).copied().unwrap_or_default();
+        let room = MAX_BYTES - (self.bytes - own);
+        own + bytes <= room - room / 8
     }
 
     fn remove(&mut self, number: u64, id: i64) {
         let Some(request) = self.streams.get_mut(&number).and_then(|stream| stream.remove(id)) else { return };
         (self.count, self.bytes) = (self.count - 1, self.bytes - size(&request));
+        match self.shares.get_mut(&connection(number)) {
+            Some(share) if size(&request) < *share => *share -= size(&request),
+            _ => drop(self.shares.remove(&connection(number))),
+        }
         self.idle.remove(number, &request);
     }
 }
@@ -206,6 +221,11 @@ fn line_up(ready: &mut VecDeque<u64>, number: u64, stream: &mut Stream) {
     if stream.poll.is_some() && !core::mem::replace(&mut stream.is_ready, true) {
         ready.push_back(number);
     }
+}
+
+/// The connection of the stream with this number: see [`crate::Stream`].
+const fn connection(number: u64) -> u64 {
+    number >> 32
 }
 
 const fn size(request: &WatchCreateRequest) -> usize {

@@ -53,7 +53,8 @@ pub(crate) fn begin(
 ) {
     let (http::request::Parts { uri, headers, .. }, frames) = request.into_parts();
     let needs_leader = headers.get(const { HeaderName::from_static("hasleader") }).is_some_and(|value| value == "true");
-    let (node, method) = (Node::new(Arc::clone(&monitor.shared), needs_leader), methods::find(uri.path()));
+    let node = Node::new(Arc::clone(&monitor.shared), needs_leader).on(account.number);
+    let method = methods::find(uri.path());
     let encoding = Encoding::of(headers.get(const { HeaderName::from_static("grpc-encoding") }));
     let (requests, shape) =
         (Requests::new(frames, encoding, account.charge(CALL + uri.path().len())), METHODS[method].1);

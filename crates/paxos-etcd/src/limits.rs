@@ -6,7 +6,7 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicUsize, Ordering::Relaxed},
+        atomic::{AtomicU32, AtomicUsize, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -75,11 +75,15 @@ pub(crate) async fn turn_to_end() {
 pub(crate) struct Usage {
     pub(crate) connections: AtomicUsize,
     pub(crate) bytes: AtomicUsize,
+    /// The number of the next connection.
+    next: AtomicU32,
 }
 
 /// What one connection uses.
 pub(crate) struct Account {
     all: Arc<Usage>,
+    /// The process limits the watches of a connection by this number.
+    pub(crate) number: u32,
     bytes: AtomicUsize,
     /// See [`PLACES`].
     pub(crate) places: Semaphore,
@@ -88,7 +92,8 @@ pub(crate) struct Account {
 impl Account {
     pub(crate) fn open(all: &Arc<Usage>) -> Arc<Self> {
         all.connections.fetch_add(1, Relaxed);
-        Arc::new(Self { all: Arc::clone(all), bytes: AtomicUsize::new(0), places: Semaphore::new(PLACES) })
+        let number = all.next.fetch_add(1, Relaxed);
+        Arc::new(Self { all: Arc::clone(all), number, bytes: AtomicUsize::new(0), places: Semaphore::new(PLACES) })
     }
 
     /// When the memory is used up, only connections with more than an equal share are refused.

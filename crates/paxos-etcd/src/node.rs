@@ -36,11 +36,18 @@ pub(crate) struct Node {
     pub(crate) shared: Arc<Shared>,
     /// Whether the client prefers an error to waiting for a leader.
     needs_leader: bool,
+    /// The number of the client's connection.
+    connection: u32,
 }
 
 impl Node {
     pub(crate) const fn new(shared: Arc<Shared>, needs_leader: bool) -> Self {
-        Self { shared, needs_leader }
+        Self { shared, needs_leader, connection: 0 }
+    }
+
+    /// The same node for a call on this connection.
+    pub(crate) fn on(self, connection: u32) -> Self {
+        Self { connection, ..self }
     }
 
     /// Sends a request at once, and returns a future with the reply.
@@ -267,7 +274,8 @@ impl Node {
 
     /// Opens a stream of watches.
     pub(crate) async fn watches(&self) -> Result<Watches, Status> {
-        let watches = Watches { node: self.clone(), stream: self.next_id() };
+        let stream = u64::from(self.connection) << 32 | u64::from(self.next_id() as u32);
+        let watches = Watches { node: self.clone(), stream };
         watches.request(None).await?;
         Ok(watches)
     }

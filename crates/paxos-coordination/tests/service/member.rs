@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, mem::take, num::NonZeroU64, time::Duration};
 
 use paxos_coordination::{
-    Call, Error, Kind, MAX_CALL, MAX_REQUEST, Member, Message, Request, Restore, Store, TICK,
+    Call, Error, Kind, MAX_CALL, MAX_REQUEST, Member, Message, Request, Restore, Store, Stream, TICK,
     api::{self, Done, Id, LeaseGrantRequest, LeaseResponse, Operation, PutRequest, TxnRequest},
     clock_reading, decode, late_answer,
     prost::Message as _,
@@ -254,6 +254,30 @@ fn the_leader_keeps_64_mib_of_history_and_little_more() {
         assert_eq!(cluster.store().compacted() < 0, keeps_history);
         assert_eq!(cluster.members[&N2].store().compacted(), cluster.store().compacted());
     }
+}
+
+#[test]
+fn one_connection_leaves_room_for_the_watches_of_others() {
+    let watch = |stream, length| {
+        let create = api::WatchCreateRequest { key: vec![1; length].into(), ..Default::default() };
+        let request = Some(api::WatchRequest { request: Some(api::Watch::Create(create)) });
+        ask(1, Call::Watch(Stream { stream, request }))
+    };
+    let count = |cluster: &Cluster| cluster.members[&N1].watch_counts().watches;
+    let fill = |cluster: &mut Cluster, first: u64| {
+        let before = count(cluster);
+        let lengths = [(1 << 20, 32), (1 << 15, 32), (1 << 10, 32), (1, 8)];
+        let lengths = lengths.into_iter().flat_map(|(length, times)| std::iter::repeat_n(length, times));
+        cluster.run(N1, (first..).zip(lengths).map(|(stream, length)| watch(stream, length)));
+        count(cluster) - before
+    };
+    let mut cluster = Cluster::new();
+    let alone = fill(&mut cluster, 0);
+    assert_eq!(fill(&mut cluster, 1_000), 0, "further streams of the same connection get nothing");
+    assert!(0 < fill(&mut cluster, 1 << 32) && 0 < fill(&mut cluster, 2 << 32));
+    let all = (0..3).flat_map(|connection| (0..104).map(move |stream| connection << 32 | stream));
+    cluster.run(N1, all.map(|stream| ask(1, Call::Close(Stream { stream, request: None }))));
+    assert_eq!(fill(&mut cluster, 0), alone);
 }
 
 struct Cluster {

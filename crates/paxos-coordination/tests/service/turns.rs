@@ -188,10 +188,11 @@ fn calls_above_the_limits_are_refused() {
         let with = |count| TxnRequest { compare: vec![condition.clone(); count], ..txn(operations.clone()) };
         assert_eq!([99, 101].map(with).map(&mut outcome), [None, Some(Error::TooLarge)]);
     }
+    // One connection gets seven eighths of 32 MiB.
     let long = "x".repeat(1_000_000);
     node.call((0..34).map(|_| watch(0, (&long, ""), 0)));
     let Events { responses } = decode(&node.call([poll(0)])[0].1).unwrap();
-    assert_eq!(responses.iter().position(|it| it.cancel_reason.ends_with("too many requests")), Some(33));
+    assert_eq!(responses.iter().position(|it| it.cancel_reason.ends_with("too many requests")), Some(29));
 }
 
 #[test]
