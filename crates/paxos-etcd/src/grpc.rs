@@ -84,6 +84,7 @@ pub(crate) fn begin(
             ended
         };
         let status = ended.err().unwrap_or(Status::OK);
+        status.cause().into_iter().for_each(|cause| call.node.shared.failed(cause));
         call.monitor.handled(method, status.code());
         let _ = out.end(&status); // the client may have gone
     });

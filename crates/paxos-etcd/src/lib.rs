@@ -12,7 +12,7 @@
 //! 4. `queue.rs` builds locks and elections from keys, leases and watches, as a client could. `candidates.rs` decides
 //!    when the key of a failed call is removed.
 //! 5. `members.rs` lists and changes the members. `backup.rs` saves all keys, and `restore.rs` restores them.
-//! 6. `health.rs`, `pages.rs` and `metrics.rs` answer probes and monitoring.
+//! 6. `health.rs`, `pages.rs` and `metrics.rs` answer probes and monitoring. `refusals.rs` reports the limits that refuse clients.
 
 use std::process::ExitCode;
 
@@ -36,6 +36,7 @@ mod metrics;
 mod node;
 mod pages;
 mod queue;
+mod refusals;
 mod requests;
 mod responses;
 mod restore;

@@ -13,7 +13,11 @@ use std::{
 
 use tokio::{sync::Semaphore, task::yield_now};
 
-use crate::{frames::HEADER_BLOCK, headers::HEADER_TABLE, status::Status};
+use crate::{
+    frames::HEADER_BLOCK,
+    headers::HEADER_TABLE,
+    status::{Cause, Status},
+};
 
 /// Sets all limits that h2 has a setting for. The brackets have its defaults, and those of hyper where they differ.
 ///
@@ -101,7 +105,7 @@ impl Account {
         if MEMORY < self.all.bytes.load(Relaxed)
             && MEMORY / self.all.connections.load(Relaxed) < self.bytes.load(Relaxed)
         {
-            return Err(Status::resource_exhausted(paxos_coordination::Error::TooManyRequests.to_string()));
+            return Err(Cause::CallMemory.into());
         }
         Ok(())
     }

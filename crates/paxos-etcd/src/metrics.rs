@@ -113,7 +113,11 @@ impl Monitor {
                 let _ = writeln!(handled, r#"grpc_server_handled_total{{grpc_code="{code}",{labels}}} {count}"#);
             }
         }
-        text + &syncs(&self.shared.port.counts()) + &started + &handled
+        let mut refusals = head(COUNTER, "paxos_etcd_refusals_total", "Calls and watches that a limit has refused.");
+        for (limit, total) in self.shared.refusals.totals() {
+            let _ = writeln!(refusals, r#"paxos_etcd_refusals_total{{limit="{limit}"}} {total}"#);
+        }
+        text + &refusals + &syncs(&self.shared.port.counts()) + &started + &handled
     }
 }
 

@@ -17,7 +17,9 @@ use crate::{
     limits::{Account, CALL, HEADERS},
     metrics::Monitor,
     node::{Node, PAUSE},
+    refusals::is_full,
     responses::Unsent,
+    status::Cause,
     wire::Io,
 };
 
@@ -55,6 +57,7 @@ pub(crate) fn http2(
     mut out: SendResponse<Bytes>,
 ) {
     if account.check().is_err() {
+        monitor.shared.failed(Cause::CallMemory);
         return out.send_reset(Reason::REFUSED_STREAM);
     }
     let target = request.uri().path_and_query().map(ToString::to_string).unwrap_or_default();
@@ -110,7 +113,8 @@ async fn obstacle(monitor: &Monitor, needs_quorum: bool, counts_alarm: bool) -> 
             Some(obstacle) => format!("the node {obstacle}"),
         });
     }
-    match timeout(health::CHECK_TIMEOUT, monitor.shared.port.look(|member: &Member| member.store().has_alarm())).await {
+    let has_alarm = |member: &Member| member.store().has_alarm() || is_full(member.store().size());
+    match timeout(health::CHECK_TIMEOUT, monitor.shared.port.look(has_alarm)).await {
         Ok(Some(has_alarm)) => (has_alarm && counts_alarm).then(|| "ALARM NOSPACE".into()),
         _ => Some(format!("RANGE ERROR:{}", Error::TimedOut)),
     }

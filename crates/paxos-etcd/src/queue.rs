@@ -20,7 +20,7 @@ pub(crate) use self::candidacy::{LEFT_KEYS, campaign};
 use crate::{
     node::{Node, Watches, status},
     responses::Responses,
-    status::{Code, Status},
+    status::{Cause, Code, Status},
 };
 
 messages! {
@@ -143,7 +143,7 @@ async fn next(watches: &Watches) -> Result<Vec<WatchResponse>, Status> {
         status = watches.node.unready() => return Err(status),
     };
     let is_refused = responses.iter().any(|response| response.created && response.canceled);
-    if is_refused { Err(status(Error::TooManyRequests)) } else { Ok(responses) }
+    if is_refused { Err(Cause::Watches.into()) } else { Ok(responses) }
 }
 
 /// The oldest key of a queue at a revision. 0 is the current one.

@@ -16,7 +16,7 @@ use prost::bytes::{Buf as _, Bytes, BytesMut};
 use crate::{
     limits::{CALL, Charge, MESSAGE},
     node::status,
-    status::Status,
+    status::{Cause, Status},
 };
 
 /// Only the task of the call uses this.
@@ -85,7 +85,7 @@ impl State {
             let length = u32::from_be_bytes([a, b, c, d]) as usize;
             if MESSAGE < length {
                 let text = format!("grpc: received message larger than max ({length} vs. {MESSAGE})");
-                return Poll::Ready(Err(Status::resource_exhausted(text)));
+                return Poll::Ready(Err(Status::resource_exhausted(text).because(Cause::Refused(Error::TooLarge))));
             }
             if 5 + length <= self.bytes.len() {
                 self.bytes.advance(5);

@@ -3,8 +3,9 @@
 use paxos_coordination::{
     Call, Kind,
     api::{
-        AlarmResponse, DeleteRangeResponse, Done, Empty, HashKvRequest, HashKvResponse, Header, LeaseLeasesResponse,
-        LeaseResponse, LeaseTimeToLiveResponse, PutResponse, StatusResponse, TxnResponse,
+        AlarmMember, AlarmRequest, AlarmResponse, DeleteRangeResponse, Done, Empty, HashKvRequest, HashKvResponse,
+        Header, LeaseLeasesResponse, LeaseResponse, LeaseTimeToLiveResponse, PutResponse, StatusResponse, TxnResponse,
+        alarm,
     },
 };
 use prost::{Message, bytes::Bytes};
@@ -16,6 +17,7 @@ use crate::{
     metrics::Monitor,
     node::{Node, read},
     queue,
+    refusals::is_full,
     requests::Requests,
     responses::Responses,
     status::Status,
@@ -75,7 +77,7 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes, deadline: Optio
         }
         // The store is in memory, and frees it by itself.
         "/etcdserverpb.Maintenance/Defragment" => Vec::new(),
-        ALARM => signed!(node.call::<AlarmResponse>(Call::Alarm(read(bytes)?))),
+        ALARM => signed!(alarms(node, read(bytes)?)),
         "/etcdserverpb.Maintenance/Downgrade" => return Err(members::refuse_downgrade(&read(bytes)?)),
 
         "/etcdserverpb.Auth/AuthStatus" => signed!(auth_status(node)),
@@ -96,7 +98,21 @@ async fn status(node: &Node) -> Result<StatusResponse, Status> {
     // Without a leader, the process has named the error already.
     let obstacle = node.shared.obstacle().filter(|_| status.leader != 0);
     status.errors.extend(obstacle.map(|obstacle| format!("etcdserver: the node {obstacle}")));
+    if is_full(status.db_size as usize) {
+        status.errors.push(format!("memberID:{} alarm:NOSPACE ", node.shared.running.id.0)); // as etcd writes it
+    }
     Ok(status)
+}
+
+/// While the store is full, the list of alarms has one for this member, although none is stored.
+async fn alarms(node: &Node, request: AlarmRequest) -> Result<AlarmResponse, Status> {
+    let is_listing = request.action == alarm::GET && [alarm::NONE, alarm::NO_SPACE].contains(&request.alarm);
+    let mut response: AlarmResponse = node.call(Call::Alarm(request)).await?;
+    let own = AlarmMember { member_id: node.shared.running.id.0.into(), alarm: alarm::NO_SPACE };
+    if is_listing && !response.alarms.contains(&own) && is_full(node.status().await?.db_size as usize) {
+        response.alarms.push(own);
+    }
+    Ok(response)
 }
 
 paxos_coordination::messages! {

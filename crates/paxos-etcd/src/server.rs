@@ -88,6 +88,7 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
     info!(target: "paxos::node", node = %id, %address, connections, tls = tls.is_some(), "serves the clients of etcd");
     let before_stop = shared.port.before_stop();
     let monitor = Monitor::new(Arc::clone(&shared), runtime.handle().clone());
+    runtime.spawn(stages::follow_space(Arc::clone(&shared)));
     runtime.spawn(stages::open(shared));
     let server = Arc::new(Server { monitor, tls, stopped, logged: Mutex::new((Instant::now(), 0)) });
     let run = move || runtime.block_on(server.run(listener, connections, before_stop));

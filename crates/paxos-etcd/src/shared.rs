@@ -12,7 +12,7 @@ use paxos_server::{
 };
 use tokio::sync::{Mutex, Notify, watch};
 
-use crate::candidates::Candidates;
+use crate::{candidates::Candidates, refusals::Refusals, status::Cause};
 
 /// What the port does with calls. `stages.rs` moves it through these stages, in their order.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,13 +46,14 @@ pub(crate) struct Shared {
     /// Whether the node stops. A call keeps a receiver while it has something to take back.
     pub(crate) stopping: watch::Sender<bool>,
     candidates: std::sync::Mutex<Candidates>,
+    pub(crate) refusals: Refusals,
 }
 
 impl Shared {
     pub(crate) fn new(running: Running, port: Port) -> Self {
         let cluster_id = Fold::new().bytes(running.cluster.as_bytes()).finish();
         let next = AtomicU64::new(RandomState::new().hash_one(running.id));
-        let (has_caught_up, stage, unready_ticks, unready, paging, stopping, candidates) = Default::default();
+        let (has_caught_up, stage, unready_ticks, unready, paging, stopping, candidates, refusals) = Default::default();
         Self {
             running,
             port,
@@ -65,6 +66,7 @@ impl Shared {
             paging,
             stopping,
             candidates,
+            refusals,
         }
     }
 
@@ -83,6 +85,11 @@ impl Shared {
     /// The node has caught up at its start, so its earlier obstacles are over, even if the next tick has not come yet.
     pub(crate) fn forget_obstacle(&self) {
         self.unready_ticks.store(0, Relaxed);
+    }
+
+    /// A call or a watch has failed for this cause.
+    pub(crate) fn failed(&self, cause: Cause) {
+        self.refusals.note(self.running.id, cause);
     }
 
     pub(crate) fn stage(&self) -> Stage {

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use paxos_coordination::TICK;
+use paxos_coordination::{Member, TICK};
 use paxos_server::readiness::Obstacle;
 use tokio::{
     select,
@@ -21,6 +21,7 @@ use crate::{
     metrics::Monitor,
     node::{Node, PAUSE},
     queue::LEFT_KEYS,
+    refusals::is_full,
     shared::{Shared, Stage},
     status::Cause,
 };
@@ -71,6 +72,24 @@ async fn catch_up(node: Node) {
         if begin.elapsed() < TICK {
             return;
         }
+    }
+}
+
+/// Logs when the store becomes full, and when it has room again. Runs until the node stops.
+pub(crate) async fn follow_space(shared: Arc<Shared>) {
+    let node = shared.running.id;
+    let mut was_full = false;
+    loop {
+        sleep(BETWEEN_SIZES).await;
+        let Some(size) = shared.port.look(|member: &Member| member.store().size()).await else { continue };
+        match (was_full, is_full(size)) {
+            (false, true) => {
+                warn!(target: "paxos::node", %node, size, "the store is full: delete keys, and compact the history");
+            }
+            (true, false) => info!(target: "paxos::node", %node, size, "the store has room again"),
+            _ => {}
+        }
+        was_full = is_full(size);
     }
 }
 
@@ -125,3 +144,5 @@ const LAST_WRITES: Duration = Duration::from_secs(3);
 /// How long the open calls may still take when the node has stopped. A node that is removed answers that request then.
 const LAST_ANSWERS: Duration = Duration::from_millis(500);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(5);
+/// How often the size of the store is checked for the log.
+const BETWEEN_SIZES: Duration = Duration::from_secs(1);

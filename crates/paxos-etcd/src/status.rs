@@ -54,6 +54,10 @@ pub(crate) enum Cause {
     /// A backup is being loaded.
     Restoring,
     Stopped,
+    /// The connection has used up its share of the memory for calls.
+    CallMemory,
+    /// The same for watches.
+    Watches,
 }
 
 impl From<Cause> for Status {
@@ -62,6 +66,7 @@ impl From<Cause> for Status {
             Cause::Refused(error) => (Code::from_i32(error.code()), error.to_string()),
             Cause::Restoring => (Code::Unavailable, Restore::LOADING.into()),
             Cause::Stopped => (Code::Unavailable, "etcdserver: server stopped".into()),
+            Cause::CallMemory | Cause::Watches => (Code::ResourceExhausted, Error::TooManyRequests.to_string()),
         };
         Self(code, message, Some(cause))
     }
@@ -85,6 +90,15 @@ impl Status {
     /// Whether this is the status for `error`.
     pub(crate) fn is(&self, error: Error) -> bool {
         self.has(Cause::Refused(error))
+    }
+
+    pub(crate) const fn cause(&self) -> Option<Cause> {
+        self.2
+    }
+
+    /// The same code and text, with this cause.
+    pub(crate) fn because(self, cause: Cause) -> Self {
+        Self(self.0, self.1, Some(cause))
     }
 
     pub(crate) fn has(&self, cause: Cause) -> bool {

@@ -14,7 +14,7 @@ use crate::{
     node::{Node, read, status},
     requests::Requests,
     responses::Responses,
-    status::Status,
+    status::{Cause, Status},
 };
 
 /// Asks the process for more events only when the client has taken the last ones. The watches continue after the last
@@ -27,6 +27,9 @@ pub(crate) async fn watch(node: &Node, requests: &Requests, responses: &Response
             biased;
             events = &mut next => {
                 for mut response in events?.in_turn().await.filter_map(|response| fragments.join(response)) {
+                    if response.canceled && response.cancel_reason == Error::TooManyRequests.to_string() {
+                        node.shared.failed(Cause::Watches);
+                    }
                     node.sign(&mut response.header);
                     responses.send(&response).await?;
                 }

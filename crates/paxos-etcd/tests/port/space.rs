@@ -1,11 +1,14 @@
-//! The history, the disk and the backups follow the data.
+//! The history, the disk and the backups follow the data, and a full store says so.
 
 use std::fs;
 
-use paxos_coordination::api::{CompactionRequest, DeleteRangeRequest, PutRequest};
+use paxos_coordination::api::{
+    AlarmResponse, CompactionRequest, DeleteRangeRequest, Empty, Operation, PutRequest, StatusResponse, TxnRequest,
+};
 use paxos_testbed::poll;
+use prost::Message as _;
 
-use crate::{Node, PROGRAM, get, until};
+use crate::{NO_LIMIT, Node, PROGRAM, exchange, get, until};
 
 #[test]
 fn the_leader_compacts_what_is_older_than_the_retention() {
@@ -44,6 +47,48 @@ fn the_disk_and_the_backups_shrink_without_further_writes() {
     assert!(length("saved") < 100_000);
 }
 
+#[test]
+fn a_full_store_shows_its_signs_until_it_has_room() {
+    let node = Node::start("", 1, "--keep-history");
+    until("200 OK", || get(node.clients, "/health"));
+    let answer = |method| {
+        exchange(&node.begin(&format!("/etcdserverpb.Maintenance/{method}"), NO_LIMIT, &Empty {}), Vec::new(), 1, 1)
+    };
+    let status = || StatusResponse::decode(&answer("Status")[..]).unwrap();
+    let signs = || {
+        let alarms = AlarmResponse::decode(&answer("Alarm")[..]).unwrap().alarms;
+        [
+            get(node.clients, "/health").contains("ALARM NOSPACE"),
+            !alarms.is_empty(),
+            status().errors.concat().contains("NOSPACE"),
+        ]
+    };
+    let put = |key: u8| PutRequest { key: vec![1, key].into(), ..PutRequest::default() };
+    (0..128).for_each(|key| _ = node.ask(PUT, &PutRequest { value: vec![1; VALUE].into(), ..put(key) }));
+    assert_eq!(signs(), [false; 3]);
+    // Each transaction counts the values again, but needs hardly any memory or disk.
+    let success = (0..128).map(|key| Operation::Put(PutRequest { ignore_value: true, ..put(key) }).into()).collect();
+    let again = TxnRequest { success, ..TxnRequest::default() };
+    let rounds = paxos_kv::MAX_STORE / status().db_size as usize;
+    let revision = (1..rounds).map(|_| node.ask(TXN, &again)).max().unwrap();
+
+    assert_eq!(node.refusal(TXN, NO_LIMIT, &again), "etcdserver: mvcc: database space exceeded");
+    assert_eq!(signs(), [true; 3]);
+    node.logs("the store is full: delete keys");
+    node.logs("has refused a client, because the store is full");
+    node.has_metric("\npaxos_etcd_refusals_total{limit=\"space\"} 1\n");
+    until("200 OK", || get(node.clients, "/health?exclude=NOSPACE"));
+
+    node.ask(COMPACT, &CompactionRequest { revision, physical: true });
+    assert_eq!(signs(), [false; 3]);
+    node.logs("the store has room again");
+
+    let success = vec![Operation::Put(put(0)).into(); 129];
+    node.refusal(TXN, NO_LIMIT, &TxnRequest { success, ..TxnRequest::default() });
+    node.logs("because the transaction has too many operations");
+}
+
+const TXN: &str = "/etcdserverpb.KV/Txn";
 const PUT: &str = "/etcdserverpb.KV/Put";
 const COMPACT: &str = "/etcdserverpb.KV/Compact";
 /// A request with such a value fits into one frame.

@@ -6,6 +6,7 @@
 //! |---|---|---|
 //! | `paxos::timer` | warn | the timers are too short for the measured round trips and syncs |
 //! | `paxos::apply` | warn | a state machine of your own is too slow: see `slow_slots.rs` |
+//! | `paxos::output` | warn | the store is full, and refuses writes |
 //! | `paxos::output` | info | the node leads, follows, has installed a snapshot, or votes again after losing its data |
 //! | `paxos::request` | info | a client asks the node to hand over leadership, or to try to lead |
 //! | `paxos::message` | debug | a message is sent |
@@ -14,21 +15,25 @@
 //! | `paxos::output` | trace | a client gets an answer, a slot is applied |
 //! | `paxos::record` | trace | a record is appended, or the appended records are on disk |
 
+use std::time::{Duration, Instant};
+
 use paxos_catalogue::StoreNode;
-use paxos_kv::{Output, Request};
+use paxos_kv::{Failure, Outcome, Output, Reply, Request};
 use paxos_messages::{Ballot, Slot};
 use paxos_node::Observer;
 use paxos_process::{Event, NodeId, NodeSet};
-use tracing::{Level, Span, debug, debug_span, enabled, field::display, info, info_span, trace};
+use tracing::{Level, Span, debug, debug_span, enabled, field::display, info, info_span, trace, warn};
 
 /// Logs the events of one node.
 pub(crate) struct EventLog {
     node: NodeId,
+    /// When it has last logged that the store is full.
+    warned: Option<Instant>,
 }
 
 impl EventLog {
     pub(crate) const fn new(node: NodeId) -> Self {
-        Self { node }
+        Self { node, warned: None }
     }
 
     fn log_output(&self, output: &Output) {
@@ -99,5 +104,13 @@ impl<R: StoreNode> Observer<R> for EventLog {
 
     fn telling(&mut self, output: &Output) {
         self.log_output(output);
+        if let Output::Answer { reply: Reply::Done(Outcome::Failed(failure @ Failure::StoreFull)), .. } = output
+            && self.warned.is_none_or(|warned| BETWEEN_WARNINGS <= warned.elapsed())
+        {
+            self.warned = Some(Instant::now());
+            warn!(target: "paxos::output", node = %self.node, "has refused a write, because {failure}");
+        }
     }
 }
+
+const BETWEEN_WARNINGS: Duration = Duration::from_secs(10);
