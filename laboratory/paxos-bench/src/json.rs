@@ -17,7 +17,8 @@ impl Experiment {
             let intervals: Map<_, _> = intervals.map(|(name, found)| (name, json!([found.low, found.high]))).collect();
             let cell = &measured.cell;
             json!({ "protocol": cell.contender.name, "series": cell.series, "panel": cell.panel, "x": cell.x, "label": cell.label,
-                "runs": measured.runs.len(), "counts": measured.holds(), "why": measured.why(), "median": numbers, "interval": intervals })
+                "runs": measured.runs.len(), "counts": measured.holds(), "why": measured.why(), "steady": measured.is_steady(),
+                "median": numbers, "interval": intervals })
         });
         json!({ "scenario": self.scenario.name, "changed": self.changed(), "where": self.results.backend.to_string(), "settings": format!("{:016x}", self.fingerprint()),
             "latency": if from_sending { "from when it was sent" } else { "from when it should have been sent" },

@@ -2,10 +2,37 @@
 
 use paxos_catalogue::Protocol;
 
-use crate::{Backend, Cell, Fault, Measured, Metric, Reads, Results, Setting, median};
+use crate::{Backend, Cell, Fault, Measured, Metric, Reads, Results, Setting, median, run::Halves};
 
 /// A sentence that can concern several rows, and the numbers of one row. These can be empty.
 pub(crate) type Remark = (String, String);
+
+impl Measured {
+    /// The mean of the halves of its runs. `None` if they need not be alike, because of a fault or a counted load.
+    pub(crate) fn halves(&self) -> Option<Halves> {
+        let setting = &self.cell.setting;
+        if !self.holds() || setting.is_counted() || setting.faults.iter().any(|(at, _)| 0 < *at) {
+            return None;
+        }
+        let all: Vec<Halves> = self.runs.iter().map(|run| run.halves).collect::<Option<_>>()?;
+        let count = all.len() as f64;
+        let mean = |of: fn(&Halves) -> f64| all.iter().map(of).sum::<f64>() / count;
+        Some(Halves {
+            first: mean(|it| it.first),
+            second: mean(|it| it.second),
+            variance: mean(|it| it.variance) / count,
+        })
+    }
+
+    /// False if the latency changes in the same direction in all runs, by more than a twentieth, and by more than chance explains.
+    pub(crate) fn is_steady(&self) -> Option<bool> {
+        let Halves { first, second, variance } = self.halves()?;
+        let mut runs = self.runs.iter().filter_map(|run| run.halves);
+        let have_one_direction = runs.all(|run| (run.first < run.second) == (first < second));
+        let least = (first.min(second) / 20.0).max(3.0 * variance.sqrt());
+        Some(!have_one_direction || (first - second).abs() <= least)
+    }
+}
 
 impl Results {
     /// The remarks on a valid point.
@@ -20,6 +47,19 @@ impl Results {
         let mut remark =
             |is_so: bool, sentence: &str, numbers: String| all.extend(is_so.then(|| (sentence.into(), numbers)));
 
+        // An overloaded row has a warning of its own.
+        let is_unsteady = point.is_steady() == Some(false) && !(setting.is_open() && point.waits_for_clients());
+        if let Some(halves) = point.halves().filter(|_| is_unsteady) {
+            let sentence = "No steady state, so the numbers depend on the length of the run (use a longer warm_up)";
+            remark(
+                true,
+                sentence,
+                format!(
+                    "a mean of {:.2} ms in the first half, and {:.2} ms in the second",
+                    halves.first, halves.second
+                ),
+            );
+        }
         let (conflicts, wanted) = (point.number(&median(Metric::Conflicts)), workload.conflict);
         remark(
             contender.orders_by_key() && workload.zipf == 0.0 && !workload.private && wanted + BY_CHANCE < conflicts,

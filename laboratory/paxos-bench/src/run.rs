@@ -1,6 +1,7 @@
 //! The numbers of one run.
 
 mod conflicts;
+mod halves;
 mod times;
 
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
@@ -8,6 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 pub use times::Times;
 pub(crate) use times::histogram;
 
+pub(crate) use self::halves::Halves;
 use crate::{Did, MILLISECOND, Operation, Outcome, SECOND, Setting, Time, Traffic, Verdict};
 
 /// The numbers of a run. Latencies are in microseconds.
@@ -32,6 +34,9 @@ pub struct Run {
     pub places_until_chosen: Vec<Times>,
     /// The number of answers in each tenth of a second.
     pub timeline: Vec<u64>,
+    /// The latency in both halves of the measurement. Earlier versions did not store it.
+    #[serde(default)]
+    pub(crate) halves: Option<Halves>,
     /// The work of the nodes and the clients.
     pub did: Did,
     #[serde(deserialize_with = "read_numbers")]
@@ -119,6 +124,10 @@ impl Run {
             until_chosen: until_chosen(None),
             places_until_chosen: setting.clients.iter().map(|place| until_chosen(Some(*place))).collect(),
             timeline,
+            halves: Halves::of(
+                all.iter().map(|operation| (operation.intended, waited(operation))),
+                from.midpoint(until),
+            ),
             did: outcome.did.clone(),
             numbers: numbers(outcome, &all, &answers),
             verdict: outcome.verdict.clone(),

@@ -58,6 +58,23 @@ fn a_table_says_what_it_has_run() {
     assert!(setup[1].starts_with("Nodes (nodes=5): 5 in one place"), "{setup:?}");
 }
 
+/// The first use of a key needs phase 1, and each client has 200 keys.
+#[test]
+fn a_row_says_if_it_has_reached_no_steady_state() {
+    let steady = |protocol, changes: &str| {
+        let row =
+            row("custom", protocol, &format!("network=regions nodes=5 clients=5 workload.private=true {changes}"));
+        let is_steady = row.to_json(false)["points"][0]["steady"].as_bool();
+        assert_eq!(row.table(false).contains("No steady state"), is_steady == Some(false), "{protocol}, {changes}");
+        is_steady
+    };
+    assert_eq!(
+        [steady("cas", ""), steady("cas", "warm_up=400s"), steady("multi", "")],
+        [Some(false), Some(true), Some(true)]
+    );
+    assert_eq!(steady("multi", r#"length=10s faults=[["100ms","crash-leader"]]"#), None);
+}
+
 #[test]
 fn a_place_without_a_client_gets_no_operations() {
     assert!(number(&row("custom", "multi", &format!("{REGIONS} clients=2 rate=2")), "unanswered") < 1.0);
