@@ -11,7 +11,8 @@ impl Cell {
     }
 
     /// A sentence for each ignored setting that a reader would believe to count. `changed` are the keys that the user has set.
-    pub(crate) fn ignoring(&self, changed: &[&str]) -> Vec<String> {
+    /// The settings for which `is_minor` holds are left out.
+    pub(crate) fn ignoring(&self, changed: &[&str], is_minor: &dyn Fn(&str) -> bool) -> Vec<String> {
         let (setting, usual) = (&self.setting, Setting::default());
         let is_expected = |name: &&str| match *name {
             _ if changed.iter().any(|key| key == name || name.split('.').next() == Some(key)) => true,
@@ -23,7 +24,7 @@ impl Cell {
             _ => false,
         };
         let sentence = |(names, why): (&[&str], &str)| {
-            let names: Vec<&str> = names.iter().copied().filter(is_expected).collect();
+            let names: Vec<&str> = names.iter().copied().filter(is_expected).filter(|name| !is_minor(name)).collect();
             (!names.is_empty()).then(|| format!("Ignores {}, because {why}", names.join(" and ")))
         };
         self.ignored().filter_map(sentence).collect()

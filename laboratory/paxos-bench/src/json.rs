@@ -15,10 +15,11 @@ impl Experiment {
             let numbers: Map<_, _> = found.iter().map(|(name, found)| (name.clone(), json!(found.value))).collect();
             let intervals = found.into_iter().filter(|_| measured.has_interval());
             let intervals: Map<_, _> = intervals.map(|(name, found)| (name, json!([found.low, found.high]))).collect();
+            let regions: Map<_, _> = measured.regions().into_iter().map(|(name, mean)| (name.to_owned(), json!(mean))).collect();
             let cell = &measured.cell;
             json!({ "protocol": cell.contender.name, "series": cell.series, "panel": cell.panel, "x": cell.x, "label": cell.label,
                 "runs": measured.runs.len(), "counts": measured.holds(), "why": measured.why(), "steady": measured.is_steady(),
-                "median": numbers, "interval": intervals })
+                "regions": regions, "median": numbers, "interval": intervals })
         });
         json!({ "scenario": self.scenario.name, "changed": self.changed(), "where": self.results.backend.to_string(), "settings": format!("{:016x}", self.fingerprint()),
             "latency": if from_sending { "from when it was sent" } else { "from when it should have been sent" },

@@ -65,7 +65,7 @@ pub const PATHS: &[(&str, Unit, &str)] = &[
     (
         "network.jitter",
         Unit::Time,
-        "the mean of a random extra delay of each message, which is distributed exponentially",
+        "the mean of a random extra delay of each message between nodes, which is distributed exponentially. The messages of clients have none",
     ),
     (
         "workload.arrivals",

@@ -2,10 +2,18 @@
 
 use paxos_catalogue::Protocol;
 
-use crate::{Backend, Cell, Fault, Measured, Metric, Reads, Results, Setting, median, run::Halves};
+use crate::{Backend, Cell, Fault, Measured, Metric, Reads, Results, Setting, median, run::Halves, statistic};
 
 /// A sentence that can concern several rows, and the numbers of one row. These can be empty.
 pub(crate) type Remark = (String, String);
+
+/// Which remarks a reader wants.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    All,
+    /// Those that can change which row is better. A row without a rival has all, because its numbers are the conclusion.
+    Decisive,
+}
 
 impl Measured {
     /// The mean of the halves of its runs. `None` if they need not be alike, because of a fault or a counted load.
@@ -36,11 +44,15 @@ impl Measured {
 
 impl Results {
     /// The remarks on a valid point.
-    pub(crate) fn remarks(&self, point: &Measured) -> Vec<Remark> {
+    pub(crate) fn remarks(&self, point: &Measured, scope: Scope) -> Vec<Remark> {
         let Cell { contender, setting, .. } = &point.cell;
         let (workload, has_leader) = (&setting.workload, contender.protocol.has_leader());
         let changed = self.changed_keys();
-        let mut all: Vec<Remark> = point.cell.ignoring(&changed).into_iter().map(|it| (it, String::new())).collect();
+        let rivals = if scope == Scope::All { Vec::new() } else { self.rivals(point) };
+        // A setting that is the same in all rows, and that a rival uses, is for this rival.
+        let is_for_a_rival = |name: &str| !self.varies(name) && rivals.iter().any(|rival| !rival.cell.ignores(name));
+        let ignored = point.cell.ignoring(&changed, &is_for_a_rival);
+        let mut all: Vec<Remark> = ignored.into_iter().map(|it| (it, String::new())).collect();
         if self.has_own_faults() {
             all.extend(point.cell.idle_faults().map(|it| (it, String::new())));
         }
@@ -92,14 +104,16 @@ impl Results {
             "A limit of ours may have decided: more operations were in progress than pipeline and batch allow",
             format!("{:.0}, with room for {room}", point.in_progress()),
         );
-        if let Some((place, share)) = busiest_place(point).filter(|_| !changed.is_empty()) {
+        if let Some((place, share)) =
+            busiest_place(point).filter(|_| !changed.is_empty() && !has_one_order(point, &rivals))
+        {
             let sentence = "The fastest clients make most operations, so the throughput and the median are theirs (rank by regions)";
             remark(true, sentence, format!("{share:.0} % in {place}"));
         }
         for (is_so, sentence, numbers) in surprises(&point.cell, &changed) {
             remark(is_so, sentence, numbers);
         }
-        for handicap in handicaps(point, &self.backend) {
+        for handicap in handicaps(point, &self.backend).filter(|_| !wins(point, &rivals)) {
             remark(true, &handicap, String::new());
         }
         let gains = point.gains.iter().flatten().map(String::as_str);
@@ -112,6 +126,37 @@ impl Results {
         }
         all
     }
+
+    /// The valid rows of other protocols with the same settings as `point`.
+    fn rivals(&self, Measured { cell, .. }: &Measured) -> Vec<&Measured> {
+        let is_beside =
+            |other: &Cell| other.panel == cell.panel && other.x == cell.x && other.variation() == cell.variation();
+        let is_rival = |other: &&Measured| other.holds() && other.cell.series != cell.series && is_beside(&other.cell);
+        self.points.iter().filter(is_rival).collect()
+    }
+
+    /// Whether the names of the rows have values of this setting.
+    fn varies(&self, name: &str) -> bool {
+        self.points.iter().any(|point| point.name().contains(&format!("{name}=")))
+    }
+}
+
+/// Whether `point` has rivals, and is ahead of them in its throughput and in all latencies.
+fn wins(point: &Measured, rivals: &[&Measured]) -> bool {
+    let figures = if point.cell.setting.is_open() { &FIGURES[1..] } else { &FIGURES[..] };
+    !rivals.is_empty() && rivals.iter().all(|rival| figures.iter().all(|name| is_ahead(point, rival, name)))
+}
+
+/// Whether `point` has rivals, and the throughput and the median rank it as the mean of the regions does.
+fn has_one_order(point: &Measured, rivals: &[&Measured]) -> bool {
+    let agrees =
+        |rival| ["answered", "p50"].iter().all(|name| is_ahead(point, rival, name) == is_ahead(point, rival, "mean"));
+    !rivals.is_empty() && rivals.iter().copied().all(agrees)
+}
+
+fn is_ahead(point: &Measured, rival: &Measured, name: &str) -> bool {
+    let [own, other] = [point, rival].map(|row| row.number(&*statistic(name)));
+    if name == "answered" { other < own } else { own < other }
 }
 
 /// The place that has made most operations of a closed loop, and far more than its share, with their percentage.
@@ -185,5 +230,7 @@ pub(crate) fn handicaps(point: &Measured, backend: &Backend) -> impl Iterator<It
         .map(|(_, handicap)| format!("Our Egalitarian Paxos {handicap}"))
 }
 
+/// The columns by which a reader ranks rows. With a rate, all rows have the same throughput.
+const FIGURES: [&str; 4] = ["answered", "mean", "p50", "p99"];
 /// So many percent of the operations may meet on a key by chance, without a remark.
 const BY_CHANCE: f64 = 2.0;

@@ -7,8 +7,9 @@ use crate::{Arrivals, Backend, Cell, Measured, Reads, Region, Results, Setting, 
 impl Results {
     /// A sentence for each part of the set-up. If the rows differ in a part, each of its sentences names its rows.
     pub fn setup(&self) -> Vec<String> {
-        let parts: [Part<'_>; 6] = [
+        let parts: [Part<'_>; 7] = [
             ("Nodes", &|cell| Some(nodes(&cell.setting, &self.backend))),
+            ("Jitter", &jitter),
             ("Leader", &leader),
             ("Clients", &|cell| Some(clients(cell))),
             ("Reads", &reads),
@@ -90,6 +91,13 @@ fn nodes(setting @ Setting { nodes, network, .. }: &Setting, backend: &Backend) 
 fn node_in_place(Setting { nodes, network, .. }: &Setting, node: u8) -> String {
     let place = &network.regions[nodes[usize::from(node) - 1]];
     if network.regions.len() == 1 { format!("n{node}") } else { format!("n{node} in {place}") }
+}
+
+fn jitter(Cell { setting, .. }: &Cell) -> Option<String> {
+    let mean = setting.network.jitter;
+    (0 < mean).then(|| {
+        format!("messages between nodes have a mean jitter of {}, and those of clients have none", shown(mean))
+    })
 }
 
 fn leader(Cell { contender, setting, .. }: &Cell) -> Option<String> {

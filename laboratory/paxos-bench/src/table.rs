@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::{Estimate, Experiment, Fault, Measured, Metric, median, percentile_of, statistic, window::FEW};
+use crate::{
+    Estimate, Experiment, Fault, Measured, Metric, mean_of, median, percentile_of, remarks::Scope, statistic,
+    window::FEW,
+};
 
 impl Measured {
     /// Its name in a table: the curve, the panel and the label.
@@ -18,6 +21,22 @@ impl Measured {
             Some(percent) if from_sending => self.estimate(&percentile_of(percent, |run| &run.from_sending)),
             _ => self.estimate(&*statistic(name)),
         }
+    }
+
+    /// The mean latency of each region with operations, in milliseconds.
+    pub(crate) fn regions(&self) -> Vec<(&str, f64)> {
+        let setting = &self.cell.setting;
+        let has_operations =
+            |nth: usize| self.runs.iter().any(|run| run.places.get(nth).is_some_and(|it| !it.is_empty()));
+        let mut found: Vec<(&str, f64)> = Vec::new();
+        for (nth, region) in setting.clients.iter().enumerate().filter(|(nth, _)| self.holds() && has_operations(*nth))
+        {
+            let name = &*setting.network.regions[*region];
+            if found.iter().all(|(known, _)| *known != name) {
+                found.push((name, self.number(&mean_of(|run| &run.places[nth]))));
+            }
+        }
+        found
     }
 
     /// The first line of [`why`](Self::why). The other lines are a client history.
@@ -56,8 +75,34 @@ impl Experiment {
                 lines.push(format!("{:width$}{half}", format!("  plus or minus, {sure}")));
             }
         }
-        lines.extend(self.warnings());
+        lines.extend(self.details());
+        let shown = self.warnings_in(Scope::Decisive);
+        let hidden = self.warnings().len() - shown.len();
+        lines.extend(shown);
+        if 0 < hidden {
+            lines.push(format!(
+                "Minor notes, such as settings that only some rows ignore, are in --json and in the report: {hidden}"
+            ));
+        }
         lines.join("\n")
+    }
+
+    /// For the question of a user: the latency of each region, and the outage in each run.
+    fn details(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for measured in self.results.points.iter().filter(|measured| measured.holds() && !self.changed().is_empty()) {
+            let name = self.results.row_name(measured);
+            let regions: Vec<_> =
+                measured.regions().iter().map(|(region, mean)| format!("{region} {mean:.2}")).collect();
+            if 1 < regions.len() {
+                lines.push(format!("Mean latency of each region in ms, {name}: {}", regions.join(", ")));
+            }
+            if measured.cell.setting.last_failure().is_some() && (2..MANY_RUNS).contains(&measured.runs.len()) {
+                let gaps: Vec<_> = measured.runs.iter().map(|run| format!("{:.2}", run.number(Metric::Gap))).collect();
+                lines.push(format!("Gap of each run in ms, {name}: {}", gaps.join(", ")));
+            }
+        }
+        lines
     }
 
     /// The statistics that are meaningful for these points, with their headings.
@@ -72,7 +117,11 @@ impl Experiment {
             ("messages", "messages/op", true),
             ("syncs", "syncs/op", true),
             ("gap", "gap, ms", true),
-            ("gap-p99", "gap 99 %, ms", any(&|it| 100 <= it.runs.len() && it.cell.setting.last_failure().is_some())),
+            (
+                "gap-p99",
+                "gap 99 %, ms",
+                any(&|it| MANY_RUNS <= it.runs.len() && it.cell.setting.last_failure().is_some()),
+            ),
             ("leaderless", "no leader, ms", any(&|it| it.cell.setting.faults.iter().any(loses_leader))),
             ("mean", "regions, ms", any(&|it| 1 < it.cell.setting.clients.len())),
             ("conflicts", "conflicts, %", any(&|it| it.cell.contender.orders_by_key())),
@@ -82,6 +131,10 @@ impl Experiment {
 
     /// Sentences about the numbers that can mislead, each with the points that it concerns.
     pub fn warnings(&self) -> Vec<String> {
+        self.warnings_in(Scope::All)
+    }
+
+    fn warnings_in(&self, scope: Scope) -> Vec<String> {
         let stays_down = |it: &Measured| {
             let setting = &it.cell.setting;
             let recovered = setting.last_failure().map(|at| (at + setting.fail_over()).saturating_sub(setting.warm_up));
@@ -106,14 +159,18 @@ impl Experiment {
             let names: Vec<_> = points.map(|measured| self.results.row_name(measured)).collect();
             (!names.is_empty()).then(|| format!("{text}: {}", names.join("; ")))
         };
-        all.into_iter().filter_map(warning).chain(self.remarks()).collect()
+        all.into_iter().filter_map(warning).chain(self.remarks_in(scope)).collect()
     }
 
     /// The warnings about fairness: ignored settings, facts that contradict a name, and limits that have decided a row. If one
     /// of them concerns a whole curve, it names only the curve.
     pub fn remarks(&self) -> Vec<String> {
+        self.remarks_in(Scope::All)
+    }
+
+    fn remarks_in(&self, scope: Scope) -> Vec<String> {
         let valid = self.results.points.iter().filter(|measured| measured.holds());
-        let all: Vec<_> = valid.map(|measured| (measured, self.results.remarks(measured))).collect();
+        let all: Vec<_> = valid.map(|measured| (measured, self.results.remarks(measured, scope))).collect();
         let mut rows = BTreeMap::<&str, Vec<String>>::new();
         for (measured, remarks) in &all {
             for remark @ (sentence, numbers) in remarks {
@@ -139,6 +196,8 @@ fn in_column(number: f64) -> String {
     if number.is_finite() { format!("{number:>15.2}") } else { format!("{:>15}", "–") }
 }
 
+/// From this number of runs on, a table has the 99th percentile of their gaps instead of each.
+const MANY_RUNS: usize = 100;
 /// The minimum percentage of operations that must be answered in time. With fewer, more operations arrive than the
 /// store can answer.
 const OVERLOADED: f64 = 90.0;

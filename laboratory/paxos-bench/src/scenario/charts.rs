@@ -179,7 +179,7 @@ fn faults(results: &Results) -> Vec<Mark> {
 }
 
 /// The endings of the names of the further figures of [`own`].
-pub(crate) const FURTHER: [&str; 2] = ["-latency", "-gap"];
+pub(crate) const FURTHER: [&str; 4] = ["-latency", "-gap", "-regions", "-gaps"];
 
 /// The figures for the changes of a user, the most important one first. After a failure, the question is the outage, and
 /// between places it is the latency.
@@ -190,17 +190,54 @@ pub(crate) fn own(name: &str, results: &Results) -> Vec<Figure> {
         let is_wide = values().all(|it| 0.0 < it) && values().any(|one| values().any(|other| 30.0 * one < other));
         over_settings(&format!("{name}{ending}"), title, Axis::new(label, "ms", is_wide), of, results)
     };
-    let [latency, gap] = FURTHER;
+    let [latency, gap, each_region, each_gap] = FURTHER;
     let mut figures = vec![first_own(name, results)];
     if any(|setting| 1 < setting.clients.len()) {
         figures.insert(0, further(latency, "Latency in the regions", "mean latency of the regions", "mean"));
+        figures.extend(of_each_region(&format!("{name}{each_region}"), results));
     } else {
         figures.push(further(latency, "Median latency", "latency, median", "p50"));
     }
     if any(|setting| setting.last_failure().is_some()) {
         figures.insert(0, further(gap, "Outage", "longest time without an answer", "gap"));
+        figures.push(of_each_outage(&format!("{name}{each_gap}"), results));
     }
     figures
+}
+
+/// The results with a curve for each row of the table.
+fn by_rows(results: &Results) -> Results {
+    let mut rows = results.clone();
+    let has_one_place = results.places().len() == 1;
+    for (nth, row) in rows.points.iter_mut().enumerate().filter(|_| !has_one_place) {
+        row.cell.series = results.row_name(row);
+        row.cell.hue = (nth % HUES) as u8;
+    }
+    rows
+}
+
+/// A bar for each region and row. `None` if the rows have their clients in different regions.
+fn of_each_region(name: &str, results: &Results) -> Option<Figure> {
+    let first = first_setting(results)?;
+    let is_alike = |it: &Setting| it.clients == first.clients && it.network.regions == first.network.regions;
+    results.points.iter().all(|measured| is_alike(&measured.cell.setting)).then(|| {
+        let bars = regions::bars(Axis::new("mean latency", "ms", false), &by_rows(results));
+        let mut chart = Chart::Bars(bars);
+        chart.without_theory(); // it knows neither the disks nor the reads of a question
+        Figure::new(name, "Latency by region", "Each group has the clients of one region.", chart)
+    })
+}
+
+fn of_each_outage(name: &str, results: &Results) -> Figure {
+    let x = Axis::new("longest time without an answer", "ms", false);
+    let y = Axis::new("runs with at most this time", "%", false);
+    let curves = steps(&by_rows(results), |runs| distribution(runs, &*statistic("gap")));
+    Figure::new(
+        name,
+        "Outage in each run",
+        "Each step is one run.",
+        Chart::Curves(Curves { x, y, curves, marks: Vec::new() }),
+    )
 }
 
 /// Lets each axis of throughput begin at zero. Otherwise, the slowest curve would seem to answer nothing.
@@ -239,3 +276,6 @@ fn over_settings(name: &str, title: &str, y: Axis, of: &str, results: &Results) 
     };
     Figure::new(name, title, "The points are named by their settings.", chart)
 }
+
+/// The colours of the palette, without the grey of theoretical values.
+const HUES: usize = 9;

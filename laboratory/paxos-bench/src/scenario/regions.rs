@@ -50,7 +50,7 @@ pub(super) fn bars(y: Axis, results: &Results) -> Bars {
     let Setting { network, clients, .. } = &results.points[0].cell.setting;
     let series = |measured: &Measured| {
         let of_region = |client: usize| {
-            measured.runs.first().filter(|run| client < run.places.len())?;
+            measured.runs.first().filter(|run| run.places.get(client).is_some_and(|times| !times.is_empty()))?;
             let found = measured.estimate(&mean_of(|run| &run.places[client]))?;
             Some(found.bar(theory(&measured.cell, client)))
         };

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
-use paxos_bench::{Backend, Cell, Effort, Experiment, Question, Results, SECOND, contender, report, scenario};
+use paxos_bench::{Backend, Cell, Effort, Experiment, Metric, Question, Results, SECOND, contender, report, scenario};
 use paxos_plot::Chart;
 
 use crate::{number, points, row};
@@ -73,6 +73,48 @@ fn a_row_says_if_it_has_reached_no_steady_state() {
         [Some(false), Some(true), Some(true)]
     );
     assert_eq!(steady("multi", r#"length=10s faults=[["100ms","crash-leader"]]"#), None);
+}
+
+#[test]
+fn a_question_gets_the_latency_of_each_region_and_each_outage() {
+    let experiment = row("custom", "multi", &format!("{FILE}:Ireland+Montreal+California clients=3 disk=0ms"));
+    // The leader is in Ireland, 72 ms from its nearest follower, and 136 ms from California.
+    let regions = &experiment.to_json(false)["points"][0]["regions"];
+    let means = ["Ireland", "Montreal", "California"].map(|name| regions[name].as_f64().unwrap());
+    assert!(means.iter().zip([72.0, 144.0, 208.0]).all(|(mean, expected)| (mean - expected).abs() < 2.0), "{means:?}");
+    assert!(experiment.table(false).contains(&format!("Ireland {:.2}, Montreal {:.2}", means[0], means[1])));
+    let figure = experiment.shown.figures.iter().find(|figure| figure.name == "custom-regions").unwrap();
+    assert!(matches!(&figure.chart, Chart::Bars(bars) if bars.groups == ["Ireland", "Montreal", "California"]));
+
+    let mut results = planned("multi", r#"rate=100 network.jitter=1ms faults=[["100ms","crash-leader"]]"#);
+    results.measure(0..3, &AtomicBool::new(false), &|| {});
+    let gaps: Vec<_> = results.points[0].runs.iter().map(|run| format!("{:.2}", run.number(Metric::Gap))).collect();
+    let experiment = Experiment::new(scenario("custom").unwrap(), results);
+    let table = experiment.table(false);
+    assert!(table.contains(&gaps.join(", ")) && table.contains("those of clients have none"), "{table}");
+    let figure = experiment.shown.figures.iter().find(|figure| figure.name == "custom-gaps").unwrap();
+    assert!(matches!(&figure.chart, Chart::Curves(curves) if curves.curves[0].points.len() == 1 + gaps.len()));
+}
+
+#[test]
+fn a_table_has_only_the_notes_that_can_change_which_row_wins() {
+    let notes = |protocols, changes: &str| {
+        let mut results = planned(protocols, changes);
+        results.measure(0..1, &AtomicBool::new(false), &|| {});
+        let experiment = Experiment::new(scenario("custom").unwrap(), results);
+        let table = experiment.table(false);
+        let (shown, hidden): (Vec<_>, Vec<_>) =
+            experiment.warnings().into_iter().partition(|note| table.contains(note));
+        assert_eq!(table.contains("Minor notes"), !hidden.is_empty());
+        [shown.concat(), hidden.concat()]
+    };
+    let [shown, hidden] = notes("multi,epaxos", "network=regions nodes=5 clients=5 leader=4 workload.private=true");
+    assert!(shown.is_empty() && hidden.contains("Ignores leader") && hidden.contains("three syncs"), "{shown}");
+    let [shown, _] = notes("multi,epaxos", "clients=5 length=100ms");
+    assert!(shown.contains("three syncs"), "Egalitarian Paxos loses here: {shown}");
+    let [shown, _] =
+        notes("multi,cas", "clients=5 length=100ms batch=1,4 read=leased slow-disk=2:2 disk=0ms costs.written=0");
+    assert!(shown.contains("Ignores batch") && shown.contains("Ignores slow-disk"), "{shown}");
 }
 
 #[test]
