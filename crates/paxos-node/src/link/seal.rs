@@ -48,6 +48,7 @@
 //!
 //! Long frames decide, because a busy node fills its frames, and a short frame costs far more for its system calls.
 //! AES-GCM-SIV needs instructions for AES and for carry-less multiplication, which servers with x86 and with ARM have.
+//! On x86, its library uses the latter only together with AVX.
 //! The library of BLAKE3 needs C to be quick on ARM, and its build for x86 always looks for a C compiler.
 
 use std::io;
