@@ -203,10 +203,10 @@ impl Call {
         }
     }
 
-    /// Ends a short call that needs a leader when the node is no longer ready. A write may be executed, so it must wait.
+    /// Ends a read that needs a leader when the node is no longer ready. Any other call may be executed, so it must wait.
     async fn unready(&self, request: &Bytes) -> Status {
         let status = self.node.unready().await;
-        if routes::WITHOUT_LEADER.contains(&self.uri.path()) || routes::is_write(self.uri.path(), request.clone()) {
+        if !routes::is_read(self.uri.path(), request.clone()) {
             return pending().await;
         }
         status

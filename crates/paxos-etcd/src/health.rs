@@ -6,7 +6,7 @@ use paxos_coordination::{Error, messages};
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    node::{Node, status},
+    node::{Node, PAUSE, status},
     responses::Responses,
     status::Status,
 };
@@ -21,7 +21,15 @@ messages! {
 pub(crate) async fn can_read(node: &Node) -> Result<(), Status> {
     let node = Node::new(Arc::clone(&node.shared), true);
     node.check_ready()?;
-    timeout(CHECK_TIMEOUT, node.catch_up()).await.map_err(|_| status(Error::TimedOut))?
+    let read = async {
+        node.catch_up().await?;
+        // An operator stops the next node after this answer, so it must not pass while `/ready` refuses.
+        while node.shared.port.obstacle().is_some() {
+            sleep(PAUSE).await;
+        }
+        Ok(())
+    };
+    timeout(CHECK_TIMEOUT, read).await.map_err(|_| status(Error::TimedOut))?
 }
 
 pub(crate) async fn check(node: &Node, request: &HealthRequest) -> Result<HealthResponse, Status> {

@@ -274,7 +274,7 @@ impl Node {
 
     /// Opens a stream of watches.
     pub(crate) async fn watches(&self) -> Result<Watches, Status> {
-        let stream = u64::from(self.connection) << 32 | u64::from(self.next_id() as u32);
+        let stream = u64::from(self.connection) << 32 | u64::from(self.shared.next_stream.fetch_add(1, Relaxed));
         let watches = Watches { node: self.clone(), stream };
         watches.request(None).await?;
         Ok(watches)

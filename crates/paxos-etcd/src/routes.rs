@@ -146,6 +146,15 @@ pub(crate) fn is_write(path: &str, request: Bytes) -> bool {
     }
 }
 
+/// Whether a short call with this request changes nothing, but needs a leader.
+pub(crate) fn is_read(path: &str, request: Bytes) -> bool {
+    match path.rsplit('/').next() {
+        Some("Txn") => read(request).is_ok_and(|txn| Call::Txn(txn).is_read()),
+        Some("Range" | "LeaseLeases" | "LeaseTimeToLive" | "Leader" | "Hash" | "HashKV") => true,
+        _ => false,
+    }
+}
+
 pub(crate) const RANGE: &str = "/etcdserverpb.KV/Range";
 const HEALTH: &str = "/grpc.health.v1.Health/Check";
 const HEALTH_WATCH: &str = "/grpc.health.v1.Health/Watch";

@@ -2,7 +2,7 @@
 
 use std::{
     hash::{BuildHasher as _, RandomState},
-    sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering::Relaxed},
+    sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering::Relaxed},
 };
 
 use paxos_kv::Fold;
@@ -33,7 +33,9 @@ pub(crate) struct Shared {
     pub(crate) running: Running,
     pub(crate) port: Port,
     pub(crate) cluster_id: u64,
-    /// The ID of the next request or stream. It begins at a random number, so no other node or start uses the same.
+    /// The lower half of the number of the next stream of watches. Requests would soon bring it back to that of an open stream.
+    pub(crate) next_stream: AtomicU32,
+    /// The ID of the next request. It begins at a random number, so no other node or start uses the same.
     pub(crate) next: AtomicU64,
     pub(crate) has_caught_up: AtomicBool,
     stage: watch::Sender<Stage>,
@@ -58,6 +60,7 @@ impl Shared {
             running,
             port,
             cluster_id,
+            next_stream: AtomicU32::new(1),
             next,
             has_caught_up,
             stage,

@@ -33,7 +33,13 @@ pub(crate) async fn open(shared: Arc<Shared>) {
         let mut left = LEADERLESS;
         while !left.is_zero() {
             sleep(TICK).await;
-            if let Some(Obstacle::NoLeader | Obstacle::NoQuorum(_) | Obstacle::Unconnected(_)) = shared.tick() {
+            let is_alone = match shared.tick() {
+                Some(Obstacle::NoLeader | Obstacle::NoQuorum(_) | Obstacle::Unconnected(_)) => true,
+                // Another obstacle, such as a recovery, can hide that there is no leader.
+                Some(_) => shared.port.look(|member: &Member| member.lacks_leader()).await == Some(true),
+                None => false,
+            };
+            if is_alone {
                 left -= TICK;
             }
         }

@@ -77,7 +77,7 @@ impl Experiment {
         }
         lines.extend(self.details());
         let shown = self.warnings_in(Scope::Decisive);
-        let hidden = self.warnings().len() - shown.len();
+        let hidden = self.warnings().iter().filter(|warning| !shown.contains(warning)).count();
         lines.extend(shown);
         if 0 < hidden {
             lines.push(format!(

@@ -10,6 +10,7 @@ use paxos_quorums::Rule;
 
 use crate::{
     Decree, LogFormat, NodeError,
+    cluster::Cause,
     node::settings::Settings,
     options::{advice, args},
     program::{
@@ -107,12 +108,14 @@ impl Visitor<Decree> for OneDecision {
         if is_new && KnownNodes::exist_in(data) {
             let data = data.display();
             let problem = format!("{id} has lost its log: {data} has other files of {id}, but no log");
+            host.owner.fails(Cause::NoRecovery);
             return Err(NodeError::LostData(format!("{problem}. {MUST_STAY_DOWN}")));
         }
         let identity = crate::identity(words, id, &settings.cluster, &settings.quorums);
         let (store, records) =
             Store::open(data, identity.clone()).map_err(|error| match NodeError::of_store(&error) {
                 NodeError::DamagedData(text) => {
+                    host.owner.fails(Cause::NoRecovery);
                     NodeError::DamagedData(format!("{text} {} the node must stay down permanently", advice::COPY))
                 }
                 error => error,
@@ -135,7 +138,10 @@ impl Visitor<Decree> for OneDecision {
             Ok(None)
         })?;
         match end.lost {
-            Some(why) => Err(NodeError::LostData(format!("{why}. {MUST_STAY_DOWN}"))),
+            Some(why) => {
+                host.owner.fails(Cause::NoRecovery);
+                Err(NodeError::LostData(format!("{why}. {MUST_STAY_DOWN}")))
+            }
             None => Ok(()),
         }
     }

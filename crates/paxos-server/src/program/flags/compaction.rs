@@ -55,7 +55,8 @@ impl Compaction {
             return Ok(keep_history.then_some(Retention::All));
         };
         let invalid = |expected| format!("invalid --auto-compaction-retention {text:?}: expected {expected}");
-        let retention = match (self.auto_compaction_mode.as_deref(), text.parse::<u32>()) {
+        let mode = self.auto_compaction_mode.as_deref().map(str::to_lowercase);
+        let retention = match (mode.as_deref(), text.parse::<u32>()) {
             (Some(mode), _) if !["periodic", "revision"].contains(&mode) => {
                 return Err(format!("invalid --auto-compaction-mode {mode:?}: expected periodic or revision"));
             }
