@@ -53,7 +53,8 @@ pub(crate) fn begin(
 ) {
     let (http::request::Parts { uri, headers, .. }, frames) = request.into_parts();
     let needs_leader = headers.get(const { HeaderName::from_static("hasleader") }).is_some_and(|value| value == "true");
-    let (node, method) = (Node::new(Arc::clone(&monitor.shared), needs_leader), methods::find(uri.path()));
+    let node = Node::new(Arc::clone(&monitor.shared), needs_leader).on(account.number);
+    let method = methods::find(uri.path());
     let encoding = Encoding::of(headers.get(const { HeaderName::from_static("grpc-encoding") }));
     let (requests, shape) =
         (Requests::new(frames, encoding, account.charge(CALL + uri.path().len())), METHODS[method].1);
@@ -83,6 +84,7 @@ pub(crate) fn begin(
             ended
         };
         let status = ended.err().unwrap_or(Status::OK);
+        status.cause().into_iter().for_each(|cause| call.node.shared.failed(cause));
         call.monitor.handled(method, status.code());
         let _ = out.end(&status); // the client may have gone
     });
@@ -121,6 +123,7 @@ impl Call {
             biased;
             status = out.cancelled() => Err(status),
             status = self.expired() => Err(status),
+            status = self.unready(request) => Err(status),
             response = Box::pin(routes::unary(&self.node, self.uri.path(), request.clone(), self.deadline)) => Ok(response),
         };
         if answered.is_err() {
@@ -189,7 +192,24 @@ impl Call {
     }
 
     async fn caught_up(&self) -> Result<(), Status> {
-        if routes::WITHOUT_LEADER.contains(&self.uri.path()) { Ok(()) } else { self.node.caught_up_once().await }
+        if routes::WITHOUT_LEADER.contains(&self.uri.path()) {
+            return Ok(());
+        }
+        self.node.check_ready()?;
+        select! {
+            biased;
+            caught_up = self.node.caught_up_once() => caught_up,
+            status = self.node.unready() => Err(status),
+        }
+    }
+
+    /// Ends a read that needs a leader when the node is no longer ready. Any other call may be executed, so it must wait.
+    async fn unready(&self, request: &Bytes) -> Status {
+        let status = self.node.unready().await;
+        if !routes::is_read(self.uri.path(), request.clone()) {
+            return pending().await;
+        }
+        status
     }
 
     async fn expired(&self) -> Status {

@@ -4,15 +4,15 @@
 //! `paxos-coordination` has all rules, and `paxos-server` runs them as a node. This crate only translates. To read it,
 //! take the files in this order:
 //!
-//! 1. `server.rs` accepts connections, within the `limits.rs`, and `stages.rs` decides when it takes calls.
+//! 1. `server.rs` accepts connections, within the `limits.rs`, and `stages.rs` decides when it takes calls, which `shared.rs` tells them.
 //!    `wire.rs`, `frames.rs` and `headers.rs` pass the bytes of a connection to the crate h2.
 //!    `grpc.rs`, `requests.rs`, `responses.rs` and `status.rs` run one call. `methods.rs` and `routes.rs` list all calls.
-//! 2. `node.rs` passes a request to the process of the node, and `clock.rs` the time.
+//! 2. `node.rs` passes a request to the process of the node, and `clock.rs` the time. `compactor.rs` removes old history.
 //! 3. `streams.rs` has the streams of watches and of renewals, and `events.rs` the responses of watches.
 //! 4. `queue.rs` builds locks and elections from keys, leases and watches, as a client could. `candidates.rs` decides
 //!    when the key of a failed call is removed.
 //! 5. `members.rs` lists and changes the members. `backup.rs` saves all keys, and `restore.rs` restores them.
-//! 6. `health.rs`, `pages.rs` and `metrics.rs` answer probes and monitoring.
+//! 6. `health.rs`, `pages.rs` and `metrics.rs` answer probes and monitoring. `refusals.rs` reports the limits that refuse clients.
 
 use std::process::ExitCode;
 
@@ -23,6 +23,7 @@ use paxos_server::{ending, etcd::Commands, tools::command_line};
 mod backup;
 mod candidates;
 mod clock;
+mod compactor;
 mod events;
 mod frames;
 mod grpc;
@@ -35,11 +36,13 @@ mod metrics;
 mod node;
 mod pages;
 mod queue;
+mod refusals;
 mod requests;
 mod responses;
 mod restore;
 mod routes;
 mod server;
+mod shared;
 mod stages;
 mod status;
 mod streams;

@@ -14,12 +14,13 @@ use paxos_coordination::{
     messages,
 };
 use prost::bytes::Bytes;
+use tokio::select;
 
 pub(crate) use self::candidacy::{LEFT_KEYS, campaign};
 use crate::{
     node::{Node, Watches, status},
     responses::Responses,
-    status::{Code, Status},
+    status::{Cause, Code, Status},
 };
 
 messages! {
@@ -134,11 +135,15 @@ async fn wait(node: &Node, place: &Place, written: i64) -> Result<Option<Header>
 }
 // ANCHOR_END: wait
 
-/// The next responses, unless the node had no room for a watch.
+/// The next responses, unless the node is not ready, or had no room for a watch.
 async fn next(watches: &Watches) -> Result<Vec<WatchResponse>, Status> {
-    let Events { responses } = watches.next().await?;
+    let Events { responses } = select! {
+        biased;
+        events = watches.next() => events?,
+        status = watches.node.unready() => return Err(status),
+    };
     let is_refused = responses.iter().any(|response| response.created && response.canceled);
-    if is_refused { Err(status(Error::TooManyRequests)) } else { Ok(responses) }
+    if is_refused { Err(Cause::Watches.into()) } else { Ok(responses) }
 }
 
 /// The oldest key of a queue at a revision. 0 is the current one.

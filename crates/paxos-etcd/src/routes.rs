@@ -3,8 +3,9 @@
 use paxos_coordination::{
     Call, Kind,
     api::{
-        AlarmResponse, DeleteRangeResponse, Done, Empty, HashKvRequest, HashKvResponse, Header, LeaseLeasesResponse,
-        LeaseResponse, LeaseTimeToLiveResponse, PutResponse, TxnResponse,
+        AlarmMember, AlarmRequest, AlarmResponse, DeleteRangeResponse, Done, Empty, HashKvRequest, HashKvResponse,
+        Header, LeaseLeasesResponse, LeaseResponse, LeaseTimeToLiveResponse, PutResponse, StatusResponse, TxnResponse,
+        alarm,
     },
 };
 use prost::{Message, bytes::Bytes};
@@ -16,6 +17,7 @@ use crate::{
     metrics::Monitor,
     node::{Node, read},
     queue,
+    refusals::is_full,
     requests::Requests,
     responses::Responses,
     status::Status,
@@ -67,7 +69,7 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes, deadline: Optio
             signed!(Box::pin(members::promote(node, read(bytes)?, Time::until(deadline))))
         }
 
-        "/etcdserverpb.Maintenance/Status" => signed!(node.status()),
+        "/etcdserverpb.Maintenance/Status" => signed!(status(node)),
         "/etcdserverpb.Maintenance/HashKV" => signed!(node.call::<HashKvResponse>(Call::Hash(read(bytes)?))),
         "/etcdserverpb.Maintenance/Hash" => signed!(node.call::<HashKvResponse>(Call::Hash(HashKvRequest::default()))),
         "/etcdserverpb.Maintenance/MoveLeader" => {
@@ -75,7 +77,7 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes, deadline: Optio
         }
         // The store is in memory, and frees it by itself.
         "/etcdserverpb.Maintenance/Defragment" => Vec::new(),
-        ALARM => signed!(node.call::<AlarmResponse>(Call::Alarm(read(bytes)?))),
+        ALARM => signed!(alarms(node, read(bytes)?)),
         "/etcdserverpb.Maintenance/Downgrade" => return Err(members::refuse_downgrade(&read(bytes)?)),
 
         "/etcdserverpb.Auth/AuthStatus" => signed!(auth_status(node)),
@@ -88,6 +90,29 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes, deadline: Optio
         _ => return Err(Status::unimplemented(format!("paxos-etcd does not have this call of etcd's API: {path}"))),
     };
     Ok(response.into())
+}
+
+/// The status of the process, with the errors that only the server knows.
+async fn status(node: &Node) -> Result<StatusResponse, Status> {
+    let mut status = node.status().await?;
+    // Without a leader, the process has named the error already.
+    let obstacle = node.shared.obstacle().filter(|_| status.leader != 0);
+    status.errors.extend(obstacle.map(|obstacle| format!("etcdserver: the node {obstacle}")));
+    if is_full(status.db_size as usize) {
+        status.errors.push(format!("memberID:{} alarm:NOSPACE ", node.shared.running.id.0)); // as etcd writes it
+    }
+    Ok(status)
+}
+
+/// While the store is full, the list of alarms has one for this member, although none is stored.
+async fn alarms(node: &Node, request: AlarmRequest) -> Result<AlarmResponse, Status> {
+    let is_listing = request.action == alarm::GET && [alarm::NONE, alarm::NO_SPACE].contains(&request.alarm);
+    let mut response: AlarmResponse = node.call(Call::Alarm(request)).await?;
+    let own = AlarmMember { member_id: node.shared.running.id.0.into(), alarm: alarm::NO_SPACE };
+    if is_listing && !response.alarms.contains(&own) && is_full(node.status().await?.db_size as usize) {
+        response.alarms.push(own);
+    }
+    Ok(response)
 }
 
 paxos_coordination::messages! {
@@ -117,6 +142,15 @@ pub(crate) fn is_write(path: &str, request: Bytes) -> bool {
         Some("Put" | "DeleteRange" | "Compact" | "LeaseGrant" | "LeaseRevoke" | "Unlock" | "Proclaim" | "Resign") => {
             true
         }
+        _ => false,
+    }
+}
+
+/// Whether a short call with this request changes nothing, but needs a leader.
+pub(crate) fn is_read(path: &str, request: Bytes) -> bool {
+    match path.rsplit('/').next() {
+        Some("Txn") => read(request).is_ok_and(|txn| Call::Txn(txn).is_read()),
+        Some("Range" | "LeaseLeases" | "LeaseTimeToLive" | "Leader" | "Hash" | "HashKV") => true,
         _ => false,
     }
 }

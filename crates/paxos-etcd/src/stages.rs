@@ -9,7 +9,8 @@ use std::{
     time::Duration,
 };
 
-use paxos_coordination::{Member, Restore, TICK};
+use paxos_coordination::{Member, TICK};
+use paxos_server::readiness::Obstacle;
 use tokio::{
     select,
     time::{Instant, sleep},
@@ -18,26 +19,51 @@ use tracing::{info, warn};
 
 use crate::{
     metrics::Monitor,
-    node::{Node, PAUSE, Stage},
+    node::{Node, PAUSE},
     queue::LEFT_KEYS,
+    refusals::is_full,
+    shared::{Shared, Stage},
+    status::Cause,
 };
 
-/// Opens the port when the node has caught up, or has found no leader for too long. From then on, ends the streams that need
-/// a leader when there is none.
-pub(crate) async fn open(monitor: Arc<Monitor>) {
-    let (shared, node) = (&monitor.shared, monitor.shared.running.id);
+/// Opens the port when the node has caught up, or has reached no leader for too long. From then on, follows its readiness.
+pub(crate) async fn open(shared: Arc<Shared>) {
+    let node = shared.running.id;
     let gives_up = async {
-        for _ in 0..LEADERLESS.as_millis() / TICK.as_millis() {
-            without_leader(&monitor).await;
+        let mut left = LEADERLESS;
+        while !left.is_zero() {
+            sleep(TICK).await;
+            let is_alone = match shared.tick() {
+                Some(Obstacle::NoLeader | Obstacle::NoQuorum(_) | Obstacle::Unconnected(_)) => true,
+                // Another obstacle, such as a recovery, can hide that there is no leader.
+                Some(_) => shared.port.look(|member: &Member| member.lacks_leader()).await == Some(true),
+                None => false,
+            };
+            if is_alone {
+                left -= TICK;
+            }
         }
     };
     select! {
-        () = catch_up(Node::new(Arc::clone(shared), false)) => info!(target: "paxos::node", %node, "takes calls"),
+        () = catch_up(Node::new(Arc::clone(&shared), false)) => {
+            shared.forget_obstacle();
+            info!(target: "paxos::node", %node, "takes calls");
+        }
         () = gives_up => warn!(target: "paxos::node", %node, "takes calls, although it has found no leader"),
     }
     shared.enter(Stage::Serving);
+    let mut was_ready = true;
     loop {
-        without_leader(&monitor).await;
+        sleep(TICK).await;
+        let obstacle = shared.tick();
+        match obstacle {
+            Some(obstacle) if was_ready => {
+                warn!(target: "paxos::node", %node, "refuses calls with hasleader, because it {obstacle}");
+            }
+            None if !was_ready => info!(target: "paxos::node", %node, "is ready for all calls again"),
+            _ => {}
+        }
+        was_ready = obstacle.is_none();
     }
 }
 
@@ -46,7 +72,7 @@ async fn catch_up(node: Node) {
     // After a slow round, the node still lacks what was written during that round.
     for _ in 0..ROUNDS {
         let begin = Instant::now();
-        while node.catch_up().await.is_err_and(|refusal| refusal.message() != Restore::LOADING) {
+        while node.catch_up().await.is_err_and(|refusal| !refusal.has(Cause::Restoring)) {
             sleep(PAUSE).await;
         }
         if begin.elapsed() < TICK {
@@ -55,13 +81,21 @@ async fn catch_up(node: Node) {
     }
 }
 
-/// Waits for the next tick at which the node lacks a leader, and reports it to the streams.
-async fn without_leader(monitor: &Monitor) {
+/// Logs when the store becomes full, and when it has room again. Runs until the node stops.
+pub(crate) async fn follow_space(shared: Arc<Shared>) {
+    let node = shared.running.id;
+    let mut was_full = false;
     loop {
-        sleep(TICK).await;
-        if monitor.port.look(|member: &Member| member.lacks_leader()).await == Some(true) {
-            return monitor.shared.no_leader.notify_waiters();
+        sleep(BETWEEN_SIZES).await;
+        let Some(size) = shared.port.look(|member: &Member| member.store().size()).await else { continue };
+        match (was_full, is_full(size)) {
+            (false, true) => {
+                warn!(target: "paxos::node", %node, size, "the store is full: delete keys, and compact the history");
+            }
+            (true, false) => info!(target: "paxos::node", %node, size, "the store has room again"),
+            _ => {}
         }
+        was_full = is_full(size);
     }
 }
 
@@ -116,3 +150,5 @@ const LAST_WRITES: Duration = Duration::from_secs(3);
 /// How long the open calls may still take when the node has stopped. A node that is removed answers that request then.
 const LAST_ANSWERS: Duration = Duration::from_millis(500);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(5);
+/// How often the size of the store is checked for the log.
+const BETWEEN_SIZES: Duration = Duration::from_secs(1);

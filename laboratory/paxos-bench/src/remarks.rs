@@ -2,24 +2,76 @@
 
 use paxos_catalogue::Protocol;
 
-use crate::{Backend, Cell, Fault, Measured, Metric, Reads, Results, Setting, median};
+use crate::{Backend, Cell, Fault, Measured, Metric, Reads, Results, Setting, median, run::Halves, statistic};
 
 /// A sentence that can concern several rows, and the numbers of one row. These can be empty.
 pub(crate) type Remark = (String, String);
 
+/// Which remarks a reader wants.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    All,
+    /// Those that can change which row is better. A row without a rival has all, because its numbers are the conclusion.
+    Decisive,
+}
+
+impl Measured {
+    /// The mean of the halves of its runs. `None` if they need not be alike, because of a fault or a counted load.
+    pub(crate) fn halves(&self) -> Option<Halves> {
+        let setting = &self.cell.setting;
+        if !self.holds() || setting.is_counted() || setting.faults.iter().any(|(at, _)| 0 < *at) {
+            return None;
+        }
+        let all: Vec<Halves> = self.runs.iter().map(|run| run.halves).collect::<Option<_>>()?;
+        let count = all.len() as f64;
+        let mean = |of: fn(&Halves) -> f64| all.iter().map(of).sum::<f64>() / count;
+        Some(Halves {
+            first: mean(|it| it.first),
+            second: mean(|it| it.second),
+            variance: mean(|it| it.variance) / count,
+        })
+    }
+
+    /// False if the latency changes in the same direction in all runs, by more than a twentieth, and by more than chance explains.
+    pub(crate) fn is_steady(&self) -> Option<bool> {
+        let Halves { first, second, variance } = self.halves()?;
+        let mut runs = self.runs.iter().filter_map(|run| run.halves);
+        let have_one_direction = runs.all(|run| (run.first < run.second) == (first < second));
+        let least = (first.min(second) / 20.0).max(3.0 * variance.sqrt());
+        Some(!have_one_direction || (first - second).abs() <= least)
+    }
+}
+
 impl Results {
     /// The remarks on a valid point.
-    pub(crate) fn remarks(&self, point: &Measured) -> Vec<Remark> {
+    pub(crate) fn remarks(&self, point: &Measured, scope: Scope) -> Vec<Remark> {
         let Cell { contender, setting, .. } = &point.cell;
         let (workload, has_leader) = (&setting.workload, contender.protocol.has_leader());
         let changed = self.changed_keys();
-        let mut all: Vec<Remark> = point.cell.ignoring(&changed).into_iter().map(|it| (it, String::new())).collect();
-        if self.options.contains(" --schedule ") || changed.contains(&"faults") {
+        let rivals = if scope == Scope::All { Vec::new() } else { self.rivals(point) };
+        // A setting that is the same in all rows, and that a rival uses, is for this rival.
+        let is_for_a_rival = |name: &str| !self.varies(name) && rivals.iter().any(|rival| !rival.cell.ignores(name));
+        let ignored = point.cell.ignoring(&changed, &is_for_a_rival);
+        let mut all: Vec<Remark> = ignored.into_iter().map(|it| (it, String::new())).collect();
+        if self.has_own_faults() {
             all.extend(point.cell.idle_faults().map(|it| (it, String::new())));
         }
         let mut remark =
             |is_so: bool, sentence: &str, numbers: String| all.extend(is_so.then(|| (sentence.into(), numbers)));
 
+        // An overloaded row has a warning of its own.
+        let is_unsteady = point.is_steady() == Some(false) && !(setting.is_open() && point.waits_for_clients());
+        if let Some(halves) = point.halves().filter(|_| is_unsteady) {
+            let sentence = "No steady state, so the numbers depend on the length of the run (use a longer warm_up)";
+            remark(
+                true,
+                sentence,
+                format!(
+                    "a mean of {:.2} ms in the first half, and {:.2} ms in the second",
+                    halves.first, halves.second
+                ),
+            );
+        }
         let (conflicts, wanted) = (point.number(&median(Metric::Conflicts)), workload.conflict);
         remark(
             contender.orders_by_key() && workload.zipf == 0.0 && !workload.private && wanted + BY_CHANCE < conflicts,
@@ -52,14 +104,16 @@ impl Results {
             "A limit of ours may have decided: more operations were in progress than pipeline and batch allow",
             format!("{:.0}, with room for {room}", point.in_progress()),
         );
-        if let Some((place, share)) = busiest_place(point).filter(|_| !changed.is_empty()) {
+        if let Some((place, share)) =
+            busiest_place(point).filter(|_| !changed.is_empty() && !has_one_order(point, &rivals))
+        {
             let sentence = "The fastest clients make most operations, so the throughput and the median are theirs (rank by regions)";
             remark(true, sentence, format!("{share:.0} % in {place}"));
         }
         for (is_so, sentence, numbers) in surprises(&point.cell, &changed) {
             remark(is_so, sentence, numbers);
         }
-        for handicap in handicaps(point, &self.backend) {
+        for handicap in handicaps(point, &self.backend).filter(|_| !wins(point, &rivals)) {
             remark(true, &handicap, String::new());
         }
         let gains = point.gains.iter().flatten().map(String::as_str);
@@ -72,6 +126,37 @@ impl Results {
         }
         all
     }
+
+    /// The valid rows of other protocols with the same settings as `point`.
+    fn rivals(&self, Measured { cell, .. }: &Measured) -> Vec<&Measured> {
+        let is_beside =
+            |other: &Cell| other.panel == cell.panel && other.x == cell.x && other.variation() == cell.variation();
+        let is_rival = |other: &&Measured| other.holds() && other.cell.series != cell.series && is_beside(&other.cell);
+        self.points.iter().filter(is_rival).collect()
+    }
+
+    /// Whether the names of the rows have values of this setting.
+    fn varies(&self, name: &str) -> bool {
+        self.points.iter().any(|point| point.name().contains(&format!("{name}=")))
+    }
+}
+
+/// Whether `point` has rivals, and is ahead of them in its throughput and in all latencies.
+fn wins(point: &Measured, rivals: &[&Measured]) -> bool {
+    let figures = if point.cell.setting.is_open() { &FIGURES[1..] } else { &FIGURES[..] };
+    !rivals.is_empty() && rivals.iter().all(|rival| figures.iter().all(|name| is_ahead(point, rival, name)))
+}
+
+/// Whether `point` has rivals, and the throughput and the median rank it as the mean of the regions does.
+fn has_one_order(point: &Measured, rivals: &[&Measured]) -> bool {
+    let agrees =
+        |rival| ["answered", "p50"].iter().all(|name| is_ahead(point, rival, name) == is_ahead(point, rival, "mean"));
+    !rivals.is_empty() && rivals.iter().copied().all(agrees)
+}
+
+fn is_ahead(point: &Measured, rival: &Measured, name: &str) -> bool {
+    let [own, other] = [point, rival].map(|row| row.number(&*statistic(name)));
+    if name == "answered" { other < own } else { own < other }
 }
 
 /// The place that has made most operations of a closed loop, and far more than its share, with their percentage.
@@ -145,5 +230,7 @@ pub(crate) fn handicaps(point: &Measured, backend: &Backend) -> impl Iterator<It
         .map(|(_, handicap)| format!("Our Egalitarian Paxos {handicap}"))
 }
 
+/// The columns by which a reader ranks rows. With a rate, all rows have the same throughput.
+const FIGURES: [&str; 4] = ["answered", "mean", "p50", "p99"];
 /// So many percent of the operations may meet on a key by chance, without a remark.
 const BY_CHANCE: f64 = 2.0;

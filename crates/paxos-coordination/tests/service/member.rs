@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, mem::take, num::NonZeroU64, time::Duration};
 
 use paxos_coordination::{
-    Call, Error, Kind, MAX_CALL, MAX_REQUEST, Member, Message, Request, Restore, Store, TICK,
+    Call, Error, Kind, MAX_CALL, MAX_REQUEST, Member, Message, Request, Restore, Store, Stream, TICK,
     api::{self, Done, Id, LeaseGrantRequest, LeaseResponse, Operation, PutRequest, TxnRequest},
     clock_reading, decode, late_answer,
     prost::Message as _,
@@ -234,6 +234,52 @@ fn a_lease_ends_on_time_with_late_ticks_and_a_late_reading() {
     assert_eq!(ended, Some(105_200));
 }
 
+/// Most revisions are small and old, so their number says nothing about the bytes.
+#[test]
+fn the_leader_keeps_64_mib_of_history_and_little_more() {
+    const MIB: usize = 1 << 20;
+    // The versions share the memory of one value.
+    let again = || Call::Put(PutRequest { key: "key".into(), ignore_value: true, ..PutRequest::default() });
+    for keeps_history in [false, true] {
+        let mut cluster = Cluster::keeping(keeps_history);
+        cluster.run(N1, (1..=500).map(|id| ask(id, put(0))).chain([ask(501, put(MIB / 2))]));
+        for id in 502..700 {
+            cluster.run(N1, [ask(id, again()), TICKED]);
+            let store = cluster.store();
+            let readable: usize = store.changes(store.compacted()).map(|change| change.value.len() + 256).sum();
+            assert!(store.compacted() < 0 || 64 * MIB <= readable, "{readable} bytes");
+            assert!(keeps_history || store.size() < 68 * MIB, "{} bytes", store.size());
+        }
+        cluster.run(N1, [ask(700, put(0))]); // the followers learn of the last slot with the next one
+        assert_eq!(cluster.store().compacted() < 0, keeps_history);
+        assert_eq!(cluster.members[&N2].store().compacted(), cluster.store().compacted());
+    }
+}
+
+#[test]
+fn one_connection_leaves_room_for_the_watches_of_others() {
+    let watch = |stream, length| {
+        let create = api::WatchCreateRequest { key: vec![1; length].into(), ..Default::default() };
+        let request = Some(api::WatchRequest { request: Some(api::Watch::Create(create)) });
+        ask(1, Call::Watch(Stream { stream, request }))
+    };
+    let count = |cluster: &Cluster| cluster.members[&N1].watch_counts().watches;
+    let fill = |cluster: &mut Cluster, first: u64| {
+        let before = count(cluster);
+        let lengths = [(1 << 20, 32), (1 << 15, 32), (1 << 10, 32), (1, 8)];
+        let lengths = lengths.into_iter().flat_map(|(length, times)| std::iter::repeat_n(length, times));
+        cluster.run(N1, (first..).zip(lengths).map(|(stream, length)| watch(stream, length)));
+        count(cluster) - before
+    };
+    let mut cluster = Cluster::new();
+    let alone = fill(&mut cluster, 0);
+    assert_eq!(fill(&mut cluster, 1_000), 0, "further streams of the same connection get nothing");
+    assert!(0 < fill(&mut cluster, 1 << 32) && 0 < fill(&mut cluster, 2 << 32));
+    let all = (0..3).flat_map(|connection| (0..104).map(move |stream| connection << 32 | stream));
+    cluster.run(N1, all.map(|stream| ask(1, Call::Close(Stream { stream, request: None }))));
+    assert_eq!(fill(&mut cluster, 0), alone);
+}
+
 struct Cluster {
     members: BTreeMap<NodeId, Member>,
     /// The messages of the last run.
@@ -244,8 +290,12 @@ struct Cluster {
 impl Cluster {
     /// n1 leads. Each member has introduced itself, so it has a session.
     fn new() -> Self {
+        Self::keeping(true)
+    }
+
+    fn keeping(history: bool) -> Self {
         let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
-        let member = |id| (id, Member::new(Replica::new(id, quorums, Default::default()), Options::default(), true));
+        let member = |id| (id, Member::new(Replica::new(id, quorums, Default::default()), Options::default(), history));
         let mut cluster = Self { members: [N1, N2, N3].map(member).into(), sent: Vec::new(), answers: BTreeMap::new() };
         cluster.run(N1, [Event::Request(Campaign)]);
         for (id, node) in (10_000..).zip([N1, N3, N2]) {

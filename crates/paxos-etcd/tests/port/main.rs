@@ -1,9 +1,10 @@
 //! The port for clients, on one real node: bursts, too many connections, probes and TLS. The modules have failed calls,
-//! backups, starts and stops.
+//! backups, the size of the store, starts and stops.
 #![cfg(unix)]
 
 mod backups;
 mod failures;
+mod space;
 mod stages;
 
 use std::{
@@ -38,6 +39,27 @@ impl Node {
         let node = Self { process: first_node(directory.path(), before, &options), clients, metrics, directory };
         node.logs("is ready");
         node
+    }
+
+    /// Starts the node with this ID in a directory of its own. It looks for the nodes 1, 2 and so on at these addresses.
+    fn among(id: usize, addresses: &[SocketAddr]) -> Self {
+        let (clients, metrics, directory) = (reserve_address(), reserve_address(), tempfile::tempdir().unwrap());
+        let peers: String = (1..).zip(addresses).map(|(id, address)| format!("peers.{id} = '{address}'\n")).collect();
+        fs::write(directory.path().join("cluster.toml"), format!("machine = 'etcd/1'\n{peers}")).unwrap();
+        let options = format!("--id {id} --new-cluster --clients {clients} --metrics {metrics}");
+        let node = Self { process: node_in(directory.path(), "", &options), clients, metrics, directory };
+        node.logs("is ready");
+        node
+    }
+
+    /// Makes a call that must fail, and returns the text of its error.
+    fn refusal(&self, path: &str, header: [&str; 2], request: &impl Message) -> String {
+        let socket = self.begin(path, header, request);
+        let (.., mut block) = std::iter::repeat_with(|| next_frame(&socket)).find(|frame| frame.0 == HEADERS).unwrap();
+        let mut fields = Vec::new();
+        httlib_hpack::Decoder::default().decode(&mut block, &mut fields).unwrap();
+        let (_, text, _) = fields.into_iter().find(|(name, ..)| name == b"grpc-message").expect("the call has failed");
+        String::from_utf8(text).unwrap()
     }
 
     fn restart(&mut self) {
@@ -90,8 +112,12 @@ impl Node {
 }
 
 fn first_node(directory: &Path, before: &str, options: &str) -> Guard {
+    node_in(directory, before, &format!("--id 1 {options}"))
+}
+
+fn node_in(directory: &Path, before: &str, options: &str) -> Guard {
     let script =
-        format!("exec >log 2>&1; {before}\nexec \"$0\" node --config cluster.toml --id 1 --stop-with-stdin {options}");
+        format!("exec >log 2>&1; {before}\nexec \"$0\" node --config cluster.toml --stop-with-stdin {options}");
     Guard::spawn(Command::new("sh").args(["-c", &script, PROGRAM]).current_dir(directory).stdin(Stdio::piped()))
 }
 
@@ -263,6 +289,8 @@ fn clients_need_a_certificate_if_the_node_has_an_authority() {
         assert_eq!(["", "-cert other.pem -key other.key"].map(is_served), [authority.ends_with("false"); 2]);
         assert!(!get(node.clients, "/version").contains("etcdserver"));
         node.logs("does not use TLS");
+        assert!(!is_served("-servername localhost:2379"));
+        node.logs("invalid server name (SNI)");
         if authority.ends_with("false") {
             let metrics = client.replace("/version", "/metrics");
             until("\npaxos_etcd_certificate_expiry_timestamp_seconds ", || node.shell(&metrics));

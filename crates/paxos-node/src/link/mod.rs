@@ -35,11 +35,13 @@ mod tls;
 mod versions;
 
 pub use address::Address;
-pub use error::ClientError;
+pub use error::{ClientError, Mismatch};
 pub use fingerprint::Fingerprint;
 pub(crate) use hello::is_older;
 pub use key::{Key, KeyError};
 pub use roster::Roster;
+#[cfg(feature = "tls")]
+pub use tls::check_certificates;
 pub use tls::{HttpTls, Tls, TlsOptions};
 
 pub(crate) use address::{more_telling, shares};

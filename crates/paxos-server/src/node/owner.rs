@@ -9,7 +9,8 @@ use tokio::sync::oneshot;
 
 use crate::{
     NodeError,
-    node::{recovery::Recovery, settings::Settings},
+    cluster::Cause,
+    node::{monitor::Monitor, recovery::Recovery, settings::Settings},
     operator::wire::WireAsk,
 };
 
@@ -28,7 +29,7 @@ pub(crate) trait Owner: Send + Sync {
 
     /// The store runs. The result is dropped when it has ended. A node that finds out that it has lost its data starts
     /// again, and calls this a second time.
-    fn attach(&self, settings: &Settings, node: Arc<dyn Access>) -> Result<Box<dyn Any>, NodeError>;
+    fn attach(&self, settings: &Settings, node: Arc<dyn Access>, monitor: &Monitor) -> Result<Box<dyn Any>, NodeError>;
 
     /// The node listens at all its addresses.
     fn ready(&self, ready: &Ready<'_>);
@@ -37,6 +38,9 @@ pub(crate) trait Owner: Send + Sync {
     fn before_stop(&self, stop: Box<dyn FnOnce() + Send>) {
         stop();
     }
+
+    /// The node is about to fail for a cause that its [`NodeError`] shows only in words.
+    fn fails(&self, _cause: Cause) {}
 
     /// Further metrics, in the text format of Prometheus.
     fn metrics(&self) -> Option<String> {

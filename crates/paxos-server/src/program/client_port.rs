@@ -4,6 +4,7 @@ use std::{
     any::Any,
     net::SocketAddr,
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use paxos_kv::{Ask, Output, Query, Reply, client::Client};
@@ -11,7 +12,10 @@ use paxos_node::{AskError, Counts, HttpTls};
 use paxos_process::NodeId;
 use tokio::sync::oneshot;
 
-use crate::node::{owner::Access, settings::Settings};
+use crate::{
+    node::{monitor::Monitor, owner::Access, settings::Settings},
+    operator::readiness::Obstacle,
+};
 
 /// A running node, for its gRPC server.
 pub struct Running {
@@ -32,14 +36,28 @@ pub struct Running {
 /// Starts a server. It stops when the result is dropped.
 pub type Start = fn(Running) -> anyhow::Result<Box<dyn Any>>;
 
-/// What a server needs for TLS and for metrics.
+/// The history that a leader keeps, if the operator has chosen it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Retention {
+    /// Only clients compact.
+    All,
+    /// The revisions of this time.
+    Time(Duration),
+    /// This number of revisions.
+    Revisions(u32),
+}
+
+/// What a server needs for TLS, metrics, probes and compaction.
 pub struct Port {
     /// The certificates, if clients must use TLS.
     pub tls: Option<HttpTls>,
     node: Arc<dyn Access>,
+    monitor: Monitor,
     metrics: Metrics,
     warning: Warning,
     leaders: Leaders,
+    retention: Option<Retention>,
 }
 
 /// A request of the user to stop the node. The node continues to run until this is dropped.
@@ -65,6 +83,19 @@ impl Port {
     #[must_use]
     pub fn counts(&self) -> Counts {
         self.node.stats().counts()
+    }
+
+    /// Why the node cannot vote now, as far as it knows without asking another node. `/ready` begins with the same verdict. A
+    /// process without a regular timer counts as stuck while it is idle.
+    #[must_use]
+    pub fn obstacle(&self) -> Option<Obstacle> {
+        self.monitor.verdict(false).obstacle
+    }
+
+    /// The history that the operator wants. If there is one, the process does not compact, and leaves this to the server.
+    #[must_use]
+    pub const fn retention(&self) -> Option<Retention> {
+        self.retention
     }
 
     /// How often the node has got a leader: the first one, another one, or the same after a time without one.
@@ -105,6 +136,7 @@ pub(crate) struct Serve {
     pub(crate) metrics: Metrics,
     pub(crate) warning: Warning,
     pub(crate) leaders: Leaders,
+    pub(crate) retention: Option<Retention>,
     pub(crate) listen: SocketAddr,
     pub(crate) advertised: String,
 }
@@ -132,7 +164,12 @@ impl Serve {
     }
 
     /// Starts the server of this node.
-    pub(crate) fn start(&self, settings: &Settings, node: Arc<dyn Access>) -> anyhow::Result<Box<dyn Any>> {
+    pub(crate) fn start(
+        &self,
+        settings: &Settings,
+        node: Arc<dyn Access>,
+        monitor: Monitor,
+    ) -> anyhow::Result<Box<dyn Any>> {
         let (nodes, config) = settings.for_own_cluster();
         if let Some(tls) = &self.tls {
             tls.is_reached_at(&self.listen.to_string());
@@ -141,7 +178,15 @@ impl Serve {
         let metrics = Arc::clone(&self.metrics);
         let warning = Arc::clone(&self.warning);
         let leaders = Arc::clone(&self.leaders);
-        let port = Port { tls: self.tls.clone(), node: Arc::clone(&node), metrics, warning, leaders };
+        let port = Port {
+            tls: self.tls.clone(),
+            node: Arc::clone(&node),
+            monitor,
+            metrics,
+            warning,
+            leaders,
+            retention: self.retention,
+        };
         let running = Running {
             id: settings.id,
             cluster: settings.cluster.clone(),
