@@ -88,7 +88,7 @@ impl Image {
     ///
     /// [`WalError::Corrupt`] and [`WalError::Version`], as for [`Wal::open`](crate::Wal::open).
     pub fn reopened(&self, bytes: Vec<u8>) -> Result<(Self, Recovered), WalError> {
-        let read = recovery::read(bytes, Path::new(IN_MEMORY))?;
+        let read = recovery::read(&bytes, Path::new(IN_MEMORY))?;
         read.check_length(self.noted, Path::new(IN_MEMORY))?;
         let new = Self::beginning_at(read.next_sequence).with(read.records())?;
         Ok((new, Recovered { records: read.records().map(<[u8]>::to_vec).collect(), torn: read.torn }))
@@ -107,7 +107,7 @@ impl Image {
     ///
     /// [`WalError::Corrupt`] and [`WalError::Version`], as for [`Wal::open`](crate::Wal::open).
     pub fn recover(bytes: Vec<u8>) -> Result<Recovered, WalError> {
-        let read = recovery::read(bytes, Path::new(IN_MEMORY))?;
+        let read = recovery::read(&bytes, Path::new(IN_MEMORY))?;
         Ok(Recovered { records: read.records().map(<[u8]>::to_vec).collect(), torn: read.torn })
     }
 

@@ -148,9 +148,9 @@ impl LogFile {
         }
         clear();
         let (start, again) = read.from(directory.noted());
-        let end = start + again.len() as u64;
+        let end = read.end;
         file.seek(SeekFrom::Start(start))
-            .and_then(|_| file.write_all(again))
+            .and_then(|_| again.into_iter().try_for_each(|piece| file.write_all(piece)))
             .and_then(|()| file.set_len(end))
             .and_then(|()| file.sync_all())
             .map_err(|error| io_error("write", &directory.log, error))?;
@@ -161,7 +161,7 @@ impl LogFile {
     /// numbers. From then on, an old backup of the log is refused, because it ends before the note. Returns `None` if
     /// no copy can be written, usually because the disk has no room for it.
     fn copy(directory: &Directory, read: &ReadBack) -> Result<Option<Self>, WalError> {
-        let bytes = read.from(0).1.len() as u64;
+        let bytes = read.end;
         if directory.free_space().is_some_and(|free| free < bytes + bytes / 4 + LEFT_FREE) {
             return Ok(None);
         }

@@ -33,7 +33,7 @@ impl Wal {
                 read
             }
         };
-        read.records().for_each(each);
+        read.pass_to(each);
         Ok(())
     }
 }

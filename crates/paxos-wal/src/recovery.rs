@@ -62,17 +62,27 @@ pub struct TornTail {
 /// The bytes of a log file, and the positions of the records in them. So the records need no allocations of their own.
 #[derive(Debug)]
 pub(crate) struct ReadBack {
-    bytes: Vec<u8>,
-    records: Vec<Range<usize>>,
+    pieces: Vec<Piece>,
+    /// The position after the last record.
+    pub(crate) end: u64,
     pub(crate) torn: Option<TornTail>,
     /// The number of the next record.
     pub(crate) next_sequence: u64,
 }
 
+/// A part of the file that ends with a record. The next piece begins there.
+#[derive(Debug)]
+struct Piece {
+    /// Its position in the file.
+    start: u64,
+    bytes: Vec<u8>,
+    records: Vec<Range<usize>>,
+}
+
 impl ReadBack {
     /// The content of a log that is new.
     pub(crate) const fn nothing(next_sequence: u64) -> Self {
-        Self { bytes: Vec::new(), records: Vec::new(), torn: None, next_sequence }
+        Self { pieces: Vec::new(), end: 0, torn: None, next_sequence }
     }
 
     // ANCHOR: check_length
@@ -81,58 +91,93 @@ impl ReadBack {
         if noted <= self.next_sequence {
             return Ok(());
         }
-        let offset = self.torn.map_or(self.bytes.len() as u64, |torn| torn.offset);
         let damage = Damage::CutShort { expected: noted, found: self.next_sequence };
-        Err(WalError::Corrupt { file: PathBuf::from(path), offset, damage })
+        Err(WalError::Corrupt { file: PathBuf::from(path), offset: self.end, damage })
     }
     // ANCHOR_END: check_length
 
     /// The position of the record with this number, and all bytes from there to the end of the last record.
-    pub(crate) fn from(&self, sequence: u64) -> (u64, &[u8]) {
-        let end = self.torn.map_or(self.bytes.len(), |torn| torn.offset as usize);
-        let first = self.next_sequence - self.records.len() as u64;
-        let start = match sequence.checked_sub(first).map(|index| self.records.get(index as usize)) {
+    pub(crate) fn from(&self, sequence: u64) -> (u64, impl Iterator<Item = &[u8]>) {
+        let mut positions = self
+            .pieces
+            .iter()
+            .flat_map(|piece| piece.records.iter().map(|payload| piece.start + (payload.start - RECORD_HEADER) as u64));
+        let first = self.next_sequence - positions.clone().count() as u64;
+        let start = match sequence.checked_sub(first) {
             None => 0, // the record is before the first one, so include the file header
-            Some(None) => end,
-            Some(Some(payload)) => payload.start - RECORD_HEADER,
+            Some(index) => positions.nth(index as usize).unwrap_or(self.end),
         };
-        (start as u64, &self.bytes[start..end])
+        let bytes = self.pieces.iter().filter_map(move |it| it.bytes.get(start.saturating_sub(it.start) as usize..));
+        (start, bytes)
     }
 
     /// All records, in the order in which they were appended.
-    pub(crate) fn records(&self) -> impl ExactSizeIterator<Item = &[u8]> {
+    pub(crate) fn records(&self) -> impl Iterator<Item = &[u8]> {
+        self.pieces.iter().flat_map(Piece::records)
+    }
+
+    /// Passes the records to `each`, and frees each piece after its last one. So a caller that keeps them needs the memory
+    /// for the log only once.
+    pub(crate) fn pass_to(self, mut each: impl FnMut(&[u8])) {
+        for piece in self.pieces {
+            piece.records().for_each(&mut each);
+        }
+    }
+}
+
+impl Piece {
+    fn records(&self) -> impl Iterator<Item = &[u8]> {
         self.records.iter().map(|record| &self.bytes[record.clone()])
     }
 }
 
 /// Reads the whole log by the rules above.
 pub(crate) fn read_back(file: &mut File, path: &Path) -> Result<ReadBack, WalError> {
-    let refused = |error| io_error("read", path, error);
-    let length = file.metadata().map_err(refused)?.len();
-    let mut bytes = Vec::with_capacity(usize::try_from(length).unwrap_or(0));
-    file.read_to_end(&mut bytes).map_err(refused)?;
-    read(bytes, path)
+    read_in_pieces(file, path, PIECE)
 }
 
 /// Finds the records in the bytes of the file at `path`.
-pub(crate) fn read(bytes: Vec<u8>, path: &Path) -> Result<ReadBack, WalError> {
-    let mut scan = Scan { bytes: &bytes, path, offset: 0 };
-    let mut next_sequence = scan.file_header()?;
-    let (mut records, mut torn) = (Vec::new(), None);
+pub(crate) fn read(bytes: &[u8], path: &Path) -> Result<ReadBack, WalError> {
+    read_in_pieces(bytes, path, bytes.len() + 1)
+}
+
+/// The result does not depend on `size`, unless this is less than the header of the file.
+fn read_in_pieces(mut file: impl Read, path: &Path, size: usize) -> Result<ReadBack, WalError> {
+    let mut read = ReadBack::nothing(0);
+    let mut bytes = Vec::new();
     loop {
-        match scan.record(next_sequence)? {
-            Found::Record(record) => {
-                records.push(record);
-                next_sequence += 1;
-            }
-            Found::End => break,
-            Found::TornTail => {
-                torn = Some(TornTail { offset: scan.offset as u64, bytes: scan.rest().len() as u64 });
-                break;
-            }
+        let wanted = size.max(bytes.len());
+        bytes.reserve_exact(wanted);
+        let added = file.by_ref().take(wanted as u64).read_to_end(&mut bytes);
+        let is_last = added.map_err(|error| io_error("read", path, error))? < wanted;
+
+        let start = read.end;
+        let mut scan = Scan { bytes: &bytes, start, path, offset: 0 };
+        if read.pieces.is_empty() {
+            read.next_sequence = scan.file_header()?;
         }
+        let mut records = Vec::new();
+        let stop = loop {
+            match scan.record(read.next_sequence) {
+                Ok(Found::Record(record)) => records.push(record),
+                other => break other,
+            }
+            read.next_sequence += 1;
+        };
+        let length = scan.offset;
+        let rest = bytes.split_off(length);
+        read.end += length as u64;
+        if 0 < length {
+            read.pieces.push(Piece { start, bytes, records });
+        }
+        // Only the whole rest of the file shows what follows the last valid record. So the next piece begins there again.
+        if is_last {
+            let is_torn = matches!(stop?, Found::TornTail);
+            read.torn = is_torn.then_some(TornTail { offset: read.end, bytes: rest.len() as u64 });
+            return Ok(read);
+        }
+        bytes = rest;
     }
-    Ok(ReadBack { bytes, records, torn, next_sequence })
 }
 
 enum Found {
@@ -144,6 +189,8 @@ enum Found {
 
 struct Scan<'a> {
     bytes: &'a [u8],
+    /// The position of these bytes in the file.
+    start: u64,
     path: &'a Path,
     /// The position of the next record, if there is one. Everything before it is valid.
     offset: usize,
@@ -201,8 +248,9 @@ impl Scan<'_> {
     /// zeros. For such a record, `Wal::sync` writes a note, so damage to it is not mistaken for a power failure.
     fn unless_cut_off(&self, length: usize, damage: Damage) -> Result<Found, WalError> {
         let written = self.bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-        let empty = written.next_multiple_of(PAGE);
-        let is_cut_off = self.offset < empty && empty < self.offset + length;
+        let empty = (self.start + written as u64).next_multiple_of(PAGE as u64);
+        let position = self.start + self.offset as u64;
+        let is_cut_off = position < empty && empty < position + length as u64;
         if is_cut_off { Ok(Found::TornTail) } else { Err(self.corrupt(damage)) }
     }
 
@@ -211,9 +259,49 @@ impl Scan<'_> {
     }
 
     fn corrupt(&self, damage: Damage) -> WalError {
-        WalError::Corrupt { file: PathBuf::from(self.path), offset: self.offset as u64, damage }
+        WalError::Corrupt { file: PathBuf::from(self.path), offset: self.start + self.offset as u64, damage }
     }
 }
 
 /// File systems write whole pages of this many bytes.
 pub(crate) const PAGE: usize = 4096;
+/// A file is read in pieces of about this many bytes. Allocators return such blocks to the system.
+const PIECE: usize = 4 << 20;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Image;
+
+    #[test]
+    fn the_size_of_the_pieces_changes_no_result() {
+        let mut image = Image::new();
+        for length in [0, 1, 3_000, 40, 0, 6_000, 7, 2_000] {
+            image.append(&vec![7; length]).unwrap();
+        }
+        let whole = image.bytes();
+        let result = |bytes: &[u8], size| {
+            let read = read_in_pieces(bytes, Path::new("wal"), size).map_err(|error| error.to_string())?;
+            let from = |back| {
+                let (start, again) = read.from(read.next_sequence.saturating_sub(back));
+                assert_eq!(again.collect::<Vec<_>>().concat(), bytes[start as usize..read.end as usize]);
+                start
+            };
+            let starts = [0, 1, 3, 100].map(from);
+            let records: Vec<_> = read.records().map(<[u8]>::to_vec).collect();
+            Ok::<_, String>((records, starts, read.end, read.torn, read.next_sequence))
+        };
+        for at in (0..whole.len()).step_by(61).chain([PAGE, 2 * PAGE, whole.len() - 1]) {
+            let cut = whole[..at].to_vec();
+            let zeros = [&whole[..at], &vec![0; whole.len() - at]].concat();
+            let mut flipped = whole.to_vec();
+            flipped[at] ^= 1;
+            for bytes in [cut, zeros, flipped] {
+                let expected = result(&bytes, bytes.len() + 1);
+                for size in [FILE_HEADER, 1_000, PAGE, whole.len()] {
+                    assert_eq!(result(&bytes, size), expected, "at {at}, in pieces of {size}");
+                }
+            }
+        }
+    }
+}

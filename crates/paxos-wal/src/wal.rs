@@ -89,8 +89,9 @@ impl Wal {
         directory.mark_as_used()?;
         directory.note(log.next_sequence)?;
         let noted_bytes = log.bytes;
-        read.records().for_each(each);
-        Ok((Self { log, group: Vec::new(), poisoned: false, noted_bytes, newest: 0, directory }, read.torn))
+        let torn = read.torn;
+        read.pass_to(each);
+        Ok((Self { log, group: Vec::new(), poisoned: false, noted_bytes, newest: 0, directory }, torn))
     }
 
     /// Appends one record. It is only in memory until the next [`sync`](Self::sync).
