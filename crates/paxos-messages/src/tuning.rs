@@ -16,7 +16,7 @@ pub struct Tuning {
     /// A process does not guess from the number of slots whether a node lags too much for a transfer or a change of members.
     /// The caller decides this. A real node measures the lag in time.
     pub measured: bool,
-    /// A store makes a snapshot when its state has shrunk to a half, and finishes it also without further writes.
+    /// A store makes a snapshot when its state has shrunk by a quarter, and finishes it also without further writes.
     pub shrinking: bool,
 }
 

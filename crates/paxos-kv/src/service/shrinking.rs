@@ -5,13 +5,15 @@
 
 use core::hash::{Hash, Hasher};
 
+use crate::Options;
+
 /// The size of the state over time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Shrinking {
     /// See [`Tuning::shrinking`](crate::Tuning::shrinking).
     pub(super) is_on: bool,
-    /// The largest size since the state has last shrunk, or 0 if this is less than [`LEAST`].
-    largest: usize,
+    /// The largest size since the state has last shrunk, or 0 if it was too small to matter.
+    largest: u64,
     /// Whether the snapshot of a state that has shrunk is not finished. It then also advances without writes.
     pub(super) is_urgent: bool,
     /// How often such a snapshot has replaced a larger one.
@@ -21,13 +23,15 @@ pub(super) struct Shrinking {
 impl Shrinking {
     pub(super) const OFF: Self = Self { is_on: false, largest: 0, is_urgent: false, times: 0 };
 
-    /// Notes the size of the state. Returns whether it has shrunk to a half, and by at least [`LEAST`] bytes.
-    pub(super) fn note(&mut self, bytes: usize) -> bool {
-        let has_shrunk = bytes + bytes.max(LEAST) <= self.largest;
+    /// Notes the size of the state. Returns whether it has shrunk by a quarter, and by enough bytes to be worth a snapshot.
+    pub(super) fn note(&mut self, bytes: usize, options: &Options) -> bool {
+        let bytes = bytes as u64;
+        let least = (options.compact_after / 8).max(1);
+        let has_shrunk = bytes + (bytes / 3).max(least) <= self.largest;
         if has_shrunk {
             self.largest = 0;
         }
-        if self.is_on && LEAST <= bytes {
+        if self.is_on && least <= bytes {
             self.largest = self.largest.max(bytes);
         }
         has_shrunk
@@ -42,6 +46,3 @@ impl Hash for Shrinking {
         }
     }
 }
-
-/// Fewer bytes are not worth a snapshot.
-const LEAST: usize = 1 << 20;

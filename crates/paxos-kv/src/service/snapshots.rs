@@ -17,7 +17,9 @@ impl<R: Log, S: State> Service<R, S> {
         self.machine = machine;
         (self.since_snapshot, self.writing, self.sharing) = (0, None, None);
         self.compact_after = self.next_after(state);
-        self.shrinking.times += u64::from(self.shrinking.note(self.machine.bytes()));
+        let has_shrunk = self.shrinking.note(self.machine.bytes(), &self.options);
+        let was_urgent = core::mem::take(&mut self.shrinking.is_urgent);
+        self.shrinking.times += u64::from(has_shrunk || was_urgent);
         self.after_slot.iter().flat_map(|after| &after.witnesses).for_each(|witness| witness.restored());
         out.emit(Output::Restored { upto });
         self.with_part(out, S::restored);
@@ -25,7 +27,7 @@ impl<R: Log, S: State> Service<R, S> {
 
     /// If the state has shrunk, the next snapshot begins at once. It replaces an unfinished one, which has the deleted data.
     pub(super) fn follow_size(&mut self) {
-        if self.shrinking.note(self.machine.bytes()) {
+        if self.shrinking.note(self.machine.bytes(), &self.options) {
             self.shrinking.is_urgent = true;
             self.compact_after = 0;
             self.writing = None;

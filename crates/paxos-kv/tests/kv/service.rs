@@ -301,14 +301,14 @@ fn a_state_that_has_shrunk_gets_a_snapshot_without_further_writes_unless_the_run
         node.service = node.service.tuned(tuning);
         let value = "v".repeat(100_000);
         let puts = (0..40).map(|key| put(&key.to_string(), &value));
-        let deletions = (0..21).map(|key| Operation::Delete { key: bytes(&key.to_string()) });
+        let deletions = (0..11).map(|key| Operation::Delete { key: bytes(&key.to_string()) });
         for (sequence, operation) in (0..).zip(puts.chain(deletions)) {
             node.choose(Entry::Command(Batch::of(&[command(sequence, operation)])));
         }
         assert!(node.asked().is_empty(), "one step writes only a piece");
         (0..10).for_each(|_| node.step(Event::Timeout(Timer::Heartbeat)));
         let is_short =
-            |request: &Request<Batch>| matches!(request, Request::Compact { state, .. } if state.len() < 2_000_000);
+            |request: &Request<Batch>| matches!(request, Request::Compact { state, .. } if state.len() < 3_100_000);
         assert_eq!(node.asked().iter().map(is_short).collect::<Vec<_>>(), Vec::from_iter(is_expected.then_some(true)));
         assert_eq!(node.service.times_shrunk(), u64::from(is_expected));
     }

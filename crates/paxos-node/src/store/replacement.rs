@@ -14,6 +14,8 @@ pub(super) struct Replacement {
     /// The length of the log after its last replacement since the node has started. 0 if there was none: a log that a
     /// node finds at its start can be as long as it wants, and most of it can be unnecessary.
     shortest: u64,
+    /// The same without the records that were appended while the log was replaced.
+    copied: u64,
     /// The length of a new log, when it was last computed.
     needed: Option<u64>,
     /// The length of the log at the last attempt, if it was not replaced since then.
@@ -59,8 +61,10 @@ impl Replacement {
         if is_nearly_full(self.free.0, self.needed.unwrap_or(length)) {
             return self.shortest + gain(self.shortest) <= length && self.has_grown(length, 64, STEP / 4);
         }
-        let (part, least) = if self.waits { (64, STEP / 2) } else { (4, STEP) };
-        self.limit().max(2 * self.shortest) < length && self.has_grown(length, part, least)
+        // Frequent attempts succeed soon after a snapshot. The new log is then short, and it is complete before the process drops
+        // this snapshot, which would otherwise stay in memory beside its two successors.
+        let (part, least) = if self.waits { (64, STEP / 2) } else { (16, STEP) };
+        self.limit().max(2 * self.copied) < length && self.has_grown(length, part, least)
     }
 
     /// A log of at most this length stays, unless the disk gets full. Deleted data leave the disk sooner than old commands.
@@ -77,7 +81,8 @@ impl Replacement {
     pub(super) fn decide(&mut self, length: u64, needed: u64, free: Option<u64>) -> Decision {
         (self.needed, self.tried) = (Some(needed), Some(length));
         if !is_nearly_full(free, needed) {
-            let is_worth_it = self.limit() < length && (needed <= STEP || 2 * needed <= length);
+            let least_gain = if self.has_shrunk { needed / 4 } else { needed };
+            let is_worth_it = self.limit() < length && (needed <= STEP || needed + least_gain <= length);
             // A new log that is much shorter than this one often consists mostly of commands that a snapshot would replace.
             let can_wait = free.is_none_or(|free| 8 * length < free);
             self.waits = is_worth_it && can_wait && !self.waits && STEP < needed && 4 * needed <= length;
@@ -103,7 +108,8 @@ impl Replacement {
 
     /// The log was replaced, and has this length now.
     pub(super) fn replaced(&mut self, length: u64) {
-        *self = Self { shortest: length, needed: Some(length), ..Self::new(self.long) };
+        let copied = self.needed.map_or(length, |needed| needed.min(length));
+        *self = Self { shortest: length, copied, needed: Some(length), ..Self::new(self.long) };
     }
 }
 
@@ -203,12 +209,22 @@ mod tests {
         assert!(!replacement.is_due(10 * MIB) && replacement.is_due(11 * MIB));
         // At its start, a node of Raft does not know yet which entries are chosen, so it needs all of them.
         assert_eq!(replacement.decide(11 * MIB, 11 * MIB, None), Decision::Wait);
-        assert!(!replacement.is_due(12 * MIB) && replacement.is_due(14 * MIB));
+        assert!(!replacement.is_due(11 * MIB) && replacement.is_due(12 * MIB));
         assert_eq!(replacement.decide(14 * MIB, 3 * MIB, Some(u64::MAX)), Decision::Snapshot);
         assert!(!replacement.is_due(14 * MIB) && replacement.is_due(15 * MIB));
         assert_eq!(replacement.decide(15 * MIB, 3 * MIB, Some(u64::MAX)), Decision::Write(PIECE), "it asks only once");
         replacement.replaced(6 * MIB);
-        assert!(!replacement.is_due(12 * MIB) && replacement.is_due(13 * MIB));
+        assert!(!replacement.is_due(10 * MIB) && replacement.is_due(11 * MIB));
+        assert_eq!(replacement.decide(11 * MIB, 6 * MIB, None), Decision::Wait);
         assert_eq!(replacement.decide(13 * MIB, 6 * MIB, Some(9 * MIB)), Decision::NoSpace);
+    }
+
+    #[test]
+    fn after_the_state_has_shrunk_a_smaller_gain_is_enough() {
+        let mut replacement = Replacement::new(64 * MIB);
+        assert_eq!(replacement.decide(180 * MIB, 130 * MIB, None), Decision::Wait);
+        replacement.shrunk();
+        assert!(replacement.is_due(180 * MIB));
+        assert_eq!(replacement.decide(180 * MIB, 130 * MIB, None), Decision::Write(PIECE));
     }
 }
