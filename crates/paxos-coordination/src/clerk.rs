@@ -138,24 +138,41 @@ impl Clerk {
             return Vec::from_iter((*ticks == 0).then_some(Call::Free(Free { revision: *revision })));
         }
         self.freeing = None;
-        if self.keeps_history {
-            return Vec::new();
-        }
-        let compact = |revision| Call::Compact(CompactionRequest { revision, physical: false });
-        let start = history.is_longer_than(KEPT + KEPT / 32).then(|| history.start_of_last(KEPT));
-        if let Some(revision) = start.filter(|start| compacted.max(0) < *start) {
-            // A watch that is so far behind needs no grace, during which fast writes would double the history.
-            self.freeing = Some((revision, 0));
-            return [compact(revision), Call::Free(Free { revision })].into();
+        let trimming = self.trim(store);
+        if self.keeps_history || !trimming.is_empty() {
+            return trimming;
         }
         let lacks_room = MAX_STORE.saturating_sub(history.current_bytes) / 2 < history.past_bytes;
         let half = compacted.midpoint(store.revision() + 1);
         Vec::from_iter((lacks_room && compacted < store.revision()).then(|| compact(half)))
     }
+
+    /// Returns the commands that cut the history to [`KEPT`]. Call this also after each write, because fast writes would add a
+    /// third to the history between two ticks.
+    pub(crate) fn trim(&mut self, store: &Store) -> Vec<Call> {
+        let (history, compacted) = (&store.history, store.compacted());
+        let is_due = self.deadlines.is_some() && self.freeing.is_none() && compacted <= history.freed;
+        if self.keeps_history || !is_due || !history.is_longer_than(KEPT + KEPT / 32) {
+            return Vec::new();
+        }
+        let revision = history.start_of_last(KEPT);
+        // Even if the search has found nothing, the next one waits for a tick.
+        self.freeing = Some((revision, 0));
+        if revision <= compacted.max(0) {
+            return Vec::new();
+        }
+        // A watch that is so far behind needs no grace, during which fast writes would double the history.
+        [compact(revision), Call::Free(Free { revision })].into()
+    }
 }
 
-/// The bytes of the last changes that a leader does not compact, unless the store lacks room.
-const KEPT: usize = 64 << 20;
+const fn compact(revision: i64) -> Call {
+    Call::Compact(CompactionRequest { revision, physical: false })
+}
+
+/// The bytes of the last changes that a leader does not compact, unless the store lacks room. They include the overhead
+/// of each version, so they are a little more than the promised 64 MiB.
+const KEPT: usize = 65 << 20;
 /// The ticks after which a half is removed. Its node has stopped repeating the other half by then.
 const ABANDONED: u8 = 60;
 /// How many leases the leader ends at one tick.

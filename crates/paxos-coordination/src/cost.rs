@@ -8,7 +8,7 @@
 use crate::{
     Call, Store,
     api::{DeleteRangeRequest, KeyValue, Operation, PutRequest, RangeRequest, TxnRequest, compare},
-    history::OVERHEAD,
+    history::{MAX_KEYS, OVERHEAD},
 };
 
 /// The keys that a call visits, and the bytes of the store that it copies or compares.
@@ -22,7 +22,7 @@ impl Cost {
     /// A call that needs no more does not wait for a turn.
     pub(crate) const SHORT: Self = Self { keys: 128, bytes: 32 << 10 };
     /// A call that needs more is refused. It would take about as long as an election timeout.
-    pub(crate) const MAX: Self = Self { keys: 300_000, bytes: 128 << 20 };
+    pub(crate) const MAX: Self = Self { keys: MAX_KEYS, bytes: 128 << 20 };
 
     pub(crate) const fn work(self) -> usize {
         self.keys * OVERHEAD + self.bytes

@@ -167,8 +167,10 @@ pub(crate) fn size(version: &KeyValue) -> usize {
     (version.key.len() + version.value.len() + OVERHEAD) / if version.version == 0 { 2 } else { 1 }
 }
 
-/// A search visits at most this many changes, which takes a few milliseconds.
-const VISITS: usize = 1 << 17;
+/// A search visits at most this many changes, which takes some milliseconds. It must get past the longest revision.
+const VISITS: usize = MAX_KEYS + (1 << 15);
+/// The most keys that one call can read or delete.
+pub(crate) const MAX_KEYS: usize = 300_000;
 /// About the memory that a version or a lease needs in the maps. Work is also counted in bytes, and this is the work of
 /// visiting a version.
 pub(crate) const OVERHEAD: usize = 256;

@@ -148,6 +148,7 @@ impl Store {
         if is_free {
             propose(clerk.follow_free(self), out);
         }
+        propose(clerk.trim(self), out);
         answer
     }
 }

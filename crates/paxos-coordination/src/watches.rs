@@ -8,6 +8,7 @@
 
 use alloc::{
     collections::{BTreeMap, VecDeque},
+    string::ToString as _,
     vec::Vec,
 };
 use core::time::Duration;
@@ -19,7 +20,7 @@ use self::{
     stream::{ALL, Stream, compacted, response},
 };
 use crate::{
-    Events, Store, TICK,
+    Error, Events, Store, TICK,
     api::{Watch, WatchCreateRequest, WatchResponse, contains, event},
     cost::ROUND,
     history::OVERHEAD,
@@ -176,15 +177,15 @@ impl Watches {
             chosen => chosen,
         };
         let problem = if !contains(&request.key, &request.range_end, &request.key) {
-            Some("mvcc: watcher range is empty")
+            Some("mvcc: watcher range is empty".into())
         } else if !has_room {
-            Some("etcdserver: too many requests")
+            Some(Error::TooManyRequests.to_string())
         } else {
-            stream.watches.contains_key(&id).then_some("mvcc: duplicate watch ID provided on the WatchStream")
+            stream.watches.contains_key(&id).then(|| "mvcc: duplicate watch ID provided on the WatchStream".into())
         };
-        if let Some(problem) = problem {
+        if let Some(cancel_reason) = problem {
             let failed = WatchResponse { created: true, canceled: true, ..response(ALL, store) };
-            return stream.notices.push(WatchResponse { cancel_reason: problem.into(), ..failed });
+            return stream.notices.push(WatchResponse { cancel_reason, ..failed });
         }
         stream.next_id = if request.watch_id == 0 { id + 1 } else { stream.next_id };
         stream.notices.push(WatchResponse { created: true, ..response(id, store) });

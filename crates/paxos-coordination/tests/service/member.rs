@@ -248,12 +248,30 @@ fn the_leader_keeps_64_mib_of_history_and_little_more() {
             let store = cluster.store();
             let readable: usize = store.changes(store.compacted()).map(|change| change.value.len() + 256).sum();
             assert!(store.compacted() < 0 || 64 * MIB <= readable, "{readable} bytes");
-            assert!(keeps_history || store.size() < 68 * MIB, "{} bytes", store.size());
+            assert!(keeps_history || store.size() < 69 * MIB, "{} bytes", store.size());
         }
         cluster.run(N1, [ask(700, put(0))]); // the followers learn of the last slot with the next one
         assert_eq!(cluster.store().compacted() < 0, keeps_history);
         assert_eq!(cluster.members[&N2].store().compacted(), cluster.store().compacted());
     }
+}
+
+#[test]
+fn a_deletion_of_many_keys_does_not_stop_the_compaction() {
+    let mut cluster = Cluster::keeping(false);
+    let keys = |first: u32| {
+        let put = |key: u32| PutRequest { key: key.to_be_bytes().to_vec().into(), ..PutRequest::default() };
+        let success = (first..first + 128).map(|key| Operation::Put(put(key)).into()).collect();
+        Call::Txn(TxnRequest { success, ..TxnRequest::default() })
+    };
+    (0..1_050).for_each(|id| cluster.run(N1, [ask(20_000 + u64::from(id), keys(id * 128))]));
+    let all = api::DeleteRangeRequest { key: vec![0].into(), range_end: vec![0].into(), ..Default::default() };
+    cluster.run(N1, [ask(1, Call::Delete(all)), TICKED]);
+    cluster.run(N1, [ask(2, put(1 << 19)), TICKED]);
+    let deletion = cluster.store().revision() - 1;
+    let again = || Call::Put(PutRequest { key: "key".into(), ignore_value: true, ..PutRequest::default() });
+    (3..180).for_each(|id| cluster.run(N1, [ask(id, again()), TICKED]));
+    assert!(deletion < cluster.store().compacted() && cluster.store().size() < 69 << 20);
 }
 
 #[test]
