@@ -14,27 +14,36 @@ mod source;
 use std::{mem::take, sync::Arc};
 
 use paxos_coordination::{
-    Call, Load,
+    Call, Error, Load, Member,
     api::{Empty, Header, LeaseLeasesResponse, RangeRequest, RangeResponse},
     messages,
 };
 use paxos_server::backup::{Backup, BackupError};
 use prost::{Message as _, bytes::Bytes};
 use sha2::{Digest as _, Sha256};
+use tokio::task::yield_now;
 
-use crate::{node::Node, responses::Responses, status::Status};
+use crate::{
+    node::{Node, read, status},
+    responses::Responses,
+    status::{Cause, Status},
+};
 
 messages! {
     /// A part of the file. `remaining_bytes` is an estimate, and 0 only in the last part.
     SnapshotResponse { header: Header = [message], remaining_bytes: u64 = [uint64], blob: Bytes = [bytes = "bytes"] }
 }
 
-/// Sends the file page by page, so that the node continues to work.
+/// Sends the file page by page from a copy of the store, so that no compaction can end it. The copy shares its memory with the store.
 pub(crate) async fn save(node: &Node, responses: &Responses) -> Result<(), Status> {
     let node = &Node::new(Arc::clone(&node.shared), false); // `source.rs` decides whether a leader is needed
     source::check(node).await?;
-    let LeaseLeasesResponse { mut header, leases } = node.call(Call::Leases(Empty {})).await?;
-    let (revision, size) = (header.as_ref().map_or(0, |header| header.revision), node.status().await?.db_size as u64);
+    let _place = node.shared.backups.try_acquire().map_err(|_| Cause::Backups)?;
+    let store = node.shared.port.look(|member: &Member| member.store().clone()).await;
+    let store = store.ok_or_else(|| status(Error::TooManyRequests))?;
+    let ask = |call| store.read(&call).map(Bytes::from).map_err(status);
+    let LeaseLeasesResponse { mut header, leases } = read(ask(Call::Leases(Empty {}))?)?;
+    let (revision, size) = (store.revision(), store.size() as u64);
     node.sign(&mut header);
     let (mut hash, mut length) = (Sha256::new(), 0);
     let mut part = |blob: Vec<u8>| {
@@ -55,11 +64,12 @@ pub(crate) async fn save(node: &Node, responses: &Responses) -> Result<(), Statu
     let all = RangeRequest { key: all.clone(), range_end: all, revision, serializable: true, ..Default::default() };
     let mut next = Some(all.clone());
     while let Some(request) = next {
-        let mut page: RangeResponse = node.call(Call::Range(request)).await?;
+        let mut page: RangeResponse = read(ask(Call::Range(request))?)?;
         for load in parts(Load { kvs: take(&mut page.kvs), ..empty.clone() }) {
             responses.send(&part(load.encode_length_delimited_to_vec())).await?;
         }
         next = all.after(&page);
+        yield_now().await;
     }
     let mut blob = vec![0; BLOCK - length as usize % BLOCK];
     blob.extend(hash.chain_update(&blob).finalize());

@@ -11,6 +11,7 @@ use paxos_coordination::{
 };
 use paxos_server::etcd::Retention;
 use tokio::time::{Instant, sleep};
+use tracing::warn;
 
 use crate::node::Node;
 
@@ -29,17 +30,21 @@ pub(crate) async fn run(node: Node, retention: Retention) {
         _ => return,
     };
     let mut compactor = Compactor { retention, seen: VecDeque::new() };
+    let id = node.shared.running.id;
     let start = Instant::now();
     let mut compacted = 1;
     loop {
         sleep(pause).await;
         let Ok(status) = node.status().await else { continue };
         let revision = compactor.note(start.elapsed(), status.header.map_or(0, |header| header.revision));
-        if status.leader == u64::from(node.shared.running.id.0) && compacted < revision {
+        if status.leader == u64::from(id.0) && compacted < revision {
             let done = node.call::<Done>(Call::Compact(CompactionRequest { revision, physical: false })).await;
-            // After any other error, the next round tries again.
-            if done.err().is_none_or(|refusal| refusal.is(Error::Compacted)) {
-                compacted = revision;
+            match done.err().filter(|refusal| !refusal.is(Error::Compacted)) {
+                None => compacted = revision,
+                Some(refusal) => {
+                    let why = refusal.message();
+                    warn!(target: "paxos::node", node = %id, revision, %why, "cannot compact the history, and will try again");
+                }
             }
         }
     }

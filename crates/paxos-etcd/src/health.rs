@@ -23,7 +23,7 @@ pub(crate) async fn can_read(node: &Node) -> Result<(), Status> {
     node.check_ready()?;
     let read = async {
         node.catch_up().await?;
-        // An operator stops the next node after this answer, so it must not pass while `/ready` refuses.
+        // An operator stops the next node after this answer, so it must not pass while this node cannot vote.
         while node.shared.port.obstacle().is_some() {
             sleep(PAUSE).await;
         }

@@ -125,7 +125,8 @@ impl Node {
                     "{}: the limit is {MAX_REQUEST} bytes until all members are updated. Start the newest paxos-etcd on \
                      {old}, or use `etcdctl member remove`",
                     Error::TooLarge
-                )));
+                ))
+                .because(Cause::Refused(Error::TooLarge)));
             }
             sleep(PAUSE).await;
         }

@@ -54,13 +54,14 @@ pub(crate) const fn is_full(size: usize) -> bool {
 }
 
 /// Each limit with its name in the log and in the metrics, and with its reason. `server.rs` reports the limit of connections.
-const LIMITS: [(Cause, &str, &str); 6] = [
+const LIMITS: [(Cause, &str, &str); 7] = [
     (Cause::Refused(Error::NoSpace), "space", "the store is full, or has the alarm NOSPACE"),
     (Cause::Refused(Error::TooLarge), "request_size", "the request is too long, or concerns too many keys"),
     (Cause::Refused(Error::TooManyOperations), "operations", "the transaction has too many operations"),
     (Cause::Refused(Error::TooManyRequests), "waiting_requests", "too many requests wait"),
     (Cause::CallMemory, "call_memory", "the open calls of its connection need too much memory"),
     (Cause::Watches, "watches", "the node has no room for further watches of its connection"),
+    (Cause::Backups, "backups", "too many clients are saving a backup"),
 ];
 /// The bytes of a request, and those that the store counts for the versions of a transaction.
 const LONGEST_WRITE: usize = MAX_CALL + (512 << 10);

@@ -2,15 +2,17 @@
 
 use std::{
     hash::{BuildHasher as _, RandomState},
-    sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering::Relaxed},
+    sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed},
+    time::Duration,
 };
 
+use paxos_coordination::TICK;
 use paxos_kv::Fold;
 use paxos_server::{
     etcd::{Port, Running},
     readiness::Obstacle,
 };
-use tokio::sync::{Mutex, Notify, watch};
+use tokio::sync::{Mutex, Notify, Semaphore, watch};
 
 use crate::{candidates::Candidates, refusals::Refusals, status::Cause};
 
@@ -39,12 +41,14 @@ pub(crate) struct Shared {
     pub(crate) next: AtomicU64,
     pub(crate) has_caught_up: AtomicBool,
     stage: watch::Sender<Stage>,
-    /// The ticks since the node was last ready, up to [`LASTING`].
-    unready_ticks: AtomicU8,
+    /// The ticks since the node was last ready.
+    unready_ticks: AtomicU32,
     /// Wakes its waiters at each tick at which the node has an [`obstacle`](Self::obstacle).
     pub(crate) unready: Notify,
     /// Long ranges take turns for their further pages, so that the server handles other calls between any two of them.
     pub(crate) paging: Mutex<()>,
+    /// A place for each backup that is being sent.
+    pub(crate) backups: Semaphore,
     /// Whether the node stops. A call keeps a receiver while it has something to take back.
     pub(crate) stopping: watch::Sender<bool>,
     candidates: std::sync::Mutex<Candidates>,
@@ -67,20 +71,22 @@ impl Shared {
             unready_ticks,
             unready,
             paging,
+            backups: Semaphore::new(BACKUPS),
             stopping,
             candidates,
             refusals,
         }
     }
 
-    /// The verdict of `/ready`, if the node has not been ready for a second.
+    /// The node's own verdict, as in `/ready`, if the node has not been ready for a second, and for longer than an election takes.
     pub(crate) fn obstacle(&self) -> Option<Obstacle> {
-        (self.unready_ticks.load(Relaxed) == LASTING).then(|| self.port.obstacle()).flatten()
+        let lasting = Duration::from_secs(1).max(2 * self.port.election_timeout());
+        if TICK * self.unready_ticks.load(Relaxed) < lasting { None } else { self.port.obstacle() }
     }
 
     /// Call this at each tick. Returns the [`obstacle`](Self::obstacle).
     pub(crate) fn tick(&self) -> Option<Obstacle> {
-        let ticks = self.port.obstacle().map_or(0, |_| LASTING.min(self.unready_ticks.load(Relaxed) + 1));
+        let ticks = self.port.obstacle().map_or(0, |_| self.unready_ticks.load(Relaxed).saturating_add(1));
         self.unready_ticks.store(ticks, Relaxed);
         self.obstacle().inspect(|_| self.unready.notify_waiters())
     }
@@ -115,5 +121,5 @@ impl Shared {
     }
 }
 
-/// The ticks after which an obstacle counts. An election is shorter.
-const LASTING: u8 = 10;
+/// The backups that a node sends at a time. Each keeps the memory of an earlier state.
+const BACKUPS: usize = 4;

@@ -5,6 +5,7 @@
 //! its settings. A node that stops sends GOAWAY, after which a client opens no new call on the connection (RFC 9113, §6.8).
 
 use std::{
+    mem,
     sync::{Arc, atomic::Ordering::Relaxed},
     time::Duration,
 };
@@ -52,18 +53,19 @@ pub(crate) async fn open(shared: Arc<Shared>) {
         () = gives_up => warn!(target: "paxos::node", %node, "takes calls, although it has found no leader"),
     }
     shared.enter(Stage::Serving);
-    let mut was_ready = true;
+    let mut logged = None;
     loop {
         sleep(TICK).await;
         let obstacle = shared.tick();
+        let kind = obstacle.as_ref().map(mem::discriminant);
         match obstacle {
-            Some(obstacle) if was_ready => {
+            _ if kind == logged => {}
+            Some(obstacle) => {
                 warn!(target: "paxos::node", %node, "refuses calls with hasleader, because it {obstacle}");
             }
-            None if !was_ready => info!(target: "paxos::node", %node, "is ready for all calls again"),
-            _ => {}
+            None => info!(target: "paxos::node", %node, "is ready for all calls again"),
         }
-        was_ready = obstacle.is_none();
+        logged = kind;
     }
 }
 

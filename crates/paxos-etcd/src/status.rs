@@ -58,6 +58,8 @@ pub(crate) enum Cause {
     CallMemory,
     /// The same for watches.
     Watches,
+    /// The node sends too many backups.
+    Backups,
 }
 
 impl From<Cause> for Status {
@@ -66,7 +68,9 @@ impl From<Cause> for Status {
             Cause::Refused(error) => (Code::from_i32(error.code()), error.to_string()),
             Cause::Restoring => (Code::Unavailable, Restore::LOADING.into()),
             Cause::Stopped => (Code::Unavailable, "etcdserver: server stopped".into()),
-            Cause::CallMemory | Cause::Watches => (Code::ResourceExhausted, Error::TooManyRequests.to_string()),
+            Cause::CallMemory | Cause::Watches | Cause::Backups => {
+                (Code::ResourceExhausted, Error::TooManyRequests.to_string())
+            }
         };
         Self(code, message, Some(cause))
     }

@@ -1,15 +1,15 @@
 //! A backup and a restore succeed only if they are whole.
 
-use std::{fs, num::NonZeroU64, time::UNIX_EPOCH};
+use std::{fs, io::Write as _, num::NonZeroU64, time::UNIX_EPOCH};
 
 use paxos_coordination::{
     Call, Load, Request, Restore,
-    api::{AlarmRequest, Empty, KeyValue, LeaseGrantRequest, Member, PutRequest, alarm},
+    api::{AlarmRequest, CompactionRequest, Empty, KeyValue, LeaseGrantRequest, Member, PutRequest, alarm},
 };
 use paxos_kv::{Found, Operation, Outcome, client::blocking::Client};
 use prost::Message as _;
 
-use crate::{NO_LIMIT, Node, PROGRAM, get, until};
+use crate::{HEADERS, NO_LIMIT, Node, PROGRAM, SETTINGS, WINDOW, call, exchange, frame, get, http2, next_frame, until};
 
 #[test]
 fn without_a_leader_only_a_node_with_data_saves_them() {
@@ -24,6 +24,32 @@ fn without_a_leader_only_a_node_with_data_saves_them() {
     alone.has_metric(
         r#""OK",grpc_method="Snapshot",grpc_service="etcdserverpb.Maintenance",grpc_type="server_stream"} 1"#,
     );
+}
+
+#[test]
+fn no_compaction_ends_a_backup_and_only_a_few_run_at_a_time() {
+    let node = Node::start("", 1, "");
+    until("200 OK", || get(node.clients, "/health"));
+    let put = |key: u8| {
+        let put = PutRequest { key: vec![1, key].into(), value: vec![1; 16_000].into(), ..PutRequest::default() };
+        node.ask("/etcdserverpb.KV/Put", &put)
+    };
+    (0..150).for_each(|key| _ = put(key));
+    // These clients take only the first part of their files.
+    let slow = [(); 4].map(|()| {
+        let socket = http2(&node);
+        let small_window = frame(SETTINGS, 0, 0, &[0, 4, 0, 0, 1, 0]);
+        exchange(&socket, [small_window, call(1, SNAPSHOT)].concat(), 1, 1);
+        socket
+    });
+    assert_eq!(node.refusal(SNAPSHOT, NO_LIMIT, &Empty {}), "etcdserver: too many requests");
+    node.has_metric("\npaxos_etcd_refusals_total{limit=\"backups\"} 1\n");
+
+    node.ask("/etcdserverpb.KV/Compact", &CompactionRequest { revision: put(0), physical: true });
+    (&slow[0]).write_all(&frame(WINDOW, 0, 1, &[1, 0, 0, 0])).unwrap();
+    let is_end = |(kind, flags, ..): &(u8, u8, u32, Vec<u8>)| *kind == HEADERS && flags & 1 == 1;
+    let frames = std::iter::repeat_with(|| next_frame(&slow[0])).take_while(|frame| !is_end(frame));
+    assert!(150 * 16_000 < frames.map(|(.., payload)| payload.len()).sum::<usize>());
 }
 
 #[test]
@@ -57,15 +83,14 @@ fn a_restore_fails_until_the_cluster_has_all_keys_and_leases() {
     restore(&ended, "has ended without 1 keys and 1 leases");
 
     // After the introduction of the node, its URL is published as the first release does.
-    let list =
-        || crate::exchange(&outdated.begin("/etcdserverpb.Cluster/MemberList", NO_LIMIT, &Empty {}), Vec::new(), 1, 1);
+    let list = || exchange(&outdated.begin("/etcdserverpb.Cluster/MemberList", NO_LIMIT, &Empty {}), Vec::new(), 1, 1);
     until(&outdated.clients.to_string(), || String::from_utf8_lossy(&list()).into());
     execute(&outdated, command(Call::Publish(Member { id: 1, client_urls: vec!["n1".into()], ..Member::default() })));
     execute(&outdated, command(Call::Grant(LeaseGrantRequest { ttl: 9_000, id: 7 })));
     restore(&outdated, "it has other keys or leases");
 }
 
-fn command(call: Call) -> Operation {
+pub(crate) fn command(call: Call) -> Operation {
     Operation::Custom { command: Request::new(1, call).encode_to_vec().into() }
 }
 

@@ -116,8 +116,9 @@ fn first_node(directory: &Path, before: &str, options: &str) -> Guard {
 }
 
 fn node_in(directory: &Path, before: &str, options: &str) -> Guard {
-    let script =
-        format!("exec >log 2>&1; {before}\nexec \"$0\" node --config cluster.toml --stop-with-stdin {options}");
+    let script = format!(
+        "exec >log 2>&1; echo $$ >pid; {before}\nexec \"$0\" node --config cluster.toml --stop-with-stdin {options}"
+    );
     Guard::spawn(Command::new("sh").args(["-c", &script, PROGRAM]).current_dir(directory).stdin(Stdio::piped()))
 }
 

@@ -2,13 +2,16 @@
 
 use std::fs;
 
+use paxos_coordination::Call;
 use paxos_coordination::api::{
     AlarmResponse, CompactionRequest, DeleteRangeRequest, Empty, Operation, PutRequest, StatusResponse, TxnRequest,
+    Watch, WatchCreateRequest, WatchRequest, WatchResponse,
 };
+use paxos_kv::client::blocking::Client;
 use paxos_testbed::poll;
 use prost::Message as _;
 
-use crate::{NO_LIMIT, Node, PROGRAM, exchange, get, until};
+use crate::{NO_LIMIT, Node, PROGRAM, backups::command, call_with, exchange, get, http2, until};
 
 #[test]
 fn the_leader_compacts_what_is_older_than_the_retention() {
@@ -88,6 +91,48 @@ fn a_full_store_shows_its_signs_until_it_has_room() {
     node.logs("because the transaction has too many operations");
 }
 
+/// It writes 320 MiB, so it runs only with `PAXOS_FULL`.
+#[cfg(target_os = "linux")]
+#[test]
+fn a_small_store_stays_below_400_mib_also_after_a_restart() {
+    if std::env::var_os("PAXOS_FULL").is_none() {
+        return;
+    }
+    let mut node = Node::start("", 1, "");
+    until("200 OK", || get(node.clients, "/health"));
+    let put = |key| PutRequest { key: vec![1, key].into(), value: vec![key; 100_000].into(), ..PutRequest::default() };
+    let success = (0..5).map(|key| Operation::Put(put(key)).into()).collect();
+    let write = command(Call::Txn(TxnRequest { success, ..TxnRequest::default() }));
+    let client = Client::open(node.directory.path().join("cluster.toml")).unwrap();
+    for _ in 0..670 {
+        client.wait(|client| client.execute(write.clone())).unwrap();
+    }
+    let peak = |node: &Node| -> u64 {
+        let status = node.shell("cat /proc/$(cat pid)/status");
+        let line = status.lines().find(|line| line.starts_with("VmHWM")).unwrap();
+        line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() >> 10
+    };
+    let before = peak(&node);
+    node.restart();
+    until("200 OK", || get(node.clients, "/health"));
+    assert!(before < 400 && peak(&node) < 400, "{before} and {} MiB", peak(&node));
+}
+
+#[test]
+fn a_refused_watch_is_logged_and_counted() {
+    let node = Node::start("", 1, "");
+    until("200 OK", || get(node.clients, "/health"));
+    let create = WatchCreateRequest { key: vec![1; VALUE].into(), ..WatchCreateRequest::default() };
+    let request = WatchRequest { request: Some(Watch::Create(create)) }.encode_to_vec();
+    let calls = (1..).step_by(2).take(1_900).map(|stream| call_with(stream, WATCH, NO_LIMIT, &request));
+    exchange(&http2(&node), calls.collect::<Vec<_>>().concat(), 2 * 1_900 - 1, 1);
+    node.logs("no room for further watches of its connection");
+    assert!(!get(node.clients, "/metrics").contains("{limit=\"watches\"} 0\n"));
+    let answer = exchange(&http2(&node), call_with(1, WATCH, NO_LIMIT, &request), 1, 1);
+    assert!(!WatchResponse::decode(&answer[..]).unwrap().canceled, "another connection still has room");
+}
+
+const WATCH: &str = "/etcdserverpb.Watch/Watch";
 const TXN: &str = "/etcdserverpb.KV/Txn";
 const PUT: &str = "/etcdserverpb.KV/Put";
 const COMPACT: &str = "/etcdserverpb.KV/Compact";

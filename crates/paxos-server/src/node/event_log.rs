@@ -36,6 +36,15 @@ impl EventLog {
         Self { node, warned: None }
     }
 
+    fn warn_if_full(&mut self, output: &Output) {
+        if let Output::Answer { reply: Reply::Done(Outcome::Failed(failure @ Failure::StoreFull)), .. } = output
+            && self.warned.is_none_or(|warned| BETWEEN_WARNINGS <= warned.elapsed())
+        {
+            self.warned = Some(Instant::now());
+            warn!(target: "paxos::output", node = %self.node, "has refused a write, because {failure}");
+        }
+    }
+
     fn log_output(&self, output: &Output) {
         let node = self.node;
         let span = |ballot: Option<Ballot>, slot: Option<Slot>, phase: &'static str| {
@@ -104,13 +113,28 @@ impl<R: StoreNode> Observer<R> for EventLog {
 
     fn telling(&mut self, output: &Output) {
         self.log_output(output);
-        if let Output::Answer { reply: Reply::Done(Outcome::Failed(failure @ Failure::StoreFull)), .. } = output
-            && self.warned.is_none_or(|warned| BETWEEN_WARNINGS <= warned.elapsed())
-        {
-            self.warned = Some(Instant::now());
-            warn!(target: "paxos::output", node = %self.node, "has refused a write, because {failure}");
-        }
+        self.warn_if_full(output);
     }
 }
 
 const BETWEEN_WARNINGS: Duration = Duration::from_secs(10);
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, sync::Arc};
+
+    use super::*;
+
+    #[test]
+    fn a_full_store_is_logged_but_not_for_each_write() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let subscriber = tracing_subscriber::fmt().with_writer(Arc::new(file.reopen().unwrap())).finish();
+        let _default = tracing::subscriber::set_default(subscriber);
+        let mut log = EventLog::new(NodeId(1));
+        for failure in [Failure::KeyTooLong].into_iter().chain([Failure::StoreFull; 100]) {
+            log.warn_if_full(&Output::Answer { token: 1, reply: Reply::Done(Outcome::Failed(failure)) });
+        }
+        let text = fs::read_to_string(file.path()).unwrap();
+        assert!(text.lines().count() < 100 && text.lines().next().unwrap().contains("the store is full"), "{text}");
+    }
+}

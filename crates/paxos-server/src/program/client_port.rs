@@ -58,6 +58,7 @@ pub struct Port {
     warning: Warning,
     leaders: Leaders,
     retention: Option<Retention>,
+    election_timeout: Duration,
 }
 
 /// A request of the user to stop the node. The node continues to run until this is dropped.
@@ -90,6 +91,12 @@ impl Port {
     #[must_use]
     pub fn obstacle(&self) -> Option<Obstacle> {
         self.monitor.verdict(false).obstacle
+    }
+
+    /// The longest time for which a follower waits for its leader.
+    #[must_use]
+    pub const fn election_timeout(&self) -> Duration {
+        self.election_timeout
     }
 
     /// The history that the operator wants. If there is one, the process does not compact, and leaves this to the server.
@@ -186,6 +193,7 @@ impl Serve {
             warning,
             leaders,
             retention: self.retention,
+            election_timeout: *settings.config.election.end(),
         };
         let running = Running {
             id: settings.id,

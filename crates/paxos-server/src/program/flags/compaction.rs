@@ -5,7 +5,10 @@ use std::{path::Path, time::Duration};
 use crate::{
     cluster::DESCRIPTION,
     options::args::interval,
-    program::{client_port::Retention, flags::file},
+    program::{
+        client_port::Retention,
+        flags::file::{self, WrittenRetention},
+    },
 };
 
 /// The options `--auto-compaction-retention` and `--auto-compaction-mode`.
@@ -37,7 +40,10 @@ impl Compaction {
 
     /// The options in a configuration file.
     pub(super) fn of_file(written: &file::Written) -> Self {
-        let auto_compaction_retention = written.auto_compaction_retention.clone();
+        let auto_compaction_retention = written.auto_compaction_retention.as_ref().map(|retention| match retention {
+            WrittenRetention::Number(number) => number.to_string(),
+            WrittenRetention::Text(text) => text.clone(),
+        });
         Self { auto_compaction_retention, auto_compaction_mode: written.auto_compaction_mode.clone() }
     }
 
@@ -94,5 +100,14 @@ mod tests {
             assert!(of(mode, text, false).unwrap_err().starts_with("invalid --auto-compaction-"), "{mode:?} {text}");
         }
         assert!(of(None, "1h", true).unwrap_err().contains("contradicts"));
+    }
+
+    #[test]
+    fn a_number_in_a_file_needs_no_quotes() {
+        for value in ["2", "'2'", "'120m'"] {
+            let written = toml::from_str(&format!("auto-compaction-retention = {value}")).unwrap();
+            let retention = Compaction::of_file(&written).retention(false);
+            assert_eq!(retention, Ok(Some(Retention::Time(Duration::from_hours(2)))), "{value}");
+        }
     }
 }

@@ -48,7 +48,7 @@ pub(crate) struct Written {
     pub(super) advertise: Option<String>,
     #[serde(default)]
     pub(crate) keep_history: bool,
-    pub(super) auto_compaction_retention: Option<String>,
+    pub(super) auto_compaction_retention: Option<WrittenRetention>,
     pub(super) auto_compaction_mode: Option<String>,
     #[serde(alias = "experimental-watch-progress-notify-interval")]
     watch_progress_notify_interval: Option<String>,
@@ -97,6 +97,14 @@ impl Written {
 pub(super) enum WrittenId {
     Number(u8),
     Name(String),
+}
+
+/// `1` or `"30m"`.
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "expected a number such as 1, or a time such as \"30m\"")]
+pub(super) enum WrittenRetention {
+    Number(u64),
+    Text(String),
 }
 
 /// Returns the given option, or else the option in the file.
