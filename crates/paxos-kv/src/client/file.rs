@@ -76,7 +76,7 @@ pub fn check_peers(text: &str) -> Result<(), String> {
     let Ok(Names { peers }) = toml::from_str(text) else { return Ok(()) };
     match peers.keys().find(|name| !name.contains(|letter: char| letter.is_ascii_digit())) {
         Some(name) => Err(format!(
-            "`{name}` is below [peers], where each line is a node. If it is an option, move it above [peers]"
+            "`{name}` is below [peers], where each line is a node with a number such as 1. If it is an option, move it above [peers]"
         )),
         None => Ok(()),
     }

@@ -1,8 +1,8 @@
 //! Verifies the own certificate as the other end of a connection will.
 //!
 //! A node cannot know all that its callers check: they may trust other authorities, and use other names. So new files may
-//! lack a name, a usage or a trusted authority if the files in use lack the same. But no fault of the files in use excuses
-//! another fault, and their dates excuse nothing.
+//! have the same fault as the files in use, such as a missing name. But no fault of the files in use excuses another fault, and
+//! their dates excuse nothing.
 
 use std::{ptr, time::Duration};
 
@@ -52,8 +52,12 @@ impl Files {
 
     /// What some callers may miss in these files, although they can replace `old`.
     pub(super) fn doubt(&self, old: &Self) -> Option<String> {
-        let dropped = self.dropped_issuer(old)?;
-        Some(format!("is no longer followed by the certificate{}. {ONLY_SOME}", named(dropped)))
+        if let Some(dropped) = self.dropped_issuer(old) {
+            return Some(format!("is no longer followed by the certificate{}. {ONLY_SOME}", named(dropped)));
+        }
+        let chain = self.chain();
+        let is_alone = chain.whole().count() == 1 && !old.chain().intermediates.is_empty();
+        is_alone.then(|| format!("is not followed by that of its issuer, unlike the last one. {ONLY_SOME}"))
     }
 
     /// When the first certificate of the chain ends, which can be that of the authority.
@@ -64,15 +68,19 @@ impl Files {
     /// Why the chain is not valid at the time of this machine. rustls ignores the dates of an authority, but the clients
     /// of other programs do not.
     pub(super) fn untimely(&self) -> Option<String> {
+        self.untimely_for_all().or_else(|| Some(format!("{}. {ONLY_SOME}", self.first_untimely(self.chain().whole())?)))
+    }
+
+    /// The same for the certificates that every caller needs.
+    pub(super) fn untimely_for_all(&self) -> Option<String> {
         let chain = self.chain();
-        let of_the_rest = || self.first_untimely(chain.whole()).map(|why| format!("{why}. {ONLY_SOME}"));
-        self.first_untimely(chain.needed().chain(chain.needed_authority())).or_else(of_the_rest)
+        self.first_untimely(chain.needed().chain(chain.needed_authority()))
     }
 
     /// Warns during the last tenth of the validity. Tools that renew certificates do so earlier.
     pub(super) fn ending(&self) -> Option<String> {
         let chain = self.chain();
-        let first = chain.first_to_end();
+        let first = chain.whole().filter(|it| now() <= it.end).min_by_key(|it| it.end)?;
         let is_near = first.end.saturating_sub(now()) < first.end.saturating_sub(first.begin) / 10;
         is_near.then(|| self.because_of(chain, first, &format!("expires at {}: renew it before", date(first.end))))
     }
@@ -100,10 +108,10 @@ impl Files {
     /// Why a needed certificate that these files bring is not valid now.
     fn newly_untimely(&self, old: &Self) -> Option<String> {
         let chain = self.chain();
-        // Callers have their own copy of the authority, so an expired one harms no connection if the pair or the authority stays.
-        let is_other = |authority: &&Certificate| self.is_new_pair(old) && !old.uses(authority);
+        // Callers have their own copy of the authority, so an expired one in this file alone harms no connection.
+        let authority = chain.needed_authority().filter(|_| self.is_new_pair(old));
         let shown = chain.needed().filter(|certificate| self.is_new(certificate, old));
-        self.first_untimely(shown.chain(chain.needed_authority().filter(is_other)))
+        self.first_untimely(shown.chain(authority))
     }
 
     fn first_untimely<'a>(&self, mut certificates: impl Iterator<Item = &'a Certificate>) -> Option<String> {

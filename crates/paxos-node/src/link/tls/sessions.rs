@@ -155,10 +155,11 @@ impl Sessions {
                 self.ends(is_peer).iter().find_map(|end| why(files, *end)).map(|why| sentence(files, &why))
             })
         };
-        first(&|files, _| files.untimely())
+        first(&|files, _| files.untimely_for_all())
             .or_else(|| first(&Files::lacks_usage))
             .or_else(|| first(&Files::defect).filter(|_| !self.is_for_http))
             .or_else(|| first(&|files, _| files.ending()))
+            .or_else(|| first(&|files, _| files.untimely()))
     }
 
     /// Why these files must not replace those of `old`. Only a node has `names`.

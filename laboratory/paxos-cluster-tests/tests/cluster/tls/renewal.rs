@@ -140,6 +140,16 @@ fn without_a_known_authority_only_the_certificate_and_its_issuer_decide() {
     logs(&cluster, 1, "is no longer followed by the certificate \"root\"");
     replace(&files, "used.pem", &["leaf.pem"]);
     logs(&cluster, 1, "lacks the intermediate certificate \"middle\"");
+    files.issue("next", "earlier", CA, VALID);
+    files.sign("leaf", "next", NODE, VALID);
+    replace(&files, "used.pem", &["leaf.pem"]);
+    logs(&cluster, 1, "is not followed by that of its issuer");
+
+    // The expired signature does not hide that the own certificate ends soon.
+    let tomorrow = time_of_openssl(UNIX_EPOCH.elapsed().unwrap().as_secs() + 86_400);
+    files.sign_between("leaf", "middle", NODE, ["20200101000000Z", &tomorrow]);
+    replace(&files, "used.pem", &["leaf.pem", "middle.pem", "root.pem"]);
+    logs(&cluster, 1, "renew it before");
 }
 
 #[needs("openssl")]
