@@ -33,8 +33,6 @@ impl Cell {
     /// The names of the settings without an effect, and the reasons.
     fn ignored(&self) -> impl Iterator<Item = (&'static [&'static str], &'static str)> {
         const READ: &[&str] = &["read", "workload.read"];
-        const KEYS: &[&str] =
-            &["workload.conflict", "workload.keys", "workload.zipf", "workload.local", "workload.private"];
         let (protocol, setting @ Setting { workload, costs, .. }) = (self.contender.protocol, &self.setting);
         let (has_leader, is_log, read) = (protocol.has_leader(), !self.contender.orders_by_key(), workload.read);
         let (has_reads, has_no_disk) = (0.0 < workload.reads, costs.sync.1 == 0 && costs.written == 0);
@@ -68,3 +66,7 @@ impl Cell {
         all.into_iter().filter(|(is_so, ..)| *is_so).map(|(_, names, why)| (names, why))
     }
 }
+
+/// The settings that choose the key of an operation.
+pub(crate) const KEYS: &[&str] =
+    &["workload.conflict", "workload.keys", "workload.zipf", "workload.local", "workload.private"];

@@ -2,7 +2,9 @@
 
 use paxos_catalogue::Protocol;
 
-use crate::{Backend, Cell, Fault, Measured, Metric, Reads, Results, Setting, median, run::Halves, statistic};
+use crate::{
+    Backend, Cell, Fault, Measured, Metric, Reads, Results, Setting, ignored::KEYS, median, run::Halves, statistic,
+};
 
 /// A sentence that can concern several rows, and the numbers of one row. These can be empty.
 pub(crate) type Remark = (String, String);
@@ -17,7 +19,7 @@ pub(crate) enum Scope {
 
 impl Measured {
     /// The mean of the halves of its runs. `None` if they need not be alike, because of a fault or a counted load.
-    pub(crate) fn halves(&self) -> Option<Halves> {
+    fn halves(&self) -> Option<Halves> {
         let setting = &self.cell.setting;
         if !self.holds() || setting.is_counted() || setting.faults.iter().any(|(at, _)| 0 < *at) {
             return None;
@@ -25,20 +27,30 @@ impl Measured {
         let all: Vec<Halves> = self.runs.iter().map(|run| run.halves).collect::<Option<_>>()?;
         let count = all.len() as f64;
         let mean = |of: fn(&Halves) -> f64| all.iter().map(of).sum::<f64>() / count;
-        Some(Halves {
-            first: mean(|it| it.first),
-            second: mean(|it| it.second),
-            variance: mean(|it| it.variance) / count,
-        })
+        let change = mean(|it| it.second - it.first);
+        let squares: f64 = all.iter().map(|it| (it.second - it.first - change).powi(2)).sum();
+        // The operations of a run can depend on each other. The runs then differ by more than their own variances say.
+        let variance = mean(|it| it.variance).max(squares / (count - 1.0).max(1.0)) / count;
+        Some(Halves { first: mean(|it| it.first), second: mean(|it| it.second), variance })
     }
 
-    /// False if the latency changes in the same direction in all runs, by more than a twentieth, and by more than chance explains.
+    /// Whether its numbers would stay in a longer run. `None` if this is unknown.
     pub(crate) fn is_steady(&self) -> Option<bool> {
+        if self.why_unsteady().is_some() { Some(false) } else { self.halves().map(|_| true) }
+    }
+
+    /// The sign that it has reached no steady state, with its numbers.
+    fn why_unsteady(&self) -> Option<String> {
+        // If nearly all keys are new in both halves, these are alike.
+        let new_keys = self.runs.iter().map(|run| run.new_keys).sum::<f64>() / self.runs.len() as f64;
+        let has_own_keys = self.cell.setting.workload.private || 99.0 < self.number(&median(Metric::MostAsked));
+        if self.cell.contender.protocol == Protocol::Cas && has_own_keys && NEW_KEYS < new_keys {
+            return Some(format!("{new_keys:.0} % of the operations were the first on their keys, and needed phase 1"));
+        }
         let Halves { first, second, variance } = self.halves()?;
-        let mut runs = self.runs.iter().filter_map(|run| run.halves);
-        let have_one_direction = runs.all(|run| (run.first < run.second) == (first < second));
         let least = (first.min(second) / 20.0).max(3.0 * variance.sqrt());
-        Some(!have_one_direction || (first - second).abs() <= least)
+        (least < (first - second).abs())
+            .then(|| format!("a mean of {first:.2} ms in the first half, and {second:.2} ms in the second"))
     }
 }
 
@@ -49,8 +61,11 @@ impl Results {
         let (workload, has_leader) = (&setting.workload, contender.protocol.has_leader());
         let changed = self.changed_keys();
         let rivals = if scope == Scope::All { Vec::new() } else { self.rivals(point) };
-        // A setting that is the same in all rows, and that a rival uses, is for this rival.
-        let is_for_a_rival = |name: &str| !self.varies(name) && rivals.iter().any(|rival| !rival.cell.ignores(name));
+        // A comparison of protocols with and without a leader must choose the leader and the keys, although some rows ignore them.
+        let is_for_a_rival = |name: &str| {
+            let is_used = rivals.iter().any(|rival| !rival.cell.ignores(name));
+            (name == "leader" || KEYS.contains(&name)) && is_used && !self.varies(name)
+        };
         let ignored = point.cell.ignoring(&changed, &is_for_a_rival);
         let mut all: Vec<Remark> = ignored.into_iter().map(|it| (it, String::new())).collect();
         if self.has_own_faults() {
@@ -60,17 +75,8 @@ impl Results {
             |is_so: bool, sentence: &str, numbers: String| all.extend(is_so.then(|| (sentence.into(), numbers)));
 
         // An overloaded row has a warning of its own.
-        let is_unsteady = point.is_steady() == Some(false) && !(setting.is_open() && point.waits_for_clients());
-        if let Some(halves) = point.halves().filter(|_| is_unsteady) {
-            let sentence = "No steady state, so the numbers depend on the length of the run (use a longer warm_up)";
-            remark(
-                true,
-                sentence,
-                format!(
-                    "a mean of {:.2} ms in the first half, and {:.2} ms in the second",
-                    halves.first, halves.second
-                ),
-            );
+        if let Some(why) = point.why_unsteady().filter(|_| !point.is_overloaded()) {
+            remark(true, "No steady state, so the numbers depend on the length of the run (use a longer warm_up)", why);
         }
         let (conflicts, wanted) = (point.number(&median(Metric::Conflicts)), workload.conflict);
         remark(
@@ -104,9 +110,7 @@ impl Results {
             "A limit of ours may have decided: more operations were in progress than pipeline and batch allow",
             format!("{:.0}, with room for {room}", point.in_progress()),
         );
-        if let Some((place, share)) =
-            busiest_place(point).filter(|_| !changed.is_empty() && !has_one_order(point, &rivals))
-        {
+        if let Some((place, share)) = busiest_place(point).filter(|_| !changed.is_empty()) {
             let sentence = "The fastest clients make most operations, so the throughput and the median are theirs (rank by regions)";
             remark(true, sentence, format!("{share:.0} % in {place}"));
         }
@@ -145,13 +149,6 @@ impl Results {
 fn wins(point: &Measured, rivals: &[&Measured]) -> bool {
     let figures = if point.cell.setting.is_open() { &FIGURES[1..] } else { &FIGURES[..] };
     !rivals.is_empty() && rivals.iter().all(|rival| figures.iter().all(|name| is_ahead(point, rival, name)))
-}
-
-/// Whether `point` has rivals, and the throughput and the median rank it as the mean of the regions does.
-fn has_one_order(point: &Measured, rivals: &[&Measured]) -> bool {
-    let agrees =
-        |rival| ["answered", "p50"].iter().all(|name| is_ahead(point, rival, name) == is_ahead(point, rival, "mean"));
-    !rivals.is_empty() && rivals.iter().copied().all(agrees)
 }
 
 fn is_ahead(point: &Measured, rival: &Measured, name: &str) -> bool {
@@ -232,5 +229,7 @@ pub(crate) fn handicaps(point: &Measured, backend: &Backend) -> impl Iterator<It
 
 /// The columns by which a reader ranks rows. With a rate, all rows have the same throughput.
 const FIGURES: [&str; 4] = ["answered", "mean", "p50", "p99"];
+/// In a steady state of CASPaxos, at most so many percent of the operations use a key for the first time.
+const NEW_KEYS: f64 = 10.0;
 /// So many percent of the operations may meet on a key by chance, without a remark.
 const BY_CHANCE: f64 = 2.0;

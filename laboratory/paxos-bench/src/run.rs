@@ -4,6 +4,8 @@ mod conflicts;
 mod halves;
 mod times;
 
+use std::collections::HashSet;
+
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 
 pub use times::Times;
@@ -37,6 +39,9 @@ pub struct Run {
     /// The latency in both halves of the measurement. Earlier versions did not store it.
     #[serde(default)]
     pub(crate) halves: Option<Halves>,
+    /// The percentage of the operations that were the first on their keys. Earlier versions did not store it.
+    #[serde(default)]
+    pub(crate) new_keys: f64,
     /// The work of the nodes and the clients.
     pub did: Did,
     #[serde(deserialize_with = "read_numbers")]
@@ -128,6 +133,7 @@ impl Run {
                 all.iter().map(|operation| (operation.intended, waited(operation))),
                 from.midpoint(until),
             ),
+            new_keys: new_keys(outcome, &all),
             did: outcome.did.clone(),
             numbers: numbers(outcome, &all, &answers),
             verdict: outcome.verdict.clone(),
@@ -160,6 +166,14 @@ fn read_numbers<'de, D: Deserializer<'de>, const N: usize>(from: D) -> Result<[f
 fn never_begun(outcome: &Outcome) -> impl Iterator<Item = Time> {
     let (from, until) = outcome.measured;
     outcome.never_begun.iter().copied().filter(move |at| (from..until).contains(at))
+}
+
+/// The percentage of the `measured` operations whose keys no earlier operation has used.
+fn new_keys(outcome: &Outcome, measured: &[&Operation]) -> f64 {
+    let warm_up = outcome.operations.iter().filter(|operation| operation.intended < outcome.measured.0);
+    let mut used: HashSet<&str> = warm_up.map(|operation| operation.key.as_str()).collect();
+    let new = measured.iter().filter(|operation| used.insert(&operation.key)).count();
+    100.0 * new as f64 / measured.len().max(1) as f64
 }
 
 /// The longest time of the measurement in which an operation was due, and no client got an answer.

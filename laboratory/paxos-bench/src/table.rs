@@ -39,6 +39,20 @@ impl Measured {
         found
     }
 
+    /// Whether an outage has lasted until the end of a run.
+    fn stays_down(&self) -> bool {
+        let setting = &self.cell.setting;
+        let recovered = setting.last_failure().map(|at| (at + setting.fail_over()).saturating_sub(setting.warm_up));
+        recovered.is_some_and(|at| self.runs.iter().any(|run| run.is_silent_from(at)))
+    }
+
+    /// Whether clearly more operations arrive than the store can answer.
+    pub(crate) fn is_overloaded(&self) -> bool {
+        let is_late = self.number(&median(Metric::InTime)) < OVERLOADED;
+        // If no operation waits for a client, a few are late only because the measurement is short.
+        self.cell.setting.is_open() && is_late && self.waits_for_clients() && !self.stays_down()
+    }
+
     /// The first line of [`why`](Self::why). The other lines are a client history.
     pub fn why_in_short(&self) -> String {
         self.why().lines().next().unwrap_or_default().trim_end_matches(':').to_owned()
@@ -135,24 +149,14 @@ impl Experiment {
     }
 
     fn warnings_in(&self, scope: Scope) -> Vec<String> {
-        let stays_down = |it: &Measured| {
-            let setting = &it.cell.setting;
-            let recovered = setting.last_failure().map(|at| (at + setting.fail_over()).saturating_sub(setting.warm_up));
-            recovered.is_some_and(|at| it.runs.iter().any(|run| run.is_silent_from(at)))
-        };
-        let is_overloaded = |it: &Measured| {
-            let is_late = it.number(&median(Metric::InTime)) < OVERLOADED;
-            // If no operation waits for a client, a few are late only because the measurement is short.
-            it.cell.setting.is_open() && is_late && it.waits_for_clients() && !stays_down(it)
-        };
         let has_few = |it: &Measured| it.runs.iter().map(|run| run.latency.len()).sum::<u64>() < FEW;
         let fails_early = |it: &Measured| it.cell.setting.failures().any(|at| at < it.cell.setting.warm_up);
         let few = format!("Fewer than {FEW} operations, so 99 % is uncertain (use more --runs, or a longer length)");
         let all: [Warning<'_>; 4] = [
-            ("Overloaded, so the numbers depend on the length of the run", &is_overloaded),
+            ("Overloaded, so the numbers depend on the length of the run", &Measured::is_overloaded),
             (&few, &has_few),
             ("A fault came during the warm-up, so the gap does not contain all of its outage", &fails_early),
-            ("An outage lasted until the end of a run, so it is longer than the gap", &stays_down),
+            ("An outage lasted until the end of a run, so it is longer than the gap", &Measured::stays_down),
         ];
         let warning = |(text, concerns): Warning<'_>| {
             let points = self.results.points.iter().filter(|measured| measured.holds() && concerns(measured));

@@ -29,19 +29,45 @@ pub(super) fn read(text: &str) -> Result<Vec<(usize, Vec<String>)>, String> {
     Ok(rows.map(row).filter(|(_, words)| !words.is_empty()).collect())
 }
 
-/// Refuses a line in which `#` may begin a cell instead of a comment.
+/// Refuses a line in which `#` may begin a cell instead of a comment. With a space after it, it always begins a comment.
 fn check_comment(line: &str, header: Option<&Header>) -> Result<(), String> {
-    // In a table, a comment in one column does not hide the later columns.
-    let is_row = header.is_some_and(|header| header.separates(line));
-    let mut marks = line.match_indices('#').take(if is_row && !line.starts_with('#') { usize::MAX } else { 1 });
-    if let Some(cell) = marks.find_map(|(at, _)| error_cell(&line[at..])) {
-        return Err(format!("{cell} {ERROR_CELL}"));
-    }
-    let has_index = is_row && header.is_some_and(|header| header.columns[0].0 == Column::Unused);
+    let header = header.filter(|header| header.separates(line));
+    let has_index = header.is_some_and(|header| header.columns[0].0 == Column::Unused);
     if has_index && line.strip_prefix('#').is_some_and(is_number) {
         return Err("# can begin the number of this row, or a comment: remove it, or write a space after it".into());
     }
-    Ok(())
+    let cell = match header.and_then(|header| header.fields(line)) {
+        Some(fields) => {
+            let mut used = fields.iter().filter(|((column, _), _)| *column != Column::Beyond);
+            used.find_map(|(_, field)| later_cell(&format!(",{field}")).map(str::to_owned))
+        }
+        None if line.starts_with('#') => first_cell(line, header.is_some()).map(str::to_owned),
+        None => later_cell(line).map(str::to_owned),
+    };
+    cell.map_or(Ok(()), |cell| Err(format!("{cell} {ERROR_CELL}")))
+}
+
+/// The first cell of a line that begins with `#`, if it is an error, or stands in the place of the time of a fault.
+fn first_cell(line: &str, is_row: bool) -> Option<&str> {
+    let (cell, rest) = line.split_at(line.find(SEPARATORS).or_else(|| line.find(' ')).unwrap_or(line.len()));
+    let text = cell.trim_start_matches('#');
+    // A user has turned off this fault, or has written a sentence.
+    let has_space = line.trim_start_matches('#').starts_with(' ');
+    let is_comment = cell == "#" || has_space || words(text).iter().any(|it| is_number(it) || is_fault(it));
+    let has_fault = words(rest).iter().take(if is_row { usize::MAX } else { 1 }).any(|word| is_fault(word));
+    error_cell(line).or_else(|| (has_fault && !is_comment).then_some(cell))
+}
+
+/// The text from the first `#` on, if this is an error, or follows a separator without a space on either side.
+fn later_cell(line: &str) -> Option<&str> {
+    let (before, rest) = line.split_at(line.find('#')?);
+    let cell = rest.split(SEPARATORS).next()?;
+    let is_cell = before.ends_with([',', ';', '|', '"']) && !rest[1..].starts_with(' ') && cell != "#";
+    error_cell(rest).or_else(|| is_cell.then_some(cell))
+}
+
+fn is_fault(word: &str) -> bool {
+    super::FAULTS.iter().any(|(form, ..)| form.split(' ').next() == Some(word))
 }
 
 /// The header of a table.
@@ -61,6 +87,8 @@ enum Column {
     Fault,
     Node,
     Other,
+    /// A field after the last column.
+    Beyond,
     /// The number of the row, or a comment.
     Unused,
 }
@@ -90,8 +118,8 @@ impl Header {
         let named = parts(if separator.is_some() { &names[time] } else { line });
         let unit = named.into_iter().find(|part| time_unit(part).is_some()).unwrap_or_default();
         // A line such as `at start crash-leader` is a mistake, and must not vanish as a header.
-        let is_fault = words(line).iter().any(|word| super::FAULTS.iter().any(|(form, ..)| form == word));
-        let is_header = !is_comment && !is_fault && 1 < names.len() && !names.iter().any(|name| is_number(name));
+        let has_fault = words(line).iter().any(|word| super::FAULTS.iter().any(|(form, ..)| form == word));
+        let is_header = !is_comment && !has_fault && 1 < names.len() && !names.iter().any(|name| is_number(name));
         is_header.then_some(Self { separator, columns, unit })
     }
 
@@ -99,16 +127,22 @@ impl Header {
         self.separator.is_some_and(|mark| line.as_bytes().contains(&mark))
     }
 
+    /// The fields of a row that can belong to its fault, each with its column and the unit of that.
+    fn fields(&self, line: &str) -> Option<Vec<((Column, &str), String)>> {
+        let separator = self.separator.filter(|_| self.separates(line) && !line.starts_with('#'))?;
+        let fields = split(line, separator).ok()?;
+        // A line loses the tab at its beginning, so a header can lack the empty name of the first column.
+        let is_shifted = separator == b'\t' && self.columns.len() < fields.len() && is_number(&fields[1]);
+        let named = self.columns.iter().map(|(column, unit)| (*column, unit.as_str()));
+        let columns = is_shifted.then_some((Column::Unused, "")).into_iter().chain(named);
+        let all = columns.chain(std::iter::repeat((Column::Beyond, ""))).zip(fields);
+        Some(all.filter(|((column, _), _)| *column != Column::Unused).collect())
+    }
+
     fn words(&self, line: &str) -> Vec<String> {
-        let separator = self.separator.filter(|mark| line.as_bytes().contains(mark) && !line.starts_with('#'));
-        let mut words = match separator.and_then(|mark| split(line, mark).ok()) {
-            Some(fields) => {
-                // A line loses the tab at its beginning, so a header can lack the empty name of the first column.
-                let is_shifted = separator == Some(b'\t') && self.columns.len() < fields.len() && is_number(&fields[1]);
-                let named = self.columns.iter().map(|(column, unit)| (*column, unit.as_str()));
-                let columns = is_shifted.then_some((Column::Unused, "")).into_iter().chain(named);
-                let mut fields: Vec<_> = columns.chain(std::iter::repeat((Column::Other, ""))).zip(fields).collect();
-                fields.retain(|((column, _), field)| *column != Column::Unused && !is_blank(field));
+        let mut words = match self.fields(line) {
+            Some(mut fields) => {
+                fields.retain(|(_, field)| !is_blank(field));
                 fields.sort_by_key(|((column, _), _)| *column);
                 let quoted = |((column, unit), field): &((Column, &str), String)| {
                     let is_amount = *column == Column::Other && field.ends_with(|letter: char| letter.is_ascii_digit());
@@ -159,3 +193,5 @@ fn words(line: &str) -> Vec<String> {
 fn is_number(word: &str) -> bool {
     word.trim_start_matches(['+', '-', '.']).starts_with(|letter: char| letter.is_ascii_digit())
 }
+
+const SEPARATORS: [char; 4] = [',', ';', '|', '\t'];

@@ -72,7 +72,15 @@ fn a_row_says_if_it_has_reached_no_steady_state() {
         [steady("cas", ""), steady("cas", "warm_up=400s"), steady("multi", "")],
         [Some(false), Some(true), Some(true)]
     );
+    assert_eq!(steady("cas", "workload.keys=100000"), Some(false), "the keys are cold in both halves");
     assert_eq!(steady("multi", r#"length=10s faults=[["100ms","crash-leader"]]"#), None);
+}
+
+/// The store answers about 825 writes per second, so the queue grows slowly.
+#[test]
+fn a_slight_overload_is_no_steady_state() {
+    let table = row("custom", "multi", "batch=1 pipeline=1 disk=1ms rate=875 length=5s").table(false);
+    assert!(table.contains("No steady state") && !table.contains("Overloaded"), "{table}");
 }
 
 #[test]
@@ -110,6 +118,8 @@ fn a_table_has_only_the_notes_that_can_change_which_row_wins() {
     };
     let [shown, hidden] = notes("multi,epaxos", "network=regions nodes=5 clients=5 leader=4 workload.private=true");
     assert!(shown.is_empty() && hidden.contains("Ignores leader") && hidden.contains("three syncs"), "{shown}");
+    let [shown, _] = notes("multi,epaxos", "network=regions nodes=5 clients=5 reads=90 read=leased length=5s");
+    assert!(shown.contains("The fastest clients") && shown.contains("Ignores read"), "{shown}");
     let [shown, _] = notes("multi,epaxos", "clients=5 length=100ms");
     assert!(shown.contains("three syncs"), "Egalitarian Paxos loses here: {shown}");
     let [shown, _] =
