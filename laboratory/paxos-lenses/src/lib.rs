@@ -7,7 +7,7 @@
 //! 2. `trace.rs` replays recorded runs. `paxos-play` has the commands for scripts and mutants, and their clusters.
 //! 3. The crate `paxos-compare` compares the protocols, and `paxos-problems` makes problems for students.
 //! 4. `torture.rs` injects faults into real processes, `corrupt.rs` damages the files of a store, and `fuzz.rs` sends
-//!    generated input to all code that reads external data.
+//!    generated input to code that reads external data.
 //! 5. `maelstrom.rs` runs a node for Maelstrom, a test tool from the author of Jepsen.
 
 use std::process::ExitCode;

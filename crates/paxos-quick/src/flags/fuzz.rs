@@ -21,7 +21,7 @@ inputs too, use libFuzzer, in the folder `fuzz`. Ctrl-C stops the command, which
 Exit code: 0 all checks passed; 1 a check failed; 2 invalid arguments; 3 stopped early; 4 the command could not \
 finish: the input cannot be written.";
 
-/// Send generated input to all code that reads external data, and check that its rules hold
+/// Send generated input to code that reads external data, and check that its rules hold
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Fuzz {
