@@ -137,8 +137,8 @@ impl Clerk {
             *ticks = (*ticks + 1) % GRACE;
             return Vec::from_iter((*ticks == 0).then_some(Call::Free(Free { revision: *revision })));
         }
-        self.freeing = None;
-        let trimming = self.trim(store);
+        let may_be_lost = self.freeing.take().is_some_and(|(revision, _)| compacted.max(0) < revision);
+        let trimming = if may_be_lost { self.trim(store) } else { Vec::new() };
         if self.keeps_history || !trimming.is_empty() {
             return trimming;
         }
@@ -147,7 +147,7 @@ impl Clerk {
         Vec::from_iter((lacks_room && compacted < store.revision()).then(|| compact(half)))
     }
 
-    /// Returns the commands that cut the history to [`KEPT`]. Call this also after each write, because fast writes would add a
+    /// Returns the commands that cut the history to [`KEPT`]. Call this after each command, because fast writes would add a
     /// third to the history between two ticks.
     pub(crate) fn trim(&mut self, store: &Store) -> Vec<Call> {
         let (history, compacted) = (&store.history, store.compacted());

@@ -250,7 +250,7 @@ fn the_leader_keeps_64_mib_of_history_and_little_more() {
             assert!(store.compacted() < 0 || 64 * MIB <= readable, "{readable} bytes");
             assert!(keeps_history || store.size() < 69 * MIB, "{} bytes", store.size());
         }
-        cluster.run(N1, [ask(700, put(0))]); // the followers learn of the last slot with the next one
+        (700..703).for_each(|id| cluster.run(N1, [ask(id, put(0))])); // the followers learn of the last slot with the next one
         assert_eq!(cluster.store().compacted() < 0, keeps_history);
         assert_eq!(cluster.members[&N2].store().compacted(), cluster.store().compacted());
     }
@@ -267,6 +267,8 @@ fn a_deletion_of_many_keys_does_not_stop_the_compaction() {
     (0..1_050).for_each(|id| cluster.run(N1, [ask(20_000 + u64::from(id), keys(id * 128))]));
     let all = api::DeleteRangeRequest { key: vec![0].into(), range_end: vec![0].into(), ..Default::default() };
     cluster.run(N1, [ask(1, Call::Delete(all)), TICKED]);
+    // The node rests after so much work.
+    (0..40).for_each(|_| cluster.run(N1, [Event::Timeout(Timer::Own(Duration::from_millis(1)))]));
     cluster.run(N1, [ask(2, put(1 << 19)), TICKED]);
     let deletion = cluster.store().revision() - 1;
     let again = || Call::Put(PutRequest { key: "key".into(), ignore_value: true, ..PutRequest::default() });
