@@ -36,13 +36,10 @@ fn check_comment(line: &str, header: Option<&Header>) -> Result<(), String> {
     if has_index && line.strip_prefix('#').is_some_and(is_number) {
         return Err("# can begin the number of this row, or a comment: remove it, or write a space after it".into());
     }
-    let cell = match header.and_then(|header| header.fields(line)) {
-        Some(fields) => {
-            let mut used = fields.iter().filter(|((column, _), _)| *column != Column::Beyond);
-            used.find_map(|(_, field)| later_cell(&format!(",{field}")).map(str::to_owned))
-        }
+    let cell = match header.and_then(|header| Some((header.fields(line)?, header.words(line)))) {
+        Some((fields, words)) => fields.iter().find_map(|(_, field)| later_cell(field, &words)).map(str::to_owned),
         None if line.starts_with('#') => first_cell(line, header.is_some()).map(str::to_owned),
-        None => later_cell(line).map(str::to_owned),
+        None => later_cell(line, &words(line)).map(str::to_owned),
     };
     cell.map_or(Ok(()), |cell| Err(format!("{cell} {ERROR_CELL}")))
 }
@@ -50,24 +47,30 @@ fn check_comment(line: &str, header: Option<&Header>) -> Result<(), String> {
 /// The first cell of a line that begins with `#`, if it is an error, or stands in the place of the time of a fault.
 fn first_cell(line: &str, is_row: bool) -> Option<&str> {
     let (cell, rest) = line.split_at(line.find(SEPARATORS).or_else(|| line.find(' ')).unwrap_or(line.len()));
-    let text = cell.trim_start_matches('#');
-    // A user has turned off this fault, or has written a sentence.
     let has_space = line.trim_start_matches('#').starts_with(' ');
-    let is_comment = cell == "#" || has_space || words(text).iter().any(|it| is_number(it) || is_fault(it));
-    let has_fault = words(rest).iter().take(if is_row { usize::MAX } else { 1 }).any(|word| is_fault(word));
-    error_cell(line).or_else(|| (has_fault && !is_comment).then_some(cell))
+    let is_turned_off = words(cell.trim_start_matches('#')).iter().any(|it| is_number(it) || 0 < forms(it).count());
+    let rest = words(rest);
+    let has_name = rest.iter().take(if is_row { usize::MAX } else { 1 }).any(|word| 0 < forms(word).count());
+    let is_whole = match &rest[..] {
+        [name] => forms(name).any(|form| form == name || form.ends_with(']')),
+        _ => has_name && rest.iter().any(|word| is_number(word) || node(word).is_some()),
+    };
+    error_cell(line).or_else(|| (is_whole && cell != "#" && !has_space && !is_turned_off).then_some(cell))
 }
 
-/// The text from the first `#` on, if this is an error, or follows a separator without a space on either side.
-fn later_cell(line: &str) -> Option<&str> {
-    let (before, rest) = line.split_at(line.find('#')?);
+/// The cell at the first `#` of `text`, if it is an error, or if the `words` that remain of its line could need it.
+fn later_cell<'a>(text: &'a str, words: &[String]) -> Option<&'a str> {
+    let (before, rest) = text.split_at(text.find('#')?);
     let cell = rest.split(SEPARATORS).next()?;
-    let is_cell = before.ends_with([',', ';', '|', '"']) && !rest[1..].starts_with(' ') && cell != "#";
-    error_cell(rest).or_else(|| is_cell.then_some(cell))
+    let begins_cell = before.is_empty() || before.ends_with([',', ';', '|', '"']);
+    let has_space = cell == "#" || cell[1..].starts_with(' ');
+    let is_needed = words.last().is_none_or(|last| forms(last).any(|form| form != last));
+    error_cell(rest).or_else(|| (begins_cell && !has_space && is_needed).then_some(cell))
 }
 
-fn is_fault(word: &str) -> bool {
-    super::FAULTS.iter().any(|(form, ..)| form.split(' ').next() == Some(word))
+/// The forms of the faults with this name, such as `crash N`.
+fn forms(name: &str) -> impl Iterator<Item = &'static str> {
+    super::FAULTS.iter().map(|(form, ..)| *form).filter(move |form| form.split(' ').next() == Some(name))
 }
 
 /// The header of a table.
@@ -87,8 +90,6 @@ enum Column {
     Fault,
     Node,
     Other,
-    /// A field after the last column.
-    Beyond,
     /// The number of the row, or a comment.
     Unused,
 }
@@ -135,7 +136,7 @@ impl Header {
         let is_shifted = separator == b'\t' && self.columns.len() < fields.len() && is_number(&fields[1]);
         let named = self.columns.iter().map(|(column, unit)| (*column, unit.as_str()));
         let columns = is_shifted.then_some((Column::Unused, "")).into_iter().chain(named);
-        let all = columns.chain(std::iter::repeat((Column::Beyond, ""))).zip(fields);
+        let all = columns.chain(std::iter::repeat((Column::Other, ""))).zip(fields);
         Some(all.filter(|((column, _), _)| *column != Column::Unused).collect())
     }
 
