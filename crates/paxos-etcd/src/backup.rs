@@ -11,22 +11,23 @@
 
 mod source;
 
-use std::{mem::take, sync::Arc};
+use std::{mem::take, sync::Arc, time::Duration};
 
 use paxos_coordination::{
-    Call, Error, Load, Member,
+    Call, Error, Load, Member, Store,
     api::{Empty, Header, LeaseLeasesResponse, RangeRequest, RangeResponse},
     messages,
 };
 use paxos_server::backup::{Backup, BackupError};
-use prost::{Message as _, bytes::Bytes};
+use prost::{Message, bytes::Bytes};
 use sha2::{Digest as _, Sha256};
-use tokio::task::yield_now;
+use tokio::{task::yield_now, time::timeout};
 
 use crate::{
-    node::{Node, read, status},
+    node::{Node, status},
     responses::Responses,
-    status::{Cause, Status},
+    shared::Stage,
+    status::{Cause, Code, Status},
 };
 
 messages! {
@@ -40,9 +41,9 @@ pub(crate) async fn save(node: &Node, responses: &Responses) -> Result<(), Statu
     source::check(node).await?;
     let _place = node.shared.backups.try_acquire().map_err(|_| Cause::Backups)?;
     let store = node.shared.port.look(|member: &Member| member.store().clone()).await;
-    let store = store.ok_or_else(|| status(Error::TooManyRequests))?;
-    let ask = |call| store.read(&call).map(Bytes::from).map_err(status);
-    let LeaseLeasesResponse { mut header, leases } = read(ask(Call::Leases(Empty {}))?)?;
+    let is_stopping = Stage::Serving < node.shared.stage();
+    let store = store.ok_or(if is_stopping { Cause::Stopped } else { Cause::Refused(Error::TooManyRequests) })?;
+    let LeaseLeasesResponse { mut header, leases } = read(&store, &Call::Leases(Empty {}))?;
     let (revision, size) = (store.revision(), store.size() as u64);
     node.sign(&mut header);
     let (mut hash, mut length) = (Sha256::new(), 0);
@@ -56,24 +57,35 @@ pub(crate) async fn save(node: &Node, responses: &Responses) -> Result<(), Statu
         }
     };
     let empty = Load { revision, ..Load::default() };
-    responses.send(&part(MAGIC.to_vec())).await?;
+    send(responses, &part(MAGIC.to_vec())).await?;
     for load in parts(Load { leases, ..empty.clone() }) {
-        responses.send(&part(load.encode_length_delimited_to_vec())).await?;
+        send(responses, &part(load.encode_length_delimited_to_vec())).await?;
     }
     let all = Bytes::from_static(&[0]);
     let all = RangeRequest { key: all.clone(), range_end: all, revision, serializable: true, ..Default::default() };
     let mut next = Some(all.clone());
     while let Some(request) = next {
-        let mut page: RangeResponse = read(ask(Call::Range(request))?)?;
+        let mut page: RangeResponse = read(&store, &Call::Range(request))?;
         for load in parts(Load { kvs: take(&mut page.kvs), ..empty.clone() }) {
-            responses.send(&part(load.encode_length_delimited_to_vec())).await?;
+            send(responses, &part(load.encode_length_delimited_to_vec())).await?;
         }
         next = all.after(&page);
         yield_now().await;
     }
     let mut blob = vec![0; BLOCK - length as usize % BLOCK];
     blob.extend(hash.chain_update(&blob).finalize());
-    responses.send(&SnapshotResponse { header, remaining_bytes: 0, blob: blob.into() }).await
+    send(responses, &SnapshotResponse { header, remaining_bytes: 0, blob: blob.into() }).await
+}
+
+fn read<T: Message + Default>(store: &Store, call: &Call) -> Result<T, Status> {
+    let answer = Bytes::from(store.read(call).map_err(status)?);
+    T::decode(answer).map_err(|_| status(Error::Unreadable))
+}
+
+/// A client that stops reading must not keep its place and the copy of the store.
+async fn send(responses: &Responses, part: &SnapshotResponse) -> Result<(), Status> {
+    let late = |_| Status::new(Code::DeadlineExceeded, format!("the client has not read its backup for {STALLED:?}"));
+    timeout(STALLED, responses.send(part)).await.map_err(late)?
 }
 
 /// Divides keys and leases into at least one message. The leases come last, because on an older node they begin when they
@@ -104,6 +116,7 @@ pub(crate) fn decode(bytes: &Bytes) -> Result<(Load, String), BackupError> {
 }
 
 pub(crate) const MAGIC: &[u8] = Backup::ETCDCTL_MAGIC;
+const STALLED: Duration = Duration::from_secs(60);
 const BLOCK: usize = 512;
 /// A message with several keys has at most this many bytes, so that it fits into a command.
 const PART: usize = 512 << 10;

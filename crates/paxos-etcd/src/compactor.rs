@@ -11,7 +11,7 @@ use paxos_coordination::{
 };
 use paxos_server::etcd::Retention;
 use tokio::time::{Instant, sleep};
-use tracing::warn;
+use tracing::{info, warn};
 
 use crate::node::Node;
 
@@ -33,6 +33,7 @@ pub(crate) async fn run(node: Node, retention: Retention) {
     let id = node.shared.running.id;
     let start = Instant::now();
     let mut compacted = 1;
+    info!(target: "paxos::node", node = %id, ?retention, "compacts the older history while it leads");
     loop {
         sleep(pause).await;
         let Ok(status) = node.status().await else { continue };

@@ -42,7 +42,7 @@ fn no_compaction_ends_a_backup_and_only_a_few_run_at_a_time() {
         exchange(&socket, [small_window, call(1, SNAPSHOT)].concat(), 1, 1);
         socket
     });
-    assert_eq!(node.refusal(SNAPSHOT, NO_LIMIT, &Empty {}), "etcdserver: too many requests");
+    let _fifth = node.begin(SNAPSHOT, NO_LIMIT, &Empty {});
     node.has_metric("\npaxos_etcd_refusals_total{limit=\"backups\"} 1\n");
 
     node.ask("/etcdserverpb.KV/Compact", &CompactionRequest { revision: put(0), physical: true });

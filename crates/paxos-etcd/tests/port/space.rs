@@ -1,6 +1,6 @@
 //! The history, the disk and the backups follow the data, and a full store says so.
 
-use std::fs;
+use std::{fs, io::Write as _};
 
 use paxos_coordination::Call;
 use paxos_coordination::api::{
@@ -11,7 +11,7 @@ use paxos_kv::client::blocking::Client;
 use paxos_testbed::poll;
 use prost::Message as _;
 
-use crate::{NO_LIMIT, Node, PROGRAM, backups::command, call_with, exchange, get, http2, until};
+use crate::{DATA, NO_LIMIT, Node, PROGRAM, backups::command, call_with, exchange, get, http2, next_frame, until};
 
 #[test]
 fn the_leader_compacts_what_is_older_than_the_retention() {
@@ -124,8 +124,14 @@ fn a_refused_watch_is_logged_and_counted() {
     until("200 OK", || get(node.clients, "/health"));
     let create = WatchCreateRequest { key: vec![1; VALUE].into(), ..WatchCreateRequest::default() };
     let request = WatchRequest { request: Some(Watch::Create(create)) }.encode_to_vec();
-    let calls = (1..).step_by(2).take(1_900).map(|stream| call_with(stream, WATCH, NO_LIMIT, &request));
-    exchange(&http2(&node), calls.collect::<Vec<_>>().concat(), 2 * 1_900 - 1, 1);
+    let mut socket = http2(&node);
+    // Each batch fits into the window of the connection.
+    for first in (1..3_800).step_by(200) {
+        for stream in (first..first + 200).step_by(2) {
+            socket.write_all(&call_with(stream, WATCH, NO_LIMIT, &request)).unwrap();
+        }
+        std::iter::repeat_with(|| next_frame(&socket)).filter(|(kind, ..)| *kind == DATA).take(100).for_each(drop);
+    }
     node.logs("no room for further watches of its connection");
     assert!(!get(node.clients, "/metrics").contains("{limit=\"watches\"} 0\n"));
     let answer = exchange(&http2(&node), call_with(1, WATCH, NO_LIMIT, &request), 1, 1);

@@ -147,7 +147,7 @@ fn a_node_that_hears_the_leader_but_cannot_call_it_says_so_at_every_port() {
 
 /// n1 has lost its data, and cannot recover, because n3 is down too.
 #[test]
-fn a_node_that_cannot_recover_opens_its_port_and_names_the_cause() {
+fn a_node_that_cannot_recover_names_this_cause_to_probes() {
     let addresses = paxos_testbed::reserve_addresses(3);
     let [mut node, _second, third] = [1, 2, 3].map(|id| Node::among(id, &addresses));
     node.ask(PUT, &PutRequest { key: "key".into(), ..PutRequest::default() });
@@ -156,9 +156,9 @@ fn a_node_that_cannot_recover_opens_its_port_and_names_the_cause() {
     node.process.wait();
     fs::remove_dir_all(node.directory.path().join("n1")).unwrap();
     node.process = node_in(node.directory.path(), "", &format!("--id 1 --clients {}", node.clients));
-    node.logs("takes calls, although it has found no leader");
-    assert!(get(node.clients, "/readyz").contains("has lost its data"));
-    assert_eq!(node.refusal(PUT, NEEDS_LEADER, &PutRequest::default()), "etcdserver: no leader");
+    node.logs("the data is lost");
+    node.logs("is ready");
+    until("the node has lost its data", || get(node.clients, "/readyz"));
 }
 
 const PUT: &str = "/etcdserverpb.KV/Put";

@@ -57,21 +57,21 @@ impl Compaction {
 
     /// What these options and `--keep-history` ask for. The error is for the user.
     pub(crate) fn retention(&self, keep_history: bool) -> Result<Option<Retention>, String> {
+        let mode = self.auto_compaction_mode.as_deref().map(str::to_lowercase);
+        if let Some(mode) = mode.as_deref().filter(|mode| !["periodic", "revision"].contains(mode)) {
+            return Err(format!("invalid --auto-compaction-mode {mode:?}: expected periodic or revision"));
+        }
         let Some(text) = self.auto_compaction_retention.as_deref() else {
             return Ok(keep_history.then_some(Retention::All));
         };
         let invalid = |expected| format!("invalid --auto-compaction-retention {text:?}: expected {expected}");
-        let mode = self.auto_compaction_mode.as_deref().map(str::to_lowercase);
         let retention = match (mode.as_deref(), text.parse::<u32>()) {
-            (Some(mode), _) if !["periodic", "revision"].contains(&mode) => {
-                return Err(format!("invalid --auto-compaction-mode {mode:?}: expected periodic or revision"));
-            }
             (_, Ok(0)) => return Ok(Some(Retention::All)),
             (Some("revision"), number) => Retention::Revisions(number.map_err(|_| invalid("a number of revisions"))?),
             (_, Ok(hours)) => Retention::Time(Duration::from_hours(hours.into())),
             (_, Err(_)) => {
                 let time = interval(text).ok().filter(|time| !time.is_zero());
-                Retention::Time(time.ok_or_else(|| invalid("a time such as 30m or 1h, or 0"))?)
+                Retention::Time(time.ok_or_else(|| invalid("a time such as 30m or 24h, or 0"))?)
             }
         };
         if keep_history {
