@@ -133,7 +133,8 @@ impl Piece {
 
 /// Reads the whole log by the rules above.
 pub(crate) fn read_back(file: &mut File, path: &Path) -> Result<ReadBack, WalError> {
-    read_in_pieces(file, path, PIECE)
+    let length = file.metadata().map_err(|error| io_error("read", path, error))?.len();
+    read_in_pieces(file, path, (length.min(PIECE as u64) as usize + 1).max(FILE_HEADER))
 }
 
 /// Finds the records in the bytes of the file at `path`.
