@@ -203,7 +203,7 @@ impl Kv {
 fn ask(target: &Target, asking: impl AsyncFnOnce(Client) -> Result<Told, Error>) -> anyhow::Result<ExitCode> {
     let client = client(target.unbound_config()?);
     let told = crate::load::runtime()?.block_on(asking(client.clone()));
-    let told = told.map_err(|error| target.unanswered(&client, &error))?;
+    let told = told.map_err(|error| target.unanswered_at(&client, &error))?;
     Ok(told.print(target.json()))
 }
 
@@ -211,7 +211,7 @@ fn read_stale(key: &str, raw: bool, target: &Target) -> anyhow::Result<ExitCode>
     let (config, knows) = stale::one_node(target)?;
     let client = client(config);
     let found = crate::load::runtime()?.block_on(client.read_stale(Query::Get { key: bytes(key) }));
-    let found = found.map_err(|error| target.unanswered(&client, &error))?;
+    let found = found.map_err(|error| target.unanswered_at(&client, &error))?;
     let value = if let Found::Value(value) = found { value } else { None };
     let mut told = Told { raw, ..Told::value(key, value) };
     told.json["knows"] = knowledge::to_json(&knows);

@@ -229,7 +229,7 @@ pub(crate) fn handicaps(point: &Measured, backend: &Backend) -> impl Iterator<It
 
 /// The columns by which a reader ranks rows. With a rate, all rows have the same throughput.
 const FIGURES: [&str; 4] = ["answered", "mean", "p50", "p99"];
-/// In a steady state of CASPaxos, at most so many percent of the operations use a key for the first time.
+/// A row of CASPaxos is not steady if more than this percentage of its operations use a new key.
 const NEW_KEYS: f64 = 10.0;
 /// So many percent of the operations may meet on a key by chance, without a remark.
 const BY_CHANCE: f64 = 2.0;

@@ -58,7 +58,7 @@ impl RangeCommand {
         let (mut next, mut left, mut is_first) = (Some(bytes(&self.start)), self.limit.unwrap_or(u32::MAX), true);
         while let Some(start) = next {
             let page = runtime.block_on(self.page(&client, start, left));
-            let page = page.map_err(|error| self.target.unanswered(&client, &error))?;
+            let page = page.map_err(|error| self.target.unanswered_at(&client, &error))?;
             let text = if self.target.json() { json_text(&page, is_first) } else { text(&page) };
             (left, is_first) = (left.saturating_sub(page.entries.len() as u32), false);
             next = page.next.filter(|_| 0 < left);

@@ -3,6 +3,7 @@
 use std::{process::ExitCode, time::Duration};
 
 use paxos_kv::{Inspection, client::Config, members::Configuration};
+use paxos_node::Mismatch;
 use paxos_node::{Address, ClientError};
 use paxos_process::NodeId;
 use paxos_server::{
@@ -206,12 +207,13 @@ fn to_json(node: NodeId, config: &Config, found: &Result<Inspection, ClientError
 
 impl Transfer {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let (mut named, deadline) = (self.target.find()?, self.target.deadline());
+        let (mut named, of_silent) = self.target.find_with_mismatch()?;
+        let deadline = self.target.deadline();
         let (inspected, members) = inspect_members(&mut named.config, deadline);
         let mismatch = inspected.values().find_map(|found| found.as_ref().err()?.mismatch());
         let config = &named.config;
         if !config.nodes.contains_key(&self.node) {
-            return Err(self.no_such_node(&named, members.as_ref()).into());
+            return Err(self.no_such_node(&named, of_silent, members.as_ref()).into());
         }
         let from = transfer(config, self.node, deadline).map_err(|error| match error {
             TransferError::Leaderless => invalid(error),
@@ -222,7 +224,7 @@ impl Transfer {
         Ok(ExitCode::SUCCESS)
     }
 
-    fn no_such_node(&self, named: &Named, members: Option<&Configuration>) -> Reported {
+    fn no_such_node(&self, named: &Named, mismatch: Option<Mismatch>, members: Option<&Configuration>) -> Reported {
         let node = self.node;
         if let Some(address) =
             members.filter(|now| now.nodes().contains(node)).and_then(|now| now.members.addresses.get(&node))
@@ -236,6 +238,6 @@ impl Transfer {
             return invalid(missing);
         }
         let silent: Vec<_> = named.silent.iter().map(|(address, why)| format!("{address}: {why}")).collect();
-        self.target.not_done(format_args!("{missing}; {}", silent.join("; ")), named.mismatch)
+        self.target.not_done(format_args!("{missing}; {}", silent.join("; ")), mismatch)
     }
 }

@@ -153,8 +153,6 @@ pub struct Named {
     /// The addresses whose nodes have not reported their numbers, each with the reason. They come from --to, or are
     /// host names in `cluster.toml`.
     pub silent: BTreeMap<String, String>,
-    /// Why one of these nodes has refused this client.
-    pub mismatch: Option<Mismatch>,
     /// Whether the cluster is given by --to.
     pub by_address: bool,
     /// The directory of the cluster. `None` if the cluster is given by --to, or if `cluster.toml` contains host names.
@@ -228,6 +226,15 @@ impl Target {
     ///
     /// If no cluster is given, or its description cannot be read.
     pub fn find(&self) -> Result<Named, Reported> {
+        Ok(self.find_with_mismatch()?.0)
+    }
+
+    /// The same, with the cause if one of the silent nodes has refused this client.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`find`](Self::find).
+    pub fn find_with_mismatch(&self) -> Result<(Named, Option<Mismatch>), Reported> {
         if self.0.to.iter().flatten().next().is_none() && self.0.cluster.is_none() {
             let problem = "no cluster given: start one, or use --cluster DIR (or PAXOS_DIR), or \
                 --to ADDR,ADDR,... (or PAXOS_TO). A cluster that \
@@ -235,14 +242,14 @@ impl Target {
                 PAXOS_KEY is set";
             return Err(invalid(self.advice(problem)));
         }
-        let mut named = self.named().map_err(|error| self.failed(format_args!("{error:#}"), false))?;
+        let (mut named, mismatch) = self.named().map_err(|error| self.failed(format_args!("{error:#}"), false))?;
         // A request can need a handshake with each node until it has found the leader.
         let needed = if self.0.has_default_deadline { 3 * named.config.attempt } else { Duration::ZERO };
         named.config.deadline = self.0.deadline.max(needed);
-        Ok(named)
+        Ok((named, mismatch))
     }
 
-    fn named(&self) -> anyhow::Result<Named> {
+    fn named(&self) -> anyhow::Result<(Named, Option<Mismatch>)> {
         if let Some(directory) = &self.0.cluster {
             let (mut config, names) = LocalCluster::contact(directory)?;
             config.key = self.0.tls.added_to(config.key)?;
@@ -250,13 +257,13 @@ impl Target {
             // `LocalCluster::open` resolves all host names, which can take longer than the client wants to wait. So it
             // is called only if the cluster has no host names.
             let local = (names.is_empty() && directory.is_dir()).then(|| LocalCluster::open(directory)).transpose()?;
-            return Ok(Named { config, silent, mismatch, by_address: false, local });
+            return Ok((Named { config, silent, by_address: false, local }, mismatch));
         }
         let key = self.0.tls.added_to(self.0.key.as_ref().map(Key::read).transpose()?)?;
         let mut config = Config { key, ..Config::new(BTreeMap::new(), self.0.name.clone()) };
         let to: Vec<_> = self.0.to.iter().flatten().cloned().collect();
         let (silent, mismatch) = self.identify(&to, &mut config)?;
-        Ok(Named { config, silent, mismatch, by_address: true, local: None })
+        Ok((Named { config, silent, by_address: true, local: None }, mismatch))
     }
 
     /// The configuration for a client, with at least one known node.
@@ -265,7 +272,7 @@ impl Target {
     ///
     /// The same as for [`find`](Self::find), and if no node is known.
     pub fn config(&self) -> Result<Config, Reported> {
-        let Named { config, silent, mismatch, .. } = self.find()?;
+        let (Named { config, silent, .. }, mismatch) = self.find_with_mismatch()?;
         if config.nodes.is_empty() {
             let why: Vec<_> = silent.iter().map(|(address, why)| format!("{address}: {why}")).collect();
             return Err(self.not_done(format_args!("no node at --to accepts requests: {}", why.join("; ")), mismatch));
@@ -336,8 +343,14 @@ impl Target {
         Ok((silent, mismatch))
     }
 
+    /// Reports why a client has no answer, without advice.
+    #[deprecated = "use `unanswered_at`, which also gives advice"]
+    pub fn unanswered(&self, error: &Error) -> Reported {
+        self.failed(error, matches!(error, Error::Unknown(_)))
+    }
+
     /// Reports why a client has no answer.
-    pub fn unanswered(&self, client: &Client, error: &Error) -> Reported {
+    pub fn unanswered_at(&self, client: &Client, error: &Error) -> Reported {
         let Error::NotDone(_) = error else { return self.failed(error, matches!(error, Error::Unknown(_))) };
         let mismatch = client.mismatch();
         let reported = self.not_done(error, mismatch);
