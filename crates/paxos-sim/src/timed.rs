@@ -264,7 +264,7 @@ impl fmt::Display for Violation {
 
 /// A finished run.
 #[derive(Debug)]
-pub struct Run<S: System> {
+pub struct Run<S: System + ?Sized> {
     /// The choices. If the system [joins](System::joins) messages, has [aims](System::aims) or
     /// [works during syncs](System::works_during_syncs), they may not be enough to repeat the run: see [`simulate_steps`].
     pub path: Vec<ChoiceOf<S::Process>>,
@@ -317,7 +317,7 @@ pub fn simulate_under<S: System>(
     seed: u64,
     watch: &mut dyn Watch<S::Process>,
 ) -> Run<S> {
-    let (run, steps) = Engine::new(system, conditions, seed, watch).run();
+    let (run, steps) = run_engine(system, conditions, seed, watch);
     Run { path: choices_of(steps), ..run }
 }
 
@@ -332,6 +332,20 @@ pub fn simulate_steps<S: System>(
     seed: u64,
     watch: &mut dyn Watch<S::Process>,
 ) -> (Run<S>, Vec<StepOf<S::Process>>) {
-    let (run, steps) = Engine::new(system, conditions, seed, watch).run();
+    let (run, steps) = run_engine(system, conditions, seed, watch);
     (Run { path: choices_of(steps.clone()), ..run }, steps)
+}
+
+/// Most systems contain a closure, so each has a type of its own. The engine is large, and does not see this type. So it is
+/// compiled only once for each process and load.
+fn run_engine<S: System>(
+    system: &S,
+    conditions: Conditions,
+    seed: u64,
+    watch: &mut dyn Watch<S::Process>,
+) -> (Run<S>, Vec<StepOf<S::Process>>) {
+    let system: &dyn System<Process = S::Process, Load = S::Load> = system;
+    let (run, steps) = Engine::new(system, conditions, seed, watch).run();
+    let Run { path, broken, world, load, counts, violation, time, healing } = run;
+    (Run { path, broken, world, load, counts, violation, time, healing }, steps)
 }

@@ -6,6 +6,8 @@ use std::{collections::BTreeMap, ops::Range};
 use paxos_coordination::Member;
 use paxos_models::simulated::coordination;
 use paxos_sim::{conformance, timed::simulate};
+// This crate has compiled the simulation already, and the compiler reuses its code.
+use paxos_sweep as _;
 
 /// A quarter of the seeds, or all of them with `PAXOS_FULL`.
 fn seeds(full: u64) -> Range<u64> {

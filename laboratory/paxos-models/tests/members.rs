@@ -5,6 +5,8 @@
 use paxos::members::Commands;
 use paxos_models::simulated;
 use paxos_sim::timed::simulate;
+// This crate has compiled the simulation already, and the compiler reuses its code.
+use paxos_sweep as _;
 
 #[test]
 fn multi_changes_its_members() {

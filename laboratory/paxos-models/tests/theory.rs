@@ -13,6 +13,8 @@ use paxos_models::theory::{Price, price};
 use paxos_multi::Options;
 use paxos_process::{NodeId, NodeSet, Process as _};
 use paxos_quorums::Quorums;
+// This crate has compiled most protocols and their worlds already, and the compiler reuses its code.
+use paxos_sweep as _;
 use serde::{Serialize, de::DeserializeOwned};
 
 const ASKED: NodeId = NodeId(1);
@@ -71,15 +73,15 @@ fn read(nodes: u32) -> Price {
     Price { syncs: 0, all_syncs: 0, ..steady(nodes) }
 }
 
-const fn is_learned(output: &single::Output<char>) -> bool {
+const fn is_learned(output: &single::Output<String>) -> bool {
     matches!(output, single::Output::Learned(_))
 }
 
-const fn is_chosen(output: &multi::Output<char>) -> bool {
+const fn is_chosen(output: &multi::Output<String>) -> bool {
     matches!(output, multi::Output::Chosen { .. })
 }
 
-const fn is_readable(output: &multi::Output<char>) -> bool {
+const fn is_readable(output: &multi::Output<String>) -> bool {
     matches!(output, multi::Output::Readable(2))
 }
 
@@ -88,7 +90,7 @@ const fn is_readable(output: &multi::Output<char>) -> bool {
 /// proposer sends the chosen value to all other nodes, which takes N-1 more messages.
 #[test]
 fn basic_paxos() {
-    let asked = [(ASKED, single::Request::Propose('a'))];
+    let asked = [(ASKED, single::Request::Propose("a".to_owned()))];
     row("Basic Paxos", cost(majority, paxos_basic::Replica::new, &asked, is_learned), two_phases);
 }
 
@@ -98,12 +100,12 @@ fn basic_paxos() {
 #[test]
 fn fast_paxos() {
     for (node, name, for_each) in [(1, "Fast Paxos, by its coordinator", 3), (2, "Fast Paxos, by another node", 5)] {
-        let asked = [(NodeId(node), single::Request::Propose('a'))];
+        let asked = [(NodeId(node), single::Request::Propose("a".to_owned()))];
         let measure = cost(fast, paxos_fast::Replica::new, &asked, is_learned);
         row(name, measure, |nodes| fast_ballot(nodes, for_each));
     }
     let members = |all: Quorums| Quorums::fast(all.members().without(ASKED)).expect("fast quorums");
-    let asked = [(ASKED, single::Request::Propose('a'))];
+    let asked = [(ASKED, single::Request::Propose("a".to_owned()))];
     let measure =
         cost(|nodes| fast(nodes + 1), |id, all| paxos_fast::Replica::new(id, members(all)), &asked, is_learned);
     row("Fast Paxos, by its client", measure, |nodes| Price { messages: 5 * nodes, ..fast_ballot(nodes, 5) });
@@ -113,7 +115,7 @@ fn fast_paxos() {
 /// chosen. This needs no further sync, because the node writes this record later, together with the next one.
 #[test]
 fn a_log_of_single_decisions() {
-    let asked = |node| [(NodeId(node), multi::Request::Propose('a'))];
+    let asked = |node| [(NodeId(node), multi::Request::Propose("a".to_owned()))];
     let basic = |id, quorums| paxos_instances::OfBasic::new(id, quorums, Options::default());
     row("A log of Basic Paxos", cost(majority, basic, &asked(1), is_chosen), two_phases);
     let of_fast = |id, quorums| paxos_instances::OfFast::new(id, quorums, Options::default());
@@ -129,18 +131,18 @@ fn a_log_of_single_decisions() {
 /// this start. So the test measures the second read.
 #[test]
 fn a_read_without_a_leader_needs_no_sync() {
-    let make = |id, quorums| paxos_instances::OfBasic::<char>::new(id, quorums, Options::default());
+    let make = |id, quorums| paxos_instances::OfBasic::<String>::new(id, quorums, Options::default());
     let reads = [1, 2].map(|read| (ASKED, multi::Request::Read(read)));
     row("A log of Basic Paxos, a read", cost(majority, make, &reads, is_readable), read);
 }
 
-fn multi_paxos(id: NodeId, quorums: Quorums) -> paxos_multi::Replica<char> {
+fn multi_paxos(id: NodeId, quorums: Quorums) -> paxos_multi::Replica<String> {
     paxos_multi::Replica::new(id, quorums, Options::default())
 }
 
 #[test]
 fn multi_paxos_and_raft_cost_the_same() {
-    let requests = [multi::Request::Campaign, multi::Request::Propose('a')].map(|request| (ASKED, request));
+    let requests = [multi::Request::Campaign, multi::Request::Propose("a".to_owned())].map(|request| (ASKED, request));
     row("Multi-Paxos, stable leader", cost(majority, multi_paxos, &requests, is_chosen), steady);
     let raft = |id, quorums| paxos_raft::Replica::new(id, quorums, Options::default());
     row("Raft, stable leader", cost(majority, raft, &requests, is_chosen), steady);
@@ -152,7 +154,8 @@ fn multi_paxos_and_raft_cost_the_same() {
 #[test]
 fn a_thrifty_leader_pays_for_a_quorum() {
     let thrifty = |id, quorums| multi_paxos(id, quorums).thrifty(true);
-    let requests = [multi::Request::Campaign, multi::Request::Propose('a'), multi::Request::Propose('b')];
+    let requests =
+        [multi::Request::Campaign, multi::Request::Propose("a".to_owned()), multi::Request::Propose("b".to_owned())];
     let requests = requests.map(|request| (ASKED, request));
     row("Multi-Paxos, thrifty", cost(majority, thrifty, &requests, is_chosen), |nodes| steady(nodes / 2 + 1));
     let two_choose = |nodes| Quorums::flexible(NodeSet::first(nodes), nodes - 1, 2).expect("n - 1 + 2 > n");

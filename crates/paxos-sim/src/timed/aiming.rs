@@ -14,7 +14,7 @@ use super::{
 };
 use crate::Choice;
 
-impl<S: System> Engine<'_, S> {
+impl<S: System + ?Sized> Engine<'_, S> {
     /// Plans the next fault of this kind, some time after `after`.
     pub(super) fn plan_aim(&mut self, aim: Aim, after: Time) {
         let mean = self.span() / 2;

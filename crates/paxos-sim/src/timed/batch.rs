@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{Choice, Step};
 
-impl<S: System> Engine<'_, S> {
+impl<S: System + ?Sized> Engine<'_, S> {
     /// Gives a node a request with this size in bytes. Returns false if the node is down. Then the request is lost.
     pub fn request(&mut self, id: NodeId, request: <S::Process as Process>::Request, bytes: usize) -> bool {
         let is_up = self.world.is_up(id);

@@ -30,7 +30,7 @@ use crate::{Choice, ChoiceOf, Disk, Happening, Invariant, Packet, Step, StepOf, 
 ///
 /// The methods take the position of a node in the order of the node IDs, and panic if there is no such node.
 #[expect(missing_debug_implementations, reason = "it contains a reference to an observer")]
-pub struct Engine<'a, S: System> {
+pub struct Engine<'a, S: System + ?Sized> {
     pub(super) system: &'a S,
     watch: &'a mut dyn Watch<S::Process>,
     pub(super) conditions: Conditions,
@@ -66,13 +66,14 @@ pub struct Engine<'a, S: System> {
     pub(super) violation: Option<Violation>,
 }
 
-impl<'a, S: System> Engine<'a, S> {
+impl<'a, S: System + ?Sized> Engine<'a, S> {
     /// Creates a cluster, and starts all of its nodes.
     ///
     /// # Panics
     ///
     /// If the setting of the system does not contain `Disk::Manual`, or if a process writes a record when it starts for
     /// the first time.
+    #[inline(never)]
     pub fn new(system: &'a S, conditions: Conditions, seed: u64, watch: &'a mut dyn Watch<S::Process>) -> Self {
         let (setting, hardware) = (system.setting(), system.hardware());
         assert!(setting.disk == Disk::Manual, "a timed simulation decides when a disk syncs");
@@ -167,6 +168,7 @@ impl<'a, S: System> Engine<'a, S> {
 
     /// Runs the cluster with random faults, until it has recovered from them. Returns the steps beside a run without
     /// choices.
+    #[inline(never)]
     pub(super) fn run(mut self) -> (Run<S>, Vec<StepOf<S::Process>>) {
         let limits = self.system.limits();
         self.plan_faults(nanoseconds(limits.faults).min(self.conditions.lasting));

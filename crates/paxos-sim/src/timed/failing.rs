@@ -17,7 +17,7 @@ use super::{
 };
 use crate::Choice;
 
-impl<S: System> Engine<'_, S> {
+impl<S: System + ?Sized> Engine<'_, S> {
     /// Crashes a node, and plans its restart.
     pub(super) fn fail(&mut self, position: usize) {
         if self.crash(position) {

@@ -7,7 +7,7 @@ use std::{mem::take, time::Duration};
 
 use super::{Load, System, agenda::Time, engine::Engine};
 
-impl<S: System> Engine<'_, S> {
+impl<S: System + ?Sized> Engine<'_, S> {
     /// Sends what the steps of a batch have produced: first the messages, and then the answers.
     pub(super) fn send_frames(&mut self) {
         let (mut sent, mut last, mut links) = (Vec::new(), None, Vec::new());

@@ -246,7 +246,7 @@ impl<P: Observed<Record: Serialize>> NewEvents<P> {
     /// events.
     pub(super) fn note(
         &mut self,
-        system: &impl System<Process = P>,
+        system: &(impl System<Process = P> + ?Sized),
         happening: &Happening<'_, P>,
         now: Time,
         nodes: &mut [Machine<P>],

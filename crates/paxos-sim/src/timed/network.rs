@@ -18,7 +18,7 @@ use crate::{Choice, Loopback, Packet};
 
 type PacketOf<S> = Packet<<<S as System>::Process as Process>::Message>;
 
-impl<S: System> Engine<'_, S> {
+impl<S: System + ?Sized> Engine<'_, S> {
     /// Sends what a step has produced. The node needs time for each message and each answer.
     pub(super) fn send_all(&mut self) {
         if self.new.are_held {

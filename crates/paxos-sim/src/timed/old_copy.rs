@@ -38,7 +38,7 @@ impl Witnessed {
     }
 }
 
-impl<S: System> Engine<'_, S> {
+impl<S: System + ?Sized> Engine<'_, S> {
     fn has_old_copies(&self) -> bool {
         self.system.aims().contains(&Aim::OldCopy)
     }

@@ -8,7 +8,7 @@ use super::{
     machine::{Excused, Machine},
 };
 
-impl<S: System> Engine<'_, S> {
+impl<S: System + ?Sized> Engine<'_, S> {
     /// Call this after each event. `has_decided` is whether a new slot was learned.
     pub(super) fn judge_outage(&mut self, has_decided: bool) {
         let Some(timeout) = self.system.election_timeout().filter(|_| !self.excused.is_final) else { return };

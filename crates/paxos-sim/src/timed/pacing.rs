@@ -6,7 +6,7 @@ use paxos_process::{Delay, Pace, Process};
 
 use super::{System, agenda::Time, engine::Engine};
 
-impl<S: System> Engine<'_, S> {
+impl<S: System + ?Sized> Engine<'_, S> {
     /// The range for the length of a timer that is set now.
     pub(super) fn lengths(
         &mut self,

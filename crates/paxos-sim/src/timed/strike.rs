@@ -9,7 +9,7 @@ use super::{
 };
 use crate::Choice;
 
-impl<S: System> Engine<'_, S> {
+impl<S: System + ?Sized> Engine<'_, S> {
     /// Begins a fault of this kind, and plans the next one.
     pub(super) fn strike(&mut self, kind: Kind, mean: Time) {
         let next = self.now + exponential(&mut self.rng, mean);

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{Choice, Loopback, Step};
 
-impl<S: System> Engine<'_, S> {
+impl<S: System + ?Sized> Engine<'_, S> {
     /// The node has processed a batch since `begins`. Now it begins a sync if this is necessary.
     pub(super) fn finish_steps(&mut self, position: usize, begins: Time, activity: Activity) {
         self.report_votes(position);

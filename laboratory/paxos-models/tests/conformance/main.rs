@@ -30,6 +30,8 @@ use paxos_multi::Options;
 use paxos_process::{EffectsOf, Event, EventOf, NodeId, NodeSet, Process, Value};
 use paxos_quorums::Quorums;
 use paxos_sim::{conformance, timed::panic_message};
+// This crate has compiled the simulation of most protocols already, and the compiler reuses its code.
+use paxos_sweep as _;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
