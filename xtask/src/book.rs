@@ -71,11 +71,16 @@ fn add_sources(root: &Path) -> Result<()> {
 /// WebAssembly. With `PAXOS_TOOLS=required`, as in CI, this is an error.
 fn add_page(root: &Path) -> Result<Option<PathBuf>> {
     let file = root.join("docs/book/play.html");
-    let Some(engine) = wasm::build(root)? else {
-        ensure!(std::env::var_os("PAXOS_TOOLS").is_none_or(|tools| tools != "required"), NO_TARGET);
-        println!("{NO_TARGET}");
-        fs::write(file, format!("<!doctype html><p>{NO_TARGET} Run <code>cargo paxos play</code>."))?;
-        return Ok(None);
+    let engine = match wasm::compiler(root) {
+        Ok(rustc) => wasm::build(root, &rustc)?,
+        Err(error) if std::env::var_os("PAXOS_TOOLS").is_some_and(|tools| tools == "required") => {
+            return Err(error.context(NO_TARGET));
+        }
+        Err(error) => {
+            println!("{NO_TARGET}\n{error}");
+            fs::write(file, format!("<!doctype html><p>{NO_TARGET} Run <code>cargo paxos play</code>."))?;
+            return Ok(None);
+        }
     };
     let page = one_file::join(&root.join("laboratory/paxos-play/page"), &engine)?;
     ensure!(page.len() <= MOST_BYTES, "the page has {} bytes as one file, of at most {MOST_BYTES}", page.len());
@@ -125,8 +130,7 @@ fn install(root: &Path) -> Result<PathBuf> {
 const MOST_BYTES: usize = 2_200_000;
 
 /// Why there is no such file.
-pub(crate) const NO_TARGET: &str =
-    "The page was not built as one file, because this machine has no Rust target for WebAssembly.";
+const NO_TARGET: &str = "The page was not built as one file, because this machine has no Rust target for WebAssembly.";
 
 /// The essay, in `docs` and in the built book.
 const ESSAY: &str = "invent.html";

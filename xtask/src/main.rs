@@ -18,6 +18,7 @@ mod tidy;
 mod archive;
 mod book;
 mod ci;
+mod compiler;
 mod excerpts;
 mod files;
 mod markdown;
@@ -72,6 +73,13 @@ fn main() -> ExitCode {
 fn execute(command: &mut Command) -> Result<()> {
     let status = command.status().with_context(|| format!("{} did not start", command.get_program().display()))?;
     ensure!(status.success(), "{command:?} failed");
+    Ok(())
+}
+
+/// The result of several checks that have all run: an error that names each failure.
+fn all_of(results: impl IntoIterator<Item = Result<()>>) -> Result<()> {
+    let errors: Vec<_> = results.into_iter().filter_map(Result::err).map(|error| format!("{error:#}")).collect();
+    ensure!(errors.is_empty(), "{}", errors.join("\n"));
     Ok(())
 }
 

@@ -9,7 +9,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::{book, ci::cargo, execute};
+use crate::{all_of, book, ci::cargo, execute};
 
 pub(crate) fn run(root: &Path) -> Result<()> {
     for (program, package) in [("node", "nodejs"), ("npm", "npm"), ("chromium", "chromium")] {
@@ -23,24 +23,29 @@ pub(crate) fn run(root: &Path) -> Result<()> {
 
     let page = root.join("laboratory/paxos-play");
     let tool = |name: &str| Command::new(tools.join("node_modules/.bin").join(name));
-    execute(tool("tsc").args(["--project", "tsconfig.json"]).current_dir(&page))?;
+    let types = execute(tool("tsc").args(["--project", "tsconfig.json"]).current_dir(&page));
     let sources =
         ["laboratory/paxos-play/page", "laboratory/paxos-play/tests", "laboratory/paxos-figures/essay", "docs/theme"];
     let config = ["--config", "laboratory/paxos-play/eslint.config.mjs"];
-    execute(tool("eslint").args(config).args(sources).current_dir(root))?;
-    // With these two tests, cargo compiles the dependencies as for `cargo test --workspace`, and reuses that build. The second one
-    // needs `itertools`, which a macro of `prost` uses too.
-    let play = ["test", "--workspace", "--no-run", "--test", "board", "--bench", "stateright"];
-    execute(cargo().args(play).current_dir(root))?;
+    let style = execute(tool("eslint").args(config).args(sources).current_dir(root));
+    let book = book::build(root);
+    let behaviour = test_in_browser(root, &page, book.as_ref().ok().and_then(Option::as_deref));
+    all_of([types, style, book.map(drop), behaviour])
+}
+
+/// Runs the tests in the folder `page`. `file` is the page as one file, if the book has it.
+fn test_in_browser(root: &Path, page: &Path, file: Option<&Path>) -> Result<()> {
+    // This builds the program with the features of `cargo test --workspace`, and so it reuses that build.
+    execute(cargo().args(["test", "--workspace", "--no-run", "--test", "board"]).current_dir(root))?;
     // The tests use the program and the file that were just built.
     let mut tests = Command::new("node");
     tests
         .args(["--test", "tests/page.mjs", "tests/essay.mjs"])
         .env("PLAY", root.join("target/debug/paxos-play"))
-        .current_dir(&page);
-    match book::build(root)? {
+        .current_dir(page);
+    match file {
         Some(file) => _ = tests.env("PAGE", file).arg("tests/site.mjs"),
-        None => println!("{} The tests leave it out, and also the book.", book::NO_TARGET),
+        None => println!("The page was not built as one file. So the tests leave it out, and also the book."),
     }
     execute(&mut tests).context("the page does not work: see the messages above")
 }
