@@ -1,23 +1,31 @@
-# Each push gets the checks of `.ci/run`, and each week the long ones too.
+# Each pull request and each push to `main` gets the checks of `.ci/run`, and each week the long ones too.
 name: CI
 on:
   push:
-    branches: ["**"]
+    branches: [main] # another branch would run twice, once more for its pull request
   pull_request:
   schedule:
     - cron: "17 3 * * 1"
   workflow_dispatch:
 permissions:
   contents: read
+# A new push cancels the run of the one before, but not the long checks.
+concurrency:
+  group: ci-${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: true
 jobs:
   linux:
     runs-on: ubuntu-latest
     # `.ci/run` installs packages of Debian. Its tests create namespaces, and leave orphans for the first process.
     container: { image: "rust:1.95-bookworm", options: --privileged --init }
+    timeout-minutes: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 240 || 90 }}
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0 } # for the comparison with the last release
       - run: git config --global --add safe.directory '*'
+      # It keeps the downloaded packages and their builds. The project's own crates are built again in each run.
+      - uses: Swatinem/rust-cache@v2
+        with: { cache-on-failure: true, workspaces: ". -> target" }
       - run: .ci/run ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--long' || '' }}
   other-systems:
     strategy:
@@ -28,5 +36,6 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup default 1.95
+      - uses: Swatinem/rust-cache@v2
       - run: cargo paxos demo
       - run: cargo test

@@ -882,7 +882,7 @@ for (const dark of [false, true]) {
     const luminance = (/** @type {string} */ colour) => colour.match(/\d+/g).map((part) => ((part / 255 + 0.055) / 1.055) ** 2.4)
       .reduce((sum, part, index) => sum + part * [0.2126, 0.7152, 0.0722][index], 0.05);
     const colours = await page.value(`[getComputedStyle(document.querySelector(".link")).stroke, getComputedStyle(document.getElementById("picture")).backgroundColor]`);
-    const [low, high] = colours.map(luminance).toSorted();
+    const [low, high] = colours.map(luminance).sort((one, other) => one - other);
     assert.ok(3 <= high / low && (await page.value(names(".link"))).length === 10, `${colours}`);
   }, { dark });
 }
