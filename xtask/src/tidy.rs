@@ -17,6 +17,7 @@ mod figures;
 mod leftovers;
 mod length;
 mod published;
+mod skipped;
 mod version;
 
 mod words;
@@ -78,6 +79,8 @@ fn check(Workspace { crates, files, earlier_tags }: &Workspace) -> Vec<Failure> 
         leftovers::short_spelling(files),
         length::check(files),
         published::check(crates, files),
+        skipped::early_returns(files),
+        skipped::long_tests(files),
         version::check(crates, files, earlier_tags),
     ]
     .concat()

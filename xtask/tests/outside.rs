@@ -20,7 +20,7 @@ use paxos_testbed::{Guard, poll, reserve_address};
 use serde_json::Value;
 
 #[test]
-#[ignore = "compiles a node and its packages again. `cargo xtask ci --long` runs it"]
+#[ignore = "long"]
 fn others_can_import_these_crates() {
     let place = tempfile::tempdir().unwrap();
     // Cargo keeps a copy of each repository that it has used. With the same address in each run, it keeps only one.
@@ -198,6 +198,7 @@ fn cargo(folder: &Path) -> Command {
     // The profile of this workspace, so that the packages of other projects are already compiled.
     let profile = [("DEBUG", "false"), ("LTO", "off"), ("DEBUG_ASSERTIONS", "false"), ("OVERFLOW_CHECKS", "true")];
     cargo.current_dir(folder).envs(profile.map(|(name, value)| (format!("CARGO_PROFILE_DEV_{name}"), value)));
+    cargo.env("CARGO_PROFILE_DEV_BUILD_OVERRIDE_CODEGEN_UNITS", "16");
     cargo
 }
 

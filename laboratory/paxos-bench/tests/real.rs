@@ -24,7 +24,8 @@ fn run(setting: &Setting, look: impl Fn(&str, &Outcome) + Sync) {
 
 #[test]
 fn threads_answer_all_operations_and_count_their_work() {
-    run(&usual("rate=500 clients=50 reads=50 read=logged"), |name, outcome| {
+    // At the end, a run waits for eight times the patience. A busy machine needs this time for the queued operations.
+    run(&usual("rate=500 clients=50 reads=50 read=logged timing.patience=10s"), |name, outcome| {
         let all: Vec<_> = outcome.measured_operations().collect();
         assert!(300 < all.len(), "{name}: an operation has its due time, also if its client is late: {}", all.len());
         assert!(all.iter().all(|operation| operation.answered.is_some()), "{name}");

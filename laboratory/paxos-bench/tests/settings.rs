@@ -1,10 +1,9 @@
 //! A user who changes settings gets right numbers. Each setting is changed alone, and then together with others, so that each
 //! two values meet at least once. The results are compared with a longer run, and with the theory.
 //!
-//! `PAXOS_FULL=1 cargo test -p paxos-bench --test settings -- --nocapture` prints all cases. Without the variable, the test
-//! runs every fifth.
+//! `cargo test --workspace --test settings -- --ignored --nocapture` prints all cases.
 
-use std::{collections::BTreeSet, env, sync::atomic::AtomicBool};
+use std::{collections::BTreeSet, sync::atomic::AtomicBool};
 
 use paxos_bench::{
     Backend, Cell, Effort, Estimate, Experiment, MILLISECOND, Measured, Question, Results, Run, Setting, Time,
@@ -56,8 +55,7 @@ fn cases() -> Vec<Vec<&'static str>> {
         chosen.sort_unstable();
         all.push(chosen.into_iter().map(|(_, value)| value).collect());
     }
-    let named = all.iter().map(|case| SETTINGS.iter().zip(case).map(|(values, value)| values[*value]).collect());
-    named.step_by(if env::var_os("PAXOS_FULL").is_some() { 1 } else { 5 }).collect()
+    all.iter().map(|case| SETTINGS.iter().zip(case).map(|(values, value)| values[*value]).collect()).collect()
 }
 
 /// The first point of a scenario, with a protocol and changes.
@@ -97,6 +95,7 @@ fn shortest(Setting { network, nodes, clients, leader, costs, .. }: &Setting) ->
 }
 
 #[test]
+#[ignore = "long"]
 fn throughput_latency_and_messages_are_those_of_a_longer_run() {
     let without_leader = ["basic", "fast", "cas", "epaxos"].into_iter();
     let without_leader =
@@ -139,6 +138,7 @@ fn throughput_latency_and_messages_are_those_of_a_longer_run() {
 /// With leases, no node is elected before the shortest timeout. Without them, the closed connections start an election, which
 /// needs two round trips. Split votes can cost two or three timeouts.
 #[test]
+#[ignore = "long"]
 fn the_outage_after_a_crash_follows_from_the_election_timeout() {
     let mut wrong = Vec::new();
     for mut case in cases() {
@@ -161,12 +161,14 @@ fn the_outage_after_a_crash_follows_from_the_election_timeout() {
 
 /// With ten operations per second, there are pauses of half a second without any fault.
 #[test]
+#[ignore = "long"]
 fn a_pause_without_operations_is_no_outage() {
     let measured = measure(vec![point("custom", &["multi", "rate=10"])], 1).points.remove(0);
     assert!(estimate(&measured, "gap").value < 1.0);
 }
 
 #[test]
+#[ignore = "long"]
 fn an_overload_is_named_also_if_there_is_a_fault() {
     let is_named = |changes| {
         let results = measure(vec![point("crash", &["multi", changes])], 1);
@@ -176,6 +178,7 @@ fn an_overload_is_named_also_if_there_is_a_fault() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_measurement_that_is_too_short_has_no_numbers() {
     for (name, changes, why) in [
         ("custom", "disk=50ms length=200ms", "void: 200ms is too short to measure operations of "),
@@ -188,6 +191,7 @@ fn a_measurement_that_is_too_short_has_no_numbers() {
 }
 
 #[test]
+#[ignore = "long"]
 fn real_nodes_refuse_what_they_would_ignore() {
     for (changes, why) in [
         ("network=5ms", "without a delay"),
@@ -203,6 +207,7 @@ fn real_nodes_refuse_what_they_would_ignore() {
 
 /// The latency of each region shows where the leader is.
 #[test]
+#[ignore = "long"]
 fn the_leader_is_the_one_that_was_asked_for_also_with_leases() {
     let cell = point("regions", &["multi", "leader=4 read=leased workload.arrivals=counted:50"]);
     let expected = shortest(&cell.setting);
@@ -215,6 +220,7 @@ fn the_leader_is_the_one_that_was_asked_for_also_with_leases() {
 /// All sessions are in one register, so they take long to open. Afterwards, a write to a new register takes two round trips
 /// to the nearest majority. From Singapore, this is 352 ms.
 #[test]
+#[ignore = "long"]
 fn clients_of_registers_use_their_nearest_node() {
     let cell = point("custom", &["cas", "nodes=5 network=regions rate=200 clients=200 workload.local=true"]);
     let slowest = estimate(&measure(vec![cell], 1).points[0], "p99").value;
@@ -223,6 +229,7 @@ fn clients_of_registers_use_their_nearest_node() {
 
 /// The Raft of the paper elects no leader for a long time, or never, but it loses nothing. A back-off ends such a tie.
 #[test]
+#[ignore = "long"]
 fn timeouts_without_randomness_do_not_make_a_run_void() {
     let changes = "nodes=5 network=7.5ms timing.heartbeat=75ms timing.election=150ms..150ms rate=200 length=3s";
     let is_down = |run: &Run| 2_000.0 < statistic("gap")(&[run]);

@@ -108,9 +108,10 @@ fn the_book_shows_what_the_program_writes() {
     let end = start + page[start..].find("## ").unwrap();
     assert!(page[..start].contains(&format!("`cargo paxos problems --seed {BOOK_SEED}`")));
     if env::var_os("UPDATE_GOLDEN").is_some() {
-        return fs::write(file, [&page[..start], &shown, &page[end..]].concat()).unwrap();
+        fs::write(file, [&page[..start], &shown, &page[end..]].concat()).unwrap();
+    } else {
+        assert_eq!(page[start..end], shown, "UPDATE_GOLDEN=1 cargo test -p paxos-problems writes the page again");
     }
-    assert_eq!(page[start..end], shown, "UPDATE_GOLDEN=1 cargo test -p paxos-problems writes the page again");
 }
 
 fn basic(header: &Header) -> World<paxos_basic::Replica<String>> {

@@ -227,6 +227,23 @@ fn each_leftover_fails_once_and_names_its_line() {
 }
 
 #[test]
+fn a_test_that_returns_early_fails() {
+    let check = |body| skipped::early_returns(&[file("a.rs", &format!("#[test]\nfn a() {{\n{body}\n}}\n"))]);
+    expect(check("    if is_short() {\n        return;\n    }"), &["a.rs:4: "]);
+    expect(check("    let Ok(b) = var(\"B\") else { return };"), &["a.rs:3: "]);
+    expect(check("    let watch = |b| {\n        let Some(b) = b else { return };\n    };"), &[]);
+    expect(check("}\nfn other() {\n    if b {\n        return;\n    }"), &[]);
+}
+
+#[test]
+fn a_long_test_that_no_step_runs_fails() {
+    let long = |path| file(path, "#[test]\n#[ignore = \"long\"]\nfn a() {}");
+    let steps = file("xtask/src/ci.rs", "--test one -- --ignored\n--test two ");
+    let files = [steps, long("a/tests/one/b.rs"), long("a/tests/two.rs"), long("a/src/one.rs")];
+    expect(skipped::long_tests(&files), &["a/tests/two.rs", "a/src/one.rs"]);
+}
+
+#[test]
 fn a_file_fails_one_line_above_its_limit_and_tests_do_not_count() {
     let check = |path, begin, lines| length::check(&[file(path, &format!("{begin}{}", "fn a() {}\n".repeat(lines)))]);
     let (path, limit) = ("crates/paxos-sim/src/world.rs", 400);

@@ -23,7 +23,8 @@ fn run(place: &Path, name: &str, setting: &Setting) -> Outcome {
 
 #[test]
 fn the_work_of_processes_is_counted() {
-    let workload = Workload { arrivals: Arrivals::Poisson(200.0), clients: 20, reads: 50.0, ..Workload::default() };
+    // Such a run waits for its last answer. With a fixed rate, a busy machine would leave a queue of operations at the end.
+    let workload = Workload { arrivals: Arrivals::Counted(200), clients: 20, reads: 50.0, ..Workload::default() };
     let setting = Setting { workload, ..Setting::default() };
     let check = |name: &str| {
         let place = tempfile::tempdir().expect("a directory");

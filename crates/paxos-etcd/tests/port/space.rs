@@ -91,13 +91,11 @@ fn a_full_store_shows_its_signs_until_it_has_room() {
     node.logs("because the transaction has too many operations");
 }
 
-/// It writes 320 MiB, so it runs only with `PAXOS_FULL`.
+/// It writes 320 MiB.
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "long"]
 fn a_small_store_stays_below_400_mib_also_after_a_restart() {
-    if std::env::var_os("PAXOS_FULL").is_none() {
-        return;
-    }
     let mut node = Node::start("", 1, "");
     until("200 OK", || get(node.clients, "/health"));
     let put = |key| PutRequest { key: vec![1, key].into(), value: vec![key; 100_000].into(), ..PutRequest::default() };

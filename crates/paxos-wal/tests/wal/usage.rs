@@ -46,9 +46,7 @@ fn an_open_in_another_process_fails_at_once() {
 #[test]
 #[ignore = "run by an_open_in_another_process_fails_at_once, in a process of its own"]
 fn the_other_process() {
-    if let Some(dir) = env::var_os(CHILD_DIR) {
-        assert_in_use(Path::new(&dir));
-    }
+    assert_in_use(Path::new(&env::var_os(CHILD_DIR).expect("only the other test can start this one")));
 }
 
 /// The environment variable with the directory for the child process.

@@ -1,6 +1,6 @@
 //! For each setting and each protocol: the setting changes a number of the row, or the row says that it ignores the setting.
 //!
-//! `cargo test -p paxos-bench --test fair ignored -- --nocapture` prints the table.
+//! `cargo test --workspace --test fair ignored -- --ignored --nocapture` prints the table.
 
 use std::collections::BTreeMap;
 
@@ -54,6 +54,7 @@ fn joined(lists: &[&str]) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_setting_has_an_effect_or_the_row_says_that_it_has_none() {
     let (mut wrong, mut rows) = (Vec::new(), BTreeMap::new());
     for (conditions, change) in
@@ -80,6 +81,7 @@ fn a_setting_has_an_effect_or_the_row_says_that_it_has_none() {
 
 /// A new setting needs a line in `CHANGES`.
 #[test]
+#[ignore = "long"]
 fn every_setting_is_tried() {
     let mut names: Vec<String> = SHORT_NAMES.iter().map(|(name, ..)| (*name).to_owned()).collect();
     for (name, value) in serde_json::to_value(Setting::default()).unwrap().as_object().unwrap() {

@@ -35,6 +35,7 @@ fn warning(experiment: &Experiment, words: &str) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn single_clients_are_not_said_to_move_in_step() {
     for question in ["clients=1", "network=regions clients=2"] {
         assert_eq!(warning(&compare("multi", question), "closed loop"), "", "{question}");
@@ -42,6 +43,7 @@ fn single_clients_are_not_said_to_move_in_step() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_table_says_what_it_has_run() {
     let expected = [
         "Nodes: n1 in eu-west-1, n2 in ca-central-1, n3 in us-west-1.",
@@ -60,6 +62,7 @@ fn a_table_says_what_it_has_run() {
 
 /// The first use of a key needs phase 1, and each client has 200 keys.
 #[test]
+#[ignore = "long"]
 fn a_row_says_if_it_has_reached_no_steady_state() {
     let steady = |protocol, changes: &str| {
         let row =
@@ -78,12 +81,14 @@ fn a_row_says_if_it_has_reached_no_steady_state() {
 
 /// The store answers about 825 writes per second, so the queue grows slowly.
 #[test]
+#[ignore = "long"]
 fn a_slight_overload_is_no_steady_state() {
     let table = row("custom", "multi", "batch=1 pipeline=1 disk=1ms rate=875 length=5s").table(false);
     assert!(table.contains("No steady state") && !table.contains("Overloaded"), "{table}");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_question_gets_the_latency_of_each_region_and_each_outage() {
     let experiment = row("custom", "multi", &format!("{FILE}:Ireland+Montreal+California clients=3 disk=0ms"));
     // The leader is in Ireland, 72 ms from its nearest follower, and 136 ms from California.
@@ -105,6 +110,7 @@ fn a_question_gets_the_latency_of_each_region_and_each_outage() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_table_has_only_the_notes_that_can_change_which_row_wins() {
     let notes = |protocols, changes: &str| {
         let mut results = planned(protocols, changes);
@@ -128,11 +134,13 @@ fn a_table_has_only_the_notes_that_can_change_which_row_wins() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_place_without_a_client_gets_no_operations() {
     assert!(number(&row("custom", "multi", &format!("{REGIONS} clients=2 rate=2")), "unanswered") < 1.0);
 }
 
 #[test]
+#[ignore = "long"]
 fn a_place_that_is_named_twice_gets_two_nodes() {
     let nodes = |changes| cells("multi", &format!("{FILE}:{changes}")).map(|mut all| all.remove(0).setting.nodes);
     assert_eq!(nodes("Ireland+Montreal+Montreal").unwrap(), [0, 1, 1]);
@@ -144,6 +152,7 @@ fn a_place_that_is_named_twice_gets_two_nodes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_leader_can_be_a_place_or_the_best_node() {
     let leader = |changes: &str| cells("multi", changes).map(|all| all[0].setting.leader);
     for (name, node) in [("4", 4), ("n3", 3), ("US-west-1", 3), ("saopaulo", 5), ("best", 2), ("best clients=[3]", 4)] {
@@ -157,6 +166,7 @@ fn the_leader_can_be_a_place_or_the_best_node() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_default_that_changes_a_figure_is_named_until_the_user_chooses() {
     let in_step = "batch=1 pipeline=1024 disk=0ms costs.written=0 warm_up=20ms length=40ms clients=200";
     for (question, words, option, chosen) in [
@@ -174,6 +184,7 @@ fn a_default_that_changes_a_figure_is_named_until_the_user_chooses() {
 
 /// A read that first waits for the confirmation of earlier reads takes a quarter longer here.
 #[test]
+#[ignore = "long"]
 fn a_confirmed_read_takes_no_longer_than_one_through_the_log() {
     for protocol in ["multi", "raft"] {
         let mean = |read| {
@@ -186,12 +197,14 @@ fn a_confirmed_read_takes_no_longer_than_one_through_the_log() {
 
 /// All clients are in California, and the first node is in Ireland.
 #[test]
+#[ignore = "long"]
 fn a_default_that_changes_the_order_is_named() {
     let found = warning(&compare("flexible,epaxos", &format!("{REGIONS} clients=[2] rate=50")), "order of the rows");
     assert!(found.contains("a better latency than Egalitarian Paxos with leader=3"), "{found}");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_row_says_if_one_place_makes_most_operations() {
     let found =
         |reads| warning(&row("custom", "multi", &format!("{REGIONS} clients=5 read=leased {reads}")), "are theirs");
@@ -199,6 +212,7 @@ fn a_row_says_if_one_place_makes_most_operations() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_is_no_longer_than_its_operations_need() {
     for (protocol, changes, most) in [
         ("epaxos", "clients=50 workload.keys=1000000", 15),
@@ -213,6 +227,7 @@ fn a_run_is_no_longer_than_its_operations_need() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_report_draws_the_question_and_lists_nothing_else() {
     let experiment = compare("multi", &format!("{REGIONS} leader=2 rate=20,40"));
     assert_eq!(experiment.shown.figures[0].name, "custom-latency");

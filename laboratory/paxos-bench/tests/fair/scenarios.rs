@@ -14,6 +14,7 @@ fn warnings(name: &str, protocol: &str, changes: &str) -> String {
 
 /// In `skew`, shared keys are the question. The settings of `custom` are those that `--set` begins with.
 #[test]
+#[ignore = "long"]
 fn in_each_scenario_clients_are_spread_and_have_their_own_keys() {
     for name in scenarios().iter().map(|scenario| &*scenario.name) {
         for protocol in contenders().iter().map(|contender| contender.name) {
@@ -26,6 +27,7 @@ fn in_each_scenario_clients_are_spread_and_have_their_own_keys() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_row_has_its_measured_conflicts_and_warns_if_its_label_has_others() {
     for (changes, expected, warning) in [
         ("clients=10", 0.0..=0.0, None),
@@ -42,6 +44,7 @@ fn a_row_has_its_measured_conflicts_and_warns_if_its_label_has_others() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_row_names_the_limit_that_has_decided_it() {
     for (name, protocol, changes, limit) in [
         ("rate", "multi", "rate=5000 network=10ms length=500ms", "pipeline=1024"),
@@ -66,6 +69,7 @@ fn a_row_names_the_limit_that_has_decided_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_handicap_stands_only_beside_the_rows_that_it_affects() {
     let has = |name, protocol| row(name, protocol, "clients=5").table(false).contains("three syncs in a row");
     assert!(has("custom", "epaxos") && !has("custom", "multi") && !has("regions", "epaxos"));
@@ -74,12 +78,14 @@ fn a_handicap_stands_only_beside_the_rows_that_it_affects() {
 /// A write waits for 1.3 s, which is longer than the usual patience of a client. With their headers, the link carries about 71
 /// writes in a second.
 #[test]
+#[ignore = "long"]
 fn clients_wait_for_a_full_link() {
     let changes = "value=800 costs.wire=8ms clients=100 batch=4 timing.election=4s..6s";
     assert!(67.0 < number(&row("custom", "multi", changes), "answered"));
 }
 
 #[test]
+#[ignore = "long"]
 fn a_row_names_the_effects_that_its_settings_do_not_suggest() {
     for (protocol, changes, remark) in [
         ("multi", "network=../../examples/rtt.csv", "fewer nodes than places"),

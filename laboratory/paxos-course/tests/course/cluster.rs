@@ -44,7 +44,7 @@ fn no_node_outlives_the_command() {
 #[test]
 #[ignore = "the other tests start it as a node"]
 fn node() {
-    let Ok(rules) = env::var("RULES") else { return };
+    let rules = env::var("RULES").expect("only the other tests can start this one");
     if rules == "project" {
         paxos_lab_node::run_project(paxos_project::Design::of::<project::Replica>());
     }

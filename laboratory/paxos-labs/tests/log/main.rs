@@ -66,7 +66,7 @@ fn each_wrong_version_has_its_own_sentence_and_its_run() {
 /// The judge shortens a run only with its own requests. This search begins with an empty log, and each node can get others.
 /// Each further step takes four times as long, so it ends after nine.
 #[test]
-#[ignore = "it takes a minute"]
+#[ignore = "long"]
 fn no_run_of_up_to_nine_steps_is_shorter() {
     for wrong in WRONG {
         let script = Script::parse(wrong.script).unwrap();

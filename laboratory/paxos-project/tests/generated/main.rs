@@ -37,7 +37,7 @@ struct Mutant {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "long"]
 fn each_mutant_fails_or_is_harmless() {
     let mut surprises = Vec::new();
     for half in [1, 2].into_iter().filter(|half| env::var("HALF").map_or(true, |only| only == half.to_string())) {
@@ -59,7 +59,7 @@ fn each_mutant_fails_or_is_harmless() {
 
 /// The stages 1, 2 and 5 have the same runs with each seed, and stage 4 counts only after stage 3.
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "long"]
 fn each_known_mistake_fails_in_the_same_stage_with_ten_seeds() {
     for subject in &SUBJECTS {
         let module = format!("known_{}", subject.module);

@@ -58,7 +58,7 @@ fn run(seed: u64, end: Option<Instant>) {
         file: random.one_in(3),
     };
     let mut site = Site::found(seed, Setup { key: setup.key || setup.file, ..setup });
-    for _ in (0..ACTIONS).take_while(|_| end.is_none_or(|end| Instant::now() < end)) {
+    for _ in (0..ACTIONS).take_while(|done| *done < FEWEST_ACTIONS || end.is_none_or(|end| Instant::now() < end)) {
         // If the timing changes how many numbers one action draws, the next action stays the same.
         site.random = Random(random.number());
         site.act();
@@ -72,5 +72,7 @@ fn run(seed: u64, end: Option<Instant>) {
 const SEEDS: &str = "PAXOS_OPERATOR_SEEDS";
 /// The length of a sequence.
 const ACTIONS: usize = 14;
-/// With `PAXOS_FULL`, no action of the default seeds begins after this time. So a slow machine tests less, and does not fail.
+/// Even the slowest machine runs these actions.
+const FEWEST_ACTIONS: usize = 2;
+/// With `PAXOS_FULL`, no further action of the default seeds begins after this time. So a slow machine tests less, and does not fail.
 const BUDGET: Duration = Duration::from_secs(20);
