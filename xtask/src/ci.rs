@@ -1,24 +1,27 @@
 //! `cargo xtask ci`: runs everything that must pass before a change is merged. `--long` adds the checks that seldom find anything.
 //!
-//! Each step is a command, and is printed in the form in which a user can type it. So after a failed run, you can
-//! repeat only the failed step. All steps have `PAXOS_TOOLS=required`, so a missing tool fails them. The run stops at the first failure, because the steps after a broken build would report
-//! nothing new.
+//! Each step is a command, and is printed in the form in which a user can type it. The run goes on after a failure, and ends with
+//! a command for each one. Only a broken build stops it, because the later steps would report nothing new.
 //!
 //! Many tests wait for a cluster, or use only one core. So the steps without a deadline run beside the tests, with the lowest
 //! priority.
 
+mod failed_tests;
 mod step;
+
+#[cfg(test)]
+mod tests;
 
 use std::env;
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
-use self::step::{Cost, Priority, Step};
+use self::step::{Ended, Lane, Step, shared_variables};
 
 /// Which checks a run has.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -28,28 +31,11 @@ pub(crate) enum Length {
 }
 
 pub(crate) fn run(root: &Path, length: Length) -> Result<()> {
-    println!("=== export PAXOS_TOOLS=required");
-    let (start, has_failed) = (Instant::now(), AtomicBool::new(false));
-    let lane = |steps: &[Step], priority| -> Result<Vec<Cost>> {
-        let steps = steps.iter().filter(|step| step.is_in(length)).take_while(|_| !has_failed.load(Relaxed));
-        steps.map(|step| step.run(root, priority).inspect_err(|_| has_failed.store(true, Relaxed))).collect()
-    };
-    let together = |steps, others, priority| -> Result<Vec<Cost>> {
-        let (costs, other_costs) = thread::scope(|scope| {
-            let others = scope.spawn(|| lane(others, priority));
-            (lane(steps, Priority::Normal), others.join().expect("a step does not panic"))
-        });
-        Ok([costs?, other_costs?].concat())
-    };
-    let mut costs = lane(FIRST, Priority::Normal)?;
-    costs.extend(together(TESTS, BESIDE, Priority::Lowest)?);
-    costs.extend(lane(ALONE, Priority::Normal)?);
-    costs.extend(together(LAST, OUTSIDE, Priority::Normal)?);
-
-    println!("\n=== all {} steps passed\n seconds  processor seconds", costs.len());
-    let processor = costs.iter().map(|cost| cost.processor).sum();
-    costs.push(Cost { what: "in all".into(), time: start.elapsed(), processor });
-    costs.iter().for_each(|cost| println!("{cost}"));
+    shared_variables().for_each(|(name, value)| println!("=== export {name}={value}"));
+    let start = Instant::now();
+    let ended = run_stages(root, length, STAGES);
+    print!("{}", summary(&ended, start.elapsed()));
+    ensure!(ended.iter().all(|it| it.failures.is_empty()), "the run has failed: see the list above");
     Ok(())
 }
 
@@ -68,47 +54,124 @@ fn without_package(mut command: Command) -> Command {
     command
 }
 
+/// Two lists of steps that run at the same time.
+struct Stage {
+    front: &'static [Step],
+    others: &'static [Step],
+    /// The lane of the others.
+    lane: Lane,
+}
+
+fn run_stages(root: &Path, length: Length, stages: &[Stage]) -> Vec<Ended> {
+    let is_broken = AtomicBool::new(false);
+    let run_all = |steps: &[Step], lane| {
+        let mut all = Vec::new();
+        for step in steps.iter().filter(|step| step.is_in(length)).take_while(|_| !is_broken.load(Relaxed)) {
+            let ended = step.run(root, lane);
+            is_broken.fetch_or(ends_the_run(&ended), Relaxed);
+            all.push(ended);
+        }
+        all
+    };
+    let mut all = Vec::new();
+    for stage in stages {
+        thread::scope(|scope| {
+            let others = scope.spawn(|| run_all(stage.others, stage.lane));
+            all.extend(run_all(stage.front, Lane::Front));
+            all.extend(others.join().expect("a step does not panic"));
+        });
+    }
+    all
+}
+
+fn ends_the_run(ended: &Ended) -> bool {
+    ended.step.is_essential && !ended.failures.is_empty()
+}
+
+/// The output that failed steps have not printed, the cost of each step, and the list of failures.
+fn summary(ended: &[Ended], time: Duration) -> String {
+    let mut text = String::new();
+    for Ended { step, unseen, .. } in ended {
+        text.extend(unseen.iter().map(|output| format!("\n=== the output of {step}\n{output}")));
+    }
+
+    let row = |time: Duration, processor: Option<Duration>, what: &str| {
+        let processor = processor.map_or("?".to_owned(), |time| time.as_secs().to_string());
+        format!("{:>8}  {processor:>9}  {what}\n", time.as_secs())
+    };
+    text += "\n seconds  processor  step\n";
+    for Ended { step, time, processor, failures, .. } in ended {
+        text += &row(*time, *processor, &format!("{}{step}", if failures.is_empty() { "" } else { "FAILED: " }));
+    }
+    text += &row(time, ended.iter().map(|it| it.processor).sum(), "in all");
+
+    let failed = ended.iter().filter(|it| !it.failures.is_empty()).count();
+    if failed == 0 {
+        return text + &format!("\n=== all {} steps passed\n", ended.len());
+    }
+    text += &format!("\n=== {failed} of {} steps have failed. These commands repeat the failures:\n", ended.len());
+    text.extend(ended.iter().flat_map(|it| &it.failures).map(|command| format!("{command}\n")));
+    if ended.iter().any(ends_the_run) {
+        text += "The build is broken, so the later steps have not run.\n";
+    }
+    text
+}
+
+const STAGES: &[Stage] = &[
+    Stage { front: FIRST, others: &[], lane: Lane::Beside },
+    Stage { front: TESTS, others: BESIDE, lane: Lane::Idle },
+    Stage { front: ALONE, others: &[], lane: Lane::Beside },
+    Stage { front: LAST, others: OUTSIDE, lane: Lane::Beside },
+];
+
 /// The quick steps.
 const FIRST: &[Step] = &[
-    Step::new("fmt --all --check"),
-    Step::new("fmt --manifest-path laboratory/rivals/Cargo.toml --check"),
-    Step::new("fmt --manifest-path examples/seats/Cargo.toml --check"),
-    Step::new("fmt --manifest-path examples/own_protocol/Cargo.toml --check"),
-    Step::new("fmt --manifest-path fuzz/Cargo.toml --check"),
-    Step::new("fmt --manifest-path xtask/no-std/Cargo.toml --check"),
-    Step::new("clippy --workspace --all-targets --all-features -- -D warnings"),
+    Step::new("cargo fmt --all --check"),
+    Step::new("cargo fmt --manifest-path laboratory/rivals/Cargo.toml --check"),
+    Step::new("cargo fmt --manifest-path examples/seats/Cargo.toml --check"),
+    Step::new("cargo fmt --manifest-path examples/own_protocol/Cargo.toml --check"),
+    Step::new("cargo fmt --manifest-path fuzz/Cargo.toml --check"),
+    Step::new("cargo fmt --manifest-path xtask/no-std/Cargo.toml --check"),
+    Step::new("mypy --strict --cache-dir=target/mypy docs/scripts"),
+    Step::new("cargo clippy --workspace --all-targets --all-features --keep-going -- -D warnings"),
 ];
 
 const TESTS: &[Step] = &[
     // The README's test command.
-    Step::new("test"),
-    Step::new("test --workspace").only(Length::Short),
+    Step::new("cargo test"),
+    Step::new("cargo test --workspace --no-run").essential(),
+    Step::new("cargo test --workspace").only(Length::Short),
     // With PAXOS_FULL, the tests run all seeds, claims and scenarios. Without it, they run only a part of them.
-    Step::long("test --workspace").with("PAXOS_FULL", "1"),
+    Step::long("cargo test --workspace").with("PAXOS_FULL", "1"),
+    Step::long("cargo test --workspace").selecting("--test fair --test log --test port --test settings -- --ignored"),
 ];
 
 /// The steps that run beside [`TESTS`]. None of them has a deadline, so they can wait for a core.
 const BESIDE: &[Step] = &[
-    Step::new("doc --workspace --no-deps --all-features").with("RUSTDOCFLAGS", "-D warnings"),
-    Step::new("xtask book"),
+    Step::new("cargo doc --workspace --no-deps --all-features --keep-going").with("RUSTDOCFLAGS", "-D warnings"),
+    Step::new("cargo xtask book"),
     Step::new(
-        "clippy --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-targets --all-features -- -D warnings",
+        "cargo clippy --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-targets --all-features --keep-going -- -D warnings",
     ),
-    Step::new("clippy --manifest-path examples/seats/Cargo.toml --target-dir target --all-targets -- -D warnings"),
-    Step::long("test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --no-run"),
-    Step::long("test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --test=*"),
-    Step::long("test --workspace --features paxos-check/stateright --test second_opinion"),
-    Step::long("test --workspace --test generated -- --ignored"),
-    Step::long("xtask systems"),
-    Step::long("xtask released"),
+    Step::new(
+        "cargo clippy --manifest-path examples/seats/Cargo.toml --target-dir target --all-targets --keep-going -- -D warnings",
+    ),
+    Step::long(RIVALS).selecting("--no-run"),
+    Step::long(RIVALS).selecting("--test=*"),
+    Step::long("cargo test --workspace --features paxos-check/stateright").selecting("--test second_opinion"),
+    Step::long("cargo test --workspace").selecting("--test generated -- --ignored"),
+    Step::long("cargo xtask systems"),
+    Step::long("cargo xtask released"),
 ];
 
 /// These tests have short deadlines, so they run alone.
-const ALONE: &[Step] =
-    &[Step::long("test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features --lib")];
+const ALONE: &[Step] = &[Step::long(RIVALS).selecting("--lib")];
 
 /// The steps that use what [`BESIDE`] has built.
-const LAST: &[Step] = &[Step::new("xtask page").only(Length::Short), Step::long("xtask page").with("PAXOS_FULL", "1")];
+const LAST: &[Step] =
+    &[Step::new("cargo xtask page").only(Length::Short), Step::long("cargo xtask page").with("PAXOS_FULL", "1")];
 
 /// Imports the crates into programs outside this folder. This mostly uses one core, so it runs beside [`LAST`].
-const OUTSIDE: &[Step] = &[Step::long("test --package xtask --test outside -- --ignored")];
+const OUTSIDE: &[Step] = &[Step::long("cargo test --package xtask").selecting("--test outside -- --ignored")];
+
+const RIVALS: &str = "cargo test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features";

@@ -1,47 +1,60 @@
-//! One command of `cargo xtask ci`, and what it has cost.
+//! One command of `cargo xtask ci`, and how it is run.
 
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
-use std::{fmt, fs};
+use std::{env, fmt, fs, io, thread};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
+use tempfile::NamedTempFile;
 
-use super::{Length, cargo, without_package};
+use super::{Length, cargo, failed_tests::failed_tests, without_package};
 
+#[derive(Clone, Copy)]
 pub(super) struct Step {
-    /// The command without `cargo`. No argument contains a space.
-    arguments: &'static str,
+    /// The program and its arguments. No argument contains a space.
+    command: &'static str,
+    /// The options of `cargo test` that select test programs and their tests. They do not change how a crate is compiled.
+    tests: &'static str,
     /// A variable of the environment, and its value.
     variable: Option<(&'static str, &'static str)>,
     /// The only kind of run that has this step.
     only: Option<Length>,
+    /// Whether the run ends if this step fails.
+    pub(super) is_essential: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Priority {
-    Normal,
-    /// The output of the step is shown only in its error, so that it does not mix with that of the tests.
-    Lowest,
+pub(super) enum Lane {
+    /// The step prints its output as it runs.
+    Front,
+    /// The output is shown only after a failure, so that it does not mix with that of the step in front.
+    Beside,
+    /// The same, and the step gets a core only if no other step needs it.
+    Idle,
 }
 
-#[derive(Clone, Debug)]
-pub(super) struct Cost {
-    pub(super) what: String,
+/// A step that has run.
+pub(super) struct Ended {
+    pub(super) step: Step,
     pub(super) time: Duration,
     /// The processor time of the command and of its children. Unlike `time`, it hardly depends on other steps. Only Unix reports it.
     pub(super) processor: Option<Duration>,
+    /// For each failure, the command that repeats it.
+    pub(super) failures: Vec<String>,
+    /// The output of a failed step, if it was not printed yet.
+    pub(super) unseen: Option<String>,
 }
 
 impl Step {
     /// A step of each run.
-    pub(super) const fn new(arguments: &'static str) -> Self {
-        Self { arguments, variable: None, only: None }
+    pub(super) const fn new(command: &'static str) -> Self {
+        Self { command, tests: "", variable: None, only: None, is_essential: false }
     }
 
     /// A step of `--long`.
-    pub(super) const fn long(arguments: &'static str) -> Self {
-        Self::new(arguments).only(Length::Long)
+    pub(super) const fn long(command: &'static str) -> Self {
+        Self::new(command).only(Length::Long)
     }
 
     pub(super) const fn only(self, length: Length) -> Self {
@@ -52,44 +65,104 @@ impl Step {
         Self { variable: Some((name, value)), ..self }
     }
 
+    pub(super) const fn selecting(self, tests: &'static str) -> Self {
+        Self { tests, ..self }
+    }
+
+    pub(super) const fn essential(self) -> Self {
+        Self { is_essential: true, ..self }
+    }
+
     pub(super) fn is_in(&self, length: Length) -> bool {
         self.only.is_none_or(|only| only == length)
     }
 
-    pub(super) fn run(&self, root: &Path, priority: Priority) -> Result<Cost> {
+    pub(super) fn run(self, root: &Path, lane: Lane) -> Ended {
         println!("\n=== {self}");
-        let times = tempfile::NamedTempFile::new()?;
-        let mut command = if cfg!(unix) { measured_cargo(times.path(), priority) } else { cargo() };
-        command.args(self.arguments.split(' ')).env("PAXOS_TOOLS", "required").envs(self.variable).current_dir(root);
-
         let start = Instant::now();
-        let result = finish(&mut command, priority);
+        let (has_passed, output, processor) = self.execute(root, lane).unwrap_or_else(|error| {
+            println!("error: {error:#}");
+            (false, String::new(), None)
+        });
         let time = start.elapsed();
-        result.with_context(|| format!("`{self}` failed after {time:.1?}"))?;
-        println!("=== passed in {time:.1?}: {self}");
-        Ok(Cost { what: self.to_string(), time, processor: time_of_children(&fs::read_to_string(times)?) })
+        println!("=== {} after {time:.1?}: {self}", if has_passed { "passed" } else { "FAILED" });
+        let failures = if has_passed { Vec::new() } else { self.repetitions(&output) };
+        let unseen = (!has_passed && lane != Lane::Front).then_some(output);
+        Ended { step: self, time, processor, failures, unseen }
+    }
+
+    /// Returns whether the command has passed, its output, and its processor time.
+    fn execute(&self, root: &Path, lane: Lane) -> Result<(bool, String, Option<Duration>)> {
+        // A pipe would stay open for as long as a process lives that a failed test has left behind.
+        let (log, times) = (NamedTempFile::new()?, NamedTempFile::new()?);
+        let mut words = self.words();
+        let program = words.next().expect("a step has a program");
+        let mut command = if program == "cargo" { cargo() } else { Command::new(program) };
+        if cfg!(unix) {
+            command = measured(&command, times.path(), lane);
+        }
+        command.args(words).envs(shared_variables()).envs(self.variable).current_dir(root);
+        command.stdin(Stdio::null()).stdout(log.as_file().try_clone()?).stderr(log.as_file().try_clone()?);
+
+        let mut child = command.spawn().with_context(|| format!("{program} did not start"))?;
+        let mut unprinted = log.reopen()?;
+        let status = loop {
+            let status = child.try_wait()?;
+            if lane == Lane::Front {
+                io::copy(&mut unprinted, &mut io::stdout())?;
+            }
+            match status {
+                Some(status) => break status,
+                None => thread::sleep(Duration::from_millis(50)),
+            }
+        };
+        let output = String::from_utf8_lossy(&fs::read(&log)?).into_owned();
+        Ok((status.success(), output, time_of_children(&fs::read_to_string(times)?)))
+    }
+
+    /// A command for each test program that has failed in `output`, or else the command of this step.
+    ///
+    /// They select the same packages as this step, and have the same variables. Otherwise, cargo would compile the crates again.
+    fn repetitions(&self, output: &str) -> Vec<String> {
+        let shared: String = shared_variables().map(|(name, value)| format!("{name}={value} ")).collect();
+        let of_tests = failed_tests(output).into_iter().filter(|_| self.is_test());
+        let mut commands: Vec<_> =
+            of_tests.map(|tests| format!("{shared}{}{} {tests}", self.assignment(), self.command)).collect();
+        if commands.is_empty() {
+            commands.push(format!("{shared}{self}"));
+        }
+        commands
+    }
+
+    fn is_test(&self) -> bool {
+        self.command.split(' ').take(2).eq(["cargo", "test"]) && !self.command.contains("--no-run")
+    }
+
+    fn words(&self) -> impl Iterator<Item = &'static str> {
+        let go_on = self.is_test().then_some("--no-fail-fast");
+        self.command.split(' ').chain(go_on).chain(self.tests.split_whitespace())
+    }
+
+    fn assignment(&self) -> String {
+        self.variable.map_or_else(String::new, |(name, value)| format!("{name}=\"{value}\" "))
     }
 }
 
-/// Cargo inside a shell, which afterwards writes the output of its command `times` into a file.
-fn measured_cargo(file: &Path, priority: Priority) -> Command {
+/// The variables of all steps. With `PAXOS_TOOLS=required`, a missing tool fails a step. `.ci/run` sets the other one.
+pub(super) fn shared_variables() -> impl Iterator<Item = (&'static str, String)> {
+    let incremental = env::var("CARGO_INCREMENTAL").ok().map(|value| ("CARGO_INCREMENTAL", value));
+    incremental.into_iter().chain([("PAXOS_TOOLS", "required".to_owned())])
+}
+
+/// The program of `command` inside a shell, which afterwards writes the output of its command `times` into a file.
+fn measured(command: &Command, file: &Path, lane: Lane) -> Command {
     let mut shell = without_package(Command::new("sh"));
-    shell.args(["-c", r#""$@" && times > "$0""#]).arg(file);
-    if priority == Priority::Lowest {
+    shell.args(["-c", r#""$@"; code=$?; times > "$0"; exit $code"#]).arg(file);
+    if lane == Lane::Idle {
         shell.args(["nice", "-n", "19"]);
     }
-    shell.arg(cargo().get_program());
+    shell.arg(command.get_program());
     shell
-}
-
-fn finish(command: &mut Command, priority: Priority) -> Result<()> {
-    if priority == Priority::Lowest {
-        let output = command.output().context("it cannot be started")?;
-        ensure!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
-    } else {
-        ensure!(command.status().context("it cannot be started")?.success(), "see the messages above");
-    }
-    Ok(())
 }
 
 /// The second line of `times` has the time of the children in user mode and in the kernel, such as `1m2.5s 0m0.1s`.
@@ -105,17 +178,7 @@ fn time_of_children(times: &str) -> Option<Duration> {
 /// The command as a user types it.
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some((name, value)) = self.variable {
-            write!(f, "{name}=\"{value}\" ")?;
-        }
-        write!(f, "cargo {}", self.arguments)
-    }
-}
-
-impl fmt::Display for Cost {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let processor = self.processor.map_or("?".to_owned(), |time| time.as_secs().to_string());
-        write!(f, "{:>8}  {processor:>8}  {}", self.time.as_secs(), self.what)
+        write!(f, "{}{}", self.assignment(), self.words().collect::<Vec<_>>().join(" "))
     }
 }
 
@@ -125,15 +188,16 @@ mod tests {
 
     #[test]
     fn a_step_reads_as_it_is_typed() {
-        assert_eq!(Step::new("doc --open").with("FLAGS", "-D all").to_string(), "FLAGS=\"-D all\" cargo doc --open");
+        let step = Step::new("cargo doc --open").with("FLAGS", "-D all");
+        assert_eq!(step.to_string(), "FLAGS=\"-D all\" cargo doc --open");
+        assert_eq!(Step::new("cargo test").selecting("--lib").to_string(), "cargo test --no-fail-fast --lib");
     }
 
     #[test]
     fn a_step_in_the_background_fails_with_its_output() {
-        let run = |step: Step| step.run(Path::new("."), Priority::Lowest);
-        let error = run(Step::new("check").with("CARGO_TERM_COLOR", "pink")).unwrap_err();
-        assert!(format!("{error:#}").contains("pink`"), "{error:#}");
-        assert_eq!(run(Step::new("--version")).unwrap().processor.is_some(), cfg!(unix));
+        let ended = Step::new("cargo check").with("CARGO_TERM_COLOR", "pink").run(Path::new("."), Lane::Idle);
+        assert!(ended.unseen.as_ref().is_some_and(|output| output.contains("pink`")), "{:?}", ended.unseen);
+        assert_eq!((ended.failures.len(), ended.processor.is_some()), (1, cfg!(unix)));
     }
 
     #[test]
