@@ -27,7 +27,8 @@ use paxos::{
 use paxos_check::{Bounds, Limits, Verdict, check};
 use paxos_sim::{ChoiceOf, Diagram, Header, Invariant, Loopback, Script, Scriptable, Setting, World, write_path};
 
-fn main() {
+/// Runs the example.
+pub fn main() {
     println!("The real replica waits for its disk. Here, it crashes between the write and the sync:\n");
     careful_replica_forgets_nothing_it_said();
 

@@ -34,7 +34,8 @@ use paxos_sim::{ChoiceOf, Diagram, Disk, Invariant, Loopback, Setting, World};
 use rules::{Rule, Rules};
 use toy::Toy;
 
-fn main() {
+/// Runs the example.
+pub fn main() {
     let drawn = std::env::args().nth(1).map_or(Some(0), |repairs| repairs.parse().ok());
     let drawn = drawn.filter(|repairs| *repairs < Rule::ALL.len()).expect("invalid number of repairs: expected 0 to 5");
     println!("After {drawn} repairs, this is the shortest run in which two values are chosen:\n");

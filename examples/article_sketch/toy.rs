@@ -14,7 +14,7 @@ use paxos::{
     quorums::Quorums,
 };
 
-use crate::rules::{Rule, Rules};
+use super::rules::{Rule, Rules};
 
 type Effect = Effects<Message<char>, Record<char>, Infallible, Output<char>>;
 

@@ -123,6 +123,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Both, "paxos-proof", "basic small"),
     (Both, "paxos-cluster-tests", "quick node"),
     (Both, "examples", ANYTHING),
+    (Both, "searches", "protocols check sim"),
     // An example of a program outside this project that needs only one role.
     (Both, "import_one_role", "acceptor"),
     // And one that needs a whole node.

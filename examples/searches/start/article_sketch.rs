@@ -1,0 +1,5 @@
+//! Starts `examples/article_sketch`.
+
+fn main() {
+    searches::article_sketch::main();
+}
