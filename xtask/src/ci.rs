@@ -88,19 +88,14 @@ fn ends_the_run(ended: &Ended) -> bool {
     ended.step.is_essential && !ended.failures.is_empty()
 }
 
-/// The output that failed steps have not printed, the cost of each step, and the list of failures.
+/// The cost of each step, and the list of failures.
 fn summary(ended: &[Ended], time: Duration) -> String {
-    let mut text = String::new();
-    for Ended { step, unseen, .. } in ended {
-        text.extend(unseen.iter().map(|output| format!("\n=== the output of {step}\n{output}")));
-    }
-
     let row = |time: Duration, processor: Option<Duration>, what: &str| {
         let processor = processor.map_or("?".to_owned(), |time| time.as_secs().to_string());
         format!("{:>8}  {processor:>9}  {what}\n", time.as_secs())
     };
-    text += "\n seconds  processor  step\n";
-    for Ended { step, time, processor, failures, .. } in ended {
+    let mut text = String::from("\n seconds  processor  step\n");
+    for Ended { step, time, processor, failures } in ended {
         text += &row(*time, *processor, &format!("{}{step}", if failures.is_empty() { "" } else { "FAILED: " }));
     }
     text += &row(time, ended.iter().map(|it| it.processor).sum(), "in all");

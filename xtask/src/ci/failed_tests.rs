@@ -1,19 +1,23 @@
 //! Finds the failed tests in the output of `cargo test`. This output never decides whether a step has passed.
 
-/// For each test program that has failed, the options of `cargo test` that select it and its failed tests.
-pub(super) fn failed_tests(output: &str) -> Vec<String> {
-    let (mut selections, mut names, mut is_list) = (Vec::new(), Vec::new(), false);
+/// For each test program that has failed, the options of `cargo test` that select it and its failed tests. `filter` has the
+/// options with which the programs have run, such as `--ignored`.
+pub(super) fn failed_tests(output: &str, filter: &str) -> Vec<String> {
+    let (mut selections, mut names, mut list) = (Vec::new(), Vec::new(), Vec::new());
     for line in output.lines() {
-        // The last list of a program has the names. An earlier one can be the output of a test.
-        if line == "failures:" {
-            (names, is_list) = (Vec::new(), true);
-        } else if let Some(name) = line.strip_prefix("    ").filter(|_| is_list) {
-            names.push(name);
-        } else {
-            is_list = false;
+        // The names stand in a list directly above a result. The doc tests of a crate can have two results.
+        if let Some(name) = line.strip_prefix("    ") {
+            list.push(name);
+        } else if line.starts_with("test result: FAILED") {
+            names.append(&mut list);
+        } else if !line.is_empty() {
+            list.clear();
         }
         if let Some(target) = target_in(line) {
-            selections.push(selection(target, &names));
+            let selection = selection(target, filter, &names);
+            if !selections.contains(&selection) {
+                selections.push(selection);
+            }
             names.clear();
         }
     }
@@ -30,16 +34,16 @@ fn target_in(line: &str) -> Option<&str> {
     }
 }
 
-/// A program that has crashed names no test, so all of its tests are selected.
-fn selection(target: &str, names: &[&str]) -> String {
-    if names.is_empty() {
-        return target.to_owned();
-    }
+/// A program that has crashed names no test, so all of its tests run again.
+fn selection(target: &str, filter: &str, names: &[&str]) -> String {
+    let mut options: Vec<&str> = filter.split_whitespace().collect();
     if target == "--doc" {
         // Such a name is `FILE - ITEM (line N)`, and rustdoc would split it at its spaces.
-        let mut files: Vec<_> = names.iter().filter_map(|name| name.split(' ').next()).collect();
-        files.dedup();
-        return format!("{target} -- {}", files.join(" "));
+        options.extend(names.iter().filter_map(|name| name.split(' ').next()));
+        options.dedup();
+    } else if !names.is_empty() {
+        options.push("--exact");
+        options.extend(names);
     }
-    format!("{target} -- --include-ignored --exact {}", names.join(" "))
+    if options.is_empty() { target.to_owned() } else { format!("{target} -- {}", options.join(" ")) }
 }

@@ -42,8 +42,6 @@ pub(super) struct Ended {
     pub(super) processor: Option<Duration>,
     /// For each failure, the command that repeats it.
     pub(super) failures: Vec<String>,
-    /// The output of a failed step, if it was not printed yet.
-    pub(super) unseen: Option<String>,
 }
 
 impl Step {
@@ -85,10 +83,12 @@ impl Step {
             (false, String::new(), None)
         });
         let time = start.elapsed();
+        if !has_passed && lane != Lane::Front {
+            println!("\n=== the output of {self}\n{output}");
+        }
         println!("=== {} after {time:.1?}: {self}", if has_passed { "passed" } else { "FAILED" });
         let failures = if has_passed { Vec::new() } else { self.repetitions(&output) };
-        let unseen = (!has_passed && lane != Lane::Front).then_some(output);
-        Ended { step: self, time, processor, failures, unseen }
+        Ended { step: self, time, processor, failures }
     }
 
     /// Returns whether the command has passed, its output, and its processor time.
@@ -125,9 +125,9 @@ impl Step {
     /// They select the same packages as this step, and have the same variables. Otherwise, cargo would compile the crates again.
     fn repetitions(&self, output: &str) -> Vec<String> {
         let shared: String = shared_variables().map(|(name, value)| format!("{name}={value} ")).collect();
-        let of_tests = failed_tests(output).into_iter().filter(|_| self.is_test());
-        let mut commands: Vec<_> =
-            of_tests.map(|tests| format!("{shared}{}{} {tests}", self.assignment(), self.command)).collect();
+        let filter = self.tests.split_once("-- ").map_or("", |(_, filter)| filter);
+        let of_tests = failed_tests(output, filter).into_iter().filter(|_| self.is_test());
+        let mut commands: Vec<_> = of_tests.map(|tests| format!("{shared}{} {tests}", self.selecting(""))).collect();
         if commands.is_empty() {
             commands.push(format!("{shared}{self}"));
         }
@@ -141,10 +141,6 @@ impl Step {
     fn words(&self) -> impl Iterator<Item = &'static str> {
         let go_on = self.is_test().then_some("--no-fail-fast");
         self.command.split(' ').chain(go_on).chain(self.tests.split_whitespace())
-    }
-
-    fn assignment(&self) -> String {
-        self.variable.map_or_else(String::new, |(name, value)| format!("{name}=\"{value}\" "))
     }
 }
 
@@ -178,7 +174,10 @@ fn time_of_children(times: &str) -> Option<Duration> {
 /// The command as a user types it.
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", self.assignment(), self.words().collect::<Vec<_>>().join(" "))
+        if let Some((name, value)) = self.variable {
+            write!(f, "{name}=\"{value}\" ")?;
+        }
+        f.write_str(&self.words().collect::<Vec<_>>().join(" "))
     }
 }
 
@@ -195,9 +194,10 @@ mod tests {
 
     #[test]
     fn a_step_in_the_background_fails_with_its_output() {
-        let ended = Step::new("cargo check").with("CARGO_TERM_COLOR", "pink").run(Path::new("."), Lane::Idle);
-        assert!(ended.unseen.as_ref().is_some_and(|output| output.contains("pink`")), "{:?}", ended.unseen);
-        assert_eq!((ended.failures.len(), ended.processor.is_some()), (1, cfg!(unix)));
+        let step = Step::new("cargo check").with("CARGO_TERM_COLOR", "pink");
+        let (has_passed, output, processor) = step.execute(Path::new("."), Lane::Idle).unwrap();
+        assert!(!has_passed && output.contains("pink`"), "{output}");
+        assert_eq!(processor.is_some(), cfg!(unix));
     }
 
     #[test]

@@ -13,7 +13,7 @@ fn workspace(files: &[(&str, &str, &str)]) -> TempDir {
     for (name, file, text) in files {
         let folder = root.path().join("crates").join(name);
         fs::create_dir_all(folder.join(file).parent().unwrap()).unwrap();
-        fs::write(folder.join("Cargo.toml"), format!("[package]\nname = '{name}'\nedition = '2021'")).unwrap();
+        fs::write(folder.join("Cargo.toml"), format!("[package]\nname = '{name}'\nedition = '2024'")).unwrap();
         fs::write(folder.join(file), text).unwrap();
     }
     root
@@ -28,6 +28,7 @@ const STEPS: &[Step] = &[
     step("cargo no-such-command"),
     step("cargo test --workspace --no-run").essential(),
     step("cargo test --workspace"),
+    step("cargo test --workspace").selecting("--test long -- --ignored"),
     step("cargo --version"),
 ];
 
@@ -41,14 +42,18 @@ fn one_run_names_each_failure_with_a_command_that_reuses_the_build() {
     let root = workspace(&[
         ("one", "src/lib.rs", "#[test] fn a() { panic!(\"\\nfailures:\\n    x\") } #[test] fn a_good() {}"),
         ("one", "tests/crashes.rs", "#[test] fn b() { std::process::abort() }"),
-        ("two", "src/lib.rs", "//! ```\n//! panic!()\n//! ```"),
+        ("one", "tests/long.rs", "#[test] #[ignore] fn e() { std::process::abort() }"),
+        ("two", "src/lib.rs", "//! ```\n//! panic!()\n//! ```\nmod other;"),
+        ("two", "src/other.rs", "//! ```compile_fail\n//! ```"),
         ("two", "tests/fails.rs", "#[test] fn c() { panic!() } mod m { #[test] fn d() { panic!() } }"),
     ]);
     let ended = run_in(&root);
-    assert_eq!(ended.iter().map(|it| it.failures.len()).collect::<Vec<_>>(), [1, 0, 4, 0]);
+    assert_eq!(ended.iter().map(|it| it.failures.len()).collect::<Vec<_>>(), [1, 0, 4, 1, 0]);
     let report = summary(&ended, Duration::ZERO);
-    assert!(report.contains("2 of 4 steps have failed") && report.contains("cargo no-such-command\n"), "{report}");
-    for (command, result) in ended[2].failures.iter().zip(["0 passed; 1 failed", "SIGABRT", "2 failed", "1 failed"]) {
+    assert!(report.contains("3 of 5 steps have failed") && report.contains("cargo no-such-command\n"), "{report}");
+    assert!(report.contains("--doc -- crates/two/src/lib.rs crates/two/src/other.rs\n"), "{report}");
+    let results = ["0 passed; 1 failed", "SIGABRT", "2 failed", "1 failed", "SIGABRT"];
+    for (command, result) in ended[2..].iter().flat_map(|it| &it.failures).zip(results) {
         assert!(report.contains(command) && command.contains("cargo test --workspace --"), "{report}");
         let again = Command::new("sh").args(["-c", command]).current_dir(&root).output().unwrap();
         let said = String::from_utf8_lossy(&[again.stdout, again.stderr].concat()).into_owned();
