@@ -18,11 +18,12 @@ pub(crate) fn early_returns(files: &[TextFile]) -> Vec<Failure> {
             } else if code == "}" && test == Some(indentation) {
                 test = None;
             } else if test.is_some_and(|test| test + 4 == indentation) {
-                let is_let_else =
-                    ["let ", "}", ")"].iter().any(|start| code.starts_with(start)) && code.contains("else {");
-                is_condition = code.starts_with("if ") || code.starts_with("match ") || is_let_else;
+                let goes_on = code.starts_with(['{', '}', ')']);
+                let is_let_else = (goes_on || code.starts_with("let ")) && code.contains("else {");
+                is_condition =
+                    code.starts_with("if ") || code.starts_with("match ") || is_let_else || goes_on && is_condition;
             }
-            if test.is_some_and(|test| indentation <= test + 8) && is_condition && names(code, "return") {
+            if test.is_some() && is_condition && names(code, "return") {
                 let repair = "this test can say \"ok\" without running: give it `#[needs]` or `#[ignore = \"long\"]`";
                 failures.push(Failure::new(format!("{}:{}", file.path, index + 1), repair));
             }

@@ -231,6 +231,8 @@ fn a_test_that_returns_early_fails() {
     let check = |body| skipped::early_returns(&[file("a.rs", &format!("#[test]\nfn a() {{\n{body}\n}}\n"))]);
     expect(check("    if is_short() {\n        return;\n    }"), &["a.rs:4: "]);
     expect(check("    let Ok(b) = var(\"B\") else { return };"), &["a.rs:3: "]);
+    expect(check("    if b\n    {\n        c();\n    } else if d {\n        return;\n    }"), &["a.rs:7: "]);
+    expect(check("    match b {\n        0 => {\n            return;\n        }\n    }"), &["a.rs:5: "]);
     expect(check("    let watch = |b| {\n        let Some(b) = b else { return };\n    };"), &[]);
     expect(check("}\nfn other() {\n    if b {\n        return;\n    }"), &[]);
 }

@@ -81,7 +81,6 @@ fn a_setting_has_an_effect_or_the_row_says_that_it_has_none() {
 
 /// A new setting needs a line in `CHANGES`.
 #[test]
-#[ignore = "long"]
 fn every_setting_is_tried() {
     let mut names: Vec<String> = SHORT_NAMES.iter().map(|(name, ..)| (*name).to_owned()).collect();
     for (name, value) in serde_json::to_value(Setting::default()).unwrap().as_object().unwrap() {

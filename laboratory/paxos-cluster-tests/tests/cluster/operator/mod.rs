@@ -40,9 +40,14 @@ fn run_seeds(parity: u64) {
     });
     let budget = if env::var_os("PAXOS_FULL").is_some() { BUDGET } else { BUDGET / 5 };
     let end = given.is_none().then(|| Instant::now() + budget);
-    let seeds = given.unwrap_or(0..2).filter(|seed| seed % 2 == parity);
-    let failed = seeds.filter(|seed| catch_unwind(|| run(*seed, end)).is_err());
-    let repeat = |seed| format!("\n  {SEEDS}={seed} cargo test -p paxos-cluster-tests generated_sequences");
+    let seeds: Vec<u64> = given.unwrap_or(0..2).filter(|seed| seed % 2 == parity).collect();
+    assert!(
+        !seeds.is_empty(),
+        "{SEEDS} has no seed for this test: even seeds are for Multi-Paxos, and odd ones for Raft"
+    );
+    let failed = seeds.into_iter().filter(|seed| catch_unwind(|| run(*seed, end)).is_err());
+    let test = if parity == 0 { "generated_sequences_with_multi_paxos" } else { "generated_sequences_with_raft" };
+    let repeat = |seed| format!("\n  {SEEDS}={seed} cargo test --workspace --test cluster {test}");
     let failed: String = failed.map(repeat).collect();
     assert!(failed.is_empty(), "to repeat the seeds that have failed:{failed}");
 }
