@@ -25,7 +25,12 @@ jobs:
       - run: git config --global --add safe.directory '*'
       # It keeps the downloaded packages and their builds. The project's own crates are built again in each run.
       - uses: Swatinem/rust-cache@v2
-        with: { cache-on-failure: true, workspaces: ". -> target" }
+        with: { cache-on-failure: true }
+      # The step above leaves out the installed tools. This one saves them first, because it comes later.
+      - uses: actions/cache@v4
+        with:
+          path: target/tools
+          key: tools-${{ github.event_name }}-${{ hashFiles('xtask/src/book.rs', 'xtask/src/page.rs', 'xtask/src/released.rs') }}
       - run: .ci/run ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--long' || '' }}
   other-systems:
     strategy:
