@@ -20,7 +20,7 @@ pub(crate) use threads::on_threads;
 
 use std::{
     collections::BTreeMap,
-    ops::{Add as _, Sub as _},
+    ops::Add as _,
     sync::mpsc::{Receiver, channel},
     thread::{self, JoinHandle},
     time::{Duration, Instant},
@@ -307,6 +307,11 @@ impl Runner for Live<'_> {
     fn measured(&mut self) -> Result<Did, String> {
         let asking = self.work().zip(self.worked).map(|(after, before)| after - before);
         let answered = std::mem::take(&mut self.answered);
+        let before = self.before.take(); // a measurement that becomes due from now on is too late
+        // On a busy machine, the first count can still run. It must not see more work than the second one.
+        while before.as_ref().is_some_and(|counting| !counting.is_finished()) {
+            self.turn(self.now() + MILLISECOND);
+        }
         let after = self.count();
         while !after.is_finished() {
             self.turn(self.now() + MILLISECOND);
@@ -314,10 +319,11 @@ impl Runner for Live<'_> {
         let result = |counting: JoinHandle<_>| counting.join().expect("counting does not panic");
         // If the clients finished all operations before the measurement was due to begin, count the work of the whole
         // run.
-        let before = self.before.take().map_or_else(|| Ok(vec![NOTHING; self.nodes.len()]), result)?;
+        let before = before.map_or_else(|| Ok(vec![NOTHING; self.nodes.len()]), result)?;
         let did = |((after, before), node): ((Traffic, Traffic), NodeId)| Traffic {
             answers: answered.get(&node).copied().unwrap_or(0),
-            ..combined(&after, &before, u64::sub)
+            // The processor time of a process can fall, because it leaves out the threads that have ended.
+            ..combined(&after, &before, u64::saturating_sub)
         };
         let traffic = result(after)?.into_iter().zip(before).zip(self.nodes.iter()).map(did).collect();
         Ok(Did { traffic, asking, ..Did::default() })

@@ -23,9 +23,9 @@ fn run(place: &Path, name: &str, setting: &Setting) -> Outcome {
 
 #[test]
 fn the_work_of_processes_is_counted() {
-    let workload = Workload { arrivals: Arrivals::Poisson(200.0), clients: 20, reads: 50.0, ..Workload::default() };
-    // At the end, a run waits for eight times the patience. A busy machine needs this time for the queued operations.
-    let setting = Setting { workload, ..Setting::default() }.with_all("timing.patience=10s").expect("a setting");
+    let workload = Workload { arrivals: Arrivals::Counted(200), clients: 20, reads: 50.0, ..Workload::default() };
+    // This run waits for its last answer. Its warm-up never ends, so all its work counts. Neither depends on the speed of the machine.
+    let setting = Setting { workload, warm_up: 3_600_000 * MILLISECOND, ..Setting::default() };
     let check = |name: &str| {
         let place = tempfile::tempdir().expect("a directory");
         let outcome = run(place.path(), name, &setting);
@@ -33,8 +33,7 @@ fn the_work_of_processes_is_counted() {
         let counted: [fn(&Traffic) -> u64; 5] =
             [Traffic::messages, Traffic::bytes, |node| node.syncs, |node| node.written, |node| node.answers];
         assert!(counted.iter().all(|of| 0 < sum(*of)), "{name}: {:?}", outcome.did.traffic);
-        assert!(outcome.measured_operations().next().is_some(), "{name}");
-        assert!(outcome.measured_operations().all(|operation| operation.answered.is_some()), "{name}");
+        assert!(outcome.operations[..200].iter().all(|operation| operation.answered.is_some()), "{name}");
     };
     // A cluster uses the processor only for a small part of the time, so four clusters run at the same time.
     let names: Vec<_> = contenders().iter().filter(|it| it.cluster.is_some()).map(|it| it.name).collect();
