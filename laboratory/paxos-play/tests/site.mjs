@@ -38,7 +38,8 @@ before(async () => {
 
 after(async () => {
   await browser.stop();
-  server.close().closeAllConnections();
+  server.close();
+  server.closeAllConnections();
 });
 
 /** The value of an expression, or `undefined`. While the browser changes to another page, it can fail to answer at all.
