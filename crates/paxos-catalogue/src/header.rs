@@ -81,10 +81,10 @@ pub fn options_for(protocol: &str, tuning: Tuning) -> impl Iterator<Item = (Stri
 /// The switches that the processes of a protocol have.
 fn switches(protocol: &str) -> &'static [&'static str] {
     match protocol {
-        "multi" => &["receipts", "short_waits", "measured"],
-        "kv" => &["receipts", "short_waits", "measured", "shrinking"],
-        "raft" => &["receipts", "early_answers", "short_waits"],
-        "kv-raft" => &["receipts", "early_answers", "short_waits", "measured", "shrinking"],
+        "multi" => &["receipts", "short_waits", "measured", "catch_up_first"],
+        "kv" => &["receipts", "short_waits", "measured", "shrinking", "catch_up_first"],
+        "raft" => &["receipts", "early_answers", "short_waits", "catch_up_first"],
+        "kv-raft" => &["receipts", "early_answers", "short_waits", "measured", "shrinking", "catch_up_first"],
         "kv-basic" | "kv-fast" => &["short_waits", "shrinking"],
         "epaxos" | "kv-epaxos" => &["short_waits"],
         _ => &[],

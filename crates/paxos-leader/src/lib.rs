@@ -7,6 +7,7 @@
 //! - [`Reads`] handles reads that are not in the log. A leader may answer them after a quorum has confirmed that it
 //!   still leads. With leases, one confirmation is valid for a limited time.
 //! - [`Receipts`] tell a lost message from one that still waits for a full link.
+//! - [`Handover`] lets a leader serve until its successor has caught up.
 //! - [`step_together`] finds the commands that a leader can propose with one message.
 //! - [`Options`] contains the settings of a log.
 //!
@@ -46,6 +47,7 @@ extern crate alloc;
 
 mod detector;
 mod driver;
+mod handover;
 mod lease;
 mod overlap;
 mod reads;
@@ -55,6 +57,7 @@ mod together;
 
 pub use detector::Detector;
 pub use driver::{Driver, Io};
+pub use handover::Handover;
 pub use paxos_messages as messages;
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;

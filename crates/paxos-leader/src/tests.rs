@@ -1,12 +1,15 @@
-//! Unit tests of the detector and of the reads.
+//! Unit tests of the detector, the reads and the handover.
 
 use alloc::vec::Vec;
 
-use paxos_messages::multi::{Output, Refusal, Timer};
+use paxos_messages::{
+    Slot,
+    multi::{Output, Refusal, Timer},
+};
 use paxos_process::{NodeId, NodeSet, TimerOp};
 use paxos_quorums::Quorums;
 
-use crate::{Detector, Reads};
+use crate::{Detector, Handover, Reads};
 
 type Effects = paxos_messages::multi::Effects<u64>;
 
@@ -224,4 +227,14 @@ fn a_read_waits_for_answers_to_a_later_heartbeat() {
         let given_up = (answered..next).map(|read| Output::Unreadable { read, why });
         assert!(out.outputs.iter().skip(answered as usize).cloned().eq(given_up));
     }
+}
+
+#[test]
+fn a_repeated_request_keeps_the_goal_of_a_handover_and_a_timeout_moves_it() {
+    let (successor, mut handover) = (NodeId(2), Handover::new(true));
+    assert!(handover.request(successor, Slot(5)) && !handover.request(successor, Slot(7)));
+    let mut after_timeout = handover;
+    after_timeout.on_election_timeout(Slot(9));
+    assert_eq!([4, 5, 5].map(|slot| handover.answer(successor, Slot(slot))), [false, true, false]);
+    assert_eq!([8, 9].map(|slot| after_timeout.answer(successor, Slot(slot))), [false, true]);
 }

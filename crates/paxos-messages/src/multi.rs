@@ -326,11 +326,11 @@ pub enum Request<V> {
     ///
     /// A leader ignores this request. So does a node that does not vote, and with leases a follower that receives heartbeats.
     Campaign,
-    /// Hand over the leadership to the node with this ID. In Multi-Paxos, the leader stops at once, and the other node
-    /// starts an election. In Raft, the leader first makes sure that the other node has the whole log.
+    /// Hand over the leadership to this voter. Only a leader handles the request, and no output answers it.
     ///
-    /// The request is ignored unless this node leads, and the other one is a voter that has answered lately and needs no snapshot.
-    /// Clients wait until it has caught up, so name a node that is not far behind.
+    /// A `shipped` replica goes on serving until the other node has caught up, and drops the request after two election timeouts. So
+    /// repeat it until [`Output::Follows`]. Without [`catch_up_first`](crate::Tuning::catch_up_first), clients wait while the other
+    /// node catches up: name a node that is not far behind, and do not repeat the request.
     Transfer(NodeId),
 }
 // ANCHOR_END: request

@@ -13,21 +13,35 @@ pub struct Tuning {
     pub early_answers: bool,
     /// A read does not wait for the confirmation of earlier reads. Egalitarian Paxos soon asks again for a missed command.
     pub short_waits: bool,
-    /// A process does not guess from the number of slots whether a node lags too much for a transfer or a change of members.
-    /// The caller decides this. A real node measures the lag in time.
+    /// A process does not guess from the number of slots whether a node lags too much for a change of members. The caller decides
+    /// this. A real node measures the lag in time. Without `catch_up_first`, the caller also decides it for a transfer.
     pub measured: bool,
     /// A store makes a snapshot when its state has shrunk by a quarter, and finishes it also without further writes.
     pub shrinking: bool,
+    /// After a request for a transfer, a leader goes on serving until its successor has caught up.
+    pub catch_up_first: bool,
 }
 
 impl Tuning {
     /// No improvement, as after `new`. This never changes.
-    pub const NONE: Self =
-        Self { receipts: false, early_answers: false, short_waits: false, measured: false, shrinking: false };
+    pub const NONE: Self = Self {
+        receipts: false,
+        early_answers: false,
+        short_waits: false,
+        measured: false,
+        shrinking: false,
+        catch_up_first: false,
+    };
 
     /// What a real node turns on. A later version can add to it.
-    pub const SHIPPED: Self =
-        Self { receipts: true, early_answers: true, short_waits: true, measured: true, shrinking: true };
+    pub const SHIPPED: Self = Self {
+        receipts: true,
+        early_answers: true,
+        short_waits: true,
+        measured: true,
+        shrinking: true,
+        catch_up_first: true,
+    };
 
     /// Turns on the switches with these [names](Self::names). Ignores other names.
     #[must_use]
@@ -44,14 +58,15 @@ impl Tuning {
         self.switches().map(|(name, is_on)| is_on.then_some(name)).into_iter().flatten()
     }
 
-    const fn switches(&mut self) -> [(&'static str, &mut bool); 5] {
-        let Self { receipts, early_answers, short_waits, measured, shrinking } = self;
+    const fn switches(&mut self) -> [(&'static str, &mut bool); 6] {
+        let Self { receipts, early_answers, short_waits, measured, shrinking, catch_up_first } = self;
         [
             ("receipts", receipts),
             ("early_answers", early_answers),
             ("short_waits", short_waits),
             ("measured", measured),
             ("shrinking", shrinking),
+            ("catch_up_first", catch_up_first),
         ]
     }
 }

@@ -162,6 +162,9 @@ impl<V: Value> Replica<V> {
             }
             self.confirm_reads(from, round, out);
             self.complete_change(out);
+            if self.handover.answer(from, learned) {
+                self.hand_over(from, out);
+            }
         }
     }
 }
@@ -171,6 +174,7 @@ impl<V: Value> Replica<V> {
     /// The election timer of the leader has fired. The leader makes room for another one if no quorum answers it, or if
     /// it waits for values that no running node sends.
     pub(crate) fn step_down_if_stuck(&mut self, out: &mut Effects<V>) {
+        self.handover.on_election_timeout(self.learner.learned());
         let lacks_values = !self.serves && !self.progress.has_progressed(self.learner.progress());
         if !self.detector.has_quorum(out) || lacks_values {
             self.step_down(out);
@@ -189,25 +193,38 @@ impl<V: Value> Replica<V> {
     pub(crate) fn follow_if_stopped(&mut self, out: &mut Effects<V>) {
         if self.proposer.leads().is_none() && self.detector.leader() == Some(self.id) {
             self.detector.deposed(out);
+            self.handover.cancel();
             self.serves = false;
             self.reads.give_up(None, out);
             out.emit(Output::Follows { leader: None });
         }
     }
 
-    // ANCHOR: transfer
-    /// Asks `node` to become the leader, if it is running and can get its missing slots from the log. This leader stops
-    /// proposing at the same time, because the new leader could replace the later proposals of this one.
+    /// The application asks this leader to hand over to `node`. With [`Handover`](paxos_leader::Handover), it waits for the answers
+    /// of `node` to its heartbeats. Otherwise it decides at once.
     pub(crate) fn on_transfer(&mut self, node: NodeId, out: &mut Effects<V>) {
-        let is_voter = self.proposer.voters().first.members().contains(node);
-        let lacks = self.learner.learned().0.saturating_sub(self.progress.of(node).0);
-        let near = lacks <= self.options.window.max(self.options.retain.min(self.near.slots()));
-        if self.proposer.leads().is_some() && is_voter && self.detector.is_alive(node) && near {
+        if !self.handover.is_on() {
+            if self.seems_near(node) {
+                self.hand_over(node, out);
+            }
+        } else if self.may_hand_over(node) && self.handover.request(node, self.learner.learned()) {
+            self.send_heartbeat(self.others(), out);
+        }
+    }
+
+    /// Asks `node` to become the leader. This leader stops proposing at the same time, because the new leader could replace the
+    /// later proposals of this one.
+    fn hand_over(&mut self, node: NodeId, out: &mut Effects<V>) {
+        if self.may_hand_over(node) {
             out.send(NodeSet::only(node), Message::Campaign);
             self.step_down(out);
         }
     }
-    // ANCHOR_END: transfer
+
+    /// Whether this node leads, and `node` is another voter.
+    fn may_hand_over(&self, node: NodeId) -> bool {
+        self.proposer.leads().is_some() && self.proposer.voters().first.members().without(self.id).contains(node)
+    }
 
     /// Only the current leader may hand over its role. The message is useless after another node was elected.
     pub(crate) fn on_campaign(&mut self, from: NodeId, out: &mut Effects<V>) {

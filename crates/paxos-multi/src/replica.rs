@@ -11,7 +11,7 @@ pub(crate) mod thrifty;
 use alloc::vec::Vec;
 
 use paxos_acceptor::multi::Acceptor;
-use paxos_leader::{Detector, Reads, step_together};
+use paxos_leader::{Detector, Handover, Reads, step_together};
 use paxos_learner::multi::Learner;
 use paxos_messages::{
     Ballot, Slot,
@@ -56,6 +56,8 @@ pub struct Replica<V> {
     pub(crate) in_flight: repeats::InFlight,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) near: near::Near,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) handover: Handover,
 }
 
 impl<V: Value> Replica<V> {
@@ -85,6 +87,7 @@ impl<V: Value> Replica<V> {
             serves: false,
             unanswered: leases::Unanswered::NONE,
             in_flight: repeats::InFlight::NONE,
+            handover: Handover::new(false),
         }
     }
 

@@ -1,5 +1,6 @@
 //! The switches of a replica, as one value.
 
+use paxos_leader::Handover;
 use paxos_messages::{Tunable, Tuning};
 use paxos_process::{NodeId, Value};
 use paxos_quorums::Quorums;
@@ -9,6 +10,7 @@ use crate::{Options, Replica, replica::near::Near};
 impl<V: Value> Tunable for Replica<V> {
     fn tuned(mut self, tuning: Tuning) -> Self {
         self.near = if tuning.measured { Near::Measured } else { Near::Guessed };
+        self.handover = Handover::new(tuning.catch_up_first);
         self.with_receipts(tuning.receipts).with_overlapping_reads(tuning.short_waits)
     }
 }
@@ -28,6 +30,7 @@ impl<V: Value> Replica<V> {
         tuning.receipts = self.has_receipts();
         tuning.short_waits = self.has_overlapping_reads();
         tuning.measured = self.near == Near::Measured;
+        tuning.catch_up_first = self.handover.is_on();
         tuning
     }
 }

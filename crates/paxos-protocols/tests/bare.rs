@@ -1,7 +1,7 @@
 //! What `docs/src/bare-replica.md` promises, for Multi-Paxos and Raft on a `Driver`.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, VecDeque},
     panic::{AssertUnwindSafe, catch_unwind},
     time::Duration,
 };
@@ -10,7 +10,7 @@ use paxos_protocols::{
     leader::{Driver, Io},
     messages::{
         Slot,
-        multi::{Output, PART, Request, Timer},
+        multi::{Entry, Output, PART, Request, Timer},
     },
     multi,
     process::{Effects, Event, NodeId, NodeSet, Process},
@@ -22,6 +22,8 @@ const MS: Duration = Duration::from_millis(1);
 const N1: NodeId = NodeId(1);
 const N2: NodeId = NodeId(2);
 const N3: NodeId = NodeId(3);
+/// The longest election timeout and a few round trips, in milliseconds.
+const ELECTION: u32 = 420;
 
 /// The options of a replica in these tests.
 #[derive(Clone, Copy, Default)]
@@ -62,6 +64,11 @@ macro_rules! test_log {
             each_command_of_a_tick_has_its_own_message_and_record
             no_vote_leaves_after_a_failed_sync
             a_restart_delivers_the_snapshot_and_all_later_slots_again
+            a_handover_to_a_node_that_is_behind_does_not_stop_the_log
+            one_request_hands_over_to_a_node_that_keeps_up
+            a_successor_that_fails_costs_at_most_one_election
+            a_request_to_hand_over_ends_after_two_timeouts_or_with_the_lead
+            repeated_requests_prolong_no_pause
             the_replay_of_a_checkpoint_before_the_append_names_its_cause
         );
     };
@@ -100,6 +107,16 @@ struct Cluster<P: Log> {
     with: With,
     running: BTreeMap<NodeId, Driver<P>>,
     machines: BTreeMap<NodeId, Machine<P>>,
+    to_n3: Link<P>,
+}
+
+/// A link that keeps the order of its messages, and is busy for a while after each command.
+struct Link<P: Log> {
+    per_command: Duration,
+    /// The names of the messages that never arrive.
+    loses: &'static [&'static str],
+    free_at: Duration,
+    queue: VecDeque<(NodeId, P::Message)>,
 }
 
 impl<P: Log> Cluster<P> {
@@ -107,7 +124,8 @@ impl<P: Log> Cluster<P> {
     fn new(with: With) -> Self {
         let machine = |id| (id, Machine { records: Vec::new(), outbox: Vec::new(), is_broken: false });
         let machines = [N1, N2, N3].map(machine).into();
-        let mut cluster = Self { now: Duration::ZERO, with, running: BTreeMap::new(), machines };
+        let to_n3 = Link { per_command: Duration::ZERO, loses: &[], free_at: Duration::ZERO, queue: VecDeque::new() };
+        let mut cluster = Self { now: Duration::ZERO, with, running: BTreeMap::new(), machines, to_n3 };
         [N1, N2, N3].into_iter().for_each(|id| cluster.start(id, false));
         cluster.node(N1).request(Request::Campaign);
         assert_eq!(leaders(&cluster.run(600)), [N1]);
@@ -130,8 +148,24 @@ impl<P: Log> Cluster<P> {
     fn deliver(&mut self) {
         for (from, machine) in &mut self.machines {
             for (to, message) in machine.outbox.drain(..) {
-                self.running.entry(to).and_modify(|node| node.receive(*from, message));
+                match self.running.get_mut(&to) {
+                    Some(_) if to == N3 => self.to_n3.queue.push_back((*from, message)),
+                    Some(node) => node.receive(*from, message),
+                    None => {}
+                }
             }
+        }
+        while self.to_n3.free_at <= self.now
+            && let Some((from, message)) = self.to_n3.queue.pop_front()
+        {
+            let text = format!("{message:?}");
+            if self.to_n3.loses.iter().any(|name| text.starts_with(name)) {
+                continue;
+            }
+            if text.contains("Command") {
+                self.to_n3.free_at = self.now + self.to_n3.per_command;
+            }
+            self.running.entry(N3).and_modify(|node| node.receive(from, message));
         }
     }
 
@@ -155,6 +189,27 @@ impl<P: Log> Cluster<P> {
         (0..10).for_each(|command| self.node(N1).request(Request::Propose(command)));
         let slot = |(_, output)| if let Output::Chosen { slot, .. } = output { Some(slot) } else { None };
         self.run(100).into_iter().filter_map(slot).max().expect("a chosen slot").next()
+    }
+
+    /// A client offers a command to all nodes in each `period`. `each_millisecond` gets the time since the beginning. Returns the
+    /// longest time in which no new slot was chosen, and the new leaders.
+    fn load(&mut self, period: u32, length: u32, each_millisecond: impl Fn(&mut Self, u32)) -> (u32, Vec<NodeId>) {
+        let (mut newest, mut last, mut pause, mut new_leaders) = (Slot(0), 0, 0, Vec::new());
+        for time in 0..length {
+            if time % period == 0 {
+                self.running.values_mut().for_each(|node| node.request(Request::Propose(7)));
+            }
+            each_millisecond(self, time);
+            for (id, output) in self.run(1) {
+                match output {
+                    Output::Chosen { slot, value: Entry::Command(_) } if newest < slot => (newest, last) = (slot, time),
+                    Output::Leads { .. } => new_leaders.push(id),
+                    _ => {}
+                }
+            }
+            pause = pause.max(time - last);
+        }
+        (pause, new_leaders)
     }
 }
 
@@ -276,6 +331,78 @@ fn a_restart_delivers_the_snapshot_and_all_later_slots_again<P: Log>() {
         _ => None,
     });
     assert_eq!(slots.collect::<Vec<_>>(), Vec::from_iter(upto.0 - 1..end.0));
+}
+
+/// n3 lacks many small commands or a few large ones. In both cases, its link needs two seconds for them.
+fn a_handover_to_a_node_that_is_behind_does_not_stop_the_log<P: Log>() {
+    for (missed, per_command, leases) in [(1_000, 2, false), (50, 40, false), (50, 40, true)] {
+        for every in [1, 40, 1_000] {
+            let mut cluster = Cluster::<P>::new(With { leases, ..With::default() });
+            cluster.running.remove(&N3);
+            cluster.load(1, missed, |_, _| {});
+            cluster.start(N3, false);
+            cluster.to_n3.per_command = per_command * MS;
+            let period = 4 * per_command;
+            let (pause, leaders) = cluster.load(period, 6_000, |cluster, time| {
+                if time % every == 0 {
+                    cluster.node(N1).request(Request::Transfer(N3));
+                }
+            });
+            assert!(pause <= period + ELECTION, "{pause} ms with {missed} commands, and a request every {every} ms");
+            // With leases, the followers wait for a timeout, and then any of them can win.
+            assert!(leaders == [N3] || leases && !leaders.is_empty(), "{leaders:?}");
+        }
+    }
+}
+
+/// The request can arrive just before the election timer of the leader fires.
+fn one_request_hands_over_to_a_node_that_keeps_up<P: Log>() {
+    for wait in 0..200 {
+        let mut cluster = Cluster::<P>::new(With::default());
+        cluster.run(2 * wait);
+        cluster.node(N1).request(Request::Transfer(N3));
+        let (pause, leaders) = cluster.load(1, 30, |_, _| {});
+        assert!(pause <= 10 && leaders == [N3], "{pause} ms, {leaders:?}");
+    }
+}
+
+fn a_successor_that_fails_costs_at_most_one_election<P: Log>() {
+    for crash in 0..8 {
+        let mut cluster = Cluster::<P>::new(With::default());
+        let (pause, _) = cluster.load(1, 1_500, |cluster, time| {
+            cluster.node(N1).request(Request::Transfer(N3));
+            if time == crash {
+                cluster.running.remove(&N3);
+            }
+        });
+        assert!(pause <= if crash == 0 { 5 } else { ELECTION }, "{pause} ms after a crash at {crash} ms");
+    }
+}
+
+fn a_request_to_hand_over_ends_after_two_timeouts_or_with_the_lead<P: Log>() {
+    for is_replaced in [false, true] {
+        let mut cluster = Cluster::<P>::new(With::default());
+        cluster.running.remove(&N3);
+        cluster.node(N1).request(Request::Transfer(N3));
+        if is_replaced {
+            for id in [N2, N1] {
+                cluster.node(id).request(Request::Campaign);
+                assert_eq!(leaders(&cluster.run(20)), [id]);
+            }
+        } else {
+            cluster.run(2 * ELECTION);
+        }
+        cluster.start(N3, false);
+        assert_eq!(leaders(&cluster.run(1_000)), []);
+    }
+}
+
+/// n3 answers, but never hears that it should take over.
+fn repeated_requests_prolong_no_pause<P: Log>() {
+    let mut cluster = Cluster::<P>::new(With::default());
+    cluster.to_n3.loses = &["Campaign", "TimeoutNow"];
+    let (pause, _) = cluster.load(1, 2_000, |cluster, _| cluster.node(N1).request(Request::Transfer(N3)));
+    assert!(pause <= ELECTION, "{pause} ms");
 }
 
 fn the_replay_of_a_checkpoint_before_the_append_names_its_cause<P: Log>() {

@@ -39,6 +39,7 @@ impl<V: Value> Replica<V> {
             self.detector.alive(from);
             self.receipts.answer(from, round);
             self.confirm_reads(from, round, out);
+            self.transfer_if_caught_up(from, out);
         }
     }
 }

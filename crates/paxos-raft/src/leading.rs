@@ -97,6 +97,7 @@ impl<V: Value> Replica<V> {
     /// stops waiting for removed nodes, and for a transfer that takes too long.
     pub(crate) fn step_down_if_stuck(&mut self, out: &mut Effects<V>) {
         self.dismiss_followers();
+        self.handover.on_election_timeout(self.log.end());
         if self.detector.has_quorum(out) {
             self.give_up_transfer();
         } else {
@@ -110,6 +111,7 @@ impl<V: Value> Replica<V> {
         self.role = Role::Follower;
         if led {
             self.detector.deposed(out);
+            self.handover.cancel();
             self.reads.give_up(None, out);
             out.emit(Output::Follows { leader: None });
         }

@@ -10,7 +10,7 @@ mod repeats;
 
 use alloc::vec::Vec;
 
-use paxos_leader::{Detector, Reads, Receipts, step_together};
+use paxos_leader::{Detector, Handover, Reads, Receipts, step_together};
 use paxos_messages::{
     Ballot, Slot,
     multi::{Output, Request, Timer},
@@ -53,6 +53,8 @@ pub struct Replica<V> {
     pub(crate) stable: early::Stable,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) origin: origin::Origin,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) handover: Handover,
 }
 
 /// The role of a node in its term (Figure 4).
@@ -94,6 +96,7 @@ impl<V: Value> Replica<V> {
             bookmark: bookmark::Bookmark::NONE,
             stable: early::Stable::OFF,
             origin: origin::Origin::NONE,
+            handover: Handover::new(false),
         }
     }
 

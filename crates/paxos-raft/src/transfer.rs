@@ -1,5 +1,9 @@
 //! How a leader makes another node the leader (dissertation, §3.10).
+//!
+//! During a transfer, the leader refuses commands, so that the other node gets the whole log. With
+//! [`Handover`](paxos_leader::Handover), it begins the transfer only when this node has caught up.
 
+use paxos_messages::multi::Timer;
 use paxos_process::{NodeId, NodeSet, Value};
 
 use crate::{Effects, Message, Replica, replica::Role};
@@ -20,17 +24,41 @@ struct Transferee {
     node: NodeId,
     /// Whether the target has been asked to start an election.
     asked: bool,
-    /// Whether the leader's election timer has fired during the transfer. When it fires again, the leader gives up the
-    /// transfer.
+    /// Whether the leader gives up the transfer when its election timer fires. Otherwise, it waits for another timeout.
     late: bool,
 }
 
 impl<V: Value> Replica<V> {
-    // ANCHOR: transfer
-    /// Makes `node` the leader when it has the whole log (dissertation, §3.10). During the transfer, this leader
-    /// refuses commands. So it does not start a transfer to a node that does not answer, that is no voter, or
-    /// that needs a snapshot first.
+    /// The application asks this leader to hand over to `node`.
     pub(crate) fn on_transfer(&mut self, node: NodeId, out: &mut Effects<V>) {
+        if !self.handover.is_on() {
+            self.transfer_at_once(node, out);
+        } else if self.may_transfer_to(node) && self.handover.request(node, self.log.end()) {
+            self.send_heartbeat(out);
+        }
+    }
+
+    /// Begins the transfer if `follower` is the successor, and has caught up.
+    pub(crate) fn transfer_if_caught_up(&mut self, follower: NodeId, out: &mut Effects<V>) {
+        let Some(matched) = self.leading().and_then(|leading| leading.matched_by(follower)) else { return };
+        if self.handover.answer(follower, matched)
+            && self.may_transfer_to(follower)
+            && let Some(leading) = self.leading()
+        {
+            // If the successor fails now, clients wait for exactly one election timeout.
+            leading.transferee.0 = Some(Transferee { node: follower, asked: false, late: true });
+            out.set_timer(Timer::Election);
+            self.ask_transferee(out);
+        }
+    }
+
+    /// Whether this node leads, and `node` is another voter. No request prolongs a running transfer.
+    fn may_transfer_to(&self, node: NodeId) -> bool {
+        self.leads().is_some() && node != self.id && self.is_voter(node) && !self.transfers()
+    }
+
+    /// Begins a transfer, unless `node` does not answer, is no voter, or needs a snapshot first.
+    fn transfer_at_once(&mut self, node: NodeId, out: &mut Effects<V>) {
         let (alive, first) = (self.detector.is_alive(node) && self.is_voter(node), self.log.first());
         let Some(leading) = self.leading().filter(|_| alive) else { return };
         if leading.matched_by(node).is_none_or(|matched| matched < first) {
@@ -57,8 +85,8 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// The election timer has fired during a transfer. When it fires for the second time, the other node has not become
-    /// the leader in time. Then this node gives up the transfer and accepts commands again.
+    /// The election timer has fired during a transfer. If the other node has had a whole timeout to become the leader, this
+    /// node gives up the transfer and accepts commands again.
     pub(crate) const fn give_up_transfer(&mut self) {
         if let Role::Leader(leading) = &mut self.role {
             leading.transferee.0 = match leading.transferee.0 {
@@ -67,7 +95,6 @@ impl<V: Value> Replica<V> {
             };
         }
     }
-    // ANCHOR_END: transfer
 
     /// The leader hands over to this node.
     pub(crate) fn on_timeout_now(&mut self, out: &mut Effects<V>) {

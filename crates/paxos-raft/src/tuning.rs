@@ -1,5 +1,6 @@
 //! The switches of a replica, as one value.
 
+use paxos_leader::Handover;
 use paxos_messages::{Tunable, Tuning};
 use paxos_process::{NodeId, Value};
 use paxos_quorums::Quorums;
@@ -7,7 +8,8 @@ use paxos_quorums::Quorums;
 use crate::{Options, Replica};
 
 impl<V: Value> Tunable for Replica<V> {
-    fn tuned(self, tuning: Tuning) -> Self {
+    fn tuned(mut self, tuning: Tuning) -> Self {
+        self.handover = Handover::new(tuning.catch_up_first);
         self.with_receipts(tuning.receipts)
             .with_early_answers(tuning.early_answers)
             .with_overlapping_reads(tuning.short_waits)
