@@ -58,6 +58,12 @@
 //!
 //! An acceptor that has voted in several slots answers a `Prepare` with several `Promise` messages, called *pages*.
 //!
+//! # On a machine of its own
+//!
+//! The acceptor of a log needs no other role beside it. But its votes can then be the only copies of a chosen value on a
+//! disk: [`forget_below`](multi::Acceptor::forget_below) says when it may remove them.
+//! `examples/roles_apart/README.md` in the repository leads through a log whose roles are on seven machines.
+//!
 //! # The rules, and where they come from
 //!
 //! The acceptor implements these rules of Lamport's *Paxos Made Simple* (2001), in our words:

@@ -30,7 +30,7 @@ pub use self::pages::PAGE;
 /// Besides `step`, `replay` and `checkpoint` of [`Process`], a node needs two methods:
 ///
 /// - [`new`](Self::new) creates the acceptor.
-/// - [`forget_below`](Self::forget_below) removes the votes in the slots that the learner has learned.
+/// - [`forget_below`](Self::forget_below) removes the votes in the slots that learners have stored.
 ///
 /// `examples/multi_from_roles.rs` shows a whole node.
 ///
@@ -100,14 +100,18 @@ impl<V: Value> Acceptor<V> {
     }
 
     /// Removes the votes in all slots below `slot`. These slots must be known to be chosen. The answer to a `Prepare`
-    /// then reports them as chosen, and the proposer must get their values from another source. So store the values on
-    /// disk before a checkpoint replaces the records of the votes.
+    /// then reports them as chosen, and the proposer must get their values from a learner. So the values must be safe there:
+    ///
+    /// - **With a learner on the same disk**, pass `Learner::learned`. Take the checkpoints of both roles together.
+    /// - **Without one**, pass only a slot below which enough learners have *synced* all values: two, if one of them may be
+    ///   lost. Do not pass the leader's `chosen`. A learner need not sync, so after a crash no node may have these values.
     ///
     /// **This call adds two duties to your node**, and the log stalls without them:
     ///
     /// - A new leader passes `Proposer::known_chosen` to `Learner::note_chosen_below`, and calls `Learner::fetch_again` at
     ///   regular intervals. If all nodes with these values are down, start another election.
-    /// - The acceptor no longer answers an `Accept` for these slots. So answer it with a `Learn`.
+    /// - The acceptor no longer answers an `Accept` for these slots. So answer it with a `Learn`, or let the learners tell the
+    ///   leader how far they are, so that it fetches the values.
     ///
     /// This call needs no record. A log that still has the removed votes restores them, and the acceptor reports them
     /// again, which is safe. A [`checkpoint`](Process::checkpoint) has `slot` instead of the votes.

@@ -14,7 +14,7 @@
 //! - Write `records` to disk. Only the learner of a log has some. If the node also has an acceptor, use one file for
 //!   the records of both, because the learner does not record a value again if a vote contains it.
 //! - Send the messages in `sends` to the other learners. They need not wait for the sync: if a crash destroys a record,
-//!   the learner only has to get the value again.
+//!   the learner only has to get the value again. But sync before you let acceptors on other machines forget a slot.
 //! - Deliver `outputs` to your application. These are the chosen values and, for a log, snapshots.
 //!
 //! # After a restart
@@ -112,6 +112,13 @@
 //! assert_eq!(follower.chosen(slot), Some(&Entry::Command("blue")));
 //! # Ok::<(), paxos_learner::quorums::QuorumError>(())
 //! ```
+//!
+//! # On a machine of its own
+//!
+//! The learner of a log needs no other role beside it, for example in a read replica. But **it ignores all nodes that are
+//! not acceptors**, unless you name them in [`with_peers`](multi::Learner::with_peers). The proposers must name it too, in
+//! `Proposer::with_learners`.
+//! `examples/roles_apart/README.md` in the repository leads through a log whose roles are on seven machines.
 //!
 //! # The rules, and where they come from
 //!

@@ -12,6 +12,7 @@ mod catch_up;
 mod held;
 mod log;
 mod members;
+mod peers;
 mod transfers;
 mod votes;
 
@@ -29,6 +30,7 @@ use self::{
     catch_up::Fetching,
     log::Log,
     open_slots::{NO_BALLOT, OpenSlots},
+    peers::Peers,
 };
 
 /// The learner of a log: the chosen values in slot order, and the votes for the slots after them.
@@ -43,7 +45,8 @@ use self::{
 /// - [`note_chosen_below`](Self::note_chosen_below) tells the learner of a new leader which values are missing.
 /// - [`tell`](Self::tell) delivers the log to the application again, after a restart.
 ///
-/// `examples/multi_from_roles.rs` shows a whole node.
+/// `examples/multi_from_roles.rs` shows a whole node. If some proposers or learners are on nodes without an acceptor, also call
+/// [`with_peers`](Self::with_peers).
 ///
 /// # The other methods
 ///
@@ -74,10 +77,15 @@ pub struct Learner<V> {
     goal: Slot,
     /// The page that this node has requested, until it is complete.
     fetching: Option<Fetching>,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    peers: Peers,
 }
 
 impl<V: Value> Learner<V> {
     /// Creates a learner. For nodes that are behind, it keeps at most `retain` slots that a snapshot already covers.
+    ///
+    /// Its `step` ignores the messages of all nodes that are not members of `quorums`. Name other proposers and learners with
+    /// [`with_peers`](Self::with_peers).
     #[must_use]
     pub const fn new(quorums: Quorums, retain: u64) -> Self {
         Self {
@@ -88,6 +96,7 @@ impl<V: Value> Learner<V> {
             recorded: Slot(0),
             goal: Slot(0),
             fetching: None,
+            peers: Peers::NONE,
         }
     }
 
@@ -236,7 +245,7 @@ impl<V: Value> Process for Learner<V> {
 
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
-            Event::Receive { from, message } if self.quorums.members().contains(from) => {
+            Event::Receive { from, message } if self.listens_to(from) => {
                 self.receive(from, message, out);
             }
             Event::Request(Request::Compact { upto, state }) => self.compact(upto, state),

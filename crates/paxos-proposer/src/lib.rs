@@ -65,6 +65,12 @@
 //! The proposer of a log ignores `Learn`. When more slots are known to be chosen, call
 //! [`learned`](multi::Proposer::learned) instead.
 //!
+//! # On a machine of its own
+//!
+//! The proposer of a log needs no acceptor beside it, but it needs a learner, which counts the votes. Name this node and
+//! all other learners in [`with_learners`](multi::Proposer::with_learners), or they get no proposals and learn nothing.
+//! `examples/roles_apart/README.md` in the repository leads through a log whose roles are on seven machines.
+//!
 //! # The rules, and where they come from
 //!
 //! The proposer implements these rules of Lamport's *Paxos Made Simple* (2001), in our words:

@@ -38,7 +38,8 @@ use self::{election::Election, lead::Lead, voters::Voters};
 /// - [`leads`](Self::leads) says whether the node must send [heartbeats](crate#heartbeats).
 /// - [`known_chosen`](Self::known_chosen) says up to which slot a new leader must fetch values.
 ///
-/// `examples/multi_from_roles.rs` shows a whole node.
+/// `examples/multi_from_roles.rs` shows a whole node. If some learners are on nodes without an acceptor, also call
+/// [`with_learners`](Self::with_learners).
 ///
 /// # The other methods
 ///
@@ -84,6 +85,8 @@ enum Stage<V> {
 impl<V: Value> Proposer<V> {
     /// Creates the proposer of node `id`. It asks the members of `quorums`, and works on at most `window` slots at the
     /// same time. After a restart, replay its records before you use it.
+    ///
+    /// Only the members of `quorums` get its proposals. Name other learners with [`with_learners`](Self::with_learners).
     ///
     /// # Panics
     ///

@@ -6,7 +6,11 @@
 
 use alloc::{vec, vec::Vec};
 
-use paxos_messages::{Memory, multi::Until};
+use paxos_messages::{
+    Memory,
+    multi::{Proposals, Until},
+};
+use paxos_process::Past;
 
 use super::*;
 use crate::testing::{SENDER, ballot, check_ignored, check_restored, receive, restored};
@@ -116,6 +120,41 @@ fn accept_in_every_state() {
     assert!(!cases.contains(&0), "a case was not tested: {cases:?}");
 }
 
+/// The parts of a joined message or record, or else the item itself.
+fn parts<T: Clone, I: Iterator<Item = T>>(joined: &T, parts: Option<I>) -> Vec<T> {
+    parts.map_or_else(|| vec![joined.clone()], Iterator::collect)
+}
+
+/// Joined proposals have the same effect as their parts, but a refusal is sent only once.
+#[test]
+fn accept_all_in_every_state() {
+    let mut joined_votes = 0;
+    for (before, ballot) in states().iter().flat_map(|state| BALLOTS.map(|ballot| (state, ballot))) {
+        for first in (0..4).map(Slot) {
+            let proposals = Proposals::new(first, ballot, ['a', 'b'].map(Entry::Command)).unwrap();
+            let (mut one_by_one, mut expected, mut has_voted) = (before.clone(), Effects::new(), true);
+            for (slot, value) in proposals.iter().filter(|(slot, _)| FROM <= *slot) {
+                has_voted &= one_by_one.accept(SENDER, slot, ballot, value, &mut expected);
+            }
+            assert_eq!(before.clone().accept_all(SENDER, &proposals, &mut Effects::new()), has_voted);
+
+            let mut after = before.clone();
+            let (records, votes, refusals) = receive(&mut after, Message::AcceptAll { proposals, chosen: Slot(0) });
+            assert_eq!(after, one_by_one, "{before:?} {ballot} {first}");
+            assert!(records.iter().flat_map(|record| parts(record, record.parts())).eq(expected.records));
+            let single_votes = expected.sends_after_sync.into_iter().map(|sent| sent.message);
+            assert!(votes.iter().flat_map(|vote| parts(vote, vote.parts())).eq(single_votes));
+            assert!(refusals.into_iter().eq(expected.sends.into_iter().take(1).map(|sent| sent.message)));
+            joined_votes += usize::from(matches!(votes[..], [Message::AcceptedAll { .. }]));
+
+            let mut restarted = before.clone();
+            records.into_iter().for_each(|record| restarted.replay(record));
+            assert_eq!(restarted, after, "{before:?} {ballot} {first}");
+        }
+    }
+    assert!(0 < joined_votes, "no votes were joined");
+}
+
 #[test]
 fn an_acceptor_ignores_messages_for_other_roles() {
     let (low, high, slot) = (BALLOTS[0], BALLOTS[2], Slot(7));
@@ -200,6 +239,25 @@ fn an_acceptor_without_its_data_does_not_answer_until_it_has_recovered() {
         acceptor.recall(Some(BALLOTS[0]), Slot(0), &mut again);
         assert!(again.is_empty(), "a second call changes nothing");
     }
+}
+
+/// Other nodes know what the acceptor has promised before it lost its disk. This must not stop it as an old copy.
+#[test]
+fn a_recovering_acceptor_lacks_no_past() {
+    assert_eq!(Acceptor::<char>::without_memory().own_past(), Past::ALL);
+    assert_eq!(Acceptor::<char>::new().own_past(), Past::NONE);
+}
+
+#[test]
+fn a_replay_lowers_no_promise_and_restores_no_forgotten_vote() {
+    let (low, high) = (Some(BALLOTS[0]), BALLOTS[2]);
+    let records = [Record::Accepted(Slot(3), vote(high, 'a')), Record::Recalled(low, FROM)];
+    let mut acceptor: Acceptor<char> = restored(records);
+    assert_eq!(acceptor.promised(), Some(high));
+    let answer = receive(&mut acceptor, Message::Prepare { ballot: high, from: Slot(0) });
+    assert_eq!(answer, (vec![], vec![], vec![]), "the acceptor has voted in this ballot");
+    acceptor.replay(Record::Accepted(Slot(0), vote(high, 'b')));
+    assert_eq!(acceptor.accepted(Slot(0)), None);
 }
 
 #[test]

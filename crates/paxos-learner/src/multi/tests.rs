@@ -1,6 +1,7 @@
 //! Tests all short sequences of messages against a second implementation of the rules.
 
 mod catching_up;
+mod joined;
 
 use alloc::{collections::VecDeque, vec, vec::Vec};
 
@@ -177,6 +178,29 @@ fn a_learner_ignores_nodes_that_are_not_members() {
 }
 
 #[test]
+fn a_learner_follows_its_peers_but_counts_only_the_votes_of_acceptors() {
+    let (peer, ballot) = (NodeId(9), ballot(1, 9));
+    let mut learner = learner().with_peers(NodeSet::only(peer));
+    receive(&mut learner, peer, accept(ballot, 0));
+    for voter in [peer, LEADER] {
+        receive(&mut learner, voter, Message::Accepted { ballot, slot: Slot(0) });
+    }
+    receive(&mut learner, NodeId(8), heartbeat(ballot, Slot(1)));
+    assert_eq!(values(&learner), []);
+    receive(&mut learner, peer, heartbeat(ballot, Slot(1)));
+    assert_eq!(values(&learner), [Some(command(0))]);
+}
+
+#[test]
+fn after_a_change_of_members_a_learner_needs_a_quorum_of_the_new_voters() {
+    let mut learner = learner();
+    learner.set_voters(Quorums::majority(NodeSet::first(5)).unwrap());
+    receive(&mut learner, LEADER, accept(BALLOTS[0], 0));
+    let vote = Message::Accepted { ballot: BALLOTS[0], slot: Slot(0) };
+    assert_eq!([1, 2, 5].map(|voter| receive(&mut learner, NodeId(voter), vote.clone()).outputs.len()), [0, 0, 1]);
+}
+
+#[test]
 #[should_panic(expected = "Agreement: s0")]
 fn a_learner_stops_at_a_second_value_in_a_slot() {
     receive(&mut knowing(1), LEADER, Message::Learn { slot: Slot(0), value: command(9) });
@@ -306,4 +330,24 @@ fn a_learner_records_a_mark_once() {
     assert!(hears(heartbeat(BALLOTS[0], Slot(1))).contains(&mark(1)));
     assert!(!hears(heartbeat(BALLOTS[0], Slot(1))).contains(&mark(1)), "the mark is already recorded");
     assert!(hears(heartbeat(BALLOTS[0], Slot(5))).contains(&mark(2)), "the learner does not know the other slots");
+}
+
+/// The leader of this ballot may have proposed a losing value in a slot that it has not marked.
+#[test]
+fn a_learner_records_no_longer_mark_than_it_has_received() {
+    let out = receive(&mut knowing(3), LEADER, heartbeat(BALLOTS[0], Slot(1)));
+    assert_eq!(out.records, [Record::Chosen(BALLOTS[0], Slot(1))]);
+}
+
+#[test]
+fn a_learner_records_a_value_unless_the_vote_of_its_acceptor_has_it() {
+    let record = Record::Learned(Slot(0), command(0));
+    let mut learner = learner();
+    learner.proposal(Slot(0), BALLOTS[0], command(0), true);
+    assert!(!receive(&mut learner, LEADER, heartbeat(BALLOTS[0], Slot(1))).records.contains(&record));
+
+    let mut learner = self::learner();
+    learner.proposal(Slot(0), BALLOTS[0], command(9), true);
+    let out = receive(&mut learner, LEADER, Message::Learn { slot: Slot(0), value: command(0) });
+    assert_eq!(out.records, [record], "the vote has lost");
 }

@@ -1,6 +1,8 @@
 //! Tests every message in every stage of a small proposer, and the rule that selects the value of each slot, for every
 //! pair of answers.
 
+mod receivers;
+
 use alloc::{vec, vec::Vec};
 
 use paxos_messages::{
@@ -172,6 +174,29 @@ fn a_proposer_asks_for_the_rest_of_an_answer() {
     assert_eq!((proposer.leads(), proposer.serves_from()), (Some(CURRENT), Some(Slot(8))));
 }
 
+/// The acceptor has answered twice, and has forgotten its votes below s5 in between. The page of the second answer has no
+/// votes in these slots. So they must count as chosen, also if a page of the first answer arrives later.
+#[test]
+fn the_highest_chosen_slot_of_all_pages_counts() {
+    let vote = Some(Vote { ballot: LOWER[0], value: command('a') });
+    let (from, until) = (Slot(0), Until::Next(Slot(5)));
+    let newer = Message::Promise { ballot: CURRENT, from, until, chosen: Slot(5), accepted: None };
+    let older = page(Slot(5), Until::End, vote);
+    for pages in [vec![newer.clone(), older.clone()], vec![older, newer]] {
+        assert_eq!(proposals(receive_all(&mut with_one_promise(WINDOW), 3, pages)), [(5, command('a'))]);
+    }
+}
+
+#[test]
+fn a_leader_knows_the_slots_for_which_it_has_not_asked_to_be_chosen() {
+    let mut proposer = Proposer::new(ME, quorums(), WINDOW);
+    proposer.replay(Record::Round(ballot(1, 2)));
+    learned(&mut proposer, 4);
+    step(&mut proposer, Event::Request(Request::Campaign));
+    [1, 3].into_iter().for_each(|node| _ = receive(&mut proposer, node, page(Slot(4), Until::End, None)));
+    assert_eq!((proposer.known_chosen(), proposer.serves_from()), (Slot(4), Some(Slot(4))));
+}
+
 /// In every stage, only answers of members to the current ballot count.
 #[test]
 fn a_proposer_counts_only_answers_of_members_to_its_ballot() {
@@ -204,6 +229,7 @@ fn a_proposer_opens_a_ballot_above_all_known_ones() {
     for known in [None, Some(ballot(1, 1)), Some(CURRENT), Some(ballot(2, 3)), Some(ballot(7, 1))] {
         let mut proposer = electing(WINDOW);
         proposer.heard_of(known);
+        proposer.heard_of(Some(LOWER[0])); // a late report
         let out = step(&mut proposer, Event::Request(Request::Campaign));
         let opened = proposer.opened().expect("the proposer has opened a ballot");
         assert!(CURRENT < opened && known < Some(opened) && opened.node == ME, "{opened} after {known:?}");
@@ -368,6 +394,16 @@ fn a_proposer_survives_a_wrong_acceptor() {
 }
 
 #[test]
+fn a_proposer_survives_the_lowest_round_and_the_last_slot() {
+    let mut proposer = Proposer::<char>::new(ME, quorums(), WINDOW);
+    proposer.heard_of(Some(ballot(0, 1)));
+    assert_eq!(proposer.checkpoint(), []);
+    let mut proposer = leading(WINDOW);
+    learned(&mut proposer, u64::MAX - 1);
+    assert!(!proposer.has_room());
+}
+
+#[test]
 fn a_restarted_proposer_opens_a_higher_ballot() {
     let mut original = electing(WINDOW);
     step(&mut original, Event::Request(Request::Campaign));
@@ -420,4 +456,10 @@ fn a_leader_sends_no_heartbeat_and_known_chosen_stays_as_at_its_election() {
     proposer.learned(Slot(1), |_| Some(&Entry::Command('a')), &mut out);
     assert_eq!((proposer.leads(), proposer.known_chosen()), (Some(ballot), Slot(0)));
     assert!(step(&mut proposer, Event::Timeout(Timer::Heartbeat)).is_empty());
+}
+
+#[test]
+#[should_panic(expected = "at least one slot")]
+fn a_proposer_refuses_an_empty_window() {
+    _ = Proposer::<char>::new(ME, quorums(), 0);
 }

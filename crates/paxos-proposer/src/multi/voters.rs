@@ -1,4 +1,5 @@
-//! Whose promises count, and in which slots a leader may propose. This changes only if the members of the log do.
+//! Whose promises count, which nodes get the proposals, and in which slots a leader may propose. This changes only if the members
+//! of the log do.
 
 use paxos_messages::Slot;
 use paxos_process::{NodeSet, Value};
@@ -26,6 +27,16 @@ impl Voters {
 }
 
 impl<V: Value> Proposer<V> {
+    /// Sends each proposal to `learners` too. They do not vote, and the proposer ignores their messages.
+    ///
+    /// A vote does not contain its value, so a learner needs the proposal. If the node of this proposer has a learner and no
+    /// acceptor, name this node too. [`set_voters`](Self::set_voters) replaces all receivers.
+    #[must_use]
+    pub const fn with_learners(mut self, learners: NodeSet) -> Self {
+        self.voters.nodes = self.voters.nodes.union(learners);
+        self
+    }
+
     /// Call this when the members change. `quorums` are the voters of the first slot that is not known to be chosen, and
     /// `next` those from a later slot on. `nodes` get the proposals.
     ///

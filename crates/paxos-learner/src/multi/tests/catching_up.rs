@@ -44,6 +44,31 @@ fn a_learner_that_is_behind_fetches_all_pages() {
 }
 
 #[test]
+fn each_report_of_a_later_slot_shows_that_a_learner_is_behind() {
+    for report in [Message::Learn { slot: Slot(3), value: command(3) }, Message::Snapshot(part(Slot(3), 2, 0, b"a"))] {
+        let mut learner = learner();
+        receive(&mut learner, LEADER, report);
+        learner.note_chosen_below(Slot(0)); // a late report
+        assert!(learner.is_behind());
+    }
+}
+
+#[test]
+fn a_learner_asks_for_the_next_page_when_half_a_page_has_arrived() {
+    let mut behind = learner();
+    behind.note_chosen_below(Slot(2 * PAGE));
+    behind.fetch(NodeSet::only(LEADER), &mut Effects::new());
+    learn(&mut behind, 0..PAGE / 2 - 1);
+    let out = receive(&mut behind, LEADER, Message::Learn { slot: Slot(PAGE / 2 - 1), value: command(7) });
+    assert_eq!(out.sends[0].message, Message::Fetch { from: Slot(PAGE), partial: None });
+}
+
+#[test]
+fn a_page_ends_with_the_log() {
+    assert_eq!(knowing(3).page_end(Slot(0), None), Slot(3));
+}
+
+#[test]
 fn a_learner_that_is_far_behind_gets_a_snapshot() {
     for size in [0, 1, PART - 1, PART, PART + 1, PART * PARTS, PART * PARTS + 1, 3 * PART * PARTS] {
         let state = Bytes::from(vec![7; size]);
@@ -121,6 +146,40 @@ fn a_receiver_asks_its_sender_a_few_times_before_it_begins_again_with_another_no
     assert_eq!(asked.take(4).collect::<Vec<_>>(), [(true, true), (true, true), (true, true), (false, false)]);
 }
 
+/// A learner that has received the first two parts of a snapshot from the leader.
+fn receiving() -> Learner<u64> {
+    let mut behind = learner();
+    let mut ahead = compacted(5, 5, Bytes::from(vec![1; 3 * PARTS * PART])).with_equal_snapshots(false);
+    exchange(&mut behind, &mut ahead, |part| 2 < part);
+    behind
+}
+
+#[test]
+fn a_late_or_invalid_answer_of_another_node_does_not_end_a_transfer() {
+    let learn = Message::Learn { slot: Slot(0), value: command(0) };
+    let (empty, too_long) = (part(Slot(5), 3 * PART as u64, 0, b""), part(Slot(5), 1, 0, b"xx"));
+    for message in [learn, Message::Snapshot(empty), Message::Snapshot(too_long)] {
+        let mut behind = receiving();
+        let (_, bytes) = behind.progress();
+        assert_eq!(receive(&mut behind, NodeId(3), message).sends, []);
+        assert_eq!(behind.progress().1, bytes);
+    }
+}
+
+#[test]
+fn after_a_transfer_a_learner_no_longer_prefers_its_sender() {
+    let other = NodeSet::only(NodeId(3));
+    let (mut overtaken, mut begun_again) = (receiving(), receiving());
+    (0..5).for_each(|slot| overtaken.learn_chosen(Slot(slot), command(slot), &mut Effects::new()));
+    begun_again.fetch(other, &mut Effects::new());
+    for mut learner in [overtaken, begun_again] {
+        let mut out = Effects::new();
+        learner.note_chosen_below(Slot(9));
+        (0..9).for_each(|_| learner.fetch_again(other, &mut out));
+        assert_eq!(out.sends[0].to, other);
+    }
+}
+
 #[test]
 fn parts_of_another_sender_are_joined_neither_live_nor_in_a_replay() {
     let (mut learner, mut records) = (learner(), Vec::new());
@@ -175,11 +234,12 @@ fn a_transfer_starts_again_with_another_snapshot() {
 #[test]
 fn a_snapshot_replaces_only_its_own_slots() {
     let mut learner = learner();
-    learn(&mut learner, [1, 3, 4]);
+    learn(&mut learner, [0, 2, 4]);
     let out = receive(&mut learner, LEADER, Message::Snapshot(part(Slot(4), 0, 0, b"")));
     let installed = Output::Installed { upto: Slot(4), state: Bytes::default() };
     assert_eq!(out.outputs, [installed, Output::Chosen { slot: Slot(4), value: command(4) }]);
     assert_eq!((learner.first(), learner.learned()), (Slot(4), Slot(5)));
+    assert_eq!(learner.chosen(Slot(0)), None);
 }
 
 /// A part is accepted only if it continues the part before it and fits into the snapshot. With equal snapshots, a
@@ -244,13 +304,38 @@ fn a_learner_keeps_slots_that_a_member_may_need() {
         let mut learner = Learner::new(quorums(), retain);
         learn(&mut learner, 0..5);
         step(&mut learner, Event::Request(Request::Compact { upto: Slot(upto), state: Bytes::default() }));
-        learner.learned_by_all(Slot(everywhere));
+        let (ballot, chosen) = (BALLOTS[0], Slot(0));
+        receive(&mut learner, LEADER, Message::Heartbeat { ballot, round: 0, chosen, everywhere: Slot(everywhere) });
         let covered = if upto <= 5 { upto } else { 0 };
         let kept = |slot: u64| covered <= slot || (everywhere <= slot && 5 - slot <= retain);
         let first = (0..5).find(|slot| kept(*slot)).unwrap_or(5);
         assert_eq!(learner.first(), Slot(first), "retain {retain}, upto {upto}, everywhere {everywhere}");
         assert!((0..5).all(|slot| learner.chosen(Slot(slot)).is_some() == (first <= slot)));
     }
+}
+
+/// A slow node could otherwise never catch up, because each new snapshot removes what it needs next.
+#[test]
+fn a_learner_keeps_the_slots_that_a_node_is_fetching_until_all_have_them() {
+    let mut learner = Learner::new(quorums(), 4);
+    let compact = |learner: &mut Learner<u64>, upto| {
+        learn(learner, 0..upto);
+        step(learner, Event::Request(Request::Compact { upto: Slot(upto), state: Bytes::default() }));
+        learner.first()
+    };
+    assert_eq!(compact(&mut learner, 6), Slot(2));
+    receive(&mut learner, ME, Message::Fetch { from: Slot(3), partial: None });
+    assert_eq!(compact(&mut learner, 20), Slot(3));
+    learner.learned_by_all(Slot(20));
+    assert_eq!(learner.first(), Slot(20));
+}
+
+#[test]
+fn a_learner_offers_no_slot_that_it_has_only_in_a_snapshot() {
+    let mut learner = Learner::<u64>::new(quorums(), 100);
+    receive(&mut learner, LEADER, Message::Snapshot(part(Slot(4), 0, 0, b"")));
+    learner.learned_by_all(Slot(1));
+    assert_eq!(learner.first(), Slot(4));
 }
 
 #[test]
