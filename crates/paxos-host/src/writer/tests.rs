@@ -1,3 +1,7 @@
+//! `search.rs` checks the order of the work in all short sequences. The examples here check when it begins.
+
+mod search;
+
 use alloc::vec::Vec;
 
 use super::{
@@ -79,17 +83,6 @@ impl Node {
 }
 
 #[test]
-fn a_sync_releases_only_the_votes_that_it_covers() {
-    let mut node = Node::syncing();
-    assert_eq!(node.batch(Busy, 0, &[ME]), [], "this vote has no record, but the earlier one is not stable");
-    assert_eq!(node.batch(Busy, 1, &[ME]), []);
-    assert_eq!(node.end(Done::Synced(MS)), [Send(2)]);
-    assert_eq!(node.batch(Idle, 0, &[]), [Append, SYNC]);
-    assert_eq!(node.end(Done::Synced(MS)), [Send(1)]);
-    assert_eq!(node.batch(Busy, 0, &[PEER]), [Send(1), Append], "all records are stable");
-}
-
-#[test]
 fn records_without_a_vote_wait_for_a_quiet_moment_unless_they_are_many() {
     let mut node = Node::new();
     assert_eq!(node.batch(Busy, 1, &[]), [Append]);
@@ -97,8 +90,10 @@ fn records_without_a_vote_wait_for_a_quiet_moment_unless_they_are_many() {
     assert_eq!(node.at(9).batch(Idle, 0, &[]), [Append]);
     assert_eq!(node.at(10).batch(Busy, 0, &[]), [Append]);
     assert_eq!(node.batch(Idle, 0, &[]), [Append, SYNC]);
-    assert_eq!(node.end(Done::Synced(MS)), []);
-    assert_eq!(node.batch(Busy, (8 << 20) - 1, &[]), [Append]);
+    assert_eq!(node.batch(Busy, (8 << 20) - 1, &[]), []);
+    assert_eq!(node.at(11).end(Done::Synced(MS)), []);
+    assert_eq!(node.writer.next_turn(node.now), Some(11 * MS + QUIET), "the quiet moment begins after the sync");
+    assert_eq!(node.batch(Busy, 0, &[]), [Append]);
     assert_eq!(node.batch(Busy, 1, &[]), [Append, SYNC]);
 }
 
@@ -130,18 +125,6 @@ fn the_process_waits_without_a_limit_only_at_its_end_or_without_a_thread() {
 }
 
 #[test]
-fn the_format_is_raised_before_the_next_record_also_if_a_sync_runs() {
-    let mut node = Node::new();
-    node.writer.raise_format();
-    assert_eq!(node.orders(), [RaiseFormat]);
-    let mut node = Node::syncing();
-    node.writer.raise_format();
-    assert_eq!(node.batch(Busy, 1, &[]), []);
-    node.writer.end_batch(Busy);
-    assert_eq!(node.end(Done::Synced(MS)), [Send(1), RaiseFormat, Append]);
-}
-
-#[test]
 fn a_new_log_gets_one_piece_after_each_batch() {
     let mut node = Node::copying();
     assert_eq!(node.end(PIECE), []);
@@ -150,14 +133,6 @@ fn a_new_log_gets_one_piece_after_each_batch() {
     let last = node.end(Done::Copied { is_complete: true, wants_snapshot: false });
     assert_eq!(last, [Run(Job::Replace, Some(2 * MS))]);
     assert_eq!(node.end(Done::Replaced), []);
-    assert_eq!(node.batch(Busy, 0, &[]), [Append]);
-}
-
-#[test]
-fn a_new_log_that_the_disk_has_given_up_gets_no_more_rounds() {
-    let mut node = Node::copying();
-    node.end(PIECE);
-    node.log.has_given_up = true;
     assert_eq!(node.batch(Busy, 0, &[]), [Append]);
 }
 
@@ -175,6 +150,7 @@ fn a_leader_hands_over_when_its_vote_has_waited_for_a_second() {
     assert_eq!(node.writer.next_turn(MS), Some(Syncs::LONG));
     assert_eq!(node.at(999).advice(), Advice::default());
     assert_eq!(node.at(1_000).advice(), Advice { snapshot: false, hand_over: true, warning: Some(Syncs::LONG) });
+    assert_eq!(node.writer.next_turn(node.now), Some(1_100 * MS));
     assert_eq!(node.at(1_099).advice(), Advice::default());
     assert_eq!(node.at(1_100).advice(), Advice { hand_over: true, ..Advice::default() });
 
