@@ -12,12 +12,10 @@
 //! of n2 has voted, so `green` is chosen. n1 is refused, and the assertions about `blue` fail. It does not matter which
 //! proposer was first. Only the votes of a quorum matter. There is still only one chosen value.
 
-use paxos::{
-    basic::Replica,
-    messages::single::{Effects, Event, Message, Request},
-    process::{NodeId, NodeSet, Process},
-    quorums::Quorums,
-};
+use paxos_basic::Replica;
+use paxos_messages::single::{Effects, Event, Message, Request};
+use paxos_process::{NodeId, NodeSet, Process};
+use paxos_quorums::Quorums;
 
 fn main() {
     let mut cluster = Cluster::new(3);

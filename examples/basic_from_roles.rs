@@ -11,14 +11,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use paxos::{
-    acceptor::single::Acceptor,
-    learner::single::Learner,
-    messages::single::{Effects, Event, Message, Record, Request},
-    process::{NodeId, NodeSet, Outgoing, Process},
-    proposer::single::Proposer,
-    quorums::Quorums,
-};
+use paxos_acceptor::single::Acceptor;
+use paxos_learner::single::Learner;
+use paxos_messages::single::{Effects, Event, Message, Record, Request};
+use paxos_process::{NodeId, NodeSet, Outgoing, Process};
+use paxos_proposer::single::Proposer;
+use paxos_quorums::Quorums;
 
 type Colour = &'static str;
 

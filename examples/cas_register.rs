@@ -15,7 +15,7 @@
 //! n1 continues.
 
 use examples::Cluster;
-use paxos::cas::{Edit, JUDGED, Replica, Request};
+use paxos_cas::{Edit, JUDGED, Replica, Request};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut cluster = Cluster::new(Replica::<char, Edit, Vec<Edit>>::new)?;

@@ -18,14 +18,12 @@
 use std::time::Duration;
 
 use examples::Cluster;
-use paxos::{
-    messages::{Ballot, multi::Timer as LogTimer},
-    multi::Replica,
-};
 use paxos_kv::{
     Ask, Batch, Custom, NodePart, Operation, Options, PartEffects, Request, Service, SessionId, StateMachine, Timer,
     process::{Effects, Event, Process},
 };
+use paxos_messages::{Ballot, multi::Timer as LogTimer};
+use paxos_multi::Replica;
 use paxos_sim::Invariant;
 use serde::{Deserialize, Serialize};
 

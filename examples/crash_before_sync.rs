@@ -15,16 +15,14 @@
 //!
 //! To repair `Hasty`, remove the `append` from `Hasty::step`.
 
-use paxos::{
-    basic::Replica,
-    messages::{
-        Wrapper,
-        single::{Effects, Event, Message, Output, Record, Request, Timer},
-    },
-    process::{NodeId, NodeSet, Process},
-    quorums::Quorums,
-};
+use paxos_basic::Replica;
 use paxos_check::{Bounds, Limits, Verdict, check};
+use paxos_messages::{
+    Wrapper,
+    single::{Effects, Event, Message, Output, Record, Request, Timer},
+};
+use paxos_process::{NodeId, NodeSet, Process};
+use paxos_quorums::Quorums;
 use paxos_sim::{ChoiceOf, Diagram, Header, Invariant, Loopback, Script, Scriptable, Setting, World, write_path};
 
 /// Runs the example.

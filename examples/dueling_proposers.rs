@@ -19,12 +19,10 @@
 
 use std::collections::BTreeMap;
 
-use paxos::{
-    basic::Replica,
-    messages::single::{Message, Request, Timer},
-    process::{NodeId, NodeSet},
-    quorums::Quorums,
-};
+use paxos_basic::Replica;
+use paxos_messages::single::{Message, Request, Timer};
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Quorums;
 use paxos_sim::{Choice, ChoiceOf, Disk, Happening, Invariant, Packet, Setting, World};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

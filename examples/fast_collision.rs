@@ -18,15 +18,12 @@
 
 use std::{fmt::Display, hash::Hash};
 
-use paxos::{
-    basic, fast,
-    messages::{
-        Observed,
-        single::{Output, Request, Timer},
-    },
-    process::{NodeId, NodeSet, Process},
-    quorums::Quorums,
+use paxos_messages::{
+    Observed,
+    single::{Output, Request, Timer},
 };
+use paxos_process::{NodeId, NodeSet, Process};
+use paxos_quorums::Quorums;
 use paxos_sim::{Choice, Disk, Happening, Invariant, Loopback, Packet, Setting, World};
 
 type Proposals<'a> = &'a [(u8, &'static str)];
@@ -34,9 +31,9 @@ type Proposals<'a> = &'a [(u8, &'static str)];
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (quick, majority) = (Quorums::fast(NodeSet::first(3))?, Quorums::majority(NodeSet::first(3))?);
     let fast =
-        |proposals: Proposals<'_>, down| delays(quick, |id| fast::Replica::new(id, quick), proposals, down, true);
+        |proposals: Proposals<'_>, down| delays(quick, |id| paxos_fast::Replica::new(id, quick), proposals, down, true);
     let basic = |proposals: Proposals<'_>, down| {
-        delays(majority, |id| basic::Replica::new(id, majority), proposals, down, false)
+        delays(majority, |id| paxos_basic::Replica::new(id, majority), proposals, down, false)
     };
     let (alone, both) = ([(2, "red")], [(2, "red"), (3, "blue")]);
 

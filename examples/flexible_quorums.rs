@@ -13,15 +13,13 @@
 //! without a common node.
 
 use examples::Cluster;
-use paxos::{
-    messages::{
-        Slot,
-        multi::{Entry, Message, Request, Timer},
-    },
-    multi::Replica,
-    process::{NodeId, NodeSet},
-    quorums::Quorums,
+use paxos_messages::{
+    Slot,
+    multi::{Entry, Message, Request, Timer},
 };
+use paxos_multi::Replica;
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Quorums;
 use paxos_sim::{Choice, Disk, Happening, Loopback, Packet, Setting, World};
 
 /// The number of nodes that an election needs if two nodes can choose.

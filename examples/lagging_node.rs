@@ -13,13 +13,11 @@
 //! To keep the slots for n3, set `RETAIN` to 100. The last assertion fails, because n3 then receives `Learn` messages.
 
 use examples::Cluster;
-use paxos::{
-    messages::{
-        Slot,
-        multi::{Request, Timer},
-    },
-    multi::{Options, Replica, Tunable, Tuning},
+use paxos_messages::{
+    Slot,
+    multi::{Request, Timer},
 };
+use paxos_multi::{Options, Replica, Tunable, Tuning};
 
 /// After a snapshot, a node keeps this many of the older slots for members that have not learned them.
 const RETAIN: u64 = 0;

@@ -20,13 +20,11 @@
 //! not.
 
 use examples::Cluster;
-use paxos::{
-    messages::{
-        Slot,
-        multi::{Entry, Request, Timer},
-    },
-    multi::Replica,
+use paxos_messages::{
+    Slot,
+    multi::{Entry, Request, Timer},
 };
+use paxos_multi::Replica;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut cluster = Cluster::new(Replica::shipped)?;

@@ -9,15 +9,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use paxos::{
-    acceptor::multi::Acceptor,
-    learner::multi::Learner,
-    messages::Slot,
-    messages::multi::{Effects, Entry, Event, Message, Request, Timer},
-    process::{NodeId, NodeSet, Outgoing, Process},
-    proposer::multi::Proposer,
-    quorums::Quorums,
-};
+use paxos_acceptor::multi::Acceptor;
+use paxos_learner::multi::Learner;
+use paxos_messages::Slot;
+use paxos_messages::multi::{Effects, Entry, Event, Message, Request, Timer};
+use paxos_process::{NodeId, NodeSet, Outgoing, Process};
+use paxos_proposer::multi::Proposer;
+use paxos_quorums::Quorums;
 
 type Colour = &'static str;
 
@@ -67,16 +65,22 @@ pub(crate) struct Node {
     proposer: Proposer<Colour>,
     acceptor: Acceptor<Colour>,
     learner: Learner<Colour>,
-    /// The slot that this leader has fetched last, and how often.
-    fetched: (Slot, u32),
+    /// The first slot that this leader had not learned at its last heartbeat.
+    learned_before: Slot,
+    /// For how many heartbeats this leader has waited for a value without getting one.
+    waited: u32,
 }
+
+/// After this many heartbeats without a missing value, a leader starts another election.
+const PATIENCE: u32 = 5;
 
 impl Node {
     pub(crate) fn new(id: NodeId) -> Self {
         let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
         let (window, retain) = (8, 0); // the slots in progress at a time, and those that are kept after a snapshot
         let proposer = Proposer::new(id, quorums, window);
-        Self { proposer, acceptor: Acceptor::new(), learner: Learner::new(quorums, retain), fetched: (Slot(0), 0) }
+        let learner = Learner::new(quorums, retain);
+        Self { proposer, acceptor: Acceptor::new(), learner, learned_before: Slot(0), waited: 0 }
     }
 
     pub(crate) fn step(&mut self, event: Event<Colour>, out: &mut Effects<Colour>) {
@@ -119,10 +123,11 @@ impl Node {
         self.learner.fetch_again(followers, out);
 
         // The only node with the value may have failed. Then the others still have their votes, and an election finds them.
-        let is_stalled = chosen < self.proposer.known_chosen() && chosen == self.fetched.0;
-        self.fetched = (chosen, if is_stalled { self.fetched.1 + 1 } else { 0 });
-        if self.fetched.1 == 5 {
-            self.fetched.1 = 0;
+        let is_stalled = chosen < self.proposer.known_chosen() && chosen == self.learned_before;
+        self.learned_before = chosen;
+        self.waited = if is_stalled { self.waited + 1 } else { 0 };
+        if self.waited == PATIENCE {
+            self.waited = 0;
             self.proposer.step(Event::Request(Request::Campaign), out);
         }
     }

@@ -17,14 +17,12 @@
 
 use std::fmt::Display;
 
-use paxos::{
-    acceptor::single::Acceptor,
-    messages::{
-        Ballot, Vote,
-        single::{Effects, Event, Message, Record},
-    },
-    process::{NodeId, Process},
+use paxos_acceptor::single::Acceptor;
+use paxos_messages::{
+    Ballot, Vote,
+    single::{Effects, Event, Message, Record},
 };
+use paxos_process::{NodeId, Process};
 
 /// Round 1 of three proposers. Equal rounds are ordered by the proposer: `FIRST < SECOND < THIRD`.
 const FIRST: Ballot = Ballot { round: 1, node: NodeId(1) };

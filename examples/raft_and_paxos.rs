@@ -14,19 +14,15 @@
 //! last` from the function `on_request_vote` in `crates/paxos-raft/src/phases.rs`, and run this example again.
 
 use examples::Cluster;
-use paxos::{
-    messages::{
-        Observed, Slot,
-        multi::{Entry, Output, Request, Timer},
-    },
-    multi,
-    process::Process,
-    raft,
+use paxos_messages::{
+    Observed, Slot,
+    multi::{Entry, Output, Request, Timer},
 };
+use paxos_process::Process;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("Multi-Paxos");
-    let mut paxos = Cluster::new(multi::Replica::shipped)?;
+    let mut paxos = Cluster::new(paxos_multi::Replica::shipped)?;
     until_n3_asks(&mut paxos);
     let leader = paxos.node(3);
     assert!(leader.serves(), "any node that has asked a quorum may lead");
@@ -34,7 +30,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("n3 leads. A promise reported b in the election.");
 
     println!("\nRaft");
-    let mut raft = Cluster::new(raft::Replica::shipped)?;
+    let mut raft = Cluster::new(paxos_raft::Replica::shipped)?;
     until_n3_asks(&mut raft);
     // ANCHOR: raft
     assert_eq!(raft.node(3).leads(), None, "its log is too short");

@@ -13,8 +13,9 @@
 //! To see the command executed twice, use `append(1)` when the client sends it again. A new number means a new command.
 
 use examples::Cluster;
-use paxos::{messages::multi::Timer, multi::Replica};
 use paxos_kv::{Ask, Batch, Command, Operation, Options, Query, Request, Service, SessionId};
+use paxos_messages::multi::Timer;
+use paxos_multi::Replica;
 
 type Store = Service<Replica<Batch>>;
 

@@ -15,13 +15,11 @@
 //! application receives it.
 
 use examples::Cluster;
-use paxos::{
-    messages::{
-        Slot,
-        multi::{Entry, Request, Timer},
-    },
-    multi::Replica,
+use paxos_messages::{
+    Slot,
+    multi::{Entry, Request, Timer},
 };
+use paxos_multi::Replica;
 
 const COMMANDS: [&str; 5] = ["red", "green", "blue", "cyan", "pink"];
 

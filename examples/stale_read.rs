@@ -14,8 +14,9 @@
 //! log.
 
 use examples::Cluster;
-use paxos::{messages::multi::Timer, multi::Replica};
 use paxos_kv::{Ask, Batch, Command, Found, Operation, Options, Query, Request, Service, SessionId};
+use paxos_messages::multi::Timer;
+use paxos_multi::Replica;
 
 type Store = Service<Replica<Batch>>;
 

@@ -13,13 +13,11 @@
 //! leaders do harm.
 
 use examples::Cluster;
-use paxos::{
-    messages::{
-        Slot,
-        multi::{Entry, Request, Timer},
-    },
-    multi::Replica,
+use paxos_messages::{
+    Slot,
+    multi::{Entry, Request, Timer},
 };
+use paxos_multi::Replica;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut cluster = Cluster::new(Replica::shipped)?;

@@ -23,12 +23,10 @@
 mod rules;
 mod toy;
 
-use paxos::{
-    messages::single::Request,
-    process::{NodeId, NodeSet},
-    quorums::Quorums,
-};
 use paxos_check::{Bounds, Limits, Report, Verdict, check};
+use paxos_messages::single::Request;
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Quorums;
 use paxos_sim::{ChoiceOf, Diagram, Disk, Invariant, Loopback, Setting, World};
 
 use rules::{Rule, Rules};

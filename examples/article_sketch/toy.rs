@@ -5,14 +5,12 @@
 
 use std::{collections::BTreeMap, convert::Infallible};
 
-use paxos::{
-    messages::{
-        Ballot, Fact, Memory, Observed, Phase, Slot, Vote,
-        single::{Message, Output, Record, Request},
-    },
-    process::{Effects, Event, NodeId, NodeSet, Process},
-    quorums::Quorums,
+use paxos_messages::{
+    Ballot, Fact, Memory, Observed, Phase, Slot, Vote,
+    single::{Message, Output, Record, Request},
 };
+use paxos_process::{Effects, Event, NodeId, NodeSet, Process};
+use paxos_quorums::Quorums;
 
 use super::rules::{Rule, Rules};
 

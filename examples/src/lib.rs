@@ -1,16 +1,19 @@
 //! Short programs that run the protocols step by step. Each example is a file in this package, beside `Cargo.toml`. Run
 //! one with `cargo run -p examples --example NAME`. `README.md` lists them in the order of reading.
 //!
-//! The examples of logs and registers use [`Cluster`], a simulated cluster that prints what happens in it.
+//! The examples of logs and registers use [`Cluster`], a simulated cluster that prints what happens in it. `roles_apart`
+//! uses [`Network`], which has a clock.
+
+mod network;
 
 use std::hash::Hash;
 
-use paxos::{
-    messages::Observed,
-    process::{NodeId, NodeSet},
-    quorums::{QuorumError, Quorums},
-};
+use paxos_messages::Observed;
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::{QuorumError, Quorums};
 use paxos_sim::{Choice, ChoiceOf, Disk, Happening, Invariant, Loopback, Packet, Setting, World};
+
+pub use self::network::Network;
 
 // ANCHOR: cluster
 /// A simulated cluster: some nodes and the network between them. The example decides what happens next, and the cluster

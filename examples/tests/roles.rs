@@ -7,10 +7,8 @@ mod example;
 use std::collections::BTreeMap;
 
 use example::Node;
-use paxos::{
-    messages::multi::{Effects, Entry, Event, Output, Refusal, Request, Timer},
-    process::{NodeId, Outgoing},
-};
+use paxos_messages::multi::{Effects, Entry, Event, Output, Refusal, Request, Timer};
+use paxos_process::{NodeId, Outgoing};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 

@@ -157,4 +157,4 @@ macro_rules! as_text {
 }
 
 #[cfg(feature = "serde")]
-as_text!(Members, Configuration);
+as_text!(Members, Change, Configuration);

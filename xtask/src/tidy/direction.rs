@@ -123,12 +123,13 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Both, "paxos-proof", "basic small"),
     (Both, "paxos-cluster-tests", "quick node"),
     (Both, "examples", ANYTHING),
-    (Both, "searches", "protocols check sim"),
+    (Both, "searches", "process messages quorums basic check sim"),
     // An example of a program outside this project that needs only one role.
     (Both, "import_one_role", "acceptor"),
     // And one that needs a whole node.
     (Both, "bank", "server"),
     (Both, "benches", ANYTHING),
+    (Both, "plain", ANYTHING),
     // xtask checks the other crates, so it is built without them.
     (Both, "xtask", ""),
 ];

@@ -1,0 +1,185 @@
+//! Runs the roles of a log on seven machines: three acceptors, two proposers, and two learners as read replicas.
+//! `README.md` in this folder leads through this program.
+//!
+//! ```text
+//! cargo run -p examples --example roles_apart
+//! ```
+
+use std::collections::BTreeMap;
+
+use examples::Network;
+use paxos_acceptor::multi::Acceptor;
+use paxos_learner::multi::Learner;
+use paxos_messages::Slot;
+use paxos_messages::multi::{Effects, Event, Message, Output, Record, Request, Timer};
+use paxos_process::{NodeId, NodeSet, Process};
+use paxos_proposer::multi::Proposer;
+use paxos_quorums::Quorums;
+
+pub(crate) const ACCEPTORS: NodeSet = NodeSet::first(3);
+pub(crate) const PROPOSERS: NodeSet = NodeSet::only(NodeId(4)).with(NodeId(5));
+pub(crate) const REPLICAS: NodeSet = NodeSet::only(NodeId(6)).with(NodeId(7));
+pub(crate) const ALL: NodeSet = ACCEPTORS.union(PROPOSERS).union(REPLICAS);
+
+type Command = u64;
+
+/// The process of one machine.
+pub(crate) enum Node {
+    Acceptor(Acceptor<Command>),
+    Proposer(Box<Leader>),
+    Replica(Box<Learner<Command>>),
+}
+
+/// A proposer counts no votes, so its machine has a learner too.
+pub(crate) struct Leader {
+    proposer: Proposer<Command>,
+    learner: Learner<Command>,
+    /// For each other learner, the first slot that it has not reported to be on its disk.
+    synced: BTreeMap<NodeId, Slot>,
+}
+
+impl Node {
+    pub(crate) fn new(id: NodeId) -> Self {
+        let quorums = Quorums::majority(ACCEPTORS).expect("three nodes have majorities");
+        let (learners, window, retain) = (PROPOSERS.union(REPLICAS), 8, 0);
+        let learner = Learner::new(quorums, retain).with_peers(learners);
+        if ACCEPTORS.contains(id) {
+            Self::Acceptor(Acceptor::new())
+        } else if PROPOSERS.contains(id) {
+            let proposer = Proposer::new(id, quorums, window).with_learners(learners);
+            Self::Proposer(Box::new(Leader { proposer, learner, synced: BTreeMap::new() }))
+        } else {
+            Self::Replica(Box::new(learner))
+        }
+    }
+}
+
+fn accept(acceptor: &mut Acceptor<Command>, event: Event<Command>, out: &mut Effects<Command>) {
+    match event {
+        // Not below `chosen`: the votes may still be the only copies of these values on a disk.
+        Event::Receive { message: Message::Heartbeat { everywhere, .. }, .. } => acceptor.forget_below(everywhere),
+        event => acceptor.step(event, out),
+    }
+}
+
+fn learn(learner: &mut Learner<Command>, event: &Event<Command>, out: &mut Effects<Command>) {
+    learner.step(event.clone(), out);
+    match *event {
+        Event::Start => learner.tell(out),
+        Event::Receive { from, message: Message::Heartbeat { ballot, round, .. } } => {
+            learner.fetch_again(NodeSet::only(from), out); // does nothing unless values are missing
+            let report = Message::Alive { ballot, round, learned: learner.learned() };
+            out.send_after_sync(NodeSet::only(from), report); // the acceptors will rely on it
+        }
+        _ => {}
+    }
+}
+
+impl Leader {
+    fn step(&mut self, event: Event<Command>, out: &mut Effects<Command>) {
+        self.proposer.step(event.clone(), out);
+        learn(&mut self.learner, &event, out);
+        self.proposer.learned(self.learner.learned(), |slot| self.learner.chosen(slot), out);
+        match event {
+            Event::Start => {
+                out.set_timer(Timer::Election);
+                out.set_timer(Timer::Heartbeat);
+            }
+            Event::Timeout(Timer::Election) => {
+                if self.proposer.leads().is_none() {
+                    self.proposer.step(Event::Request(Request::Campaign), out);
+                }
+                out.set_timer(Timer::Election);
+            }
+            Event::Timeout(Timer::Heartbeat) => {
+                self.lead(out);
+                out.set_timer(Timer::Heartbeat);
+            }
+            // The other proposer leads, so the next election can wait.
+            Event::Receive { message: Message::Heartbeat { ballot, .. }, .. } => {
+                self.proposer.heard_of(Some(ballot));
+                out.set_timer(Timer::Election);
+            }
+            Event::Receive { from, message: Message::Alive { learned, .. } } => {
+                self.synced.insert(from, learned);
+                self.learner.note_chosen_below(learned);
+            }
+            _ => {}
+        }
+    }
+
+    fn lead(&mut self, out: &mut Effects<Command>) {
+        let Some(ballot) = self.proposer.leads() else { return };
+        let synced = REPLICAS.iter().map(|replica| self.synced.get(&replica).copied().unwrap_or(Slot(0)));
+        let (chosen, everywhere) = (self.learner.learned(), synced.min().unwrap_or(Slot(0)));
+        out.send(ALL.without(ballot.node), Message::Heartbeat { ballot, round: 0, chosen, everywhere });
+
+        // An acceptor does not vote in a slot that it has forgotten. So a leader that is behind needs the replicas.
+        self.learner.fetch_again(REPLICAS, out);
+    }
+}
+
+impl Process for Node {
+    type Message = Message<Command>;
+    type Record = Record<Command>;
+    type Timer = Timer;
+    type Request = Request<Command>;
+    type Output = Output<Command>;
+
+    fn step(&mut self, event: Event<Command>, out: &mut Effects<Command>) {
+        match self {
+            Self::Acceptor(acceptor) => accept(acceptor, event, out),
+            Self::Proposer(leader) => leader.step(event, out),
+            Self::Replica(learner) => learn(learner, &event, out),
+        }
+    }
+
+    fn replay(&mut self, record: Record<Command>) {
+        match self {
+            Self::Acceptor(acceptor) => acceptor.replay(record),
+            Self::Proposer(leader) => {
+                leader.proposer.replay(record.clone());
+                leader.learner.replay(record);
+            }
+            Self::Replica(learner) => learner.replay(record),
+        }
+    }
+
+    fn checkpoint(&self) -> Vec<Record<Command>> {
+        match self {
+            Self::Acceptor(acceptor) => acceptor.checkpoint(),
+            Self::Proposer(leader) => [leader.proposer.checkpoint(), leader.learner.checkpoint()].concat(),
+            Self::Replica(learner) => learner.checkpoint(),
+        }
+    }
+}
+
+fn main() {
+    let mut network = Network::new(ALL, Node::new, 1);
+    println!("n5 is down, so n4 is elected. Both replicas store the command, and then the acceptors forget it.");
+    network.crash(NodeId(5));
+    assert_eq!(order(&mut network, NodeId(4), 10), 0);
+
+    println!("The replica n7 crashes. The log goes on, but the acceptors keep their votes.");
+    network.crash(NodeId(7));
+    assert_eq!(order(&mut network, NodeId(4), 20), 1);
+
+    println!("The leader and an acceptor crash. n5 and n7 start, and fetch what they have missed.");
+    [4, 3].into_iter().for_each(|id| network.crash(NodeId(id)));
+    [5, 7].into_iter().for_each(|id| network.start(NodeId(id)));
+    assert_eq!(order(&mut network, NodeId(5), 30), 0);
+}
+
+/// Waits for an election, and has `command` chosen. Returns the number of votes that the acceptor n1 then keeps.
+fn order(network: &mut Network<Node>, leader: NodeId, command: Command) -> usize {
+    let mut outputs = network.run(1_000);
+    network.request(leader, Request::Propose(command));
+    outputs.extend(network.run(1_000));
+    for (node, output) in outputs.iter().filter(|(node, _)| REPLICAS.contains(*node)) {
+        println!("    {node} {output}");
+    }
+    let Some(Node::Acceptor(acceptor)) = network.node(NodeId(1)) else { panic!("n1 is a running acceptor") };
+    let votes = acceptor.memory().votes.len();
+    println!("    votes on n1: {votes}");
+    votes
+}

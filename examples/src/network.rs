@@ -1,0 +1,149 @@
+//! Simulated machines with a clock, for processes of your own. Each runs on the [`Driver`] that a real machine would use.
+
+use std::{collections::BTreeMap, convert::Infallible, mem, time::Duration};
+
+use paxos_leader::{Driver, Io};
+use paxos_messages::Timed;
+use paxos_process::{NodeId, NodeSet, Process};
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+
+/// Machines, and the messages between them. A message takes a random time, so it can overtake others.
+pub struct Network<P: Process> {
+    /// The chance that a message is lost.
+    pub loss: f64,
+    /// The chance that a message arrives a second time, up to a second later.
+    pub repetition: f64,
+    make: fn(NodeId) -> P,
+    rng: ChaCha8Rng,
+    milliseconds: u64,
+    running: BTreeMap<NodeId, Driver<P>>,
+    machines: BTreeMap<NodeId, Machine<P>>,
+    /// For each time of arrival, the senders, receivers and messages.
+    in_flight: BTreeMap<u64, Vec<(NodeId, NodeId, P::Message)>>,
+}
+
+struct Machine<P: Process> {
+    synced: Vec<P::Record>,
+    unsynced: Vec<P::Record>,
+    outbox: Vec<(NodeId, P::Message)>,
+}
+
+impl<P: Process> Io<P> for Machine<P> {
+    type Error = Infallible;
+
+    fn send(&mut self, to: NodeId, message: &P::Message) {
+        self.outbox.push((to, message.clone()));
+    }
+
+    fn append(&mut self, record: &P::Record) -> Result<(), Infallible> {
+        self.unsynced.push(record.clone());
+        Ok(())
+    }
+
+    fn sync(&mut self) -> Result<(), Infallible> {
+        self.synced.append(&mut self.unsynced);
+        Ok(())
+    }
+}
+
+impl<P: Process<Timer: Timed>> Network<P> {
+    /// Starts the process that `make` creates on each of `nodes`. The same seed gives the same run.
+    pub fn new(nodes: NodeSet, make: fn(NodeId) -> P, seed: u64) -> Self {
+        let machine = |id| (id, Machine { synced: Vec::new(), unsynced: Vec::new(), outbox: Vec::new() });
+        let mut network = Self {
+            loss: 0.0,
+            repetition: 0.0,
+            make,
+            rng: ChaCha8Rng::seed_from_u64(seed),
+            milliseconds: 0,
+            running: BTreeMap::new(),
+            machines: nodes.iter().map(machine).collect(),
+            in_flight: BTreeMap::new(),
+        };
+        nodes.iter().for_each(|id| network.start(id));
+        network
+    }
+
+    /// The process of a node, unless it is down.
+    #[must_use]
+    pub fn node(&self, id: NodeId) -> Option<&P> {
+        self.running.get(&id).map(Driver::process)
+    }
+
+    /// Cuts the power of a node. It loses the records that it has not synced.
+    pub fn crash(&mut self, id: NodeId) {
+        self.running.remove(&id);
+        self.machine(id).unsynced.clear();
+    }
+
+    /// Starts a node from its disk, if it is down.
+    pub fn start(&mut self, id: NodeId) {
+        if self.node(id).is_none() {
+            let records = self.machine(id).synced.clone();
+            self.running.insert(id, Driver::new(id, (self.make)(id), records));
+        }
+    }
+
+    /// Replaces the records of a running node by its checkpoint.
+    pub fn checkpoint(&mut self, id: NodeId) {
+        if let Some(records) = self.node(id).map(P::checkpoint) {
+            self.machine(id).synced = records;
+            self.machine(id).unsynced.clear();
+        }
+    }
+
+    /// Passes a request of its application to a node, unless it is down.
+    pub fn request(&mut self, id: NodeId, request: P::Request) {
+        if let Some(driver) = self.running.get_mut(&id) {
+            driver.request(request);
+        }
+    }
+
+    /// Lets this much time pass. Returns the outputs of all nodes.
+    pub fn run(&mut self, milliseconds: u64) -> Vec<(NodeId, P::Output)> {
+        let mut outputs = Vec::new();
+        for _ in 0..milliseconds.div_ceil(TICK) {
+            self.milliseconds += TICK;
+            self.deliver();
+            let now = Duration::from_millis(self.milliseconds);
+            for (id, machine) in &mut self.machines {
+                let Some(driver) = self.running.get_mut(id) else { continue };
+                if driver.next_tick().is_some_and(|next| next <= now) {
+                    let Ok(new) = driver.tick(now, machine);
+                    outputs.extend(new.into_iter().map(|output| (*id, output)));
+                }
+            }
+            self.send();
+        }
+        outputs
+    }
+
+    fn deliver(&mut self) {
+        for (from, to, message) in self.in_flight.remove(&self.milliseconds).unwrap_or_default() {
+            if let Some(driver) = self.running.get_mut(&to) {
+                driver.receive(from, message);
+            }
+        }
+    }
+
+    fn send(&mut self) {
+        for (from, machine) in &mut self.machines {
+            for (to, message) in mem::take(&mut machine.outbox) {
+                let first = (!self.rng.random_bool(self.loss)).then(|| self.rng.random_range(1..=3));
+                let second = self.rng.random_bool(self.repetition).then(|| self.rng.random_range(1..=1_000 / TICK));
+                for ticks in first.into_iter().chain(second) {
+                    let arrivals = self.in_flight.entry(self.milliseconds + ticks * TICK).or_default();
+                    arrivals.push((*from, to, message.clone()));
+                }
+            }
+        }
+    }
+
+    fn machine(&mut self, id: NodeId) -> &mut Machine<P> {
+        self.machines.get_mut(&id).expect("the network has this node")
+    }
+}
+
+/// The step of the clock, in milliseconds.
+const TICK: u64 = 10;

@@ -1,0 +1,152 @@
+//! Users copy the nodes of `roles_apart`. So they must also work with faults that the example does not show.
+
+#[path = "../roles_apart/main.rs"]
+#[expect(dead_code, reason = "only the nodes are tested here")]
+mod example;
+
+use std::collections::BTreeMap;
+
+use example::{ACCEPTORS, ALL, Node, PROPOSERS, REPLICAS};
+use examples::Network;
+use paxos_messages::{
+    Slot,
+    multi::{Effects, Entry, Event, Message, Output, Record, Request, Timer},
+};
+use paxos_process::{NodeId, NodeSet, Process};
+use rand::{RngExt, SeedableRng, seq::IteratorRandom};
+use rand_chacha::ChaCha8Rng;
+
+const SEEDS: u64 = 300;
+/// The command that is proposed when the faults have ended.
+const LAST: u64 = u64::MAX;
+
+#[test]
+fn the_learners_agree_and_the_log_goes_on() {
+    let stalled: Vec<_> = (0..SEEDS).filter(|seed| !survives(|id| Tested::new(id, None), *seed)).collect();
+    assert!(stalled.is_empty(), "{} runs stall: {stalled:?}", stalled.len());
+}
+
+#[test]
+fn values_are_lost_if_acceptors_forget_all_that_is_chosen() {
+    assert!((0..SEEDS).any(|seed| !survives(|id| Tested::new(id, Some(Mistake::ForgetsBelowChosen)), seed)));
+}
+
+#[test]
+fn values_are_lost_if_learners_report_before_their_sync() {
+    assert!((0..SEEDS).any(|seed| !survives(|id| Tested::new(id, Some(Mistake::ReportsBeforeSync)), seed)));
+}
+
+/// Runs with lost and repeated messages, crashes and checkpoints. Then one acceptor, one proposer and one replica stay down.
+/// Returns whether the other replica delivers a new command.
+fn survives(make: fn(NodeId) -> Tested, seed: u64) -> bool {
+    let (mut network, mut judge) = (Network::new(ALL, make, seed), Judge::default());
+    let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+    (network.loss, network.repetition) = (rng.random_range(0.0..0.3), 0.1);
+    for command in 0..150 {
+        let node = any(ALL, rng);
+        match rng.random_range(0..20) {
+            0..3 => {
+                network.crash(node);
+                judge.next.remove(&node);
+            }
+            3..14 => network.start(node),
+            14..16 => network.checkpoint(node),
+            16 => network.request(any(PROPOSERS, rng), Request::Campaign),
+            _ => {}
+        }
+        PROPOSERS
+            .iter()
+            .for_each(|proposer| network.request(proposer, Request::Propose(2 * command + u64::from(proposer.0))));
+        judge.see(network.run(20));
+    }
+
+    // A power cut hits all learners. The acceptors run on, so they do not get removed votes back from their disks.
+    for learner in PROPOSERS.union(REPLICAS).iter() {
+        network.crash(learner);
+        judge.next.remove(&learner);
+    }
+    let down: NodeSet = [ACCEPTORS, PROPOSERS, REPLICAS].into_iter().map(|nodes| any(nodes, rng)).collect();
+    down.iter().for_each(|node| network.crash(node));
+    ALL.difference(down).iter().for_each(|node| network.start(node));
+    (network.loss, network.repetition) = (0.0, 0.0);
+    let replica = any(REPLICAS.difference(down), rng);
+    (0..50).any(|_| {
+        PROPOSERS.iter().for_each(|proposer| network.request(proposer, Request::Propose(LAST)));
+        judge.see(network.run(100));
+        judge.has_delivered(replica, LAST)
+    })
+}
+
+fn any(nodes: NodeSet, rng: &mut ChaCha8Rng) -> NodeId {
+    nodes.iter().choose(rng).unwrap()
+}
+
+/// Checks that all learners deliver the same values, in slot order and without gaps, also after their restarts.
+#[derive(Default)]
+struct Judge {
+    log: BTreeMap<Slot, Entry<u64>>,
+    /// For each learner, the first slot that it has not delivered since its start.
+    next: BTreeMap<NodeId, Slot>,
+}
+
+impl Judge {
+    fn see(&mut self, outputs: Vec<(NodeId, Output<u64>)>) {
+        for (node, output) in outputs {
+            let Output::Chosen { slot, value } = output else { continue };
+            assert_eq!(self.next.insert(node, slot.next()).unwrap_or(Slot(0)), slot, "{node} leaves the slot order");
+            assert_eq!(*self.log.entry(slot).or_insert(value.clone()), value, "Agreement: {node} in {slot}");
+        }
+    }
+
+    fn has_delivered(&self, node: NodeId, command: u64) -> bool {
+        let end = self.next.get(&node).copied().unwrap_or(Slot(0));
+        self.log.range(..end).any(|(_, value)| *value == Entry::Command(command))
+    }
+}
+
+/// The two halves of the rule for forgetting.
+#[derive(Clone, Copy, PartialEq)]
+enum Mistake {
+    ForgetsBelowChosen,
+    ReportsBeforeSync,
+}
+
+/// A node of the example, perhaps with a mistake.
+struct Tested {
+    node: Node,
+    mistake: Option<Mistake>,
+}
+
+impl Tested {
+    fn new(id: NodeId, mistake: Option<Mistake>) -> Self {
+        Self { node: Node::new(id), mistake }
+    }
+}
+
+impl Process for Tested {
+    type Message = Message<u64>;
+    type Record = Record<u64>;
+    type Timer = Timer;
+    type Request = Request<u64>;
+    type Output = Output<u64>;
+
+    fn step(&mut self, mut event: Event<u64>, out: &mut Effects<u64>) {
+        if let Event::Receive { message: Message::Heartbeat { chosen, everywhere, .. }, .. } = &mut event
+            && self.mistake == Some(Mistake::ForgetsBelowChosen)
+        {
+            *everywhere = *chosen;
+        }
+        self.node.step(event, out);
+        if matches!(self.node, Node::Replica(_)) && self.mistake == Some(Mistake::ReportsBeforeSync) {
+            out.sends.append(&mut out.sends_after_sync);
+        }
+    }
+
+    fn replay(&mut self, record: Record<u64>) {
+        self.node.replay(record);
+    }
+
+    fn checkpoint(&self) -> Vec<Record<u64>> {
+        self.node.checkpoint()
+    }
+}

@@ -1,0 +1,171 @@
+//! The recipes of `docs/src/bare-replica.md` that its example does not show, with lost messages and crashes.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use examples::Network;
+use paxos_multi::{
+    Options, Tunable, Tuning,
+    members::{Change, Changeable, Commands, Goal},
+    messages::{
+        Slot,
+        multi::{Entry, Output, Request, Timer},
+    },
+    process::{NodeId, NodeSet, Process},
+    quorums::Quorums,
+};
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+enum Command {
+    Append(u64),
+    Members(Change),
+}
+
+const CHANGES: Commands<Command> = Commands::new(
+    |command| if let Command::Members(change) = command { Some(change.clone()) } else { None },
+    |change| Command::Members(change.clone()),
+);
+
+trait Log: Process<Timer = Timer, Request = Request<Command>, Output = Output<Command>> + Changeable {}
+impl<P: Process<Timer = Timer, Request = Request<Command>, Output = Output<Command>> + Changeable> Log for P {}
+
+/// No slots are kept for slow nodes, so these need snapshots.
+const OPTIONS: Options = Options { window: 8, retain: 0 };
+
+fn multi(id: NodeId) -> paxos_multi::Replica<Command> {
+    let first_members = Quorums::majority(NodeSet::first(3)).unwrap();
+    paxos_multi::Replica::new(id, first_members, OPTIONS).tuned(Tuning::SHIPPED).changeable(CHANGES)
+}
+
+fn raft(id: NodeId) -> paxos_raft::Replica<Command> {
+    let first_members = Quorums::majority(NodeSet::first(3)).unwrap();
+    paxos_raft::Replica::new(id, first_members, OPTIONS).tuned(Tuning::SHIPPED).changeable(CHANGES)
+}
+
+#[test]
+fn a_change_is_a_command_with_serde() {
+    for text in ["members 1: n1 n2 n4, window 4", "settled below s7"] {
+        let (command, mut bytes) = (Command::Members(text.parse().unwrap()), Vec::new());
+        paxos_codec::encode(&command, &mut bytes).unwrap();
+        assert_eq!(paxos_codec::decode::<Command>(&bytes).unwrap(), command);
+    }
+}
+
+#[test]
+fn a_goal_replaces_a_node() {
+    for seed in 0..20 {
+        replace_a_node(Network::new(NodeSet::first(4), multi, seed));
+        replace_a_node(Network::new(NodeSet::first(4), raft, seed));
+    }
+}
+
+/// n4 replaces n1. Afterwards, it makes a quorum with n3.
+fn replace_a_node<P: Log>(mut network: Network<P>) {
+    let goal = Goal { joins: Some((NodeId(4), "host4:7001".into())), leaves: Some(NodeId(1)), ..Goal::default() };
+    (network.loss, network.repetition) = (0.1, 0.1);
+    let is_reached = (0..300).any(|_| {
+        network.run(50);
+        NodeSet::first(4).iter().any(|id| {
+            let report = network.node(id).and_then(P::report).unwrap();
+            match goal.next(&report.configuration) {
+                Ok(None) => return true,
+                Ok(Some(members)) if report.check(&members).is_ok() => {
+                    network.request(id, Request::Propose(Command::Members(Change::To(members))));
+                }
+                Ok(Some(_)) | Err(_) => {}
+            }
+            false
+        })
+    });
+    assert!(is_reached);
+    network.crash(NodeId(1));
+    network.crash(NodeId(2));
+    let is_new = |(id, output): &(_, _)| {
+        *id == NodeId(4) && matches!(output, Output::Chosen { value: Entry::Command(Command::Append(_)), .. })
+    };
+    assert!((0..300).any(|_| {
+        [3, 4].into_iter().for_each(|id| network.request(NodeId(id), Request::Propose(Command::Append(7))));
+        network.run(50).iter().any(is_new)
+    }));
+}
+
+/// The state of an application, which survives a crash.
+#[derive(Clone, Debug, PartialEq)]
+struct Database {
+    /// The first slot that is not in the state.
+    next: Slot,
+    numbers: Vec<u64>,
+}
+
+#[test]
+fn a_database_needs_only_one_byte_as_its_snapshot() {
+    for (name, copies) in [
+        ("multi", (0..30).map(|seed| keep_databases(multi, seed)).sum::<u32>()),
+        ("raft", (0..30).map(|seed| keep_databases(raft, seed)).sum()),
+    ] {
+        assert!(10 <= copies, "{name}: only {copies} databases were copied");
+    }
+}
+
+/// All three databases must end with the same numbers. Returns how often a node has copied the database of a peer.
+fn keep_databases<P: Log>(make: fn(NodeId) -> P, seed: u64) -> u32 {
+    let (all, mut rng, mut copies) = (NodeSet::first(3), ChaCha8Rng::seed_from_u64(seed), 0);
+    let mut network = Network::new(all, make, seed);
+    let mut databases: BTreeMap<_, _> =
+        all.iter().map(|id| (id, Database { next: Slot(0), numbers: Vec::new() })).collect();
+    // The outputs that a node has not handled yet, because it waits for a copy.
+    let mut waiting: BTreeMap<_, _> = all.iter().map(|id| (id, VecDeque::new())).collect();
+    for step in 0..400 {
+        let node = NodeId(rng.random_range(1..=3));
+        network.loss = if step < 200 { 0.1 } else { 0.0 };
+        match rng.random_range(0..30) {
+            0 if step < 200 => {
+                network.crash(node);
+                waiting.insert(node, VecDeque::new());
+            }
+            1 => network.checkpoint(node),
+            number if number < 5 || 200 <= step => network.start(node),
+            _ => {}
+        }
+        for id in all.iter().filter(|_| step < 300) {
+            network.request(id, Request::Propose(Command::Append(step)));
+        }
+        for (id, output) in network.run(30) {
+            waiting.get_mut(&id).unwrap().push_back(output);
+        }
+        for (id, outputs) in &mut waiting {
+            while let Some(output) = outputs.front() {
+                let mut database = databases[id].clone();
+                match output {
+                    Output::Chosen { slot, value } if database.next <= *slot => {
+                        assert_eq!(database.next, *slot, "the database of {id} has a gap");
+                        if let Entry::Command(Command::Append(number)) = value {
+                            database.numbers.push(*number);
+                        }
+                        database.next = slot.next();
+                        if slot.0 % 5 == 0 {
+                            network.request(*id, Request::Compact { upto: slot.next(), state: vec![0].into() });
+                        }
+                    }
+                    Output::Installed { upto, .. } if database.next < *upto => {
+                        let mut peers = databases.iter().filter(|(peer, _)| network.node(**peer).is_some());
+                        let Some((_, copy)) = peers.find(|(_, copy)| *upto <= copy.next) else { break };
+                        database = copy.clone();
+                        copies += 1;
+                    }
+                    _ => {}
+                }
+                databases.insert(*id, database);
+                outputs.pop_front();
+            }
+        }
+    }
+    let first = &databases[&NodeId(1)];
+    assert!(
+        first.numbers.contains(&299) && databases.values().all(|other| other == first),
+        "seed {seed}: {databases:?}"
+    );
+    copies
+}
