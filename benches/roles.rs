@@ -1,128 +1,168 @@
-//! Measures the cost of a step of each role. In the output, `time` is the time for a batch of about 64 steps, and
-//! `thrpt` is steps per second: 100 Melem/s are 10 ns per step.
+//! Measures the steps of each role, first for one decision and then for a log.
 //!
 //! ```text
-//! cargo bench -p benches --bench roles
+//! cargo bench --bench roles
+//! cargo bench --bench roles -- 'of a log'
 //! ```
 //!
-//! The steps of a batch write into one [`Effects`], which is cleared after the batch. A driver under load does the
-//! same. The time to create the events is not measured, but the time to process them is. The acceptor refuses no
-//! message, because each proposal has a higher ballot than the one before. The proposer and the learner count the
-//! answers of the largest possible cluster.
+//! Each benchmark is a role and a list of about 64 events. In the output, `time` is the time for the whole list, and `thrpt` is
+//! steps per second: 100 Melem/s are 10 ns per step. **To add one**, make such a list, and pass it to `measure`.
 
 use std::{hint::black_box, time::Duration};
 
-use criterion::{
-    BatchSize, BenchmarkGroup, Criterion, Throughput, criterion_group, criterion_main, measurement::WallTime,
-};
-use paxos::{
-    acceptor::single::Acceptor,
-    learner::single::Learner,
-    messages::{
-        Ballot, Vote,
-        single::{Effects, Event, Message, Request},
-    },
-    process::{EffectsOf, EventOf, NodeId, NodeSet, Process},
-    proposer::single::Proposer,
-    quorums::Quorums,
-};
+use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_main};
+use paxos_messages::{Ballot, Slot, Vote};
+use paxos_process::{EffectsOf, Event, EventOf, NodeId, NodeSet, Process};
+use paxos_quorums::Quorums;
 
-/// The number of steps before the effects are cleared.
-const BATCH: u64 = 64;
+/// The number of ballots or slots in a list of events.
+const MANY: u64 = 64;
 /// The number of nodes in the largest possible cluster.
 const MOST: u8 = NodeId::LIMIT - 1;
-const ONE: NodeId = NodeId(1);
+const N1: NodeId = NodeId(1);
+const N2: NodeId = NodeId(2);
+/// The first ballot of n1.
+const FIRST: Ballot = ballot(1);
 
-fn acceptor(criterion: &mut Criterion) {
-    let mut group = group(criterion, "acceptor", BATCH);
-    let accept = |round| Message::Accept { ballot: ballot(round), value: round };
-    steady(&mut group, "prepare, accept, higher ballots", move |step| match step % 2 {
-        0 => Message::Prepare { ballot: ballot(step / 2 + 1) },
-        _ => accept(step / 2 + 1),
-    });
-    steady(&mut group, "accept, higher ballots", move |step| accept(step + 1));
-    group.finish();
+mod single {
+    use paxos_acceptor::single::Acceptor;
+    use paxos_learner::single::Learner;
+    use paxos_messages::single::{Effects, Message, Request};
+    use paxos_proposer::single::Proposer;
+
+    use super::*;
+
+    /// The acceptor refuses nothing, because each ballot is higher than the one before.
+    pub(super) fn acceptor(criterion: &mut Criterion) {
+        let prepare = |round| receive(N1, Message::Prepare { ballot: ballot(round) });
+        let accept = |round| receive(N1, Message::Accept { ballot: ballot(round), value: round });
+        let both = (1..=MANY / 2).flat_map(|round| [prepare(round), accept(round)]).collect();
+        let out = measure(criterion, "acceptor", "prepare, accept, higher ballots", Acceptor::new(), both);
+        assert_eq!(out.records.len() as u64, MANY);
+
+        let out =
+            measure(criterion, "acceptor", "accept, higher ballots", Acceptor::new(), (1..=MANY).map(accept).collect());
+        assert_eq!(out.records.len() as u64, MANY);
+    }
+
+    /// The election needs the promises of all nodes, and the last one is missing. Half of the promises report a vote.
+    pub(super) fn proposer(criterion: &mut Criterion) {
+        let quorums = Quorums::flexible(NodeSet::first(MOST), MOST, 1).expect("these quorums overlap");
+        let mut proposer = Proposer::new(N1, quorums);
+        proposer.step(Event::Request(Request::Propose(7)), &mut Effects::new());
+        let promise = |node: u8| {
+            let vote = Vote { ballot: Ballot { round: 0, node: NodeId(node) }, value: 7 };
+            receive(NodeId(node), Message::Promise { ballot: FIRST, accepted: node.is_multiple_of(2).then_some(vote) })
+        };
+        let out = measure(criterion, "proposer", "a promise counted", proposer, (1..MOST).map(promise).collect());
+        assert!(out.is_empty());
+    }
+
+    /// The decision needs the votes of all nodes, and the last one is missing.
+    pub(super) fn learner(criterion: &mut Criterion) {
+        let quorums = Quorums::flexible(NodeSet::first(MOST), 1, MOST).expect("these quorums overlap");
+        let votes =
+            (1..MOST).map(|node| receive(NodeId(node), Message::Accepted { ballot: FIRST, value: 7 })).collect();
+        let out = measure(criterion, "learner", "a vote counted", Learner::new(N1, quorums), votes);
+        assert!(out.is_empty());
+    }
 }
 
-/// Measures one acceptor that receives `question(0)`, `question(1)` and so on, until the benchmark ends.
-fn steady(group: &mut BenchmarkGroup<'_, WallTime>, name: &str, question: impl Fn(u64) -> Message<u64>) {
-    group.bench_function(name, |bencher| {
-        let (mut acceptor, mut out) = (Acceptor::new(), Effects::new());
-        let mut asked = 0;
-        bencher.iter_batched_ref(
-            || {
-                asked += BATCH;
-                let questions = asked - BATCH..asked;
-                questions.map(|step| Event::Receive { from: ONE, message: question(step) }).collect()
-            },
-            |events: &mut Vec<Event<u64>>| run(&mut acceptor, events, &mut out),
-            BatchSize::SmallInput,
-        );
-    });
+mod multi {
+    use paxos_acceptor::multi::Acceptor;
+    use paxos_learner::multi::Learner;
+    use paxos_messages::multi::{Effects, Entry, Event, Message, Request, Until};
+    use paxos_proposer::multi::Proposer;
+
+    use super::*;
+
+    pub(super) fn acceptor(criterion: &mut Criterion) {
+        let proposals = (0..MANY).map(accept).collect();
+        let out = measure(criterion, "acceptor of a log", "a vote in the next slot", Acceptor::new(), proposals);
+        assert_eq!(out.records.len() as u64, MANY);
+    }
+
+    /// The proposer is elected before the measurement, once for all slots.
+    pub(super) fn proposer(criterion: &mut Criterion) {
+        let mut proposer = Proposer::new(N1, three_nodes(), MANY);
+        let promise =
+            Message::Promise { ballot: FIRST, from: Slot(0), until: Until::End, chosen: Slot(0), accepted: None };
+        let election = [Event::Request(Request::Campaign), receive(N1, promise.clone()), receive(N2, promise)];
+        proposer.step_all(election, &mut Effects::new());
+
+        let commands = (0..MANY).map(|command| Event::Request(Request::Propose(command))).collect();
+        let out = measure(criterion, "proposer of a log", "a command proposed", proposer, commands);
+        assert_eq!(out.sends.len() as u64, MANY);
+    }
+
+    /// A follower needs one step for a command, because the next proposal confirms it. The leader needs three.
+    pub(super) fn learner(criterion: &mut Criterion) {
+        let learner = Learner::new(three_nodes(), 0);
+        let proposals = (0..MANY).map(accept).collect();
+        let out = measure(criterion, "learner of a log", "a follower: proposal", learner.clone(), proposals);
+        assert_eq!(out.outputs.len() as u64, MANY - 1);
+
+        let vote = |from, slot| receive(from, Message::Accepted { ballot: FIRST, slot: Slot(slot) });
+        let events = (0..MANY / 3).flat_map(|slot| [accept(slot), vote(N1, slot), vote(N2, slot)]).collect();
+        let out = measure(criterion, "learner of a log", "the leader: proposal, two votes", learner, events);
+        assert_eq!(out.outputs.len() as u64, MANY / 3);
+    }
+
+    /// The proposal of n1 for this slot. All earlier slots are chosen.
+    fn accept(slot: u64) -> Event<u64> {
+        receive(N1, Message::Accept { ballot: FIRST, slot: Slot(slot), value: Entry::Command(7), chosen: Slot(slot) })
+    }
+
+    fn three_nodes() -> Quorums {
+        Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities")
+    }
 }
 
-fn proposer(criterion: &mut Criterion) {
-    // An election needs the promises of all nodes here. So each promise except the last one is only counted. Half of
-    // the promises report a vote.
-    let quorums = Quorums::flexible(NodeSet::first(MOST), MOST, 1).expect("valid quorums");
-    let mut asking = Proposer::new(ONE, quorums);
-    asking.step(Event::Request(Request::Propose(7)), &mut Effects::new());
-    let promise = |node: u8| {
-        let vote = Vote { ballot: Ballot { round: 0, node: NodeId(node) }, value: 7 };
-        let accepted = node.is_multiple_of(2).then_some(vote);
-        Event::Receive { from: NodeId(node), message: Message::Promise { ballot: ballot(1), accepted } }
-    };
-    counting(criterion, "proposer", "a promise counted", &asking, promise);
-}
-
-fn learner(criterion: &mut Criterion) {
-    // A decision needs the votes of all nodes here. So each vote except the last one is only counted.
-    let quorums = Quorums::flexible(NodeSet::first(MOST), 1, MOST).expect("valid quorums");
-    let message = Message::Accepted { ballot: ballot(1), value: 7 };
-    let vote = |node| Event::Receive { from: NodeId(node), message: message.clone() };
-    counting(criterion, "learner", "a vote counted", &Learner::new(ONE, quorums), vote);
-}
-
-/// Measures a new role that receives the answers of all nodes except one.
-fn counting<P: Process + Clone>(
+/// Measures how long a copy of `role` needs for `events`. Returns their effects, so that the caller can check that the role has
+/// done the expected work.
+fn measure<P: Process + Clone>(
     criterion: &mut Criterion,
-    role: &str,
+    title: &str,
     name: &str,
-    fresh: &P,
-    answer: impl Fn(u8) -> EventOf<P>,
-) {
-    let mut group = group(criterion, role, u64::from(MOST) - 1);
+    mut role: P,
+    mut events: Vec<EventOf<P>>,
+) -> EffectsOf<P> {
+    let mut out = EffectsOf::<P>::new();
+    let mut group = criterion.benchmark_group(title);
+    group.throughput(Throughput::Elements(events.len() as u64));
     group.bench_function(name, |bencher| {
-        let mut out = EffectsOf::<P>::new();
-        bencher.iter_batched_ref(
-            || (fresh.clone(), (1..MOST).map(&answer).collect()),
-            |(role, events): &mut (_, Vec<EventOf<P>>)| run(role, events, &mut out),
-            BatchSize::SmallInput,
-        );
-        assert!(out.is_empty(), "a counted answer has no effects");
+        let not_measured = || (role.clone(), events.clone());
+        let measured = |(role, events): &mut (P, Vec<_>)| run(role, events, &mut out);
+        bencher.iter_batched_ref(not_measured, measured, BatchSize::NumIterations(16));
     });
     group.finish();
+    run(&mut role, &mut events, &mut out);
+    out
 }
 
-/// Processes a batch of events, and clears their effects. Only this function is measured.
+/// Like a driver under load, this lets many steps write into the same effects.
 fn run<P: Process>(role: &mut P, events: &mut Vec<EventOf<P>>, out: &mut EffectsOf<P>) {
+    out.clear();
     for event in events.drain(..) {
         role.step(event, out);
     }
-    black_box(&*out);
-    out.clear();
+    black_box(out);
 }
 
-fn group<'a>(criterion: &'a mut Criterion, role: &str, steps: u64) -> BenchmarkGroup<'a, WallTime> {
-    let mut group = criterion.benchmark_group(role);
-    group.throughput(Throughput::Elements(steps));
-    group.warm_up_time(Duration::from_millis(500)).measurement_time(Duration::from_secs(2)).sample_size(50);
-    group
+const fn receive<M, T, R>(from: NodeId, message: M) -> Event<M, T, R> {
+    Event::Receive { from, message }
 }
 
 const fn ballot(round: u64) -> Ballot {
-    Ballot { round, node: ONE }
+    Ballot { round, node: N1 }
 }
 
-criterion_group!(benches, acceptor, proposer, learner);
+criterion_group! {
+    name = benches;
+    config = Criterion::default()
+        .warm_up_time(Duration::from_millis(500))
+        .measurement_time(Duration::from_secs(2))
+        .sample_size(50);
+    targets = single::acceptor, single::proposer, single::learner, multi::acceptor, multi::proposer, multi::learner
+}
 criterion_main!(benches);

@@ -1,4 +1,4 @@
-//! Code that several benchmarks share. Each benchmark is a file in this package, beside `Cargo.toml`. Run all of them
+//! Code that several benchmarks share. `README.md` lists the benchmarks. Run all of them
 //! with `cargo bench -p benches`, or one of them with `cargo bench -p benches --bench NAME`.
 
 pub mod elsewhere;

@@ -92,11 +92,24 @@ fn only_the_whole_program_compares_on_threads() {
     assert_eq!(["paxos-cli", "paxos-compare"].map(has_threads), [true, false]);
 }
 
+/// The options that select the packages which `cargo test` compiles. `plain` is a default member without a test.
+fn tested_by_default() -> Vec<String> {
+    let manifest = include_str!("../../benches/plain/Cargo.toml");
+    assert!(!manifest.contains("test = true") && !fs::exists("../benches/plain/src").unwrap(), "`plain` has a test");
+    let members = tree_with(&["--depth", "0"], "{p}");
+    let names = members.iter().filter_map(|line| Some(line.split_once(' ')?.0));
+    names.filter(|name| *name != "plain").map(|name| format!("--package={name}")).collect()
+}
+
 /// Build scripts compile C with the crate `cc`.
 #[test]
 fn cargo_test_needs_no_c_compiler() {
-    let compiles_c = |options| tree_with(options, "{p}").iter().any(|line| line.starts_with("cc "));
-    assert!(!compiles_c(&[]), "`cargo tree --invert cc` shows which crate needs it");
+    let compiles_c = |options: &[&str]| tree_with(options, "{p}").iter().any(|line| line.starts_with("cc "));
+    let tested = tested_by_default();
+    assert!(
+        !compiles_c(&Vec::from_iter(tested.iter().map(String::as_str))),
+        "`cargo tree --invert cc` shows which crate needs it"
+    );
     assert!(compiles_c(&["--package", "paxos-cluster-tests"]), "TLS needs C, so this test must find it there");
 }
 

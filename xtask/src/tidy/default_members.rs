@@ -22,7 +22,7 @@ pub(crate) fn arrows(crates: &[Crate]) -> Vec<Failure> {
 
 /// `default-members` must contain exactly the crates of [`DEFAULT`].
 pub(crate) fn defaults(crates: &[Crate]) -> Vec<Failure> {
-    let is_listed = |krate: &Crate| krate.name.strip_prefix("paxos-").is_some_and(|name| names(DEFAULT, name));
+    let is_listed = |krate: &Crate| names(DEFAULT, krate.name.trim_start_matches("paxos-"));
     let wrong = crates.iter().filter(|krate| is_listed(krate) != krate.is_default);
     wrong
         .map(|krate| {
@@ -36,8 +36,8 @@ fn is_for_users(krate: &Crate) -> bool {
     krate.folder.starts_with("crates/") && !LARGE_PROGRAMS.contains(&krate.name.as_str())
 }
 
-/// The six crates of the README, what they share, Multi-Paxos in one file, and the program.
-const DEFAULT: &str = "messages proposer acceptor learner basic multi process quorums leader members small quick";
+/// The six crates of the README, what they share, Multi-Paxos in one file, the program, and the first benchmarks.
+const DEFAULT: &str = "messages proposer acceptor learner basic multi process quorums leader members small quick plain";
 
 /// These programs are in `crates/`, because users install them from there. The whole program contains the laboratory, and the
 /// gRPC server would slow down the first build.

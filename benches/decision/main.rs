@@ -1,0 +1,117 @@
+//! Compares the processor time of Basic Paxos, Multi-Paxos and their variants. Criterion writes its report to
+//! `target/criterion/report/index.html`.
+//!
+//! ```text
+//! cargo bench --bench decision
+//! cargo bench --bench decision -- '3 nodes/(basic|multi)'
+//! ```
+//!
+//! - `decision`: new nodes choose their first value. Multi-Paxos gains nothing here, because it must elect a leader first.
+//! - `command`: a running key-value store executes a write, alone or as one of 64 that arrive together. Now Multi-Paxos
+//!   leaves out phase 1, and Basic Paxos repeats it for each slot.
+//!
+//! One thread runs all nodes, without a network, a disk or timers. So a time is the sum of the steps of all nodes, and not
+//! a latency. Work that waits for a timer is missing: a thrifty leader never informs the nodes that it did not ask.
+//!
+//! **To add a variant**, add a line to `decisions`, and one to `commands`. Criterion draws the lines of a group in one chart.
+
+mod cluster;
+mod first;
+mod writes;
+
+use std::time::Duration;
+
+use criterion::{BenchmarkGroup, Criterion, Throughput, criterion_group, criterion_main, measurement::WallTime};
+use paxos_instances::{OfBasic, OfFast};
+use paxos_kv::Service;
+use paxos_multi::Options;
+use paxos_process::{NodeId, NodeSet, Value};
+use paxos_quorums::Quorums;
+use paxos_registers::{Egalitarian, Registers};
+
+use crate::{first::decide, writes::Writes};
+
+fn decisions(criterion: &mut Criterion) {
+    for nodes in [3, 5] {
+        let [majority, fast, flexible] = quorums(nodes);
+        let mut group = group(criterion, format!("decision, {nodes} nodes"));
+        decide(&mut group, "basic", majority, paxos_basic::Replica::new, first::single());
+        decide(&mut group, "multi", majority, multi, first::log());
+        decide(&mut group, "thrifty", majority, thrifty, first::log());
+        decide(&mut group, "flexible", flexible, thrifty, first::log());
+        decide(&mut group, "fast", fast, paxos_fast::Replica::new, first::single());
+        decide(&mut group, "raft", majority, raft, first::log());
+        decide(&mut group, "cas", majority, first::Register::new, first::register());
+        decide(&mut group, "epaxos", majority, paxos_epaxos::Replica::new, first::graph());
+        group.finish();
+    }
+}
+
+fn commands(criterion: &mut Criterion) {
+    for (nodes, together) in [(3, 1), (3, 64), (5, 1), (5, 64)] {
+        let [majority, fast, flexible] = quorums(nodes);
+        let load = if together == 1 { String::new() } else { format!(", {together} together") };
+        let mut group = group(criterion, format!("command, {nodes} nodes{load}"));
+        let mut writes = Writes { group: &mut group, together };
+        writes.measure("basic", majority, |id, quorums| store(OfBasic::new(id, quorums, Options::default())));
+        writes.measure("multi", majority, |id, quorums| store(multi(id, quorums)));
+        writes.measure("thrifty", majority, |id, quorums| store(thrifty(id, quorums)));
+        writes.measure("flexible", flexible, |id, quorums| store(thrifty(id, quorums)));
+        writes.measure("fast", fast, |id, quorums| store(OfFast::new(id, quorums, Options::default())));
+        writes.measure("raft", majority, |id, quorums| store(raft(id, quorums)));
+        writes.measure("cas", majority, Registers::new);
+        writes.measure("epaxos", majority, egalitarian);
+        group.finish();
+    }
+}
+
+/// The quorums of most variants, those of Fast Paxos, and those of Flexible Paxos with two votes for a value.
+fn quorums(nodes: u8) -> [Quorums; 3] {
+    let members = NodeSet::first(nodes);
+    let all = [Quorums::majority(members), Quorums::fast(members), Quorums::flexible(members, nodes - 1, 2)];
+    all.map(|quorums| quorums.expect("these quorums overlap"))
+}
+
+fn multi<V: Value>(id: NodeId, quorums: Quorums) -> paxos_multi::Replica<V> {
+    paxos_multi::Replica::new(id, quorums, Options::default())
+}
+
+fn thrifty<V: Value>(id: NodeId, quorums: Quorums) -> paxos_multi::Replica<V> {
+    multi(id, quorums).thrifty(true)
+}
+
+fn raft<V: Value>(id: NodeId, quorums: Quorums) -> paxos_raft::Replica<V> {
+    paxos_raft::Replica::new(id, quorums, Options::default())
+}
+
+/// The key-value store on a log. It puts the commands that arrive together into one slot.
+fn store<L: paxos_kv::Log>(log: L) -> Service<L> {
+    Service::new(log, paxos_kv::Options::default())
+}
+
+/// The same store on Egalitarian Paxos, with the same limits for its batches.
+fn egalitarian(id: NodeId, quorums: Quorums) -> Egalitarian {
+    let limits = paxos_kv::Options::default();
+    Egalitarian::new(id, quorums).pipelining(limits.pipeline, limits.batch_commands).sending_once(Egalitarian::LONG)
+}
+
+type Group<'a> = BenchmarkGroup<'a, WallTime>;
+
+fn group(criterion: &mut Criterion, title: String) -> Group<'_> {
+    let mut group = criterion.benchmark_group(title);
+    group.throughput(Throughput::Elements(1));
+    group
+}
+
+/// The value of each decision and of each write.
+const VALUE: &str = "sixteen letters.";
+
+criterion_group! {
+    name = benches;
+    config = Criterion::default()
+        .warm_up_time(Duration::from_millis(500))
+        .measurement_time(Duration::from_secs(2))
+        .sample_size(30);
+    targets = decisions, commands
+}
+criterion_main!(benches);
