@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use examples::Network;
 use paxos_multi::{
     Options, Tunable, Tuning,
-    members::{Change, Changeable, Commands, Goal},
+    members::{Change, Changeable, Commands, Goal, Objection},
     messages::{
         Slot,
         multi::{Entry, Output, Request, Timer},
@@ -61,22 +61,34 @@ fn a_goal_replaces_a_node() {
     }
 }
 
+// ANCHOR: members
+/// The command for the next step towards `goal`, if `replica` should propose one now. `Ok(None)` means that the goal is reached.
+/// After an objection, such as `InProgress` or `Behind`, wait and try again. A follower refuses the command.
+fn next_step(replica: &impl Changeable, goal: &Goal) -> Result<Option<Command>, Objection> {
+    let report = replica.report().expect("the replica is changeable");
+    goal.check(&report.configuration)?;
+    let Some(members) = goal.next(&report.configuration)? else { return Ok(None) };
+    report.check(&members)?;
+    Ok(Some(Command::Members(Change::To(members))))
+}
+
+/// Your network finds the address of n4 in `configuration()` of each replica.
+fn n4_replaces_n1() -> Goal {
+    Goal { joins: Some((NodeId(4), "host4:7001".into())), leaves: Some(NodeId(1)), ..Goal::default() }
+}
+// ANCHOR_END: members
+
 /// n4 replaces n1. Afterwards, it makes a quorum with n3.
 fn replace_a_node<P: Log>(mut network: Network<P>) {
-    let goal = Goal { joins: Some((NodeId(4), "host4:7001".into())), leaves: Some(NodeId(1)), ..Goal::default() };
     (network.loss, network.repetition) = (0.1, 0.1);
     let is_reached = (0..300).any(|_| {
         network.run(50);
         NodeSet::first(4).iter().any(|id| {
-            let report = network.node(id).and_then(P::report).unwrap();
-            match goal.next(&report.configuration) {
-                Ok(None) => return true,
-                Ok(Some(members)) if report.check(&members).is_ok() => {
-                    network.request(id, Request::Propose(Command::Members(Change::To(members))));
-                }
-                Ok(Some(_)) | Err(_) => {}
+            let step = next_step(network.node(id).unwrap(), &n4_replaces_n1());
+            if let Ok(Some(command)) = &step {
+                network.request(id, Request::Propose(command.clone()));
             }
-            false
+            step == Ok(None)
         })
     });
     assert!(is_reached);

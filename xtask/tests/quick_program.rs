@@ -92,32 +92,32 @@ fn only_the_whole_program_compares_on_threads() {
     assert_eq!(["paxos-cli", "paxos-compare"].map(has_threads), [true, false]);
 }
 
-/// The options that select the packages which `cargo test` compiles. `plain` is a default member without a test.
-fn tested_by_default() -> Vec<String> {
+/// The tree of the packages that `cargo test` compiles. `plain` is a default member without a test.
+fn tree_of_cargo_test(line: &str) -> BTreeSet<String> {
     let manifest = include_str!("../../benches/plain/Cargo.toml");
     assert!(!manifest.contains("test = true") && !fs::exists("../benches/plain/src").unwrap(), "`plain` has a test");
     let members = tree_with(&["--depth", "0"], "{p}");
-    let names = members.iter().filter_map(|line| Some(line.split_once(' ')?.0));
-    names.filter(|name| *name != "plain").map(|name| format!("--package={name}")).collect()
+    let names = members.iter().filter_map(|line| Some(line.split_once(' ')?.0)).filter(|name| *name != "plain");
+    let tested = tree_with(&Vec::from_iter(names.flat_map(|name| ["--package", name])), line);
+    let changed = built_again(&tested, &tree_with(&[], line)).join(", ");
+    assert_eq!(changed, "", "`plain` adds features to these packages, so it lengthens `cargo test`");
+    tested
 }
 
 /// Build scripts compile C with the crate `cc`.
 #[test]
 fn cargo_test_needs_no_c_compiler() {
-    let compiles_c = |options: &[&str]| tree_with(options, "{p}").iter().any(|line| line.starts_with("cc "));
-    let tested = tested_by_default();
-    assert!(
-        !compiles_c(&Vec::from_iter(tested.iter().map(String::as_str))),
-        "`cargo tree --invert cc` shows which crate needs it"
-    );
-    assert!(compiles_c(&["--package", "paxos-cluster-tests"]), "TLS needs C, so this test must find it there");
+    let compiles_c = |tree: BTreeSet<String>| tree.iter().any(|line| line.starts_with("cc "));
+    assert!(!compiles_c(tree_of_cargo_test("{p}")), "`cargo tree --invert cc` shows which crate needs it");
+    let with_tls = tree_with(&["--package", "paxos-cluster-tests"], "{p}");
+    assert!(compiles_c(with_tls), "TLS needs C, so this test must find it there");
 }
 
 /// Only the node, which gets TLS, and the crates above it are built again. `paxos-proof` has a build of proc-macro2 of its own,
 /// with line numbers. Cargo keeps this one apart from the one that the macros use.
 #[test]
 fn all_tests_reuse_the_build_of_cargo_test() {
-    let [first, all] = [&[][..], &["--workspace"]].map(|options| tree_with(options, "{p} {f}"));
+    let (first, all) = (tree_of_cargo_test("{p} {f}"), tree_with(&["--workspace"], "{p} {f}"));
     let advice = "half 2.7 adds a feature to zerocopy: for that one, run `cargo update half --precise 2.6.0`";
     assert_eq!(built_again(&first, &all), ["hdrhistogram", "paxos-node", "paxos-server", "proc-macro2"], "{advice}");
     let for_macros = first.iter().find(|line| line.starts_with("proc-macro2 "));

@@ -106,12 +106,15 @@ impl<V: Value> Acceptor<V> {
     /// - **Without one**, pass only a slot below which enough learners have *synced* all values: two, if one of them may be
     ///   lost. Do not pass the leader's `chosen`. A learner need not sync, so after a crash no node may have these values.
     ///
-    /// **This call adds two duties to your node**, and the log stalls without them:
+    /// **The leader must then get these values from the learners**, or the log stalls:
     ///
     /// - A new leader passes `Proposer::known_chosen` to `Learner::note_chosen_below`, and calls `Learner::fetch_again` at
-    ///   regular intervals. If all nodes with these values are down, start another election.
-    /// - The acceptor no longer answers an `Accept` for these slots. So answer it with a `Learn`, or let the learners tell the
-    ///   leader how far they are, so that it fetches the values.
+    ///   regular intervals, for all nodes that may have the values. If no value arrives for several intervals, it requests
+    ///   `Campaign` again: these nodes may be down, and other acceptors may still have their votes.
+    /// - The acceptor no longer answers an `Accept` for these slots. So answer it with a `Learn`.
+    ///
+    /// If acceptors forget only what certain learners have reported to a leader, one duty is enough instead: the leader passes
+    /// these reports to `Learner::note_chosen_below`, and fetches from these learners.
     ///
     /// This call needs no record. A log that still has the removed votes restores them, and the acceptor reports them
     /// again, which is safe. A [`checkpoint`](Process::checkpoint) has `slot` instead of the votes.

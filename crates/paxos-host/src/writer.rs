@@ -344,7 +344,7 @@ fn has_passed(last: &mut Option<Duration>, now: Duration, time: Duration) -> boo
     has_passed
 }
 
-/// A leader ignores the advice to hand over if it has not heard from its successor just now. So the advice is repeated.
+/// A leader drops the advice to hand over if its successor does not catch up soon. So the advice is repeated.
 const BETWEEN_ADVICE: Duration = Duration::from_millis(100);
 const BETWEEN_WARNINGS: Duration = Duration::from_secs(60);
 

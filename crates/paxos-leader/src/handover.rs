@@ -3,34 +3,47 @@
 //! The successor serves no client until it has the log. The number of its missing slots does not show how long this takes,
 //! because commands and links differ. So the leader goes on serving, and measures the time in *rounds*, as Ongaro's
 //! dissertation does for a new member (§4.2.1). A round ends when the successor has all slots that the leader had at its
-//! beginning. If this takes less than an election timeout, the successor lacks only the commands of this short time.
+//! beginning. The successor has *caught up* if a round takes less than an election timeout, and if it then lacks no more slots than
+//! it has received in this round. So it needs at most about one timeout for the rest.
 
+use alloc::collections::BTreeMap;
 use core::hash::{Hash, Hasher};
 
 use paxos_messages::Slot;
 use paxos_process::NodeId;
 
-/// A request to hand over that waits for the successor.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The requests to hand over that wait for their successors. The first one that has caught up takes over.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Handover {
     is_on: bool,
-    round: Option<Round>,
+    rounds: BTreeMap<NodeId, Round>,
+    /// For each node that has failed to take over, the number of election timeouts in which it is not asked again.
+    rests: BTreeMap<NodeId, u8>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Round {
-    successor: NodeId,
-    /// The successor needs all slots below this one.
+    /// At the beginning, the successor had all slots below this one.
+    first: Slot,
+    /// It needs all slots below this one.
     goal: Slot,
-    /// The first round gets only the rest of the running election timeout. So a second one follows, with a whole timeout.
-    is_last: bool,
+    /// Its last report.
+    reached: Slot,
+    /// A request first gets the rest of the running election timeout, and then one whole timeout.
+    is_last_timeout: bool,
+}
+
+impl Round {
+    const fn begin(reached: Slot, end: Slot, is_last_timeout: bool) -> Self {
+        Self { first: reached, goal: end, reached, is_last_timeout }
+    }
 }
 
 impl Handover {
     /// Creates a handover without a request. If `is_on` is false, the leader does not wait for its successor.
     #[must_use]
     pub const fn new(is_on: bool) -> Self {
-        Self { is_on, round: None }
+        Self { is_on, rounds: BTreeMap::new(), rests: BTreeMap::new() }
     }
 
     /// Whether the leader waits for its successor.
@@ -39,40 +52,63 @@ impl Handover {
         self.is_on
     }
 
-    /// The leader is asked to hand over, and its log ends at `end`. Returns whether a round begins. The leader should then send
-    /// a heartbeat, to which the successor answers. A repeated request changes nothing.
-    pub fn request(&mut self, successor: NodeId, end: Slot) -> bool {
-        let is_new = self.round.is_none_or(|round| round.successor != successor);
+    /// The leader is asked to hand over. Its log ends at `end`, and `successor` has reported all slots below `reached`. Returns
+    /// whether a round begins. The leader should then send a heartbeat, to which the successor answers. A repeated request changes
+    /// nothing.
+    pub fn request(&mut self, successor: NodeId, reached: Slot, end: Slot) -> bool {
+        let is_new = !self.rounds.contains_key(&successor) && !self.rests.contains_key(&successor);
         if is_new {
-            self.round = Some(Round { successor, goal: end, is_last: false });
+            self.rounds.insert(successor, Round::begin(reached, end, false));
         }
         is_new
     }
 
-    /// `from` has all slots below `reached`. Returns whether the leader should hand over to it now.
-    pub fn answer(&mut self, from: NodeId, reached: Slot) -> bool {
-        self.round.take_if(|round| round.successor == from && round.goal <= reached).is_some()
+    /// `from` has all slots below `reached`, and the leader's log ends at `end`. Returns whether the leader should hand over to
+    /// it now.
+    pub fn answer(&mut self, from: NodeId, reached: Slot, end: Slot) -> bool {
+        let Some(round) = self.rounds.get_mut(&from) else { return false };
+        round.reached = reached;
+        if reached < round.goal {
+            return false;
+        }
+        let has_caught_up = end.0.saturating_sub(reached.0) <= reached.0.saturating_sub(round.first.0);
+        *round = Round::begin(reached, end, round.is_last_timeout);
+        if has_caught_up {
+            self.cancel();
+        }
+        has_caught_up
     }
 
-    /// The election timer of the leader has fired, and its log ends at `end`. After the second round, the request is dropped.
+    /// The election timer of the leader has fired, and its log ends at `end`. The second time, a request is dropped.
     pub fn on_election_timeout(&mut self, end: Slot) {
-        self.round = match self.round {
-            Some(round) if !round.is_last => Some(Round { goal: end, is_last: true, ..round }),
-            Some(_) | None => None,
-        };
+        self.rounds.retain(|_, round| !round.is_last_timeout);
+        self.rounds.values_mut().for_each(|round| *round = Round::begin(round.reached, end, true));
+        self.rests.values_mut().for_each(|timeouts| *timeouts -= 1);
+        self.rests.retain(|_, timeouts| 0 < *timeouts);
     }
 
-    /// The node no longer leads.
-    pub const fn cancel(&mut self) {
-        self.round = None;
+    /// The leader has paused for `successor` in vain. It ignores requests for this node for a while, because repeated requests
+    /// would otherwise cause one pause after the other.
+    pub fn fail(&mut self, successor: NodeId) {
+        if self.is_on {
+            self.rests.insert(successor, REST);
+        }
+    }
+
+    /// Drops all requests, for example because the node no longer leads.
+    pub fn cancel(&mut self) {
+        self.rounds.clear();
     }
 }
 
 /// Adds nothing without a request, because saved searches contain hashes of replicas.
 impl Hash for Handover {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if let Some(round) = self.round {
-            round.hash(state);
+        if !self.rounds.is_empty() || !self.rests.is_empty() {
+            (&self.rounds, &self.rests).hash(state);
         }
     }
 }
+
+/// The number of election timeouts after a failed handover in which the leader serves without a pause.
+const REST: u8 = 16;

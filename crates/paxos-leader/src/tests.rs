@@ -230,11 +230,21 @@ fn a_read_waits_for_answers_to_a_later_heartbeat() {
 }
 
 #[test]
-fn a_repeated_request_keeps_the_goal_of_a_handover_and_a_timeout_moves_it() {
+fn a_successor_has_caught_up_when_it_lacks_no_more_than_a_round_has_brought() {
     let (successor, mut handover) = (NodeId(2), Handover::new(true));
-    assert!(handover.request(successor, Slot(5)) && !handover.request(successor, Slot(7)));
-    let mut after_timeout = handover;
+    assert!(handover.request(successor, Slot(2), Slot(5)) && !handover.request(successor, Slot(2), Slot(7)));
+    let (mut after_timeout, mut behind) = (handover.clone(), handover.clone());
+    let answer = |handover: &mut Handover, (reached, end)| handover.answer(successor, Slot(reached), Slot(end));
+    assert_eq!([(4, 5), (5, 8), (8, 8)].map(|it| answer(&mut handover, it)), [false, true, false]);
+    assert_eq!([(5, 9), (8, 9), (9, 13)].map(|it| answer(&mut behind, it)), [false, false, true]);
+    answer(&mut after_timeout, (4, 9));
     after_timeout.on_election_timeout(Slot(9));
-    assert_eq!([4, 5, 5].map(|slot| handover.answer(successor, Slot(slot))), [false, true, false]);
-    assert_eq!([8, 9].map(|slot| after_timeout.answer(successor, Slot(slot))), [false, true]);
+    assert_eq!([(8, 9), (9, 15)].map(|it| answer(&mut after_timeout, it)), [false, false]);
+}
+
+#[test]
+fn a_request_for_another_successor_does_not_end_a_round() {
+    let mut handover = Handover::new(true);
+    assert!([2, 3].iter().all(|node| handover.request(NodeId(*node), Slot(0), Slot(1))));
+    assert_eq!([2, 3].map(|node| handover.answer(NodeId(node), Slot(1), Slot(1))), [true, false]);
 }

@@ -129,7 +129,7 @@ pub enum Message<V> {
         round: u64,
         /// The first slot that the leader does not know to be chosen.
         chosen: Slot,
-        /// The leader knows that every member has learned all slots below this one. So no member needs them any more.
+        /// All members have learned the slots below this one, so a snapshot may replace them. A node that lacks them gets the snapshot.
         everywhere: Slot,
     },
     /// The answer to a `Heartbeat`: "I have not promised a higher ballot." It is also sent together with `Remind`, so that
@@ -324,11 +324,11 @@ pub enum Request<V> {
     /// is behind, the log can stop until it has caught up. To save the first timeout without harm, use `probing_at_start` of
     /// the replica instead.
     ///
-    /// A leader ignores this request. So does a node that does not vote, and with leases a follower that receives heartbeats.
+    /// A replica that leads ignores this request. So does a node that does not vote, and with leases a follower that receives heartbeats.
     Campaign,
     /// Hand over the leadership to this voter. Only a leader handles the request, and no output answers it.
     ///
-    /// A `shipped` replica goes on serving until the other node has caught up, and drops the request after two election timeouts. So
+    /// A `shipped` replica goes on serving until the other node has caught up, and drops the request within two election timeouts. So
     /// repeat it until [`Output::Follows`]. Without [`catch_up_first`](crate::Tuning::catch_up_first), clients wait while the other
     /// node catches up: name a node that is not far behind, and do not repeat the request.
     Transfer(NodeId),

@@ -162,7 +162,7 @@ impl<V: Value> Replica<V> {
             }
             self.confirm_reads(from, round, out);
             self.complete_change(out);
-            if self.handover.answer(from, learned) {
+            if self.handover.answer(from, learned, self.learner.learned()) {
                 self.hand_over(from, out);
             }
         }
@@ -207,7 +207,9 @@ impl<V: Value> Replica<V> {
             if self.seems_near(node) {
                 self.hand_over(node, out);
             }
-        } else if self.may_hand_over(node) && self.handover.request(node, self.learner.learned()) {
+        } else if self.may_hand_over(node)
+            && self.handover.request(node, self.progress.of(node), self.learner.learned())
+        {
             self.send_heartbeat(self.others(), out);
         }
     }

@@ -31,6 +31,8 @@ struct With {
     leases: bool,
     equal_snapshots: bool,
     probe: bool,
+    /// Only for Multi-Paxos.
+    thrifty: bool,
 }
 
 trait Log: Process<Timer = Timer, Request = Request<u64>, Output = Output<u64>> + Sized {
@@ -39,10 +41,11 @@ trait Log: Process<Timer = Timer, Request = Request<u64>, Output = Output<u64>> 
 
 /// Implements [`Log`] for the replica of a crate, and runs all tests with it.
 macro_rules! test_log {
-    ($log:ident as $module:ident: $($test:ident)*) => {
+    ($log:ident as $module:ident, $thrifty:expr => $($test:ident)*) => {
         impl Log for $log::Replica<u64> {
             fn create(id: NodeId, with: With) -> Self {
                 let replica = Self::shipped(id, Quorums::majority(NodeSet::first(3)).unwrap()).leased(with.leases);
+                let replica: Self = $thrifty(replica, with.thrifty);
                 replica.with_equal_snapshots(with.equal_snapshots).probing_at_start(with.probe)
             }
         }
@@ -54,8 +57,8 @@ macro_rules! test_log {
             })*
         }
     };
-    ($log:ident as $module:ident) => {
-        test_log!($log as $module:
+    ($log:ident as $module:ident, $thrifty:expr) => {
+        test_log!($log as $module, $thrifty =>
             a_transfer_goes_on_with_a_new_leader_only_if_snapshots_are_declared_equal
             a_probe_at_the_start_leaves_a_leader_alone_and_saves_a_timeout_without_one
             with_leases_a_node_does_not_probe_at_its_start
@@ -68,14 +71,15 @@ macro_rules! test_log {
             one_request_hands_over_to_a_node_that_keeps_up
             a_successor_that_fails_costs_at_most_one_election
             a_request_to_hand_over_ends_after_two_timeouts_or_with_the_lead
-            repeated_requests_prolong_no_pause
+            repeated_requests_cause_no_series_of_pauses
+            a_successor_that_falls_behind_costs_at_most_one_election
             the_replay_of_a_checkpoint_before_the_append_names_its_cause
         );
     };
 }
 
-test_log!(multi as of_multi);
-test_log!(raft as of_raft);
+test_log!(multi as of_multi, Self::thrifty);
+test_log!(raft as of_raft, |replica, _| replica);
 
 /// The disk and the network of a node.
 struct Machine<P: Log> {
@@ -192,7 +196,7 @@ impl<P: Log> Cluster<P> {
     }
 
     /// A client offers a command to all nodes in each `period`. `each_millisecond` gets the time since the beginning. Returns the
-    /// longest time in which no new slot was chosen, and the new leaders.
+    /// time in which the client had to wait for the next chosen slot, in all, and the new leaders.
     fn load(&mut self, period: u32, length: u32, each_millisecond: impl Fn(&mut Self, u32)) -> (u32, Vec<NodeId>) {
         let (mut newest, mut last, mut pause, mut new_leaders) = (Slot(0), 0, 0, Vec::new());
         for time in 0..length {
@@ -207,7 +211,7 @@ impl<P: Log> Cluster<P> {
                     _ => {}
                 }
             }
-            pause = pause.max(time - last);
+            pause += u32::from(period + 2 < time - last);
         }
         (pause, new_leaders)
     }
@@ -348,7 +352,7 @@ fn a_handover_to_a_node_that_is_behind_does_not_stop_the_log<P: Log>() {
                     cluster.node(N1).request(Request::Transfer(N3));
                 }
             });
-            assert!(pause <= period + ELECTION, "{pause} ms with {missed} commands, and a request every {every} ms");
+            assert!(pause <= ELECTION, "{pause} ms with {missed} commands, and a request every {every} ms");
             // With leases, the followers wait for a timeout, and then any of them can win.
             assert!(leaders == [N3] || leases && !leaders.is_empty(), "{leaders:?}");
         }
@@ -361,7 +365,7 @@ fn one_request_hands_over_to_a_node_that_keeps_up<P: Log>() {
         let mut cluster = Cluster::<P>::new(With::default());
         cluster.run(2 * wait);
         cluster.node(N1).request(Request::Transfer(N3));
-        let (pause, leaders) = cluster.load(1, 30, |_, _| {});
+        let (pause, leaders) = cluster.load(1, 100, |_, _| {});
         assert!(pause <= 10 && leaders == [N3], "{pause} ms, {leaders:?}");
     }
 }
@@ -375,7 +379,7 @@ fn a_successor_that_fails_costs_at_most_one_election<P: Log>() {
                 cluster.running.remove(&N3);
             }
         });
-        assert!(pause <= if crash == 0 { 5 } else { ELECTION }, "{pause} ms after a crash at {crash} ms");
+        assert!(pause <= if crash == 0 { 0 } else { ELECTION }, "{pause} ms after a crash at {crash} ms");
     }
 }
 
@@ -397,12 +401,34 @@ fn a_request_to_hand_over_ends_after_two_timeouts_or_with_the_lead<P: Log>() {
     }
 }
 
-/// n3 answers, but never hears that it should take over.
-fn repeated_requests_prolong_no_pause<P: Log>() {
+/// n3 answers, but never hears that it should take over. A leader tries again after 16 election timeouts.
+fn repeated_requests_cause_no_series_of_pauses<P: Log>() {
     let mut cluster = Cluster::<P>::new(With::default());
     cluster.to_n3.loses = &["Campaign", "TimeoutNow"];
-    let (pause, _) = cluster.load(1, 2_000, |cluster, _| cluster.node(N1).request(Request::Transfer(N3)));
+    let (pause, _) = cluster.load(1, 3_000, |cluster, _| cluster.node(N1).request(Request::Transfer(N3)));
     assert!(pause <= ELECTION, "{pause} ms");
+    cluster.to_n3.loses = &[];
+    cluster.load(10, 5_000, |cluster, _| {
+        cluster.running.values_mut().for_each(|node| node.request(Request::Transfer(N3)));
+    });
+    cluster.node(N3).request(Request::Read(7));
+    assert!(cluster.run(10).contains(&(N3, Output::Readable(7))), "n3 leads");
+}
+
+/// The link to n3 is slower than the client, so the lag of n3 is short only at first.
+fn a_successor_that_falls_behind_costs_at_most_one_election<P: Log>() {
+    for (per_command, thrifty) in [(2, false), (3, false), (3, true)] {
+        for first in [0, 20, 100, 300] {
+            let mut cluster = Cluster::<P>::new(With { thrifty, ..With::default() });
+            cluster.to_n3.per_command = per_command * MS;
+            let (pause, _) = cluster.load(1, 2_000, |cluster, time| {
+                if first <= time && time % 20 == 0 {
+                    cluster.node(N1).request(Request::Transfer(N3));
+                }
+            });
+            assert!(pause <= ELECTION, "{pause} ms with {per_command} ms for a command, from {first} ms on");
+        }
+    }
 }
 
 fn the_replay_of_a_checkpoint_before_the_append_names_its_cause<P: Log>() {

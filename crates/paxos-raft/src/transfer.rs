@@ -33,7 +33,10 @@ impl<V: Value> Replica<V> {
     pub(crate) fn on_transfer(&mut self, node: NodeId, out: &mut Effects<V>) {
         if !self.handover.is_on() {
             self.transfer_at_once(node, out);
-        } else if self.may_transfer_to(node) && self.handover.request(node, self.log.end()) {
+        } else if let Some(matched) = self.leading().and_then(|leading| leading.matched_by(node))
+            && self.may_transfer_to(node)
+            && self.handover.request(node, matched, self.log.end())
+        {
             self.send_heartbeat(out);
         }
     }
@@ -41,11 +44,11 @@ impl<V: Value> Replica<V> {
     /// Begins the transfer if `follower` is the successor, and has caught up.
     pub(crate) fn transfer_if_caught_up(&mut self, follower: NodeId, out: &mut Effects<V>) {
         let Some(matched) = self.leading().and_then(|leading| leading.matched_by(follower)) else { return };
-        if self.handover.answer(follower, matched)
+        if self.handover.answer(follower, matched, self.log.end())
             && self.may_transfer_to(follower)
             && let Some(leading) = self.leading()
         {
-            // If the successor fails now, clients wait for exactly one election timeout.
+            // The successor gets one election timeout for the rest of the log, and then one for its election.
             leading.transferee.0 = Some(Transferee { node: follower, asked: false, late: true });
             out.set_timer(Timer::Election);
             self.ask_transferee(out);
@@ -81,18 +84,20 @@ impl<V: Value> Replica<V> {
             out.send(NodeSet::only(transferee.node), Message::TimeoutNow { term });
             if self.detector.is_leased() {
                 self.step_down(out); // a follower that still receives heartbeats does not vote for the target
+            } else if self.handover.is_on() {
+                out.set_timer(Timer::Election); // a new command would make the log of the candidate too short
             }
         }
     }
 
     /// The election timer has fired during a transfer. If the other node has had a whole timeout to become the leader, this
     /// node gives up the transfer and accepts commands again.
-    pub(crate) const fn give_up_transfer(&mut self) {
-        if let Role::Leader(leading) = &mut self.role {
-            leading.transferee.0 = match leading.transferee.0 {
-                Some(transferee) if !transferee.late => Some(Transferee { late: true, ..transferee }),
-                Some(_) | None => None,
-            };
+    pub(crate) fn give_up_transfer(&mut self) {
+        let Role::Leader(leading) = &mut self.role else { return };
+        match leading.transferee.0.take() {
+            Some(transferee) if transferee.late => self.handover.fail(transferee.node),
+            Some(transferee) => leading.transferee.0 = Some(Transferee { late: true, ..transferee }),
+            None => {}
         }
     }
 
