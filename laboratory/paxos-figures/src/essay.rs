@@ -1,74 +1,86 @@
 //! The essay "Invent Paxos", as a page on which the reader makes the moves, and as the still pictures of its chapter.
 //!
-//! The chapter `docs/src/invent-paxos.md` is the only text. A scene offers so few moves that all their orders are played in
-//! advance, on the board of `paxos play`. So the page contains no protocol: it only shows stored sentences and pictures.
+//! An edition has a chapter with the prose, and a table in `essay/` with all sentences that the moves need. All orders of the
+//! moves are played in advance. So the page contains no protocol: it only shows stored sentences and pictures.
 //!
-//! 1. `designs.rs` has the seven designs that the reader breaks.
-//! 2. `decision.rs` has the moves of the scenes 1 to 8, and `log.rs` those of scene 9.
-//! 3. `tree.rs` plays all orders of these moves.
-//! 4. `picture.rs` has the shapes. `text.rs` divides the chapter into screens, and `page.rs` joins both with the files in `essay/`.
+//! 1. `design.rs` has the rules and the wrong repairs, and `cluster.rs` three nodes that follow them.
+//! 2. `decision.rs` makes a task of such nodes. `one_node.rs`, `pairs.rs` and `log.rs` have the other tasks.
+//! 3. `runs.rs` names the task or the moves behind each picture, and `tree.rs` plays them.
+//! 4. `picture.rs` has the shapes, and `words.rs` reads the table.
+//! 5. `text.rs` divides the chapter into screens, and `page.rs` joins all this with the files in `essay/`. `still.rs`
+//!    draws the pictures of the chapter.
 
-mod designs;
+mod cluster;
+mod design;
 
 mod decision;
 mod log;
+mod one_node;
+mod pairs;
+
+mod runs;
 mod tree;
 
-mod page;
 mod picture;
+mod words;
+
+mod page;
+mod still;
 mod text;
 
-use self::{decision::Decision, designs::Design, log::Log, page::Page, tree::Turn};
+use self::{page::Page, words::Words};
 
-/// Returns the files that are made from the text of the chapter: the path of each below `docs`, and its content.
+/// A language of the essay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Edition {
+    /// The original. Its chapter is `docs/src/invent-paxos.md`.
+    English,
+    /// The translation. Its chapter is `docs/invent.zh.md`.
+    Chinese,
+}
+
+impl Edition {
+    fn words(self) -> Words {
+        Words::new(match self {
+            Self::English => include_str!("../essay/en.txt"),
+            Self::Chinese => include_str!("../essay/zh.txt"),
+        })
+    }
+
+    const fn file(self) -> &'static str {
+        match self {
+            Self::English => "invent.html",
+            Self::Chinese => "invent.zh.html",
+        }
+    }
+}
+
+/// Returns the files that are made from the text of a chapter: the path of each below `docs`, and its content. Only the English
+/// edition has still pictures.
 ///
 /// # Errors
 ///
-/// If the chapter does not have nine scenes, each with a task, a hint and a picture.
-pub fn essay(chapter: &str) -> Result<Vec<(String, String)>, String> {
-    let (texts, scenes) = (text::scenes(chapter)?, &scenes());
-    if texts.len() != scenes.len() {
-        return Err(format!("the chapter has {} scenes: expected {}", texts.len(), scenes.len()));
-    }
-    let (mut files, mut page) = (Vec::new(), Page::default());
-    for (text, start) in texts.iter().zip(scenes) {
-        let mut runs = vec![start.solution()];
-        for figure in &text.figures[1..] {
-            runs.push(
-                run_with_rule(&figure.name, scenes).ok_or_else(|| format!("the picture {} has no run", figure.name))?,
-            );
-        }
-        for (figure, run) in text.figures.iter().zip(&runs) {
-            let pictures: Vec<_> = run.iter().map(|turn| &turn.picture).collect();
-            files.push((format!("src/figures/invent/{}.svg", figure.name), picture::still(&figure.caption, &pictures)));
-        }
-        page.add_scene(text, &runs);
-    }
-    files.push(("invent.html".to_owned(), page.finish()));
-    Ok(files)
+/// If the chapter does not have the form that `text.rs` describes, or if a picture has no run.
+pub fn essay(edition: Edition, chapter: &str) -> Result<Vec<(String, String)>, String> {
+    files(edition, chapter, &edition.words())
 }
 
-/// The run of a picture that shows a new rule: the moves that did the harm, in the scene that follows.
-fn run_with_rule<'a>(name: &str, scenes: &'a [Turn]) -> Option<Vec<&'a Turn>> {
-    let (scene, moves): (usize, &[&str]) = match name {
-        "rule-3" => (5, &[ASKS_1, PROPOSAL_1, ASKS_3, PROPOSAL_3]),
-        "rule-4" => (6, &[ASKS_1, ASKS_3, PROPOSAL_1, PROPOSAL_3]),
-        "rule-6" => (7, &[ASKS_1, ASKS_3, PROPOSAL_1, PROPOSAL_3, "n1 asks n2 again", PROPOSAL_1]),
-        "rule-7" => (8, &[ASKS_1, PROPOSAL_1, "n2 restarts", ASKS_3, PROPOSAL_3]),
-        _ => return None,
+fn files(edition: Edition, chapter: &str, words: &Words) -> Result<Vec<(String, String)>, String> {
+    let (mut files, mut page) = (Vec::new(), Page::new(words));
+    let mut play = |figure: &text::Figure| {
+        let runs = runs::runs(&figure.name, words).ok_or_else(|| format!("the picture {} has no run", figure.name))?;
+        if edition == Edition::English {
+            let run = runs.last().expect("a picture has a run");
+            files.push((format!("src/figures/invent/{}.svg", figure.name), still::still(&figure.caption, run)));
+        }
+        Ok(runs)
     };
-    Some(scenes[scene - 1].follow(moves))
-}
-
-const ASKS_1: &str = "n1 asks n2";
-const ASKS_3: &str = "n3 asks n2";
-const PROPOSAL_1: &str = "The proposal of n1 reaches n2";
-const PROPOSAL_3: &str = "The proposal of n3 reaches n2";
-
-/// The start of each scene, with all that can follow.
-fn scenes() -> Vec<Turn> {
-    let decisions = Design::ALL.into_iter().map(|design| Turn::start(&Decision::new(design)));
-    decisions.chain([Turn::start(&Log::new())]).collect()
+    for scene in text::scenes(chapter)? {
+        page.add_scene(&scene, &mut play)?;
+    }
+    let other = if edition == Edition::English { Edition::Chinese } else { Edition::English };
+    files.push((edition.file().to_owned(), page.finish(other.file())));
+    Ok(files)
 }
 
 #[cfg(test)]

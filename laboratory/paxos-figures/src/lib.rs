@@ -45,7 +45,7 @@ mod canvas;
 mod essay;
 
 use canvas::{Area, Canvas, LINE, MARGIN, WIDTH};
-pub use essay::essay;
+pub use essay::{Edition, essay};
 use plan::Form;
 pub use plan::Plan;
 use run::Run;

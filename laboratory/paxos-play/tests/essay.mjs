@@ -11,7 +11,8 @@ import { open, start } from "./browser.mjs";
 
 // The file stands alone, as after a download.
 const folder = mkdtempSync(join(tmpdir(), "paxos-essay-"));
-copyFileSync(new URL("../../../docs/invent.html", import.meta.url), join(folder, "invent.html"));
+const docs = (/** @type {string} */ file) => new URL(`../../../docs/${file}`, import.meta.url);
+for (const file of ["invent.html", "invent.zh.html"]) copyFileSync(docs(file), join(folder, file));
 const browser = start();
 
 after(async () => {
@@ -19,9 +20,9 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** @param {string} hash @param {Parameters<typeof open>[2]} screen @param {(page: Awaited<ReturnType<typeof open>>) => Promise<void>} steps */
-async function read(hash, screen, steps) {
-  const page = await open(browser, pathToFileURL(join(folder, "invent.html")).href + hash, screen);
+/** @param {string} address @param {Parameters<typeof open>[2]} screen @param {(page: Awaited<ReturnType<typeof open>>) => Promise<void>} steps */
+async function read(address, screen, steps) {
+  const page = await open(browser, `${pathToFileURL(folder).href}/${address}`, screen);
   try {
     await page.until(`Boolean(document.getElementById("text")?.textContent)`);
     await steps(page);
@@ -36,73 +37,151 @@ const TITLE = `document.getElementById("title").textContent`;
 const TEXT = `document.getElementById("text").textContent`;
 const BUTTONS = `[...document.querySelectorAll("button")].map((it) => it.textContent)`;
 
-/** What a reader could not see without scrolling, or could not read. */
-const PROBLEMS = `(() => {
-  const box = (it) => it.getBoundingClientRect();
-  const isOutside = (it) => box(it).left < 0 || innerWidth < box(it).right || box(it).top < 0 || innerHeight < box(it).bottom;
-  const hidden = [...document.querySelectorAll("button, nav a, #text, #frame")].filter(isOutside);
-  const frame = box(document.getElementById("frame"));
-  const cut = [...document.querySelectorAll("#picture > g:last-child text")].filter((it) => box(it).top < frame.top);
-  const small = [...document.querySelectorAll("#picture text")].filter((it) => it.textContent && box(it).height < 11);
-  return [...hidden, ...cut, ...small].map((it) => it.textContent);
-})()`;
+const PICTURE = `document.getElementById("picture").ariaLabel`;
 
-for (const [width, height, dark] of [[390, 700, true], [1024, 768, false], [1920, 1080, true]]) {
-  test(`"Show me" solves all scenes, and each screen fits into ${width} × ${height} pixels`, () => read("", { width, height, dark, still: true }, async (page) => {
-    const solved = new Set();
-    for (let step = 0; ; step += 1) {
-      assert.ok(step < 120, "the essay ends");
-      const [title, text, buttons] = await page.value(`[${TITLE}, ${TEXT}, ${BUTTONS}]`);
-      if (process.env.SCREENSHOTS) {
-        const { data } = await page.send("Page.captureScreenshot");
-        writeFileSync(join(process.env.SCREENSHOTS, `essay-${width}x${height}-${String(step).padStart(2, "0")}.png`), data, "base64");
-      }
-      assert.deepEqual(await page.value(PROBLEMS), [], text);
-      assert.equal(await page.value("document.getAnimations().length"), 0, "with reduced motion, nothing moves");
-      if (text.includes("Solved")) solved.add(title);
-      const onward = ["Next", "Show me"].find((name) => buttons.includes(name));
-      if (!onward) break;
-      await page.click(onward);
-    }
-    assert.equal(solved.size, 9);
-    assert.equal(await page.value(`getComputedStyle(document.documentElement).color`), dark ? "rgb(230, 233, 237)" : "rgb(27, 31, 36)");
-  }));
+/** Runs in the page. Returns what a reader could not see or read on this screen. @param {boolean} mayScroll */
+function problems(mayScroll) {
+  const all = (/** @type {string} */ selector) => [...document.querySelectorAll(selector)].filter((it) => it.getClientRects().length > 0);
+  const box = (/** @type {Element} */ it) => it.getBoundingClientRect();
+  const overlap = (/** @type {DOMRect} */ one, /** @type {DOMRect} */ other) =>
+    Math.min(one.right, other.right) - Math.max(one.left, other.left) > 1 && Math.min(one.bottom, other.bottom) - Math.max(one.top, other.top) > 1;
+  const parts = all("header, #title, #text > *, #frame, #caption, button");
+  const covered = parts.filter((part) => parts.some((other) => other !== part && overlap(box(part), box(other))));
+  const outside = parts.filter((it) => box(it).left < 0 || innerWidth < box(it).right || (!mayScroll && innerHeight < box(it).bottom));
+  const overflowing = all("#text, #text > *, button").filter((it) => it.scrollHeight > it.clientHeight + 1 || it.scrollWidth > it.clientWidth + 1);
+
+  // The decisive move, or else the last one, must be in the frame, and the frame must fit into the window.
+  const frame = all("#frame").map(box)[0];
+  const isWatched = all(".wrong, .task").length === 0 && all(".decisive").length > 0;
+  const step = all(isWatched ? "#picture > g:has(.decisive) text" : "#picture > g:nth-last-child(2) text");
+  const cut = step.filter((it) => box(it).top < frame.top - 2 || frame.bottom + 2 < box(it).bottom || innerHeight < frame.height);
+  const small = all("#picture text").filter((it) => it.textContent && box(it).height < (innerWidth < 360 ? 9 : 11));
+  const links = all("a[href]").filter((it) => !it.getAttribute("href")?.startsWith("#"));
+  return Object.entries({ covered, outside, overflowing, cut, small, links }).flatMap(([kind, found]) => found.map((it) => `${kind}: ${it.textContent}`));
 }
 
-test("a wrong try gets a hint, and \"Show me\" finds a way from there", () => read("#5-ask-first", { width: 390, height: 700 }, async (page) => {
-  await page.click("Hint");
-  assert.match(await page.value(TEXT), /Hint:/);
-  assert.deepEqual(await page.value(PROBLEMS), []);
+/** Runs in the page. Goes through all screens with the right arrow key, as many as `most`. @param {() => string[]} look @param {number} most */
+function walk(look, most) {
+  const seen = [];
+  for (let last = ""; last !== document.body.innerHTML && seen.length < most;) {
+    last = document.body.innerHTML;
+    seen.push({ text: document.getElementById("text")?.textContent, problems: look(), isWon: last.includes(`class="won"`) });
+    document.body.dispatchEvent(new KeyboardEvent("keydown", { key: "ArrowRight", bubbles: true }));
+  }
+  return seen;
+}
+
+// 640 × 360 is also a laptop at a zoom of 200 %, and 320 × 256 one at 400 %.
+const WINDOWS = [[390, 700], [1280, 720], [1920, 1080], [375, 553], [667, 320], [640, 360], [320, 256]];
+for (const [file, sizes] of Object.entries({ "invent.html": WINDOWS, "invent.zh.html": [WINDOWS[0], WINDOWS[6]] })) {
+  for (const [width, height] of sizes) {
+    test(`one key leads through ${file}, and ${width} × ${height} pixels hide nothing`, () => read(file, { width, height, dark: width < 400, still: true }, async (page) => {
+      const look = `() => (${problems})(${height < 700})`;
+      const seen = [];
+      for (let isAtEnd = false; !isAtEnd && seen.length < 300;) {
+        if (process.env.SCREENSHOTS) {
+          const { data } = await page.send("Page.captureScreenshot");
+          writeFileSync(join(process.env.SCREENSHOTS, `${file}-${width}x${height}-${String(seen.length).padStart(3, "0")}.png`), data, "base64");
+        }
+        isAtEnd = !process.env.SCREENSHOTS || await page.value(`${BUTTONS}.length === 1 && location.hash !== "#start"`);
+        seen.push(...await page.value(`(${walk})(${look}, ${process.env.SCREENSHOTS ? 1 : 300})`));
+      }
+      assert.deepEqual(seen.filter((it) => it.problems.length > 0), []);
+      assert.equal(await page.value("location.hash"), "#what-you-have-invented");
+      assert.equal(seen.filter((it) => it.isWon).length, 26, "19 tasks and 7 choices");
+      assert.equal(await page.value("document.getAnimations().length"), 0, "with reduced motion, nothing moves");
+      assert.equal(await page.value(`getComputedStyle(document.documentElement).color`), width < 400 ? "rgb(230, 233, 237)" : "rgb(27, 31, 36)");
+    }));
+  }
+}
+
+test("a wrong try gets a hint, and \"Show me\" finds a way from there", () => read("invent.html#5-ask-first", { width: 390, height: 700 }, async (page) => {
+  for (const name of ["Next", "Hint"]) await page.click(name);
+  assert.match(await page.value(TEXT), /^How long does a reply stay true/);
   for (const move of ["n1 asks n2", "The proposal of n1 reaches n2", "n3 asks n2"]) await page.click(move);
   assert.match(await page.value(TEXT), /^n2 reports a vote for blue. So n3 gives up green/);
   assert.ok(await page.value("document.getAnimations().length > 0"), "the messages move");
   await page.click("The proposal of n3 reaches n2");
-  assert.match(await page.value(TEXT), /blue stays chosen.*Hint:/s);
+  assert.match(await page.value(TEXT), /blue stays chosen.*No moves are left/s);
   assert.deepEqual(await page.value(BUTTONS), ["Back", "Try again", "Show me"]);
-  assert.deepEqual(await page.value(PROBLEMS), []);
   await page.click("Show me");
   assert.match(await page.value(TEXT), /^Some of your moves are taken back/);
   for (let move = 0; move < 2; move += 1) await page.click("Show me");
-  assert.match(await page.value(TEXT), /is chosen too.*Solved/s);
+  assert.match(await page.value(TEXT), /is chosen too.*You have broken it/s);
 }));
 
-test("the keyboard alone plays a scene", () => read("#4-vote-again", {}, async (page) => {
-  for (let tab = 0; tab < 11; tab += 1) await page.press("Tab"); // past the links of the scenes, and the picture
+test("a wrong repair is played until it fails, also after the right one", () => read("invent.html#3-a-majority", {}, async (page) => {
+  for (const name of ["n1 proposes blue", "n3 proposes green", "n2 crashes", "Next", "Next"]) await page.click(name);
+  assert.ok(!(await page.value(BUTTONS)).includes("Next"), "the reader must choose");
+  await page.click("Let a node vote again");
+  assert.match(await page.value(TEXT), /^✓/);
+  await page.click("Let blue win a tie");
+  for (let move = 0; move < 5; move += 1) await page.click("Next");
+  assert.match(await page.value(TEXT), /n1 answers blue.*✗ It was no tie/s);
+  await page.click("Choose again");
+  assert.ok((await page.value(BUTTONS)).includes("✗ Let blue win a tie"));
+}));
+
+test("Paxos survives a crash, and a click on a node or an envelope makes its move", () => read("invent.html#8-paxos", {}, async (page) => {
+  const click = (/** @type {string} */ target) =>
+    page.value(`document.querySelector("#picture [data-target='${target}']").dispatchEvent(new MouseEvent("click"))`);
+  await click("n1");
+  assert.deepEqual(await page.value(`[...document.querySelectorAll(".meant")].map((it) => it.textContent)`), ["n1 asks n2", "n1 asks n3", "n1 crashes"]);
+  for (const target of ["n2", "n1", "from n1", "n3", "from n3"]) await click(target);
+  assert.match(await page.value(TEXT), /✓ Paxos holds. Rule 3 did it.*without n2/s);
+  assert.match(await page.value(PICTURE), /n2 is down.*Chosen: blue/);
+}));
+
+test("the playground shows the harm of each missing rule", () => read("invent.html#10-the-playground", {}, async (page) => {
+  await page.click("1 Majority");
+  for (let rule = 1; rule <= 7; rule += 1) {
+    assert.match(await page.value(TEXT), /What breaks without this rule/);
+    for (let move = 0; move < 8 && (await page.value(BUTTONS)).includes("Show me"); move += 1) await page.click("Show me");
+    assert.match(await page.value(TEXT), /You have broken it/);
+    if (rule < 7) await page.click("Turn off the next rule");
+  }
+  assert.equal((await page.value(BUTTONS)).filter((name) => name.startsWith("✓")).length, 7);
+}));
+
+test("the keyboard alone plays a scene", () => read("invent.html#3-a-majority", {}, async (page) => {
+  for (let tab = 0; tab < 15; tab += 1) await page.press("Tab"); // past the links of the scenes, and the picture
   assert.equal(await page.value("document.activeElement.textContent"), "n1 proposes blue");
-  for (let move = 0; move < 4; move += 1) await page.press("Enter");
-  assert.match(await page.value(TEXT), /Solved/);
+  for (const key of ["Enter", "Tab", "Enter", "Tab", "Tab", "Enter"]) await page.press(key);
+  assert.match(await page.value(TEXT), /You have broken it/);
   await page.press("ArrowLeft");
   assert.match(await page.value(TEXT), /Your turn/);
   for (const key of ["ArrowRight", "Enter"]) await page.press(key);
-  assert.match(await page.value(TEXT), /^Both values had a majority/);
+  assert.match(await page.value(TEXT), /^One vote each/);
 }));
 
-test("each scene has a link, and an unknown one opens the first scene", () => read("#<img>", {}, async (page) => {
-  assert.equal(await page.value(TITLE), "1. One node");
-  await page.value(`document.querySelector("nav a:last-child").click()`);
-  await page.until(`${TITLE} === "9. A log"`);
+test("the released link of each scene opens it, and an unknown one opens the title", () => read("invent.html#<img>", {}, async (page) => {
+  assert.equal(await page.value(TITLE), "How can machines agree?");
+  for (const id of "1-one-node 2-copies 3-a-majority 4-vote-again 5-ask-first 6-promises 7-a-restart 8-paxos 9-a-log".split(" ")) {
+    await page.value(`location.hash = "${id}"`);
+    await page.until(`${TITLE}.startsWith("${id[0]}. ")`);
+  }
   await page.click("Back");
   assert.deepEqual(await page.value(`[${TITLE}, location.hash]`), ["8. Paxos", "#8-paxos"]);
   await page.value("history.back()");
   await page.until(`${TITLE} === "9. A log"`);
 }));
+
+test("in a clone, each edition links to the same scene of the other", async () => {
+  const page = await open(browser, `${docs("invent.html").href}#4-vote-again`, { width: 1200, height: 630, still: true });
+  try {
+    for (const title of ["4. 再次投票", "4. Vote again"]) {
+      await page.until(`Boolean(document.getElementById("edition")?.href)`);
+      await page.value(`document.getElementById("edition").click()`);
+      await page.until(`document.getElementById("title")?.textContent === "${title}"`);
+    }
+    assert.deepEqual(page.errors, []);
+    if (process.env.UPDATE_GOLDEN) {
+      await page.value(`location.hash = "start"`);
+      await page.until(`document.body.className === "opening"`);
+      const { data } = await page.send("Page.captureScreenshot");
+      writeFileSync(docs("src/figures/invent/preview.png"), data, "base64");
+    }
+  } finally {
+    await page.close();
+  }
+});

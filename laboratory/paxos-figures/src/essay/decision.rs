@@ -1,254 +1,274 @@
-//! The moves of the scenes with one decision.
+//! A task with one decision: which moves the reader has, and when the task ends.
 //!
-//! The picture has three columns. A proposer stands at each side, and the node that both need stands in the middle. In the first
-//! scene, the sides are clients. A move is a whole exchange with the middle, so each side has at most one move at a time.
+//! n1 and n3 have clients, and stand at the sides of the picture.
 
+mod cards;
 mod drawing;
 mod story;
 
-use paxos_board::{Board, Moved, View, Voted};
+use paxos_process::NodeId;
 
-use super::{designs::Design, picture::Picture, tree::Play};
+use super::{
+    cluster::{Cluster, Colour, Event, Move, N1, N2, N3, NODES, Refusal},
+    design::{Design, Mistake, RULES, Rule},
+    picture::Shapes,
+    tree::{Play, Step, Verdict},
+    words::{Words, say},
+};
 
-#[derive(Clone)]
+pub(super) use self::cards::servers;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Decision {
-    design: Design,
-    board: Box<dyn Board>,
-    view: View,
-    /// The moves until now.
-    made: Vec<Move>,
-    /// What the proposer at each side is doing. The middle stays idle.
-    stages: [Stage; 3],
-    /// How many proposals were refused.
-    refusals: usize,
-    /// The columns before the last move, and the messages that have arrived during this move.
-    before: [Column; 3],
-    arrived: Vec<Moved>,
-    /// Whether a client has found its node down.
-    is_unanswered: bool,
+    pub(super) cluster: Cluster,
+    pub(super) links: Links,
+    goal: Goal,
+    /// How many more attempts the proposers have.
+    attempts: u8,
+    /// The faults of which the reader can still cause one.
+    faults: &'static [Move],
+    refused_proposals: u8,
+    /// The last rule that has stopped an attack.
+    defender: Option<Rule>,
+    has_restarted: bool,
 }
 
-/// A side is the position of its column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Links {
+    /// All links work, but a proposer turns to n2 as long as this runs.
+    Working,
+    /// Nothing passes between n1 and n3.
+    Broken,
+    /// The reader picks the receiver of each message.
+    Open,
+    /// The same, and the messages have the names of Paxos.
+    Named,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Goal {
+    Harm,
+    /// The reader tries to do harm, and succeeds when the design has held.
+    Hold,
+    Decide,
+    Duel,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Move {
-    /// A client asks, or a proposer begins an attempt.
-    Start(usize),
-    /// The proposal or the news of this side arrives.
-    Arrive(usize),
-    Crash,
-    Restart,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
-    Idle,
-    /// Its proposal or its news is on the way.
-    Sent,
-    Refused,
-    Done,
-}
-
-/// What the board says about a node.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Column {
-    name: String,
-    is_up: bool,
-    promise: Option<String>,
-    vote: Option<Voted>,
-    learned: Option<String>,
+pub(super) enum Harm {
+    TwoValues,
+    Stuck,
 }
 
 impl Decision {
-    pub(super) fn new(design: Design) -> Self {
-        let board = design.board();
-        let (view, stages, before) = (board.view(), [Stage::Idle; 3], Default::default());
-        let (made, arrived) = (Vec::new(), Vec::new());
-        Self { design, board, view, made, stages, refusals: 0, before, arrived, is_unanswered: false }
+    pub(super) fn new(design: Design, links: Links, goal: Goal, attempts: u8, faults: &'static [Move]) -> Self {
+        let cluster = Cluster::new(design);
+        Self { cluster, links, goal, attempts, faults, refused_proposals: 0, defender: None, has_restarted: false }
     }
 
-    fn columns(&self) -> [Column; 3] {
-        let cells = &self.view.table.as_ref().expect("a cluster has a table").columns[0].cells;
-        let mut nodes = self.view.nodes.iter().zip(cells).map(|(node, cell)| Column {
-            name: node.name.clone(),
-            is_up: node.up,
-            promise: node.promised.first().cloned(),
-            vote: cell.vote.clone(),
-            learned: node.learned.first().cloned(),
-        });
-        let is_node = |column| column == MIDDLE || self.design != Design::OneNode;
-        std::array::from_fn(|column| if is_node(column) { nodes.next().expect("a node") } else { Column::default() })
-    }
-
-    /// The different values that are chosen, in the order of their decisions.
-    fn chosen(&self) -> Vec<&str> {
-        let mut decisions: Vec<_> = self.view.chosen.iter().flatten().collect();
-        decisions.sort_by_key(|chosen| chosen.since);
-        let mut values: Vec<&str> = decisions.iter().map(|chosen| &*chosen.value).collect();
-        values.dedup();
-        values
-    }
-
-    fn apply(&mut self, command: &str) {
-        self.board
-            .apply(command)
-            .unwrap_or_else(|why| panic!("{:?} after {:?}: {command}: {why}", self.design, self.made));
-        self.view = self.board.glance();
-        self.arrived.extend(self.view.moved.iter().filter(|message| message.from != message.to).cloned());
-    }
-
-    /// Delivers a message of this kind, and then its answer, if there is one.
-    fn exchange(&mut self, from: &str, to: &str, kind: &str) {
-        self.apply(&format!("deliver {from} {to} {kind}"));
-        let is_answer = |text: &str| ["Promise ", "Accepted ", "Refused "].iter().any(|kind| text.starts_with(kind));
-        let answer = self.view.messages.iter().find(|it| it.from == to && it.to == from && is_answer(&it.text));
-        if let Some(answer) = answer {
-            self.apply(&format!("deliver {}", answer.name));
-        }
-    }
-
-    fn start(&mut self, side: usize) {
-        let [node, middle] = [side, MIDDLE].map(|column| self.before[column].name.clone());
-        if self.design == Design::OneNode {
-            self.is_unanswered = self.board.apply(&format!("request {middle} propose {}", VALUES[side])).is_err();
-            self.stages[side] = Stage::Done;
-            return;
-        }
-        match self.stages[side] {
-            Stage::Refused => self.apply(&format!("fire {node} Retry")),
-            _ => self.apply(&format!("request {node} propose {}", VALUES[side])),
-        }
-        if self.design.asks_first() {
-            self.exchange(&node, &middle, "Prepare");
-        }
-        self.stages[side] = Stage::Sent;
-    }
-
-    fn arrive(&mut self, side: usize) {
-        let [node, middle, far] = [side, MIDDLE, opposite(side)].map(|column| self.before[column].name.clone());
-        if self.design == Design::Copies {
-            self.exchange(&node, &middle, "Learn");
-            self.exchange(&node, &far, "Learn");
+    pub(super) fn harm(&self) -> Option<Harm> {
+        if self.cluster.has_won(Colour::Blue) && self.cluster.has_won(Colour::Green) {
+            Some(Harm::TwoValues)
+        } else if self.has_begun() && !self.can_decide(&self.cluster, 4) {
+            Some(Harm::Stuck)
         } else {
-            self.exchange(&node, if self.before[MIDDLE].is_up { &middle } else { &far }, "Accept");
+            None
         }
-        self.stages[side] = Stage::Done;
     }
 
-    fn is_refused(&self) -> bool {
-        self.arrived.iter().any(|message| message.text.starts_with("Refused "))
+    /// A deadlock shows only when a proposer has run into it.
+    fn has_begun(&self) -> bool {
+        let waits = |id| self.cluster.node(id).highest.is_some() && self.cluster.node(id).proposal.is_none();
+        let has_voted = |id| self.cluster.node(id).vote.is_some();
+        self.cluster.design.makes(Mistake::OneProposer)
+            || SIDES.into_iter().any(waits)
+            || SIDES.into_iter().all(has_voted)
     }
 
-    fn is_duel(&self) -> bool {
-        self.refusals == MOST_REFUSALS && self.chosen().is_empty()
+    /// Whether a value can win within `depth` moves, without faults and with any number of attempts.
+    fn can_decide(&self, cluster: &Cluster, depth: u8) -> bool {
+        let has_way = |chosen: &Move| {
+            let mut cluster = cluster.clone();
+            cluster.make(*chosen);
+            self.can_decide(&cluster, depth - 1)
+        };
+        let mut moves = SIDES
+            .into_iter()
+            .flat_map(|id| [self.arrivals(cluster, id), self.attempts(cluster, id), vec![Move::Timeout(id)]])
+            .flatten();
+        is_decided(cluster) || 0 < depth && moves.any(|chosen| has_way(&chosen))
     }
 
-    fn has_learned(view: &View) -> bool {
-        view.nodes.iter().any(|node| !node.learned.is_empty())
+    pub(super) fn is_duel(&self) -> bool {
+        self.refused_proposals == 3 && !is_decided(&self.cluster)
     }
 
-    /// Whether no node learns a value, even if all messages between running nodes arrive.
-    fn is_stuck(&self) -> bool {
-        let mut board = self.board.clone();
-        board.apply("stabilize").expect("this is always possible");
-        SIDES.iter().all(|side| self.stages[*side] != Stage::Idle) && !Self::has_learned(&board.glance())
+    /// The nodes to which the reader can let `id` talk.
+    fn receivers(&self, cluster: &Cluster, id: NodeId) -> Vec<NodeId> {
+        let mut peers: Vec<_> = cluster.peers(id).iter().collect();
+        match self.links {
+            _ if cluster.node(id).is_down => peers.clear(),
+            Links::Working if !peers.contains(&N2) => {}
+            Links::Working | Links::Broken => peers.retain(|peer| *peer == N2),
+            Links::Open | Links::Named => {}
+        }
+        peers
     }
 
-    fn move_of(&self, side: usize, columns: &[Column; 3]) -> Option<(Move, String)> {
-        let [node, middle, far] = [side, MIDDLE, opposite(side)].map(|column| &columns[column].name);
-        let (value, is_up) = (VALUES[side], columns[MIDDLE].is_up);
-        Some(match (self.design, self.stages[side]) {
-            (Design::OneNode, stage) if stage == Stage::Idle || !is_up => {
-                (Move::Start(side), format!("A client suggests {value}"))
+    fn attempts(&self, cluster: &Cluster, id: NodeId) -> Vec<Move> {
+        if cluster.design.makes(Mistake::OneProposer) && id != N1 {
+            Vec::new()
+        } else if cluster.design.asks() {
+            self.receivers(cluster, id).into_iter().map(|to| Move::Ask(id, to)).collect()
+        } else {
+            Vec::from_iter((!cluster.node(id).is_down).then_some(Move::Propose(id)))
+        }
+    }
+
+    fn arrivals(&self, cluster: &Cluster, id: NodeId) -> Vec<Move> {
+        let Some(proposal) = cluster.node(id).proposal else { return Vec::new() };
+        let receivers = self.receivers(cluster, id).into_iter().filter(|to| !proposal.reached.contains(*to));
+        receivers.map(|to| Move::Arrive(id, to)).collect()
+    }
+
+    fn may_begin(&self, id: NodeId) -> bool {
+        let (design, node) = (self.cluster.design, self.cluster.node(id));
+        let is_new = node.highest.is_none() || design.has_ballots() && node.learned.is_none();
+        // Two attempts at once are the failure of scene 5, which rule 3 does not mend.
+        let one_at_a_time = design == Design::up_to(Rule::VoteAgain)
+            || design == Design::up_to(Rule::AskFirst) && self.goal == Goal::Hold;
+        let is_busy = |id| self.cluster.node(id).proposal.is_some();
+        0 < self.attempts && is_new && !is_busy(id) && !(one_at_a_time && SIDES.into_iter().any(is_busy))
+    }
+
+    /// The rule that this event shows at work.
+    fn rule_behind(&self, event: Event) -> Option<Rule> {
+        let rule = match event {
+            Event::Arrived { reply: Err(Refusal::Voted(_)), .. } => Rule::Majority,
+            Event::Arrived { reply: Err(_), .. } | Event::Asked { reply: Err(_), .. } => Rule::Promise,
+            Event::Proposed { vote, reports: [Some(own), _], .. } if own.value != vote.value => Rule::Highest,
+            Event::Proposed { node, vote, .. } if vote.value != Colour::of(node) => Rule::AskFirst,
+            _ => return None,
+        };
+        Some(rule)
+    }
+
+    pub(super) fn apply(&mut self, chosen: Move) -> Vec<Event> {
+        let remembered = *self.cluster.node(N2);
+        let events = self.cluster.make(chosen);
+        match chosen {
+            Move::Propose(_) | Move::Ask(..) | Move::AskWithoutVote(..) => {
+                self.attempts = self.attempts.saturating_sub(1);
             }
-            (Design::Copies, Stage::Idle) => (Move::Start(side), format!("A client suggests {value} to {node}")),
-            (Design::Copies, Stage::Sent) => (Move::Arrive(side), format!("The news of {node} arrives")),
-            // Two proposals at once are the failure of the next scene, which the rule of this one would not mend.
-            (Design::VoteAgain, Stage::Idle) if self.stages.contains(&Stage::Sent) => return None,
-            (Design::VoteOnce | Design::VoteAgain, Stage::Idle) => {
-                (Move::Start(side), format!("{node} proposes {value}"))
-            }
-            (_, Stage::Idle) => (Move::Start(side), format!("{node} asks {middle}")),
-            (_, Stage::Refused) => (Move::Start(side), format!("{node} asks {middle} again")),
-            (_, Stage::Sent) => {
-                (Move::Arrive(side), format!("The proposal of {node} reaches {}", if is_up { middle } else { far }))
-            }
-            (_, Stage::Done) => return None,
-        })
+            Move::Crash(_) | Move::Restart(_) => self.faults = &[],
+            Move::Arrive(..) | Move::ArriveUnanswered(..) | Move::Timeout(_) => {}
+        }
+        if self.goal == Goal::Duel && matches!(events[0], Event::Arrived { reply: Err(_), .. }) {
+            self.refused_proposals += 1;
+        }
+        if self.goal == Goal::Hold {
+            let rule = events.iter().find_map(|event| self.rule_behind(*event));
+            let is_from_disk = self.has_restarted && matches!(chosen, Move::Ask(_, N2) | Move::Arrive(_, N2));
+            self.defender = self.defender.max(rule.map(|rule| if is_from_disk { Rule::Disk } else { rule }));
+            // n2 relies on its disk until it promises or votes again.
+            self.has_restarted =
+                chosen == Move::Restart(N2) || self.has_restarted && remembered == *self.cluster.node(N2);
+        }
+        events
     }
+}
+
+fn is_decided(cluster: &Cluster) -> bool {
+    cluster.has_won(Colour::Blue) || cluster.has_won(Colour::Green)
 }
 
 impl Play for Decision {
     type Move = Move;
+    type Key = Self;
 
-    fn moves(&self) -> Vec<(Move, String)> {
-        let columns = self.columns();
-        let is_settled = match self.design {
-            Design::Copies => columns.iter().all(|column| column.learned.is_some()),
-            Design::VoteOnce => Self::has_learned(&self.view),
-            _ => self.is_duel(),
+    fn key(&self) -> Self {
+        self.clone()
+    }
+
+    fn moves(&self) -> Vec<Move> {
+        let is_over = match self.goal {
+            Goal::Decide | Goal::Duel => is_decided(&self.cluster) || self.is_duel(),
+            Goal::Harm | Goal::Hold => self.harm().is_some(),
         };
-        if is_settled {
+        let of_side =
+            |id| if self.may_begin(id) { self.attempts(&self.cluster, id) } else { self.arrivals(&self.cluster, id) };
+        let mut moves: Vec<_> = SIDES.into_iter().flat_map(of_side).collect();
+        if is_over || moves.is_empty() {
             return Vec::new();
         }
-        let mut moves: Vec<_> = SIDES.into_iter().filter_map(|side| self.move_of(side, &columns)).collect();
-        let middle = &columns[MIDDLE];
-        if matches!(self.design, Design::OneNode | Design::VoteOnce) && middle.is_up {
-            moves.push((Move::Crash, format!("{} crashes", middle.name)));
-        }
-        let could_forget = middle.promise.is_some() && !moves.is_empty();
-        if Design::InMemory <= self.design && could_forget && !self.made.contains(&Move::Restart) {
-            moves.push((Move::Restart, format!("{} restarts", middle.name)));
-        }
+        let could_forget = self.cluster.node(N2).promise.is_some() || self.cluster.node(N2).vote.is_some();
+        moves.extend(self.faults.iter().filter(|fault| could_forget || **fault != Move::Restart(N2)));
         moves
     }
 
-    fn make(&mut self, chosen: Move) -> String {
-        (self.before, self.arrived) = (self.columns(), Vec::new());
-        let (middle, decisions) = (self.before[MIDDLE].name.clone(), self.chosen().len());
-        match chosen {
-            Move::Start(side) => self.start(side),
-            Move::Arrive(side) => self.arrive(side),
-            Move::Crash => self.apply(&format!("crash {middle}")),
-            Move::Restart => ["crash", "restart"].iter().for_each(|verb| self.apply(&format!("{verb} {middle}"))),
-        }
-        if let (Move::Start(side) | Move::Arrive(side), true) = (chosen, self.is_refused()) {
-            self.stages[side] = Stage::Refused;
-            self.refusals += usize::from(chosen == Move::Arrive(side));
-        }
-        self.view = self.board.view();
-        self.made.push(chosen);
-        story::tell(self, chosen, decisions)
+    fn make(&mut self, chosen: Move, words: &Words) -> Step {
+        let before = self.clone();
+        let events = self.apply(chosen);
+        let target = match chosen {
+            Move::Arrive(id, _) | Move::ArriveUnanswered(id, _) => format!("from {id}"),
+            Move::Propose(id) | Move::Ask(id, _) | Move::AskWithoutVote(id, _) => id.to_string(),
+            Move::Crash(id) | Move::Restart(id) | Move::Timeout(id) => id.to_string(),
+        };
+        let turn = Turn { before: &before.cluster, after: self, chosen, events: &events, words };
+        Step { button: turn.button(), story: turn.story(), band: turn.band(), target }
     }
 
-    fn is_solved(&self) -> bool {
-        match self.design {
-            Design::OneNode => self.is_unanswered,
-            Design::Copies => {
-                let [left, _, right] = self.columns().map(|column| column.learned);
-                left.zip(right).is_some_and(|(left, right)| left != right)
-            }
-            Design::VoteOnce => self.is_stuck(),
-            Design::Paxos => self.is_duel(),
-            _ => 1 < self.chosen().len(),
+    fn verdict(&self, words: &Words) -> Verdict {
+        if !self.moves().is_empty() {
+            return Verdict::Open;
+        }
+        match (self.goal, self.harm()) {
+            (Goal::Harm, Some(_)) => Verdict::Won(say!(words, "broken")),
+            (Goal::Hold, None) => Verdict::Won(self.why_it_held(words)),
+            (Goal::Decide, None) if is_decided(&self.cluster) => Verdict::Won(say!(words, "decided")),
+            (Goal::Duel, None) if self.is_duel() => Verdict::Won(say!(words, "duel")),
+            _ => Verdict::Lost,
         }
     }
 
-    fn picture(&self) -> Picture {
-        drawing::picture(self)
+    fn present(&self, words: &Words) -> Shapes {
+        cards::present(self, words)
     }
 
-    fn view(&self) -> &View {
-        &self.view
+    fn about(&self, words: &Words) -> String {
+        let nodes = NODES.into_iter().flat_map(|id| story::about(&self.cluster, id, words));
+        let values = [Colour::Blue, Colour::Green].into_iter();
+        let chosen = values.filter(|value| self.cluster.chosen.iter().any(|vote| vote.value == *value));
+        let link = (self.links == Links::Broken).then(|| say!(words, "about-broken-link"));
+        words.paragraph(nodes.chain(chosen.map(|value| say!(words, "about-chosen", value))).chain(link))
     }
 }
 
-const fn opposite(side: usize) -> usize {
-    2 - side
+impl Decision {
+    fn why_it_held(&self, words: &Words) -> String {
+        let is_paxos = matches!(self.links, Links::Open | Links::Named);
+        let newest = RULES.into_iter().rfind(|rule| *rule != Rule::OwnBallot && self.cluster.design.has(*rule));
+        if !is_paxos && self.defender != newest {
+            return say!(words, "held-without-repair");
+        }
+        let holds = say!(words, if is_paxos { "paxos-holds" } else { "repair-holds" });
+        let rule = self.defender.map(|rule| say!(words, &format!("held-by-{}", rule as u8)));
+        let result = match NODES.into_iter().find(|id| self.cluster.node(*id).is_down) {
+            _ if !is_decided(&self.cluster) => Some(say!(words, "held-undecided")),
+            Some(node) => Some(say!(words, "held-with-crash", node)),
+            None => None,
+        };
+        words.paragraph([holds].into_iter().chain(rule).chain(result))
+    }
 }
 
-const SIDES: [usize; 2] = [0, 2];
-const MIDDLE: usize = 1;
-/// The value that the client at each side wants.
-const VALUES: [&str; 3] = ["blue", "", "green"];
-/// A duel ends after this many refused proposals.
-const MOST_REFUSALS: usize = 3;
+/// A move, as `story.rs` tells it and `drawing.rs` draws it.
+struct Turn<'a> {
+    before: &'a Cluster,
+    after: &'a Decision,
+    chosen: Move,
+    events: &'a [Event],
+    words: &'a Words,
+}
+
+const SIDES: [NodeId; 2] = [N1, N3];

@@ -1,14 +1,16 @@
-//! The last scene: the real log on five nodes, whose network the reader splits.
+//! Scene 9: the real log on five nodes, whose network the reader splits.
 
 mod drawing;
 
 use std::ops::Range;
 
-use paxos_board::{Board, View};
+use paxos_board::{Board, Moved, View};
+use paxos_process::NodeId;
 
 use super::{
-    picture::{Picture, Shapes},
-    tree::Play,
+    picture::Shapes,
+    tree::{Play, Step, Verdict},
+    words::{Words, say},
 };
 
 #[derive(Clone)]
@@ -21,11 +23,11 @@ pub(super) struct Log {
     /// The clients on the left and on the right.
     clients: [Client; 2],
     had_two_leaders: bool,
-    /// The nodes just before the network was healed.
-    while_split: Shapes,
+    /// The messages of the last move.
+    moved: Vec<Moved>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Move {
     Split(usize),
     /// The client at this side writes.
@@ -50,18 +52,12 @@ impl Log {
         let head = format!("protocol multi\nnodes {NODES}\ndisk at-once\nloopback at-once");
         let board = paxos_play::board(&head).expect("the head is valid");
         let (view, clients) = (board.view(), [Client::Idle; 2]);
-        let mut log = Self {
-            board,
-            view,
-            split: None,
-            made: Vec::new(),
-            clients,
-            had_two_leaders: false,
-            while_split: Shapes::default(),
-        };
+        let mut log =
+            Self { board, view, split: None, made: Vec::new(), clients, had_two_leaders: false, moved: Vec::new() };
         log.run("request n1 campaign");
         log.run("request n1 propose w");
         log.heartbeats();
+        log.moved.clear();
         log
     }
 
@@ -69,7 +65,9 @@ impl Log {
     fn run(&mut self, command: &str) {
         let mut apply = |command: &str| {
             self.board.apply(command).unwrap_or_else(|why| panic!("after {:?}: {command}: {why}", self.made));
-            self.board.glance()
+            let view = self.board.glance();
+            self.moved.extend(view.moved.iter().cloned());
+            view
         };
         apply(command);
         let mut view = apply("stabilize");
@@ -107,21 +105,21 @@ impl Log {
         self.view.client.iter().flat_map(|client| &client.calls).any(|call| call.what == value && call.answer.is_some())
     }
 
-    fn split(&mut self, left: usize) -> String {
+    fn split(&mut self, left: usize, words: &Words) -> String {
         self.split = Some(left);
         for (one, other) in self.side(LEFT).flat_map(|one| (left..NODES).map(move |other| (one + 1, other + 1))) {
             for command in [format!("cut n{one} n{other}"), format!("cut n{other} n{one}")] {
                 self.board.apply(&command).expect("the link works");
             }
         }
-        "No message crosses the split. No node has noticed it yet.".to_owned()
+        say!(words, "log-is-split")
     }
 
-    fn write(&mut self, side: usize) -> String {
+    fn write(&mut self, side: usize, words: &Words) -> String {
         let value = VALUES[side];
         let Some(leader) = self.side(side).find(|node| self.leads(*node)) else {
             self.clients[side] = Client::Refused;
-            return format!("The client finds no leader on its side, so no node proposes {value}.");
+            return say!(words, "log-no-leader", value);
         };
         self.clients[side] = Client::Waiting;
         self.run(&format!("request n{} propose {value}", leader + 1));
@@ -132,80 +130,85 @@ impl Log {
         };
         let votes = cells.filter(has_voted).count();
         self.heartbeats();
-        let end = if self.is_answered(value) { "gets a confirmation" } else { "waits" };
-        format!("n{} proposes {value}, and gets {votes} of {NODES} votes. The client {end}.", leader + 1)
+        let node = name(leader);
+        say!(words, if self.is_answered(value) { "log-confirmed" } else { "log-waits" }, node, value, votes)
     }
 
-    fn wait(&mut self) -> String {
+    fn wait(&mut self, words: &Words) -> String {
         for node in self.side(RIGHT) {
             self.run(&format!("fire n{} Election", node + 1));
         }
         self.heartbeats();
         let Some(leader) = self.side(RIGHT).find(|node| self.leads(*node)) else {
-            return "The nodes on the right hear nothing from n1. But they are no majority, so they can elect no leader."
-                .to_owned();
+            return say!(words, "log-no-election");
         };
         self.had_two_leaders = self.leads(0);
         if self.clients[RIGHT] == Client::Refused {
             self.clients[RIGHT] = Client::Idle;
         }
-        format!(
-            "The nodes on the right hear nothing from n1, and elect n{} with a higher ballot. n1 knows nothing of this.",
-            leader + 1
-        )
+        let node = name(leader);
+        say!(words, "log-election", node)
     }
 
-    fn heal(&mut self) -> String {
-        self.while_split = self.picture().present;
+    fn heal(&mut self, words: &Words) -> String {
         self.split = None;
         self.clients = self.clients.map(|client| if client == Client::Refused { Client::Idle } else { client });
         let was_waiting = self.clients[LEFT] == Client::Waiting;
         self.run("heal");
         // The first heartbeats show what a node lacks, and the later ones that it is chosen.
         (0..3).for_each(|_| self.heartbeats());
-        let of_n1 = match (self.leads(0), was_waiting) {
-            (true, true) => "n1 repeats its proposal, and x gets a majority. ",
-            (true, false) => "",
-            (false, true) => "n1 hears of the higher ballot, and stops leading. x is not chosen. ",
-            (false, false) => "n1 hears of the higher ballot, and stops leading. ",
-        };
         let log = self.learned(0);
         assert!((0..NODES).all(|node| self.learned(node) == log), "the logs differ after {:?}", self.made);
-        format!("{of_n1}All five nodes have learned {}.", log.join(" and "))
+        let events = [
+            (!self.leads(0)).then_some("log-steps-down"),
+            was_waiting.then_some(if self.leads(0) { "log-x-wins" } else { "log-x-loses" }),
+        ];
+        let log = log.join(", ");
+        words.paragraph(events.into_iter().flatten().map(|key| say!(words, key)).chain([say!(
+            words,
+            "log-is-equal",
+            log
+        )]))
     }
+
+    fn is_solved(&self) -> bool {
+        let has_written = |client: &Client| matches!(client, Client::Waiting | Client::Confirmed);
+        self.had_two_leaders && self.clients.iter().all(has_written)
+    }
+}
+
+fn name(node: usize) -> NodeId {
+    NodeId(node as u8 + 1)
 }
 
 impl Play for Log {
     type Move = Move;
+    type Key = Vec<Move>;
 
-    fn moves(&self) -> Vec<(Move, String)> {
+    fn key(&self) -> Vec<Move> {
+        self.made.clone()
+    }
+
+    fn moves(&self) -> Vec<Move> {
         if self.made.is_empty() {
-            return [(2, "Split off n1 and n2"), (3, "Split off n4 and n5")]
-                .map(|(left, words)| (Move::Split(left), words.to_owned()))
-                .into();
+            return vec![Move::Split(2), Move::Split(3)];
         }
         if self.split.is_none() {
             return Vec::new();
         }
-        let mut moves = Vec::new();
-        for (side, name) in [(LEFT, "left"), (RIGHT, "right")] {
-            if self.clients[side] == Client::Idle {
-                moves.push((Move::Write(side), format!("The {name} client writes {}", VALUES[side])));
-            }
-        }
-        if !self.made.contains(&Move::Wait) {
-            moves.push((Move::Wait, "Wait until n1 is missed".to_owned()));
-        }
-        moves.push((Move::Heal, "Repair the network".to_owned()));
-        moves
+        let writes = [LEFT, RIGHT].into_iter().filter(|side| self.clients[*side] == Client::Idle).map(Move::Write);
+        writes.chain((!self.made.contains(&Move::Wait)).then_some(Move::Wait)).chain([Move::Heal]).collect()
     }
 
-    fn make(&mut self, chosen: Move) -> String {
-        let story = match chosen {
-            Move::Split(left) => self.split(left),
-            Move::Write(side) => self.write(side),
-            Move::Wait => self.wait(),
-            Move::Heal => self.heal(),
+    fn make(&mut self, chosen: Move, words: &Words) -> Step {
+        self.moved.clear();
+        let (button, story) = match chosen {
+            Move::Split(left) => {
+                (if left == 2 { "log-split-left" } else { "log-split-right" }, self.split(left, words))
+            }
+            Move::Write(side) => (["log-write-left", "log-write-right"][side], self.write(side, words)),
+            Move::Wait => ("log-wait", self.wait(words)),
+            Move::Heal => ("log-heal", self.heal(words)),
         };
         for side in [LEFT, RIGHT] {
             if self.is_answered(VALUES[side]) {
@@ -213,20 +216,41 @@ impl Play for Log {
             }
         }
         self.made.push(chosen);
-        story
+        let broken = self.view.invariants.iter().find(|light| light.broken_by.is_some());
+        assert!(broken.is_none() && !self.view.invariants.is_empty(), "the board finds harm after {:?}", self.made);
+        Step { button: say!(words, button), story, band: drawing::band(self, chosen, words), target: String::new() }
     }
 
-    fn is_solved(&self) -> bool {
-        let has_written = |client: &Client| matches!(client, Client::Waiting | Client::Confirmed);
-        self.made.contains(&Move::Heal) && self.had_two_leaders && self.clients.iter().all(has_written)
+    fn verdict(&self, words: &Words) -> Verdict {
+        match self.made.last() {
+            Some(Move::Heal) if self.is_solved() => Verdict::Won(say!(words, "log-holds")),
+            Some(Move::Heal) => Verdict::Lost,
+            Some(_) | None => Verdict::Open,
+        }
     }
 
-    fn picture(&self) -> Picture {
-        drawing::picture(self)
+    fn present(&self, words: &Words) -> Shapes {
+        drawing::present(self, words)
     }
 
-    fn view(&self) -> &View {
-        &self.view
+    fn about(&self, words: &Words) -> String {
+        let nodes = (0..NODES).map(|position| {
+            let (node, log) = (name(position), self.learned(position).join(", "));
+            say!(words, if self.leads(position) { "about-leader" } else { "about-follower" }, node, log)
+        });
+        let clients = [LEFT, RIGHT].into_iter().filter_map(|side| {
+            let value = VALUES[side];
+            match self.clients[side] {
+                Client::Waiting => Some(say!(words, "about-unconfirmed", value)),
+                Client::Confirmed => Some(say!(words, "about-confirmed", value)),
+                Client::Idle | Client::Refused => None,
+            }
+        });
+        let split = self.split.map(|left| {
+            let (one, other) = (name(left - 1), name(left));
+            say!(words, "about-split", one, other)
+        });
+        words.paragraph(split.into_iter().chain(nodes).chain(clients))
     }
 }
 

@@ -1,20 +1,17 @@
 //! The shapes of the essay. The page and the still pictures show the same SVG, with the styles of the other figures.
+//!
+//! A picture has a band for each move, from top to bottom, and the present below them.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Markup, html};
+use paxos_process::NodeId;
 
-use crate::canvas::{Area, LINE, WIDTH};
+use super::{
+    cluster::{N3, NODES},
+    words::{Words, say},
+};
+use crate::canvas::{Area, LINE};
 
-/// What the reader sees after a move: the bands of all moves from top to bottom, and the present below them.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Picture {
-    /// The last move. It can be empty.
-    pub(super) band: Shapes,
-    pub(super) present: Shapes,
-    /// The present in words, for readers who cannot see it.
-    pub(super) about: String,
-}
-
-/// A part of a picture, as wide as all figures. Its top is at zero, but a late message reaches up into earlier parts.
+/// A part of a picture, as wide as all figures. Its top is at zero.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shapes {
     pub(super) svg: String,
@@ -23,30 +20,6 @@ pub(super) struct Shapes {
 
 /// The styles of all shapes.
 pub(super) const STYLE: &str = concat!(include_str!("../figure.css"), include_str!("../../essay/picture.css"));
-
-/// An SVG file with a whole run: the pictures at its start and after each move.
-pub(super) fn still(caption: &str, run: &[&Picture]) -> String {
-    let last = run.last().expect("a scene needs a move");
-    let bands = run.iter().map(|picture| &picture.band).filter(|band| 0 < band.height);
-    let (mut parts, mut height) = (Vec::new(), PADDING);
-    for shapes in bands.chain([&last.present]) {
-        parts.push(html! { "\n" g transform={ "translate(0 " (height) ")" } { (PreEscaped(&shapes.svg)) } });
-        height += shapes.height;
-    }
-    height += PADDING;
-    let file = html! {
-        svg xmlns="http://www.w3.org/2000/svg" width=(WIDTH) height=(height) viewBox={ "0 0 " (WIDTH) " " (height) } role="img" {
-            "\n" title { (caption) } desc { (last.about) }
-            "\n" style { "\n" (PreEscaped(STYLE)) }
-            "\n" rect class="paper" x="0.5" y="0.5" width=(WIDTH - 1) height=(height - 1) rx="4" {}
-            @for part in parts { (part) }
-            "\n"
-        }
-    };
-    file.into_string() + "\n"
-}
-
-const PADDING: i32 = 6;
 
 /// An area around the vertical line at `middle`.
 pub(super) const fn around(middle: i32, y: i32, width: i32, height: i32) -> Area {
@@ -63,7 +36,7 @@ pub(super) fn rectangle(Area { x, y, width, height }: Area, class: &str) -> Mark
 }
 
 /// A box with lines of text. Its class has its colour, and `chosen`, `learned` or `empty` for anything but a vote.
-pub(super) fn boxed(area: Area, class: &str, lines: &[&str]) -> Markup {
+pub(super) fn boxed(area: Area, class: &str, lines: &[String]) -> Markup {
     let first = area.y + (area.height - lines.len() as i32 * (LINE - 1)) / 2 + 10;
     let ink = match class {
         "empty" => "note",
@@ -77,3 +50,77 @@ pub(super) fn boxed(area: Area, class: &str, lines: &[&str]) -> Markup {
         }
     }
 }
+
+/// The time line of a column. The columns have the names of the nodes of a cluster.
+pub(super) const fn x(column: NodeId) -> i32 {
+    120 * column.0 as i32 - 60
+}
+
+/// The direction from a side to the middle.
+pub(super) fn inwards(column: NodeId) -> i32 {
+    if column == N3 { -1 } else { 1 }
+}
+
+/// The middle of the first gap on the way from one column to another.
+pub(super) const fn gap(from: NodeId, to: NodeId) -> i32 {
+    x(from) + 60 * (x(to) - x(from)).signum()
+}
+
+pub(super) fn time_lines(height: i32) -> Markup {
+    html! { g { @for column in NODES { line class="time" x1=(x(column)) y1="0" x2=(x(column)) y2=(height) {} } } }
+}
+
+/// A message that arrives at the height `y`. A `slow` one comes from an earlier band. A reply has the class `back`, and
+/// its label stands below that of the question.
+pub(super) fn arrow(from: NodeId, to: NodeId, y: i32, class: &str, label: &str) -> Markup {
+    let direction = (x(to) - x(from)).signum();
+    let tip = x(to) - 2 * direction;
+    let start = if class.contains("slow") {
+        format!("M{} 0V{y}", x(from) + BESIDE * inwards(from))
+    } else {
+        format!("M{} {y}", x(from))
+    };
+    let middle = if class.contains("back") { gap(to, from) } else { gap(from, to) };
+    html! {
+        g class=(format!("arrow {class}").trim()) {
+            path class="way" pathLength="1" d={ (start) "H" (tip) } {}
+            path class="tip" d={ "M" (tip - 6 * direction) " " (y - 4) "L" (tip) " " (y) "l" (-6 * direction) " 4" } {}
+            (words(middle + 5 * direction, y - 4, "small", label))
+        }
+    }
+}
+
+/// The card of a node, with the class and the words of each row. A node without rows is down.
+pub(super) fn card(
+    column: NodeId,
+    name: &str,
+    height: i32,
+    rows: Option<Vec<(String, String)>>,
+    table: &Words,
+) -> Markup {
+    let x = x(column);
+    html! {
+        g data-target=(column) {
+            g { (rectangle(around(x, CARDS, 114, height), if rows.is_some() { "node" } else { "node down" })) (words(x, CARDS + 17, "name", name)) }
+            @if let Some(rows) = rows {
+                @for ((class, label), y) in rows.into_iter().zip((CARDS + NAME..).step_by(ROW as usize)) {
+                    g class="small" { @if class == "wish" { (words(x, y + 14, "note", &label)) } @else { (boxed(around(x, y, 106, ROW - 4), &class, &[label])) } }
+                }
+            } @else {
+                (words(x, CARDS + NAME + 14, "bad strong", &say!(table, "label-down")))
+            }
+        }
+    }
+}
+
+/// The height of a move.
+pub(super) const BAND: i32 = 60;
+/// The heights of a message and of its reply in a band.
+pub(super) const OUT: i32 = 14;
+pub(super) const BACK: i32 = 35;
+/// The distance between a slow message and the time line of its sender.
+pub(super) const BESIDE: i32 = 8;
+/// The top of the cards, the height of a name, and that of each row below it.
+pub(super) const CARDS: i32 = 22;
+pub(super) const NAME: i32 = 24;
+pub(super) const ROW: i32 = 24;

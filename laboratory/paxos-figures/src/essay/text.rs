@@ -1,22 +1,33 @@
-//! Divides the chapter into the screens of the page.
+//! Divides a chapter into the screens of the page. Only the form of a block counts, so this works in each language.
 //!
-//! Each scene has a heading, some paragraphs, a task, a hint, a picture, and further paragraphs. A paragraph is a screen, together
-//! with the rule and the picture that follow it. The paragraphs before the first heading belong to the first scene.
+//! A heading begins a scene, and a paragraph begins a screen. These blocks belong to the paragraph before them:
+//!
+//! | block | meaning |
+//! |---|---|
+//! | a quotation or a list | more text |
+//! | a picture | the run that the screen shows: `runs.rs` has their names |
+//! | `<details>` in one line | a hint. The screen is a task, and its picture shows a solution |
+//! | `<details>` around other blocks | a repair that the reader can choose. A wrong one has a picture, and is played |
+//!
+//! A link is shown only on the site, because it would not work in a file that is sent alone.
 
-use pulldown_cmark::{Event, Parser, Tag, html::push_html};
+use pulldown_cmark::{Parser, html::push_html};
 
-/// The words of a scene. Its screens, its task and its hint are HTML.
 #[derive(Debug, Default)]
-pub(super) struct Text {
+pub(super) struct Scene {
+    /// Empty before the first heading.
     pub(super) title: String,
-    /// The address of the scene, which is also that of its heading in the book.
-    pub(super) id: String,
-    pub(super) before: Vec<String>,
-    pub(super) task: String,
-    pub(super) hint: String,
-    pub(super) after: Vec<String>,
-    /// The solution, and then the pictures of new rules.
-    pub(super) figures: Vec<Figure>,
+    pub(super) screens: Vec<Screen>,
+}
+
+/// The text, the hint and the label are HTML.
+#[derive(Debug, Default)]
+pub(super) struct Screen {
+    pub(super) text: String,
+    pub(super) figure: Option<Figure>,
+    pub(super) hint: Option<String>,
+    /// The label of each repair, and the screen after it.
+    pub(super) repairs: Vec<(String, Self)>,
 }
 
 #[derive(Debug)]
@@ -24,65 +35,77 @@ pub(super) struct Figure {
     /// The name of its file, without the ending.
     pub(super) name: String,
     pub(super) caption: String,
-    /// How many screens after the task come before it in the chapter.
-    pub(super) after: usize,
 }
 
-pub(super) fn scenes(chapter: &str) -> Result<Vec<Text>, String> {
-    let mut scenes = vec![Text::default()];
+pub(super) fn scenes(chapter: &str) -> Result<Vec<Scene>, String> {
+    let (mut scenes, mut is_in_repair) = (vec![Scene::default()], false);
+    let chapter = chapter.replace("\r\n", "\n");
     for block in chapter.split("\n\n").map(str::trim).filter(|block| !is_only_for_the_book(block)) {
-        if block.starts_with("## ") && scenes.last().is_some_and(|scene| !scene.title.is_empty()) {
-            scenes.push(Text::default());
+        let screens = &mut scenes.last_mut().expect("there is a scene").screens;
+        if let Some(title) = block.strip_prefix("## ") {
+            scenes.push(Scene { title: title.to_owned(), screens: Vec::new() });
+        } else if block == "</details>" {
+            is_in_repair = false;
+        } else if is_in_repair {
+            let (_, repair) = screens.last_mut().and_then(|it| it.repairs.last_mut()).expect("a repair is open");
+            repair.add(block)?;
+        } else if ["<details>", "![", "> ", "1. "].iter().any(|start| block.starts_with(start)) {
+            screens.last_mut().ok_or_else(|| format!("a paragraph must come before {block:?}"))?.add(block)?;
+            is_in_repair = block.ends_with("</summary>");
+        } else {
+            screens.push(Screen { text: html(block), ..Screen::default() });
         }
-        scenes.last_mut().expect("there is a scene").add(block)?;
     }
-    for Text { title, before, task, hint, after, figures, .. } in &scenes {
-        if before.is_empty() || after.is_empty() || task.is_empty() || hint.is_empty() || figures.is_empty() {
-            return Err(format!(
-                "the scene {title:?} needs a paragraph, a task, a hint, a picture and another paragraph"
-            ));
-        }
-    }
+    scenes.iter().flat_map(|scene| &scene.screens).try_for_each(Screen::check)?;
     Ok(scenes)
 }
 
-impl Text {
+impl Screen {
     fn add(&mut self, block: &str) -> Result<(), String> {
-        let screens = if self.task.is_empty() { &mut self.before } else { &mut self.after };
-        if let Some(title) = block.strip_prefix("## ") {
-            self.id = title.to_lowercase().replace('.', "").replace(' ', "-");
-            self.title = title.to_owned();
-        } else if block.starts_with("**Your turn:**") {
-            self.task = html(block);
-        } else if let Some(hint) = block.strip_prefix("<details><summary>Hint</summary>") {
-            self.hint = html(&format!("**Hint:** {}", hint.trim_end_matches("</details>")));
+        if let Some(details) = block.strip_prefix("<details><summary>") {
+            let (label, rest) = details.split_once("</summary>").ok_or("a folded block needs a summary")?;
+            match rest.strip_suffix("</details>") {
+                Some(hint) => self.hint = Some(html(hint)),
+                None => self.repairs.push((label.to_owned(), Self::default())),
+            }
         } else if let Some(figure) = block.strip_prefix("![") {
-            let figure = figure.strip_suffix(".svg)").and_then(|figure| figure.split_once("](figures/invent/"));
-            let (caption, name) = figure.ok_or("a picture must be an SVG file in figures/invent")?;
-            self.figures.push(Figure { name: name.to_owned(), caption: caption.to_owned(), after: self.after.len() });
-        } else if block.starts_with("> ") {
-            *screens.last_mut().ok_or("a rule must follow a paragraph")? += &html(block);
+            let parts = figure.strip_suffix(".svg)").and_then(|figure| figure.split_once("]("));
+            let parts = parts.and_then(|(caption, path)| Some((caption, path.split_once("figures/invent/")?.1)));
+            let (caption, name) = parts.ok_or("a picture must be an SVG file in figures/invent")?;
+            self.figure = Some(Figure { name: name.to_owned(), caption: caption.to_owned() });
         } else {
-            screens.push(html(block));
+            self.text += &html(block);
         }
         Ok(())
+    }
+
+    fn check(&self) -> Result<(), String> {
+        let right = self.repairs.iter().filter(|(_, repair)| repair.figure.is_none()).count();
+        if self.hint.is_some() && self.figure.is_none() {
+            Err(format!("the task {:?} needs a picture", self.text))
+        } else if !self.repairs.is_empty() && (right != 1 || self.repairs.len() < 2) {
+            Err(format!("the choice {:?} needs one repair without a picture, and others with one", self.text))
+        } else {
+            Ok(())
+        }
     }
 }
 
 fn is_only_for_the_book(block: &str) -> bool {
-    block.starts_with("# ") || block.starts_with("**Next:") || block.contains("](../invent.html)")
+    block.starts_with("# ")
+        || block.starts_with("**Next:")
+        || block.contains("invent.html)")
+        || block.contains("invent.zh.html)")
 }
 
-/// The page is in `docs`, so its links to chapters get the folder `src`.
 fn html(markdown: &str) -> String {
-    let mut events: Vec<Event<'_>> = Parser::new(markdown).collect();
-    for event in &mut events {
-        if let Event::Start(Tag::Link { dest_url, .. }) = event {
-            *dest_url = format!("src/{dest_url}").into();
-        }
-    }
     let mut html = String::new();
-    push_html(&mut html, events.into_iter());
-    // Single quotes need no escape in JSON.
-    html.trim().replace('\n', " ").replace("=\"", "='").replace("\">", "'>")
+    push_html(&mut html, Parser::new(markdown));
+    // The page turns `data-chapter` into a link on the site. Single quotes need no escape in JSON.
+    let html = html.replace("<a href=\"src/", "<a href=\"").replace("<a href=\"", "<a data-chapter=\"");
+    // Markdown needs a space between bold text that ends with a sign, and a Chinese letter. The page does not.
+    let html = ["：", "，", "。"]
+        .iter()
+        .fold(html, |html, sign| html.replace(&format!("{sign}</strong> "), &format!("{sign}</strong>")));
+    html.trim().replace(">\n<", "><").replace('\n', " ").replace("=\"", "='").replace("\">", "'>")
 }

@@ -1,265 +1,133 @@
-//! Draws a scene with one decision: a band with the messages of the last move, and a card for each node.
+//! Draws a move as a band: its messages, and the votes that they have caused.
 
 use maud::{Markup, html};
-use paxos_board::Moved;
+use paxos_messages::Ballot;
+use paxos_process::NodeId;
 
-use super::{Column, Decision, Design, MIDDLE, Move, Play as _, SIDES, Stage, VALUES, story::described};
+use super::{Links, Turn, cards};
 use crate::{
-    canvas::{HARM, WIDTH, colour},
-    essay::picture::{Picture, Shapes, around, boxed, rectangle, words},
+    canvas::colour,
+    essay::{
+        cluster::{Event, Move, N2, NODES, Refusal, Vote},
+        design::{Design, Mistake, Rule},
+        picture::{BACK, BAND, BESIDE, OUT, Shapes, around, arrow, boxed, gap, inwards, time_lines, words, x},
+        words::{Spoken as _, say},
+    },
 };
 
-pub(super) fn picture(play: &Decision) -> Picture {
-    let now = play.columns();
-    let band = play.made.last().map(|made| band(play, *made, &now).into_string()).unwrap_or_default();
-    let rows = 1 + i32::from(play.design.has_votes()) + i32::from(play.design.has_ballots());
-    let bottom = CARDS + NAME + rows * ROW + 2;
-    let present = html! {
-        (time_lines(CARDS))
-        @for side in SIDES { @if play.stages[side] == Stage::Sent { (waiting(play, side, &now[side])) } }
-        @for (column, node) in now.iter().enumerate() { (card(play, column, node, bottom - CARDS)) }
-        (outcome(play, bottom + 10))
-        @if !play.design.has_votes() { @for side in SIDES { (server(side, &now, bottom + 10)) } }
-    };
-    let height = bottom + if play.design.has_votes() { 38 } else { 68 };
-    let band = Shapes { height: if band.is_empty() { 0 } else { BAND }, svg: band };
-    Picture { band, present: Shapes { svg: present.into_string(), height }, about: about(play, &now) }
-}
-
-fn band(play: &Decision, made: Move, now: &[Column; 3]) -> Markup {
-    let fault = |lines: &[&str]| boxed(around(X[MIDDLE], 14, 68, 32), "bad", lines);
-    html! {
-        (time_lines(BAND))
-        @match made {
-            Move::Crash => (fault(&["crashes"])),
-            Move::Restart => (fault(if now[MIDDLE].promise.is_some() { &["restarts"] } else { &["restarts,", "forgets"] })),
-            Move::Start(side) if play.design == Design::OneNode => {
-                (arrow(side, MIDDLE, OUT, None, colour(VALUES[side]), &format!("{}?", VALUES[side])))
-                @if play.is_unanswered {
-                    (words(gap(side), BACK, "bad", "no answer"))
-                } @else if let Some(value) = &now[MIDDLE].learned {
-                    (arrow(MIDDLE, side, BACK, None, &format!("back {}", colour(value)), value))
-                }
-            },
-            Move::Start(side) | Move::Arrive(side) => {
-                @for arrived in &play.arrived { (message(play, made, side, arrived, now)) }
-                @for column in 0..now.len() { (change(play, column, &now[column])) }
-            },
-        }
-    }
-}
-
-fn message(play: &Decision, made: Move, side: usize, message: &Moved, now: &[Column; 3]) -> Markup {
-    let column = |name: &str| now.iter().position(|node| node.name == name).expect("a node");
-    let (from, to) = (column(&message.from), column(&message.to));
-    let (has_ballots, has_names) = (play.design.has_ballots(), play.design == Design::Paxos);
-    let (class, label) = match message.text.split(' ').collect::<Vec<_>>()[..] {
-        ["Prepare", ballot] if has_names => ("", format!("Prepare {ballot}")),
-        ["Promise", _] if has_names => ("", "Promise".to_owned()),
-        ["Promise", _, "voted", value, ..] if has_names => (colour(value), format!("Promise: {value}")),
-        ["Accept", _, value] if has_names => (colour(value), format!("Accept {value}")),
-        ["Accepted", _, value] if has_names => (colour(value), "Accepted".to_owned()),
-        ["Prepare", ballot] if has_ballots => ("", format!("promise {ballot}?")),
-        ["Prepare", _] => ("", "have you voted?".to_owned()),
-        ["Promise", _] if has_ballots => ("", "ok, not voted".to_owned()),
-        ["Promise", _] => ("", "not voted".to_owned()),
-        ["Promise", _, "voted", value, "in", ballot] if has_ballots => (colour(value), format!("ok, {value} {ballot}")),
-        ["Promise", _, "voted", value, ..] => (colour(value), format!("voted {value}")),
-        ["Accept", ballot, value] if has_ballots => (colour(value), format!("vote {value} {ballot}")),
-        ["Accept", _, value] => (colour(value), format!("vote {value}")),
-        ["Accepted", _, value] => (colour(value), "done".to_owned()),
-        ["Refused", ..] => ("refused", "refused".to_owned()),
-        ["Learn", value] => (colour(value), format!("it is {value}")),
-        _ => panic!("no scene has the message {}", message.text),
-    };
-    if to == side {
-        return arrow(from, to, BACK, None, &format!("back {class}"), &label);
-    }
-    let sent = (made == Move::Arrive(side)).then(|| sent_at(play, side) + BAND);
-    arrow(from, to, OUT, sent, class, &label)
-}
-
-/// Where the last proposal of a side has left, relative to the end of the last band.
-fn sent_at(play: &Decision, side: usize) -> i32 {
-    let moves_since = play.made.iter().rev().position(|made| *made == Move::Start(side)).expect("the side has started");
-    -(moves_since as i32) * BAND - 4
-}
-
-/// A message that arrives at the height `y`. If it was `sent` earlier, it starts there, and runs beside the line of its sender.
-fn arrow(from: usize, to: usize, y: i32, sent: Option<i32>, class: &str, label: &str) -> Markup {
-    let direction = (X[to] - X[from]).signum();
-    let (tip, side) = (X[to] - 2 * direction, if class.contains("back") { to } else { from });
-    let shift = 5 * direction; // away from the box or the line at the start
-    let start = sent.map_or_else(|| format!("M{} {y}", X[from]), |sent| format!("{}V{y}", departure(from, sent)));
-    html! {
-        g class=(format!("arrow {class}").trim()) {
-            path class="way" pathLength="1" d={ (start) "H" (tip) } {}
-            path class="tip" d={ "M" (tip - 6 * direction) " " (y - 4) "L" (tip) " " (y) "l" (-6 * direction) " 4" } {}
-            (words(gap(side) + shift, y - 4, "small", label))
-        }
-    }
-}
-
-/// The beginning of the path of a message that leaves a side at the height `y`.
-fn departure(side: usize, y: i32) -> String {
-    format!("M{} {y}l{} 5", X[side], BESIDE * (X[MIDDLE] - X[side]).signum())
-}
-
-/// The proposal or the news of a side, on its way.
-fn waiting(play: &Decision, side: usize, node: &Column) -> Markup {
-    let value = node.vote.as_ref().map(|vote| &vote.value).or(node.learned.as_ref()).expect("it has sent a value");
-    let direction = (X[MIDDLE] - X[side]).signum();
-    let envelope = X[side] + 34 * direction;
-    html! {
-        g class={ "arrow late " (colour(value)) } {
-            path class="waiting" d={ (departure(side, sent_at(play, side))) "V10H" (envelope) } {}
-            path class="envelope" d={ "M" (envelope - 9) " 4h18v12h-18zl9 7l9 -7" } {}
-        }
-    }
-}
-
-/// A box for a vote or a value that this node has got in the last move. At a side, it stands outside, away from the arrows.
-fn change(play: &Decision, column: usize, now: &Column) -> Markup {
-    let before = &play.before[column];
-    let area =
-        around(X[column] + (X[column] - X[MIDDLE]).signum() * 29, if column == MIDDLE { 21 } else { 27 }, 54, 29);
-    let shape = if let Some(value) = now.learned.as_ref().filter(|_| before.learned.is_none()) {
-        boxed(area, &format!("learned {}", colour(value)), &[knows(play), value])
-    } else if let Some(vote) = now.vote.as_ref().filter(|_| before.vote != now.vote) {
-        let lines = if play.design.has_ballots() { [&*vote.value, &vote.ballot] } else { ["voted", &vote.value] };
-        boxed(area, &class_of_vote(play, now), &lines)
-    } else {
-        return html! {};
-    };
-    html! { g class=(if column == MIDDLE { "soon" } else { "late" }) { (shape) } }
-}
-
-fn card(play: &Decision, column: usize, node: &Column, height: i32) -> Markup {
-    let x = X[column];
-    if node.name.is_empty() {
-        return html! { (words(x, CARDS + 17, "name", "client")) (words(x, CARDS + 34, "note", &format!("wants {}", VALUES[column]))) };
-    }
-    let mut rows: Vec<(String, String)> = Vec::new();
-    let empty = |words: &str| ("empty".to_owned(), words.to_owned());
-    if play.design.has_ballots() {
-        rows.push(
-            node.promise.as_ref().map_or(empty("no promise"), |it| ("open".to_owned(), format!("promised {it}"))),
-        );
-    }
-    if play.design.has_votes() {
-        let label = |value, ballot| {
-            if play.design.has_ballots() { format!("voted {value} {ballot}") } else { format!("voted {value}") }
+impl Turn<'_> {
+    pub(super) fn band(&self) -> Shapes {
+        let band = html! {
+            (time_lines(BAND))
+            @for id in NODES { (self.on_the_way(id)) }
+            @for event in self.events { (self.event(*event)) }
+            @for id in NODES { (self.change(id)) }
         };
-        rows.push(
-            node.vote.as_ref().map_or(empty("no vote"), |it| (class_of_vote(play, node), label(&it.value, &it.ballot))),
-        );
+        Shapes { svg: band.into_string(), height: BAND }
     }
-    match &node.learned {
-        Some(value) => rows.push((format!("learned {}", colour(value)), format!("{} {value}", knows(play)))),
-        None if column == MIDDLE => {}
-        None => rows.push(("wish".to_owned(), format!("client: {}", VALUES[column]))),
+
+    /// The part of the path of a proposal that lies in this band.
+    fn on_the_way(&self, id: NodeId) -> Markup {
+        let Some(proposal) = self.after.cluster.node(id).proposal else { return html! {} };
+        let is_old = self.before.node(id).proposal.is_some_and(|old| old.vote == proposal.vote);
+        let beside = x(id) + BESIDE * inwards(id);
+        let path = if is_old { format!("M{beside} 0V{BAND}") } else { format!("M{} 44L{beside} 49V{BAND}", x(id)) };
+        html! { g class={ "arrow " (colour(proposal.vote.value.name())) } { path class="waiting" d=(path) {} } }
     }
-    html! {
-        (rectangle(around(x, CARDS, 114, height), if node.is_up { "node" } else { "node down" }))
-        (words(x, CARDS + 17, "name", &node.name))
-        @if node.is_up {
-            @for ((class, label), y) in rows.iter().zip((CARDS + NAME..).step_by(ROW as usize)) {
-                @if class == "wish" { (words(x, y + 14, "note", label)) } @else { g class="small" { (boxed(around(x, y, 106, ROW - 4), class, &[label])) } }
+
+    fn event(&self, event: Event) -> Markup {
+        let (words, design) = (self.words, self.before.design);
+        let fault = |id, class, keys: &[&str]| {
+            let lines: Vec<_> = keys.iter().map(|key| say!(words, key)).collect();
+            boxed(around(x(id), 12, 76, 32), class, &lines)
+        };
+        match event {
+            Event::Asked { from, to, ballot, reply } => self.question(from, to, ballot, reply),
+            Event::Arrived { from, to, vote, reply } => self.arrival(from, to, vote, reply),
+            Event::Crashed(id) => fault(id, "bad", &["label-crashes"]),
+            Event::Restarted(id) if design.has(Rule::Disk) => fault(id, "bad", &["label-restarts"]),
+            Event::Restarted(id) => fault(id, "bad", &["label-restarts", "label-forgets"]),
+            Event::TimedOut(id) if id == N2 => fault(id, "open", &["label-timeout"]),
+            Event::TimedOut(id) => {
+                html! { g { (self::words(gap(id, N2), 32, "note", &say!(words, "label-timeout"))) } }
             }
-        } @else {
-            (words(x, CARDS + NAME + 14, "bad strong", "down"))
+            Event::Proposed { .. } | Event::Chosen(_) | Event::Learned(..) => html! {},
         }
     }
-}
 
-/// What no node can see: the chosen values, and the harm.
-fn outcome(play: &Decision, y: i32) -> Markup {
-    let (chosen, middle) = (play.chosen(), WIDTH / 2);
-    let harm = match play.design {
-        Design::OneNode => "no service",
-        Design::VoteOnce => "stuck: nothing can be chosen",
-        Design::Paxos => "and so on: nothing is chosen",
-        _ => "two primaries",
-    };
-    let is_harmed = play.is_solved();
-    let value = |x, value: &str| {
-        boxed(around(x, y, 104, 22), &format!("chosen {}", colour(value)), &[&format!("chosen: {value}")])
-    };
-    html! {
-        g class="late" {
-            @if is_harmed { (words(middle, y + 15, "bad strong", &format!("{HARM} {harm}"))) }
-            @match chosen[..] {
-                [] => @if play.design.has_votes() && !is_harmed { (words(middle, y + 15, "note", "nothing is chosen")) },
-                [only] => (value(middle, only)),
-                _ => @for side in SIDES { (value(X[side], VALUES[side])) },
+    /// The promise is above the arrow of the reply, and the reported vote below it. So no label joins the two.
+    fn question(&self, from: NodeId, to: NodeId, ballot: Ballot, reply: Result<Option<Vote>, Refusal>) -> Markup {
+        let (words, design) = (self.words, self.before.design);
+        let (question, answer) = match self.after.links {
+            Links::Named => ("label-prepare", Some("label-promise")),
+            _ if design.has(Rule::Promise) => ("label-will-you-promise", Some("label-promised")),
+            _ if design.makes(Mistake::Lock) => ("label-have-you-voted", Some("label-locked")),
+            _ => ("label-have-you-voted", None),
+        };
+        let above = answer.map(|key| say!(words, key, ballot)).unwrap_or_default();
+        html! {
+            (arrow(from, to, OUT, "", &say!(words, question, ballot)))
+            @if let Ok(report) = reply {
+                (arrow(to, from, BACK, "back", &above))
+                @let class = report.map_or("", |vote| colour(vote.value.name()));
+                @let y = if answer.is_some() { BACK + 13 } else { BACK - 4 };
+                g class={ "arrow back " (class) } { (self::words(gap(from, to) + 4 * inwards(from), y, "small", &cards::vote(design, report, words))) }
+            } @else {
+                (arrow(to, from, BACK, "back refused", &say!(words, "label-refused")))
             }
         }
     }
-}
 
-/// The database server with the colour of a side. It acts as the primary as soon as a node gives this answer.
-fn server(side: usize, now: &[Column; 3], y: i32) -> Markup {
-    let (x, value) = (X[side], VALUES[side]);
-    let is_primary = now.iter().any(|node| node.learned.as_deref() == Some(value));
-    let (class, ink) = if is_primary { ("learned", "inverse") } else { ("open", "") };
-    html! {
-        g class="late" {
-            path class={ "box " (class) " " (colour(value)) } d={ "M" (x - 42) " " (y + 7) "a42 7 0 0 1 84 0v38a42 7 0 0 1 -84 0z" } {}
-            path class={ "rim " (ink) " " (colour(value)) } d={ "M" (x - 42) " " (y + 7) "a42 7 0 0 0 84 0" } {}
-            (words(x, y + 29, ink, &format!("server {value}")))
-            (words(x, y + 43, &format!("strong {ink}"), if is_primary { "primary" } else { "waits" }))
+    fn arrival(&self, from: NodeId, to: NodeId, vote: Vote, reply: Result<(), Refusal>) -> Markup {
+        let (words, design, Vote { ballot, value }) = (self.words, self.before.design, vote);
+        let (proposal, answer) = match self.after.links {
+            Links::Named => ("label-accept", "label-accepted"),
+            _ if design.has_ballots() => ("label-vote-in", "label-done"),
+            _ if design.has_votes() => ("label-vote", "label-done"),
+            _ => ("label-news", "label-done"),
+        };
+        let class = colour(value.name());
+        html! {
+            (arrow(from, to, OUT, &format!("slow {class}"), &say!(words, proposal, value, ballot)))
+            @match reply {
+                _ if design == Design::COPIES => {},
+                _ if matches!(self.chosen, Move::ArriveUnanswered(..)) => {
+                    g class={ "arrow back " (class) } {
+                        path class="waiting" d={ "M" (x(to)) " " (BACK) "H" (gap(from, to) - 20 * inwards(from)) } {}
+                        (self::words(gap(from, to), BACK + 13, "small", &say!(words, "label-reply-is-late")))
+                    }
+                },
+                Ok(()) => (arrow(to, from, BACK, &format!("back {class}"), &say!(words, answer))),
+                Err(_) => (arrow(to, from, BACK, "back refused", &say!(words, "label-refused"))),
+            }
         }
     }
-}
 
-fn about(play: &Decision, now: &[Column; 3]) -> String {
-    let of_node = |node: &Column| {
-        let name = &node.name;
-        match &node.learned {
-            _ if !node.is_up => format!("{name} is down."),
-            Some(value) => format!("{name} {} {value}.", knows(play)),
-            None if let Some(ballot) = &node.promise => {
-                format!("{name} has promised {ballot}, and has {}.", described(play, node))
-            }
-            None if play.design.has_votes() => format!("{name} has {}.", described(play, node)),
-            None => format!("{name} has no value."),
-        }
-    };
-    let nodes = now.iter().filter(|node| !node.name.is_empty()).map(of_node);
-    let chosen = play.chosen().into_iter().map(|value| format!("Chosen: {value}."));
-    nodes.chain(chosen).collect::<Vec<_>>().join(" ")
+    /// A box for a vote or a value that this node has got in this move. It stands away from the labels of the arrows.
+    fn change(&self, id: NodeId) -> Markup {
+        let (words, cluster) = (self.words, &self.after.cluster);
+        let (before, now) = (self.before.node(id), cluster.node(id));
+        let area = match self.chosen {
+            Move::Crash(_) | Move::Restart(_) => return html! {},
+            Move::Ask(N2, to) if id == N2 => around(x(id) + 29 * inwards(to), 24, 54, 31),
+            _ if id == N2 => around(x(id), 21, 54, 31),
+            _ => around(x(id) - 29 * inwards(id), 24, 54, 31),
+        };
+        let shape = if let Some(value) = now.learned.filter(|_| before.learned.is_none()) {
+            let is_counted = cluster.chosen.iter().any(|vote| vote.value == value);
+            let verb = say!(words, if is_counted { "label-learned" } else { "label-answers" });
+            boxed(area, &format!("learned {}", colour(value.name())), &[verb, value.spoken(words)])
+        } else if let Some(vote) = now.vote.filter(|_| before.vote != now.vote && cluster.design.has_votes()) {
+            let lines = if cluster.design.has_ballots() {
+                [vote.value.spoken(words), vote.ballot.spoken(words)]
+            } else {
+                [say!(words, "label-voted"), vote.value.spoken(words)]
+            };
+            boxed(area, &cards::class_of_vote(cluster, vote), &lines)
+        } else {
+            return html! {};
+        };
+        let is_receiver = matches!(self.chosen, Move::Arrive(_, to) if to == id);
+        html! { g class=(if is_receiver { "soon" } else { "late" }) { (shape) } }
+    }
 }
-
-fn class_of_vote(play: &Decision, node: &Column) -> String {
-    let vote = node.vote.as_ref().expect("the node has voted");
-    let is_chosen = play.view.chosen.iter().flatten().any(|it| it.value == vote.value);
-    format!("{}{}", if is_chosen { "chosen " } else { "" }, colour(&vote.value))
-}
-
-/// The word "learned" comes only with the votes.
-fn knows(play: &Decision) -> &'static str {
-    if play.design.has_votes() { "learned" } else { "answers" }
-}
-
-fn time_lines(height: i32) -> Markup {
-    html! { @for x in X { line class="time" x1=(x) y1="0" x2=(x) y2=(height) {} } }
-}
-
-/// The middle between a side and the node in the middle.
-const fn gap(side: usize) -> i32 {
-    (X[side] + X[MIDDLE]) / 2
-}
-
-/// The time line of each column.
-const X: [i32; 3] = [60, 180, 300];
-/// The height of a move.
-const BAND: i32 = 56;
-/// The heights of a message and of its answer in a band.
-const OUT: i32 = 14;
-const BACK: i32 = 35;
-/// The distance between a late message and the time line of its sender.
-const BESIDE: i32 = 8;
-/// The top of the cards, the height of a name, and that of each row below it.
-const CARDS: i32 = 22;
-const NAME: i32 = 24;
-const ROW: i32 = 24;
