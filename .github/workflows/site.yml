@@ -20,7 +20,8 @@ jobs:
       - run: cargo xtask book
         env:
           PAXOS_TOOLS: required
-          # Only the page for unknown addresses needs the path of the site. All other links are relative.
+          # Only the page for unknown addresses and the preview of the essay need the address of the site. All links are relative.
+          PAXOS_SITE: ${{ steps.site.outputs.base_url }}
           MDBOOK_OUTPUT__HTML__SITE_URL: ${{ steps.site.outputs.base_path }}/
       - uses: actions/upload-pages-artifact@v4
         with: { path: docs/book }

@@ -30,13 +30,20 @@ pub(crate) fn build(root: &Path) -> Result<Option<PathBuf>> {
     add_page(root)
 }
 
-/// Copies the essay into the book. Its links then lead to the built chapters, and to the page of `paxos play`.
+/// Copies both editions of the essay into the book, with a preview for chat programs. The script of the essay knows by this preview
+/// that its links work. Chat programs need the whole address of the picture, so `PAXOS_SITE` names that of the site.
 fn add_essay(root: &Path) -> Result<()> {
-    let essay =
-        fs::read_to_string(root.join("docs").join(ESSAY)).with_context(|| format!("cannot read docs/{ESSAY}"))?;
-    let essay = essay.replace("href='src/introduction.md#the-page-in-the-browser'", "href='play.html'");
-    let essay = essay.replace("href='src/", "href='").replace(".md'", ".html'").replace(".md#", ".html#");
-    Ok(fs::write(root.join("docs/book").join(ESSAY), essay)?)
+    let site = std::env::var("PAXOS_SITE").map(|site| format!("{}/", site.trim_end_matches('/'))).unwrap_or_default();
+    let picture = format!("{site}figures/invent/preview.png").replace('&', "&amp;").replace('"', "&quot;");
+    let preview = format!(
+        r#"<meta property="og:image" content="{picture}"><meta name="twitter:card" content="summary_large_image">"#
+    );
+    for file in [ESSAY, "invent.zh.html"] {
+        let essay =
+            fs::read_to_string(root.join("docs").join(file)).with_context(|| format!("cannot read docs/{file}"))?;
+        fs::write(root.join("docs/book").join(file), essay.replace("<!-- SITE -->", &preview))?;
+    }
+    Ok(())
 }
 
 /// Copies the files outside `docs/src` to which pages link into the book, and points the links to these copies. So the

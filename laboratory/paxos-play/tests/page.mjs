@@ -935,8 +935,13 @@ testPage("the clock stops when the program gives no answer", "", async (page) =>
   await page.until(`!(${isRunning}) && document.getElementById("problem").textContent === "no answer"`);
 });
 
+testPage("the running cluster leads a beginner to the essay", "", async (page) => {
+  await page.value(`document.getElementById("essay").click()`);
+  await page.until(`document.title === "Invent Paxos" && document.querySelector("#controls button")?.textContent === "Next"`);
+});
+
 testPage("the running cluster leads to lesson 1", "", async (page) => {
-  await page.click("New to Paxos? Start lesson 1");
+  await page.click("Start lesson 1");
   await page.until(`${isIn(LESSONS[0].title)} && !(${isRunning}) && document.getElementById("intro").hidden`);
 });
 

@@ -107,11 +107,16 @@ test("the book has the chapter of each lesson", () => {
 
 test("the first page leads to the essay, and the essay to the next chapter", () => visit("", async (page) => {
   await follow(page, "docs/invent.html");
-  await until(page, `document.getElementById("title")?.textContent === "1. One node"`);
-  await page.value(`location.hash = "9-a-log"`);
-  await until(page, `document.getElementById("title").textContent === "9. A log"`);
-  for (let step = 0; step < 20; step += 1) await page.press("ArrowRight");
-  assert.equal(await page.value(`${link("paxos play")}.pathname`), `${PATH}play.html`);
+  await until(page, `document.getElementById("title")?.textContent === "How can machines agree?"`);
+  const preview = await page.value(`new URL(document.querySelector("meta[property='og:image']").content, location).pathname`);
+  assert.ok(fileAt(preview), preview);
+  await follow(page, "中文");
+  await until(page, `document.title === "发明 Paxos"`);
+  await follow(page, "English");
+  await until(page, `document.title === "Invent Paxos"`);
+  await page.value(`location.hash = "what-you-have-invented"`);
+  await until(page, `document.getElementById("title").textContent === "What you have invented"`);
+  for (let step = 0; step < 2; step += 1) await page.press("ArrowRight");
   await follow(page, "Paxos in five steps");
   await until(page, `location.pathname === "${PATH}five-steps.html" && document.title.includes("five steps")`);
 }));

@@ -69,6 +69,9 @@ fn answer(address: SocketAddr, ask: &impl Ask, request: &Request<'_>) -> Respons
                 Err(problem) => response("400 Bad Request", "text/plain", &problem),
             }
         }
+        ("GET", "/invent.html") => {
+            Response { headers: ESSAY_HEADERS, ..response("200 OK", "text/html; charset=utf-8", ESSAY) }
+        }
         ("GET", path) => match FILES.iter().find(|(name, ..)| *name == path) {
             Some((_, kind, content)) => response("200 OK", kind, content),
             None => response("404 Not Found", "text/plain", "there is no such page"),
@@ -100,6 +103,10 @@ fn response(status: &'static str, kind: &'static str, content: &str) -> Response
 const HEADERS: &str = "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; \
                        connect-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; \
                        frame-ancestors 'none'\r\nX-Content-Type-Options: nosniff\r\nCache-Control: no-store\r\n";
+/// The essay "Invent Paxos", to which the page leads a beginner. Its script is inside, and its own policy allows no connection.
+const ESSAY: &str = include_str!("../../../docs/invent.html");
+const ESSAY_HEADERS: &str =
+    "Content-Security-Policy: frame-ancestors 'none'\r\nX-Content-Type-Options: nosniff\r\nCache-Control: no-store\r\n";
 /// The usual port. If it stays the same, the browser remembers the finished lessons, and copied links still work.
 const PORT: u16 = 7290;
 /// The maximum length of a question in bytes. It is twice the maximum length of a script, because JSON writes some
