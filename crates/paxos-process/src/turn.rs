@@ -33,7 +33,6 @@ pub trait Environment<P: Process> {
     fn set_timers(&mut self, timers: &mut Vec<TimerOp<P::Timer>>);
 }
 
-// ANCHOR: turn
 /// Lets `process` handle `events`, and carries out the effects in the right order. A driver that calls this function
 /// cannot send a vote before its record is stable.
 ///
@@ -60,4 +59,3 @@ pub fn turn<P: Process, E: Environment<P>>(
     environment.set_timers(&mut out.timers);
     Ok(())
 }
-// ANCHOR_END: turn

@@ -67,16 +67,16 @@ fn has_no_vote_between(a: NodeId, vote: Option<Vote<V>>, b: Ballot) -> bool {
 /// A proposal excludes all other values in all lower ballots.
 #[invariant]
 #[uses(HighestVoteIsKnown, PromisesTellTheTruth, VotesWereProposed, OneValuePerBallot, PromisesAreKept, MemoryIsOnDisk)]
-#[shown("{v} is proposed in {b}, but the quorum {q} can still choose {w} in {c}.")]
+#[shown("{value} is proposed in {ballot}, but the quorum {quorum} can still choose {other} in {lower}.")]
 // ANCHOR: safe
 fn ProposalsAreSafe() -> bool {
-    all(|b: Ballot, v: V, c: Ballot, w: V, q: Quorum2| {
-        implies(proposed(b, v) && c < b && w != v, never_chooses(q, c, w))
+    all(|ballot: Ballot, value: V, lower: Ballot, other: V, quorum: Quorum2| {
+        implies(proposed(ballot, value) && lower < ballot && other != value, never_chooses(quorum, lower, other))
     })
 }
 
-fn never_chooses(q: Quorum2, c: Ballot, w: V) -> bool {
-    exists(|a: NodeId| q.contains(a) && has_left(a, c) && !voted(a, c, w))
+fn never_chooses(quorum: Quorum2, lower: Ballot, other: V) -> bool {
+    exists(|node: NodeId| quorum.contains(node) && has_left(node, lower) && !voted(node, lower, other))
 }
 // ANCHOR_END: safe
 

@@ -23,12 +23,16 @@ use crate::{Options, Replica};
 ///    probe.
 /// 2. It asks **all** other nodes for the highest ballot that they have promised or opened. Every proposer that was
 ///    elected with a promise of this node also had a promise from another node. So no such proposer had a higher
-///    ballot.
+///    ballot. A quorum is not enough: a lost promise may still be on its way to a candidate, and only this candidate may
+///    know the ballot.
 /// 3. It opens a higher ballot, and waits until **all** other nodes have promised it. Then they no longer vote in lower
 ///    ballots. So a lost vote of this node can only matter in a slot in which another node has voted, and the other
-///    nodes have reported these slots.
+///    nodes have reported these slots. An answer without a promise could go out of date: a slow `Accept` can reach a node later,
+///    and its vote and the lost one would then choose a value.
 /// 4. It promises this ballot, and learns every slot that the others have reported. Their values are then known, so no
 ///    votes are needed there. Only now does the node vote again.
+///
+/// Step 3 replaces the leader, and clients wait until the new one has caught up. So the node copies the old slots before it.
 ///
 /// After each restart during the recovery, the node has to ask again. Answers to an earlier start do not count, because
 /// the node may have opened another ballot since then.
