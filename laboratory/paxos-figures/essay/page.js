@@ -266,6 +266,9 @@ function offerShapes() {
   }
 }
 
+/** Whether the chapters of the book lie beside this file. */
+let isInClone = false;
+
 function draw(isAfterMove = false) {
   const { title } = scenes[scene];
   document.title = scene ? `${labels.title}: ${title}` : labels.title;
@@ -276,7 +279,11 @@ function draw(isAfterMove = false) {
   const run = openRun();
   const { html, moves, controls } = screen().repairs.length > 0 ? choice() : run ? task(run) : prose();
   element("text").innerHTML = html;
-  for (const link of isOnSite ? element("text").querySelectorAll("a") : []) link.href = link.dataset.chapter?.replace(".md", ".html") ?? "";
+  for (const link of element("text").querySelectorAll("a")) {
+    const chapter = link.dataset.chapter ?? "";
+    if (isOnSite) link.href = chapter.replace(".md", ".html");
+    if (isInClone) link.href = `src/${chapter}`;
+  }
   drawSwitches();
   element("moves").replaceChildren(...moves.map(button));
   element("controls").replaceChildren(...[...(scene + position ? [{ name: labels.back, action: back }] : []), ...controls].map(button));
@@ -296,11 +303,18 @@ addEventListener("hashchange", () => {
   draw();
 });
 
-addEventListener("resize", () => draw());
+// A phone changes its height whenever its address bar hides. A new drawing would then take the focus from the reader.
+let width = innerWidth;
+addEventListener("resize", () => {
+  if (width !== innerWidth) draw();
+  width = innerWidth;
+});
 
-// A presenter's remote sends Page Down and Page Up. In the picture, these keys scroll.
+// A presenter's remote sends Page Down and Page Up. In the picture, and while the page can scroll, these keys scroll.
 addEventListener("keydown", (event) => {
   if (event.altKey || event.ctrlKey || event.metaKey || event.target === element("frame")) return;
+  if (event.key === "PageUp" && 0 < scrollY) return;
+  if (event.key === "PageDown" && scrollY + innerHeight + 1 < document.documentElement.scrollHeight) return;
   const named = (/** @type {string} */ key) => [...element("controls").children].find((it) => it.textContent === labels[key]);
   let control;
   if (["ArrowRight", "PageDown"].includes(event.key)) control = named("next") ?? named("show-me");
@@ -315,6 +329,7 @@ addEventListener("keydown", (event) => {
 element("edition").hidden = !isOnSite;
 if (location.protocol === "file:" && /\/docs\/[^/]*$/.test(location.pathname)) {
   Object.assign(new Image(), { src: "src/figures/invent/1.svg" }).addEventListener("load", () => {
+    isInClone = true;
     element("edition").hidden = false;
     draw();
   });

@@ -30,7 +30,8 @@ use crate::{Options, Replica};
 ///    nodes have reported these slots. An answer without a promise could go out of date: a slow `Accept` can reach a node later,
 ///    and its vote and the lost one would then choose a value.
 /// 4. It promises this ballot, and learns every slot that the others have reported. Their values are then known, so no
-///    votes are needed there. Only now does the node vote again.
+///    votes are needed there. If such a slot is still open, the node finishes it like any new leader, with the votes of
+///    the others. Only now does the node vote again.
 ///
 /// Step 3 replaces the leader, and clients wait until the new one has caught up. So the node copies the old slots before it.
 ///

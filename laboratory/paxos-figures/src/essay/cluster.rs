@@ -277,7 +277,7 @@ impl Cluster {
         if let Some(cast) = node.vote.filter(|_| is_final) {
             return Err(Refusal::Voted(cast.value));
         }
-        let is_promise = design.has_ballots() && !design.makes(Mistake::VoteIsNoPromise);
+        let is_promise = design.has(Rule::OwnBallot) && !design.makes(Mistake::VoteIsNoPromise);
         self.change(to, |node| {
             (node.vote, node.lock) = (Some(vote), None);
             if is_promise {

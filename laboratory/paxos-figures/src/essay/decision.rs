@@ -29,7 +29,7 @@ pub(super) struct Decision {
     faults: &'static [Move],
     refused_proposals: u8,
     /// The last rule that has stopped an attack.
-    defender: Option<Rule>,
+    pub(super) defender: Option<Rule>,
     has_restarted: bool,
 }
 
@@ -168,13 +168,25 @@ impl Decision {
         }
         if self.goal == Goal::Hold {
             let rule = events.iter().find_map(|event| self.rule_behind(*event));
-            let is_from_disk = self.has_restarted && matches!(chosen, Move::Ask(_, N2) | Move::Arrive(_, N2));
+            let is_with_n2 = matches!(chosen, Move::Ask(_, N2) | Move::Arrive(_, N2));
+            let is_from_disk = self.has_restarted && is_with_n2 && events.iter().any(depends_on_reply);
             self.defender = self.defender.max(rule.map(|rule| if is_from_disk { Rule::Disk } else { rule }));
             // n2 relies on its disk until it promises or votes again.
             self.has_restarted =
                 chosen == Move::Restart(N2) || self.has_restarted && remembered == *self.cluster.node(N2);
         }
         events
+    }
+}
+
+/// Whether a node without a promise and a vote would have caused another event.
+fn depends_on_reply(event: &Event) -> bool {
+    match *event {
+        Event::Arrived { reply: Err(_), .. } | Event::Asked { reply: Err(_), .. } => true,
+        Event::Proposed { node, vote, reports: [own, _] } => {
+            vote.value != own.map_or(Colour::of(node), |own| own.value)
+        }
+        _ => false,
     }
 }
 

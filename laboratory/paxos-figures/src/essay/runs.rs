@@ -58,9 +58,9 @@ pub(super) fn task(name: &str) -> Option<(Decision, &'static [Move], &'static [M
             (Decision::new(Design::PAXOS.with(Mistake::VoteIsNoPromise), Working, Harm, 3, &[]), NEVER_ASKED, &[])
         }
         "6" => (of(OwnBallot, Broken, Harm, 4, &[]), &[], THREE_ATTEMPTS),
-        "rule-6" => (of(Highest, Broken, Hold, 3, &[]), &[], THREE_ATTEMPTS),
+        "rule-6" => (of(Highest, Broken, Hold, 4, &[]), &[], THREE_ATTEMPTS),
         "7" => (of(Highest, Broken, Harm, 3, &[Restart(N2)]), &[], FORGETS),
-        "rule-7" => (of(Disk, Broken, Hold, 2, &[Restart(N2)]), &[], FORGETS),
+        "rule-7" => (of(Disk, Broken, Hold, 3, &[Restart(N2)]), &[], FORGETS),
         "8" => (of(Disk, Named, Hold, 3, ANY_FAULT), &[], &[ASK_1, BLUE, Crash(N2), Ask(N3, N1), Arrive(N3, N1)]),
         "deadlock" => (of(Disk, Named, Decide, 4, &[]), &[ASK_1, ASK_3, Crash(N2)], &[Arrive(N1, N3), Arrive(N3, N1)]),
         "duel" => (of(Disk, Named, Duel, 5, &[]), &[], &[ASK_1, ASK_3, BLUE]),

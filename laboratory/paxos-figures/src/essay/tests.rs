@@ -119,10 +119,42 @@ fn with_all_rules_no_moves_do_harm_and_without_one_some_do() {
 
 #[test]
 fn paxos_decides_without_each_of_its_nodes() {
-    let states = all_of_task("8");
     for id in NODES {
-        assert!(states.iter().any(|play| play.cluster.node(id).is_down && !play.cluster.chosen.is_empty()), "{id}");
+        let crashed = after(task("8").unwrap().0, &[Move::Crash(id)]);
+        assert!(crashed.cluster.chosen.is_empty());
+        assert!(all(crashed).iter().any(|play| !play.cluster.chosen.is_empty()), "{id}");
     }
+}
+
+#[test]
+fn the_reader_can_repeat_each_attack_until_the_repair_stops_it() {
+    /// `defence` has made the same moves as `attack`.
+    fn follow(attack: &Decision, defence: &Decision, repair: Rule) {
+        if defence.defender == Some(repair) || !has_harm(&all(attack.clone()), Harm::TwoValues) {
+            return;
+        }
+        assert!(attack.harm().is_none(), "the repair was not needed: {defence:?}");
+        for chosen in attack.moves() {
+            let next = after(attack.clone(), &[chosen]);
+            if defence.moves().contains(&chosen) {
+                follow(&next, &after(defence.clone(), &[chosen]), repair);
+            } else {
+                assert!(!has_harm(&all(next), Harm::TwoValues), "{chosen:?} is missing in {defence:?}");
+            }
+        }
+    }
+    for (attack, defence, repair) in
+        [("5", "rule-4", Rule::Promise), ("6", "rule-6", Rule::Highest), ("7", "rule-7", Rule::Disk)]
+    {
+        follow(&task(attack).unwrap().0, &task(defence).unwrap().0, repair);
+    }
+}
+
+#[test]
+fn the_disk_gets_no_credit_for_a_vote_of_another_node() {
+    let [n1, n2, n3] = NODES;
+    let moves = [Move::Ask(n1, n2), Move::Arrive(n1, n3), Move::Restart(n2), Move::Ask(n3, n2)];
+    assert_eq!(after(task("8").unwrap().0, &moves).defender, Some(Rule::AskFirst));
 }
 
 /// Calls `see` for each path from `state`.
