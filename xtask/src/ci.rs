@@ -138,7 +138,8 @@ const TESTS: &[Step] = &[
     Step::new("cargo test --workspace").only(Length::Short),
     // With PAXOS_FULL, the tests run all seeds, claims and scenarios. Without it, they run only a part of them.
     Step::long("cargo test --workspace").with("PAXOS_FULL", "1"),
-    Step::long("cargo test --workspace").selecting("--test fair --test log --test port --test settings -- --ignored"),
+    Step::long("cargo test --workspace")
+        .selecting("--test fair --test log --test port --test proof --test settings -- --ignored"),
 ];
 
 /// The steps that run beside [`TESTS`]. None of them has a deadline, so they can wait for a core.

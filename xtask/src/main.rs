@@ -7,7 +7,7 @@
 //! - `excerpts` copies code, scripts and output from their files into the pages of the book.
 //! - `book` builds the book in `docs/`, and installs mdbook, the one tool that it needs.
 //! - `page` checks the page of `paxos play`: its types, its style, and its behaviour in a browser.
-//! - `prove` proves that the source of Basic Paxos and of the small log is safe.
+//! - `prove` proves that the source of Basic Paxos, of the small log and of the roles of Multi-Paxos is safe.
 //! - `released` checks that programs which use the last release of the libraries still compile.
 //! - `systems` checks that the workspace compiles for Windows and macOS.
 //! - `ci` runs everything that must pass before a change is merged, in the order that finds mistakes soonest.

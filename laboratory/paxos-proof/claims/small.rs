@@ -1,4 +1,4 @@
-//! What is proved about the small log. `SLOT` is any slot, so the claim holds for each one.
+//! What is proved about the small log. `SLOT` is any slot, so the claims hold for each one.
 
 /// What the history records.
 #[derive(Clone, PartialEq)]
@@ -20,4 +20,12 @@ fn delivered(v: Entry<V>) -> bool {
 #[shown("Both {v} and {w} are delivered in {SLOT}.")]
 fn Agreement() -> bool {
     all(|v: Entry<V>, w: Entry<V>| implies(delivered(v) && delivered(w), v == w))
+}
+
+/// After each start, a node delivers the slots 0, 1, 2 and so on.
+#[claim]
+#[uses(Bookkeeping)]
+#[shown("The node delivers {SLOT} twice, or a later slot before it.")]
+fn DeliveredInOrder(node: Node) -> bool {
+    node.is_in_order
 }

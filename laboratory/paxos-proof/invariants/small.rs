@@ -305,6 +305,7 @@ fn Bookkeeping(node: Node) -> bool {
     let Node { id, memory, disk, .. } = node;
     memory.id == id
         && implies(SLOT < memory.delivered, memory.chosen.contains_key(&SLOT))
+        && node.has_delivered == (SLOT < memory.delivered)
         && disk.id == id
         && disk.lead.is_none()
         && disk.delivered == Slot(0)

@@ -1,11 +1,14 @@
 //! Tests the interpreter and its library: each step of a compiled replica must be one that they allow.
 //!
 //! The interpreter gets the same symbolic state as in the proof. The real state gives the symbols their values. Then some
-//! path must have true facts, the real effects and the real next state.
+//! path must have true facts, the real effects and the real next state. `rules.rs` does the same for each rule on its own.
 
+mod probes;
+mod rules;
 mod runs;
 mod tree;
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use paxos_messages::{multi, single};
@@ -16,7 +19,7 @@ use crate::finite::{Atom, Finite, Model, atom};
 use crate::trusted::machine::library::{Library, library};
 use crate::trusted::machine::{Driver, Machine, Round, WORLD};
 use crate::trusted::path::{Path, explore};
-use crate::trusted::program::Program;
+use crate::trusted::program::{Program, Statement};
 use crate::trusted::protocol::{BASIC, Protocol, SMALL};
 use crate::trusted::solver::symbols;
 use crate::trusted::stop::{Line, Outcome, Stop};
@@ -55,7 +58,7 @@ fn a_mistake_in_the_library_is_caught() {
         for (function, other) in mistakes {
             let mut wrong = library();
             assert!(wrong.insert(function, wrong[other]).is_some(), "the library has no {function}");
-            let is_caught = samples.iter().any(|sample| allowing_path(&program, &wrong, sample).is_none());
+            let is_caught = samples.iter().any(|sample| allowing_path(&program, &wrong, sample).unwrap().is_none());
             assert!(is_caught, "no step shows that {function} is not {other}");
         }
     }
@@ -81,8 +84,9 @@ fn check(protocol: &'static Protocol, samples: &[Sample], functions: &[&str]) {
     let library = library();
     let mut lines = Vec::new();
     for sample in samples {
-        let path = allowing_path(&program, &library, sample);
-        lines.extend(path.unwrap_or_else(|| panic!("no path of the interpreter does this: {}", sample.text)));
+        let path =
+            allowing_path(&program, &library, sample).unwrap_or_else(|stop| panic!("{stop:?} in {}", sample.text));
+        lines.extend(path.unwrap_or_else(|| panic!("no path of the interpreter does this: {}", sample.text)).lines);
     }
     println!("{} different steps", samples.len());
     for function in functions {
@@ -94,13 +98,24 @@ fn read(protocol: &'static Protocol) -> Program {
     Program::read(protocol, &crate::read(protocol, &[]).unwrap()).unwrap()
 }
 
-/// The lines of a path that does what the compiled code has done.
-fn allowing_path(program: &Program, library: &Library, sample: &Sample) -> Option<Vec<Line>> {
-    let state = program.any("Replica", "state").unwrap();
+/// What a path has used.
+struct Used {
+    lines: Vec<Line>,
+    rules: BTreeSet<&'static str>,
+}
+
+/// A path that does what the compiled code has done.
+fn allowing_path(program: &Program, library: &Library, sample: &Sample) -> Outcome<Option<Used>> {
+    let state = program.any(if matches!(sample.method, Method::Probe(_)) { "Probe" } else { "Replica" }, "state")?;
+    let out = Value::Handle("Effects", [].into());
     let (name, arguments) = match &sample.method {
-        Method::Step(_) => ("step", vec![program.any("Event", "input").unwrap(), Value::Handle("Effects", [].into())]),
-        Method::Replay(_) => ("replay", vec![program.any("Record", "input").unwrap()]),
+        Method::Step(_) => ("step", vec![program.any("Event", "input")?, out]),
+        Method::Replay(_) => ("replay", vec![program.any("Record", "input")?]),
         Method::Checkpoint(_) => ("checkpoint", Vec::new()),
+        Method::Probe(name) => {
+            let code = program.function(&format!("Probe::{name}")).expect("a probe").called()?;
+            (*name, vec![out; code.parameters.len() - 1])
+        }
     };
     let mut model = Model::new();
     fill(&mut model, &describes(&state, &sample.before), true);
@@ -110,21 +125,23 @@ fn allowing_path(program: &Program, library: &Library, sample: &Sample) -> Optio
     let real = Real { sample, finite: sample.finite(), model };
     let mut found = None;
     let run = |path: &mut Path| {
+        if found.is_some() {
+            return Ok(());
+        }
         let mut machine = Machine::new(program, library, &real, path, state.clone());
         let result = machine.call_method(&WORLD, name, arguments.clone())?;
-        let mut conditions = real.conditions(&machine).ok_or(Stop::End)?;
-        conditions.push(Term::truth(machine.effects.len() == sample.effects.len()));
+        let Some((mut conditions, 0)) = real.conditions(&machine) else { return Ok(()) };
         conditions.push(describes(&machine.get(&WORLD)?, &sample.after));
         if let Method::Checkpoint(records) = &sample.method {
             conditions.push(describes(&result, records));
         }
         if real.can_hold(&conditions, &Model::new()) {
-            found = Some(machine.lines);
+            found = Some(Used { lines: machine.lines, rules: machine.rules });
         }
         Ok(())
     };
-    explore(run).unwrap_or_else(|stop| panic!("{stop:?} in {}", sample.text));
-    found
+    explore(run)?;
+    Ok(found)
 }
 
 /// Follows only the paths that fit a real step, and runs their loops round by round.
@@ -135,21 +152,26 @@ struct Real<'a> {
 }
 
 impl Real<'_> {
-    /// The facts of the path, and that its effects so far are real. `None` if it has too many.
-    fn conditions(&self, machine: &Machine<'_>) -> Option<Vec<Term>> {
+    /// The facts of the path, that its effects so far are real, and how many are still missing. `None` if it has too many.
+    fn conditions(&self, machine: &Machine<'_>) -> Option<(Vec<Term>, usize)> {
         let mut conditions = machine.path.facts().to_vec();
         let mut rest: Vec<&(_, Tree)> = self.sample.effects.iter().collect();
         for effect in &machine.effects {
-            let (_, real) = rest.remove(rest.iter().position(|(kind, _)| *kind == effect.kind)?);
-            conditions.push(describes(&effect.value, real));
+            if let Value::Table(..) = effect.value {
+                let all: Vec<_> = rest.extract_if(.., |(kind, _)| *kind == effect.kind).map(|(_, real)| real).collect();
+                conditions.push(describes(&effect.value, &Tree::by_slot(&all)?));
+            } else {
+                let (_, real) = rest.remove(rest.iter().position(|(kind, _)| *kind == effect.kind)?);
+                conditions.push(describes(&effect.value, real));
+            }
         }
-        Some(conditions)
+        Some((conditions, rest.len()))
     }
 
     /// Whether the symbols that the path has made can get values for which all conditions hold.
     fn can_hold(&self, conditions: &[Term], chosen: &Model) -> bool {
         let rest = Term::all(conditions.iter().map(|condition| self.evaluate(condition, chosen)));
-        let open = symbols(&rest.conjuncts()[..1]).into_values().find(|symbol| symbol.parts().is_empty());
+        let open = symbols(&rest.conjuncts()[..1]).into_values().find(|symbol| atom(symbol).is_some());
         let Some(symbol) = open else { return rest.is(true) };
         let choose = |number: &u64| Model::from([(atom(&symbol).unwrap(), *number)]);
         self.finite.domain(symbol.sort()).iter().any(|number| self.can_hold(rest.conjuncts(), &choose(number)))
@@ -167,19 +189,21 @@ impl Real<'_> {
 
 impl Driver for Real<'_> {
     /// The real step has not panicked.
-    fn require(&self, _: &Machine<'_>, _: &Line, condition: Term) -> Outcome<()> {
+    fn require(&self, _: &Machine<'_>, _: &Line, _: Option<&Statement>, condition: Term) -> Outcome<()> {
         if self.follows(&condition) { Ok(()) } else { Err(Stop::End) }
     }
 
-    /// Each round must add a real effect, so the loop ends. To leave out other rounds can only make the test fail.
+    /// Each round must add a real effect, except in a probe. So the loop ends. To leave out rounds can only make the test fail.
     fn repeat(&self, machine: &mut Machine<'_>, _: &Line, round: Round<'_>) -> Outcome<()> {
-        for _ in 0..=self.sample.effects.len() {
+        let is_probe = matches!(self.sample.method, Method::Probe(_));
+        for _ in 0..=if is_probe { 3 } else { self.sample.effects.len() } {
             let before = machine.effects.len();
             if !round(machine)? {
                 return Ok(());
             }
-            let fits = self.conditions(machine).is_some_and(|conditions| self.can_hold(&conditions, &Model::new()));
-            if !fits || machine.effects.len() == before {
+            let fits =
+                self.conditions(machine).is_some_and(|(conditions, _)| self.can_hold(&conditions, &Model::new()));
+            if !fits || machine.effects.len() == before && !is_probe {
                 break;
             }
         }

@@ -8,10 +8,10 @@ use std::fmt::Write as _;
 
 use self::notation::Notation;
 use crate::trusted::cluster::{Aim, Case};
-use crate::trusted::induction::{Critic, Goal};
+use crate::trusted::induction::{Critic, Goal, name_of};
 use crate::trusted::machine::EffectKind;
 use crate::trusted::program::{Program, Role, Texts};
-use crate::trusted::protocol::Action;
+use crate::trusted::protocol::{Action, is_of_proof};
 use crate::trusted::solver::Z3;
 use crate::trusted::stop::{Line, Outcome};
 use crate::trusted::term::{Sort, Term};
@@ -103,10 +103,12 @@ impl Explainer<'_> {
         let story = &case.story;
         let mut text = match (case.before.as_ref().and_then(|it| it.during.as_ref()), &story.event, story.action) {
             (Some(function), ..) => format!("Then {me} continues at the loop in `{function}`:\n"),
+            (None, Some(record), Action::Replay) => format!("Then {me} replays {}:\n", notation.value(record)?),
             (None, Some(event), _) => format!("Then {me} {}:\n", notation.event(event)?),
-            (None, None, Action::Restart) => format!("Then {me} crashes and restarts.\n"),
+            (None, None, Action::Call(_)) => format!("Then {me} runs these lines:\n"),
+            (None, None, Action::Restart | Action::Forget) => format!("Then {me} crashes and restarts.\n"),
             (None, None, Action::Checkpoint) => format!("Then {me} replaces its records by a checkpoint:\n"),
-            (None, None, Action::Begin | Action::Step) => "All nodes are new:\n".into(),
+            (None, None, Action::Begin | Action::Step | Action::Replay) => "All nodes are new:\n".into(),
         };
         text += &self.lines(&story.lines);
         for effect in &story.effects {
@@ -115,6 +117,7 @@ impl Explainer<'_> {
                 EffectKind::Persist => "writes",
                 EffectKind::SendAfterSync => "sends, after the sync,",
                 EffectKind::Emit => "reports",
+                EffectKind::Note => continue,
             };
             _ = writeln!(text, "{me} {verb} {}.", notation.value(&effect.value)?);
         }
@@ -130,8 +133,12 @@ impl Explainer<'_> {
     /// The lines that have run, without those that only route an event or check a state. A long list also leaves out `replay`.
     fn lines(&self, lines: &[Line]) -> String {
         let is_rule = |line: &&Line| !["step", "receive", "check_invariants"].contains(&&*line.function);
-        let mut shown: Vec<(&Line, &str)> =
-            lines.iter().filter(is_rule).map(|line| (line, self.source(line))).collect();
+        let mut shown: Vec<(&Line, &str)> = lines
+            .iter()
+            .filter(|line| !is_of_proof(line.file))
+            .filter(is_rule)
+            .map(|line| (line, self.source(line)))
+            .collect();
         shown.retain(|(_, source)| !["check_invariants", "assert!"].iter().any(|word| source.contains(word)));
         let mut seen = BTreeSet::new();
         shown.retain(|(line, _)| seen.insert(*line));
@@ -164,18 +171,19 @@ impl Explainer<'_> {
                 let values = goal.witnesses.iter().map(|(name, value)| format!("{name} = {}", notation.term(value)));
                 let values = values.collect::<Vec<_>>().join(", ");
                 let values = if values.is_empty() { values } else { format!(" for {values}") };
-                let folder = if statement.role == Role::Claim { "claims" } else { "invariants" };
-                let file = format!("laboratory/paxos-proof/{folder}/{}.rs", self.program.protocol.name);
+                let file = statement.code.body.line.file;
                 format!("Now {} is false{values}. Its definition is in {file}.\n", statement.name)
             }
-            (None, Some(Aim::NoPanic(line, _))) => format!("Now the node panics at {line}: {}\n", self.source(line)),
+            (None, Some(Aim::Condition { line, .. })) => {
+                format!("Now the node panics, or misuses a collection, at {line}: {}\n", self.source(line))
+            }
             (None, _) => String::new(),
         }
     }
 }
 
 fn name(goal: &Goal<'_>) -> String {
-    goal.statement.map_or("NoPanic", |statement| &statement.name).to_owned()
+    name_of(goal.statement).to_owned()
 }
 
 /// The fields of a node. Of its roles, only those are shown that act in the case.
@@ -192,7 +200,7 @@ fn state(notation: &Notation, node: &Value, case: &Case) -> Outcome<String> {
         let in_memory = notation.value(value)?;
         let on_disk = notation.value(&node.field("disk")?.part(&Step::Field(name.clone()))?)?;
         _ = writeln!(text, "    {name}: {in_memory}");
-        if (is_lost || case.story.action != Action::Step) && in_memory != on_disk {
+        if (is_lost || matches!(case.story.action, Action::Restart | Action::Checkpoint)) && in_memory != on_disk {
             _ = writeln!(text, "    {name} after a restart: {on_disk}");
         }
     }

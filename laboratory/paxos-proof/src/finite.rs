@@ -75,7 +75,7 @@ impl Finite {
             ("is member", _) => Some(1),
             ("command", [value]) => Some(*value),
             ("owner of", [ballot]) => Some((ballot + 2) % 3 + 1),
-            ("fast ballot" | "no-op", []) => Some(0),
+            ("fast ballot" | "ballot 0" | "no-op", []) => Some(0),
             _ => None,
         }
     }

@@ -1,12 +1,13 @@
-//! `cargo xtask prove`: proves that the source of Basic Paxos and of the small log is safe, for any number of nodes, ballots and
-//! slots. The chapter `docs/src/choosing-the-value.md` teaches the idea, and `README.md` lists what is trusted.
+//! `cargo xtask prove`: proves that the source of Basic Paxos, of the small log and of the roles of Multi-Paxos is safe, for any
+//! number of nodes, ballots and slots. The chapter `docs/src/choosing-the-value.md` teaches the idea, and `README.md` lists what
+//! is trusted.
 //!
 //! The prover reads the files as they are. It runs each path of `step`, `replay` and `checkpoint` on a state about which it
 //! knows only the invariants, and asks the program z3 whether they still hold afterwards. Read it in this order:
 //!
 //! | where | what | trusted |
 //! |---|---|---|
-//! | `claims/` | what is proved | yes |
+//! | `claims/` | what is proved, and for the roles of a log, the nodes around them | yes |
 //! | `invariants/` | why it is true | no: z3 checks them |
 //! | `src/trusted/` | the interpreter, the model of the network and the disks, and the induction | yes |
 //! | `src/counterexample.rs` | the report of a failure | no |
@@ -14,7 +15,7 @@
 //!
 //! # What it does not do
 //!
-//! - It proves no progress, and nothing about `paxos-multi`, the drivers, or the layers and checkpoints of `paxos-small`.
+//! - It proves no progress, and nothing about `paxos-multi` or the drivers. Each proof ends with its own limits.
 //! - It knows only the Rust that the proved files use, and refuses the rest.
 //! - It cannot grade an exercise, because a safe change can break an invariant.
 
@@ -25,6 +26,8 @@ mod finite;
 mod wrong;
 
 #[cfg(test)]
+extern crate alloc;
+#[cfg(test)]
 mod comparison;
 
 use std::fmt::Write as _;
@@ -34,15 +37,18 @@ use std::path::Path;
 use self::counterexample::{Explainer, Failure};
 use self::trusted::induction::{self, Verdict};
 use self::trusted::program::{Program, Role, Statement, Texts};
-use self::trusted::protocol::{BALLOTS, BASIC, Protocol, SMALL};
+use self::trusted::protocol::{BALLOTS, BASIC, LEARNER, Protocol, ROLES, SMALL};
 use self::trusted::solver::{Solver, Z3, axioms};
 use self::trusted::stop::Stop;
 pub use self::wrong::{Edit, WRONG_RULES, WrongRule};
 
+/// The names of the proofs.
+pub const PROOFS: [&str; 4] = [BASIC.name, SMALL.name, ROLES.name, LEARNER.name];
+
 /// What to prove.
 #[derive(Clone, Default)]
 pub struct Task {
-    /// `basic` or `small`.
+    /// One of [`PROOFS`].
     pub protocol: String,
     /// Invariants that are neither assumed nor proved.
     pub without: Vec<String>,
@@ -94,8 +100,9 @@ pub fn prove(task: &Task) -> Report {
 }
 
 fn try_to_prove(task: &Task) -> Result<Report, String> {
-    let Some(protocol) = [&BASIC, &SMALL].into_iter().find(|protocol| protocol.name == task.protocol) else {
-        return Err(format!("there is no proof of {:?}: expected `basic` or `small`", task.protocol));
+    let Some(protocol) = [&BASIC, &SMALL, &ROLES, &LEARNER].into_iter().find(|protocol| protocol.name == task.protocol)
+    else {
+        return Err(format!("there is no proof of {:?}: expected one of {}", task.protocol, PROOFS.join(", ")));
     };
     let texts = read(protocol, &task.edits)?;
     let ballots = Program::read(&BALLOTS, &texts).map_err(advice)?;
@@ -106,7 +113,7 @@ fn try_to_prove(task: &Task) -> Result<Report, String> {
     let mut table = String::new();
     for (program, statements) in [(&ballots, all_of_ballots), (&program, selected)] {
         let mut explainer = Explainer { program, texts: &texts, z3: Z3::start().map_err(advice)? };
-        match induction::prove(program, &statements, &mut solver, &mut explainer).map_err(advice)? {
+        match induction::prove(program, &statements, task.first, &mut solver, &mut explainer).map_err(advice)? {
             Verdict::Proved(counts) => {
                 for (name, count) in counts.iter().filter(|(_, count)| 0 < *count) {
                     _ = writeln!(table, "    {name:24}{count:5}");
@@ -118,9 +125,26 @@ fn try_to_prove(task: &Task) -> Result<Report, String> {
         }
     }
     Ok(Report::Proved(format!(
-        "proved: {}, with this many questions to z3 for each claim and invariant\n{table}",
-        protocol.name
+        "proved: {}, with this many questions to z3 for each claim and invariant\n{table}{}",
+        protocol.name,
+        limits(&program)
     )))
+}
+
+/// What the proof does not cover.
+fn limits(program: &Program) -> String {
+    let mut text = "not covered:\n".to_owned();
+    for limit in program.protocol.not_covered {
+        _ = writeln!(text, "    {limit}");
+    }
+    for function in program.protocol.may_panic {
+        _ = writeln!(text, "    that the assertion in {function} holds");
+    }
+    let never_called = program.never_called();
+    if !never_called.is_empty() {
+        _ = writeln!(text, "    calls of {}", never_called.join(", "));
+    }
+    text
 }
 
 fn read(protocol: &Protocol, edits: &[Edit]) -> Result<Texts, String> {
@@ -142,9 +166,10 @@ fn read(protocol: &Protocol, edits: &[Edit]) -> Result<Texts, String> {
     Ok(texts)
 }
 
-/// The statements without the removed invariants, and with the one to try first at the beginning.
+/// The statements without the removed invariants.
 fn select<'a>(program: &'a Program, task: &Task) -> Result<Vec<&'a Statement>, String> {
-    let invariants = program.statements.iter().filter(|it| matches!(it.role, Role::OfMessages | Role::OfNode));
+    let invariants =
+        program.statements.iter().filter(|it| !it.is_claim && matches!(it.role, Role::OfMessages | Role::OfNode));
     let names: Vec<&str> = invariants.map(|statement| &*statement.name).collect();
     if let Some(name) = task.without.iter().find(|name| !names.contains(&name.as_str())) {
         return Err(format!(
@@ -153,9 +178,7 @@ fn select<'a>(program: &'a Program, task: &Task) -> Result<Vec<&'a Statement>, S
         ));
     }
     let is_kept = |statement: &&Statement| !task.without.iter().any(|name| **name == *statement.name);
-    let mut statements: Vec<&Statement> = program.statements.iter().filter(is_kept).collect();
-    statements.sort_by_key(|statement| task.first != Some(&statement.name));
-    Ok(statements)
+    Ok(program.statements.iter().filter(is_kept).collect())
 }
 
 /// The error, and what to do about it.
@@ -166,12 +189,17 @@ fn advice(stop: Stop) -> String {
              rule to laboratory/paxos-proof/src/trusted.",
             line.map(|line| format!("{line}: ")).unwrap_or_default()
         ),
+        Stop::Missing { what, line } => format!(
+            "{}the proof names {what}, which does not exist.\nNothing is proved, and nothing is refuted. If you have renamed it, \
+             also rename it in laboratory/paxos-proof.",
+            line.map(|line| format!("{line}: ")).unwrap_or_default()
+        ),
         Stop::Solver(what) => {
             format!(
                 "{what}\nNothing is proved. The proof needs z3 4.8.12 or later on the PATH: `apt install z3` or `brew install z3`."
             )
         }
-        Stop::Return | Stop::Impure | Stop::End | Stop::Again => {
+        Stop::Return | Stop::Break | Stop::Continue | Stop::Impure | Stop::End => {
             format!(
                 "the prover has stopped with {stop:?}, which is a mistake in it. Nothing is proved. Please report this."
             )

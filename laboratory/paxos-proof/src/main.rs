@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use paxos_proof::{Edit, Report, Task, WRONG_RULES, prove};
+use paxos_proof::{Edit, PROOFS, Report, Task, WRONG_RULES, prove};
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -39,10 +39,10 @@ fn one_line(code: &str) -> String {
 
 fn tasks(arguments: &[String]) -> Result<Vec<Task>, String> {
     let Some((protocol, options)) = arguments.split_first() else {
-        return Ok(["basic", "small"].map(|name| Task { protocol: name.into(), ..Task::default() }).into());
+        return Ok(PROOFS.map(|name| Task { protocol: name.into(), ..Task::default() }).into());
     };
-    if !["basic", "small"].contains(&protocol.as_str()) {
-        return Err(format!("invalid protocol {protocol:?}: expected `basic` or `small` first"));
+    if !PROOFS.contains(&protocol.as_str()) {
+        return Err(format!("invalid protocol {protocol:?}: expected one of {} first", PROOFS.join(", ")));
     }
     let rules = || WRONG_RULES.iter().filter(|rule| rule.protocol == protocol);
     let mut task = Task { protocol: protocol.clone(), ..Task::default() };
@@ -65,9 +65,15 @@ fn tasks(arguments: &[String]) -> Result<Vec<Task>, String> {
 }
 
 const USAGE: &str = "\
-Usage: cargo xtask prove [basic|small [OPTIONS]]
+Usage: cargo xtask prove [PROOF [OPTIONS]]
 
-Proves that the source of Basic Paxos, of the small log, or of both is safe. It needs the program z3.
+Proves that the source is safe, and says what the proof does not cover. It needs the program z3.
+
+Proofs (without one, all run):
+  basic    Basic Paxos
+  small    the core of the small log
+  roles    the acceptor and the proposer of Multi-Paxos
+  learner  the learner of Multi-Paxos
 
 Options:
   --without INVARIANT  leave out an invariant of laboratory/paxos-proof/invariants
@@ -76,7 +82,8 @@ Options:
 Examples:
   cargo xtask prove basic --without ProposalsAreSafe
   cargo xtask prove basic --wrong M3c
+  cargo xtask prove roles --wrong first-vote
 
-Exit code: 0 if all is proved, 1 if an invariant is not, 2 if an argument is wrong, z3 is missing, or the source has Rust
-that the prover does not know.
+Exit code: 0 if all is proved, 1 if an invariant is not, 2 if an argument is wrong, z3 is missing, the source has Rust
+that the prover does not know, or it lacks a name that the proof uses.
 ";

@@ -16,7 +16,7 @@ pub struct Edit {
 pub struct WrongRule {
     /// The name for `--wrong`.
     pub name: &'static str,
-    /// `basic` or `small`.
+    /// The proof that must fail.
     pub protocol: &'static str,
     /// An invariant that the rule breaks. The prover tries it first, which only saves time.
     pub breaks: &'static str,
@@ -58,7 +58,35 @@ pub const WRONG_RULES: &[WrongRule] = &[
     small("M13", "ProposalsAreSafe", "Some(lead) if lead.is_elected =>", "Some(lead) =>"),
     small("vote-not-synced", "VotesAreRemembered",
         "send_after_sync(NodeSet::only(from), Message::Accepted", "send(NodeSet::only(from), Message::Accepted"),
+    small("deliver-twice", "DeliveredInOrder", "self.delivered = self.delivered.next();",
+        "out.emit(Output::Chosen { slot: self.delivered, value: value.clone() }); self.delivered = self.delivered.next();"),
     small("old-votes-count", "LogIsChosen", "self.lead.as_mut().filter(|lead| lead.ballot == ballot) else", "self.lead.as_mut() else"),
+    roles("page-without-mark", "PagesTellTheTruth", ACCEPTORS, "pages::send(&self.votes, self.from,", "pages::send(&self.votes, Slot(0),"),
+    roles("vote-below-promise", "PagesTellTheTruth", ACCEPTORS,
+        "refuse(from, ballot, promised, Phase::Decide, out);\n            return false;", "refuse(from, ballot, promised, Phase::Decide, out);"),
+    roles("joined-not-synced", "VotesAreRemembered", JOINED, "out.send_after_sync(", "out.send("),
+    roles("joined-not-replayed", "VotesAreRemembered", ACCEPTORS, "self.votes.insert_all(proposals.slots().start, proposals.votes());", ""),
+    roles("full-page-is-last", "PagesTellTheTruth", PAGES, "sent == PAGE {\n            return page(from, Until::Ask(slot)",
+        "sent == 1 { return page(from, Until::End"),
+    roles("ask-completes", "GapFollowsPages", ELECTION, "Some(Until::End) => self.gap", "Some(Until::End | Until::Ask(_)) => self.gap"),
+    roles("first-vote", "HighestSoFar", ELECTION, "is_none_or(|other| other.ballot < vote.ballot)", "is_none()"),
+    roles("last-mark-of-pages", "PagesAreKnown", ELECTION, "answer.chosen.max(Some(chosen))", "Some(chosen)"),
+    roles("next-stays", "Bookkeeping", LEAD, "self.next = self.next.max(slot);", ""),
+    roles("lead-always-stands", "LeaderForgetsOnlyChosen", LEAD, "&& !lead.stands(slot, chosen)", "&& !lead.stands(Slot(0), chosen)"),
+    roles("record-of-a-refusal", "RecordsHaveAnOrigin", ACCEPTORS, "refuse(from, ballot, promised, Phase::Decide, out);",
+        "out.persist(Record::Accepted(slot, Vote { ballot, value: Entry::Noop }));"),
+    roles("behind-an-empty-move", "MemoryIsOnDisk", ACCEPTORS, "self.from = self.from.max(slot);",
+        "let mut none = SharedSlots::new(); none.move_below(slot, &mut self.votes, |_, _| loop {}); self.promised = None;"),
+    roles("list-at-its-end", "NoPanic", JOINED, "self.votes.insert_all(start,", "self.votes.insert_all(end,"),
+    learner("push-in-the-middle", "NoPanic", OPEN, "Some((_, tally)) if slots.start < tally.end => {}", ""),
+    learner("mark-of-higher-ballot", "OnlyConfirmedIsLearned", OPEN, "leader == tally.ballot &&", "leader >= tally.ballot &&"),
+    learner("mark-without-value", "OnlyConfirmedIsLearned", OPEN, "tally.ballot && tally.known =>", "tally.ballot =>"),
+    learner("mark-inside-a-run", "CutAtTheMark", OPEN, "self.cut(upto);", ""),
+    learner("votes-of-any-ballot", "CountedVotesWereCast", TALLY, "if self.ballot == ballot {", "if self.ballot >= ballot {"),
+    learner("over-a-gap", "DeliveredInOrder", OPEN, "*first == learned", "*first >= learned"),
+    learner("record-above-mark", "RecordsAreTrue", VOTES, "upto.min(self.learned())", "self.learned()"),
+    learner("replay-trusts-votes", "ValueIsTrue", LEARNERS,
+        "self.proposal(slot, ballot, value, true)", "self.learn_chosen(slot, value, out)"),
 ];
 
 const fn basic(
@@ -75,9 +103,39 @@ const fn small(name: &'static str, breaks: &'static str, old: &'static str, new:
     WrongRule { name, protocol: "small", breaks, edit: Edit { file: "crates/paxos-small/src/replica.rs", old, new } }
 }
 
+const fn roles(
+    name: &'static str,
+    breaks: &'static str,
+    file: &'static str,
+    old: &'static str,
+    new: &'static str,
+) -> WrongRule {
+    WrongRule { name, protocol: "roles", breaks, edit: Edit { file, old, new } }
+}
+
+const fn learner(
+    name: &'static str,
+    breaks: &'static str,
+    file: &'static str,
+    old: &'static str,
+    new: &'static str,
+) -> WrongRule {
+    WrongRule { name, protocol: "learner", breaks, edit: Edit { file, old, new } }
+}
+
 const ACCEPTOR: &str = "crates/paxos-acceptor/src/single.rs";
 const PROPOSER: &str = "crates/paxos-proposer/src/single.rs";
 const LEARNER: &str = "crates/paxos-learner/src/single.rs";
 const BALLOT: &str = "crates/paxos-messages/src/ballot.rs";
+
+const ACCEPTORS: &str = "crates/paxos-acceptor/src/multi.rs";
+const JOINED: &str = "crates/paxos-acceptor/src/multi/joined.rs";
+const PAGES: &str = "crates/paxos-acceptor/src/multi/pages.rs";
+const ELECTION: &str = "crates/paxos-proposer/src/multi/election.rs";
+const LEAD: &str = "crates/paxos-proposer/src/multi/lead.rs";
+const LEARNERS: &str = "crates/paxos-learner/src/multi.rs";
+const OPEN: &str = "crates/paxos-learner/src/multi/open_slots.rs";
+const TALLY: &str = "crates/paxos-learner/src/multi/tally.rs";
+const VOTES: &str = "crates/paxos-learner/src/multi/votes.rs";
 
 const IS_HIGHER: &str = "reported.as_ref().map(|vote| vote.ballot) > highest.as_ref().map(|vote| vote.ballot)";

@@ -25,12 +25,34 @@ pub(super) enum Method {
     Replay(Tree),
     /// With its result.
     Checkpoint(Tree),
+    /// A function of `probes.rs`.
+    Probe(&'static str),
 }
 
 impl Sample {
+    pub(super) fn new<M: Debug, R: Debug, T: Debug, O: Debug>(
+        argument: &str,
+        before: &dyn Debug,
+        method: Method,
+        after: &dyn Debug,
+        out: &Effects<M, R, T, O>,
+    ) -> Self {
+        let tree = |value: &dyn Debug| Tree::parse(&format!("{value:?}"));
+        let mut effects = Vec::new();
+        effects.extend(out.sends.iter().map(|sent| (EffectKind::Send, tree(&sent.message))));
+        effects.extend(out.records.iter().map(|record| (EffectKind::Persist, tree(record))));
+        effects.extend(out.sends_after_sync.iter().map(|sent| (EffectKind::SendAfterSync, tree(&sent.message))));
+        effects.extend(out.outputs.iter().map(|output| (EffectKind::Emit, tree(output))));
+        let text = format!("{argument}\nin {before:?}\ngives {after:?}\nand {out:?}");
+        Self { text, before: tree(before), method, after: tree(after), effects }
+    }
+
     /// A cluster that has all ballots and slots of this call.
     pub(super) fn finite(&self) -> Finite {
-        let (Method::Step(argument) | Method::Replay(argument) | Method::Checkpoint(argument)) = &self.method;
+        let argument = match &self.method {
+            Method::Step(argument) | Method::Replay(argument) | Method::Checkpoint(argument) => argument,
+            Method::Probe(_) => &self.before,
+        };
         let highest =
             |sort| [&self.before, argument, &self.after].map(|it| it.highest(sort)).into_iter().fold(1, u64::max);
         Finite {
@@ -118,25 +140,17 @@ impl Samples {
         let kind = format!("{argument} {messages:?} {:?} {:?}", out.records, out.outputs).replace(char::is_numeric, "");
         let alike = self.by_kind.entry(kind).or_default();
         if alike.len() < self.of_each_kind {
-            let tree = |value: &dyn Debug| Tree::parse(&format!("{value:?}"));
-            let mut effects = Vec::new();
-            effects.extend(out.sends.iter().map(|sent| (EffectKind::Send, tree(&sent.message))));
-            effects.extend(out.records.iter().map(|record| (EffectKind::Persist, tree(record))));
-            effects.extend(out.sends_after_sync.iter().map(|sent| (EffectKind::SendAfterSync, tree(&sent.message))));
-            effects.extend(out.outputs.iter().map(|output| (EffectKind::Emit, tree(output))));
-            let text = format!("{argument}\nin {before:?}\ngives {node:?}\nand {out:?}");
-            let method = method(Tree::parse(&argument));
-            alike.push(Sample { text, before: tree(&before), method, after: tree(node), effects });
+            alike.push(Sample::new(&argument, &before, method(Tree::parse(&argument)), node, &out));
         }
         out
     }
 }
 
 /// A linear congruential generator with the constants of Knuth's MMIX. It is good enough to select events.
-struct Random(u64);
+pub(super) struct Random(pub(super) u64);
 
 impl Random {
-    fn below(&mut self, limit: usize) -> usize {
+    pub(super) fn below(&mut self, limit: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) as usize % limit
     }

@@ -8,7 +8,7 @@ use crate::trusted::term::{Operator, Sort, Term};
 use crate::trusted::value::{Collection, Fields, Table, Value, find};
 
 /// `name`, `name(parts)`, `name { parts }`, `[parts]` or `{parts}`.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Tree {
     name: String,
     /// The name of a field, or the key in a map.
@@ -19,6 +19,7 @@ pub(super) struct Tree {
 impl Tree {
     pub(super) fn parse(text: &str) -> Self {
         let spaced: String = text
+            .replace("..", ",")
             .chars()
             .map(|it| if it.is_ascii_punctuation() && it != '_' { format!(" {it} ") } else { it.into() })
             .collect();
@@ -40,7 +41,42 @@ impl Tree {
             tree.parts.push(part);
             words.next_if_eq(&",");
         }
-        tree
+        tree.with_slots_as_keys()
+    }
+
+    /// The form in which the interpreter keeps these types.
+    fn with_slots_as_keys(self) -> Self {
+        match (self.name.as_str(), self.parts.as_slice()) {
+            ("Slots", [list]) => Self::map(list.parts.iter().map(|pair| (pair.parts[0].number(), &pair.parts[1]))),
+            ("SharedSlots", [pieces]) => Self::map(pieces.parts.iter().flat_map(|piece| {
+                let values = match piece.parts.as_slice() {
+                    [list, start, end] => &list.parts[start.number() as usize..end.number() as usize],
+                    one => one,
+                };
+                (piece.key.as_ref().expect("a piece has a slot").number()..).zip(values)
+            })),
+            ("Proposals", [first, ballot, votes]) => {
+                let end = Self::slot(first.number() + votes.parts.len() as u64);
+                let values = Self::map((first.number()..).zip(votes.parts.iter().map(|vote| &vote.parts[1])));
+                Self { parts: vec![first.clone(), end, ballot.clone(), values], ..Self::default() }
+            }
+            _ => self,
+        }
+    }
+
+    /// Records or outputs, each with its slot as the key. `None` unless these slots grow.
+    pub(super) fn by_slot(items: &[&Self]) -> Option<Self> {
+        let entries = items.iter().map(|item| (item.parts[0].number(), *item));
+        entries.clone().is_sorted_by(|left, right| left.0 < right.0).then(|| Self::map(entries))
+    }
+
+    fn map<'a>(entries: impl Iterator<Item = (u64, &'a Self)>) -> Self {
+        let parts = entries.map(|(slot, item)| Self { key: Some(Box::new(Self::slot(slot))), ..item.clone() });
+        Self { parts: parts.collect(), ..Self::default() }
+    }
+
+    fn slot(number: u64) -> Self {
+        Self::parse(&format!("Slot({number})"))
     }
 
     /// The highest number of a ballot or a slot in this tree.
@@ -61,7 +97,11 @@ impl Tree {
     }
 
     fn leaves(&self) -> Vec<u64> {
-        if self.name == "Vote" { self.parts.iter().map(Self::number).collect() } else { vec![self.number()] }
+        if self.name == "Vote" || self.name.is_empty() {
+            self.parts.iter().map(Self::number).collect()
+        } else {
+            vec![self.number()]
+        }
     }
 }
 
@@ -90,7 +130,7 @@ fn describes_table(kind: Collection, table: &Table, tree: &Tree) -> Term {
         let key = any.key.map_terms(&mut |leaf| Term::literal(leaf.sort(), numbers.next().unwrap())).unwrap();
         let row = table.at(&key).unwrap().unwrap();
         conditions.push(row.has);
-        conditions.extend((kind == Collection::Map).then(|| describes(&row.item, part)));
+        conditions.extend((kind != Collection::Set).then(|| describes(&row.item, part)));
         is_other = is_other.and(&any.key.equals(&key).unwrap().not());
     }
     Term::all(conditions).and(&is_other.not().for_all(&any.key.leaves().unwrap()))

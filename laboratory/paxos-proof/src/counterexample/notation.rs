@@ -48,7 +48,7 @@ impl Notation {
 
     /// The text in `#[shown]`, with these values for its names.
     pub(super) fn sentence(&self, statement: &Statement, values: &[(Rc<str>, Term)]) -> String {
-        let slot = ("SLOT".into(), Term::symbol("the slot", Sort::Slot, &[]));
+        let slot = ("SLOT".into(), Term::the_slot());
         let plain = || values.iter().fold(statement.name.to_string(), |text, (name, _)| format!("{text} {{{name}}}"));
         let text = statement.sentence.clone().unwrap_or_else(plain);
         values.iter().chain([&slot]).fold(text, |text, (name, it)| text.replace(&format!("{{{name}}}"), &self.term(it)))

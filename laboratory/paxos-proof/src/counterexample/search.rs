@@ -3,13 +3,15 @@
 //! Each atom in turn gets the first value with which a counterexample remains. So no fact of the history is needless, and
 //! the result does not depend on which counterexample z3 happens to find first.
 
+use std::collections::BTreeMap;
+
 use super::notation::Notation;
 use crate::finite::{Finite, atom};
 use crate::trusted::induction::Goal;
 use crate::trusted::program::Program;
 use crate::trusted::solver::{Z3, axioms, script, symbols};
 use crate::trusted::stop::{Outcome, Stop};
-use crate::trusted::term::{Sort, Term};
+use crate::trusted::term::{Operator, Sort, Term};
 
 pub(super) fn smallest(
     z3: &mut Z3,
@@ -22,6 +24,13 @@ pub(super) fn smallest(
     let finite = Finite { ballots: vec![1, 2, 3, 4], slots: vec![0, 1, 2], values, has_majorities };
     let expand = |term: &Term| finite.expand(term, &|_, _| None);
     let mut formulas: Vec<Term> = axioms().iter().chain(&goal.question(false)).map(expand).collect();
+
+    // The quantifiers say nothing about the slot after the last one.
+    let is_next = |term: &&Term| *term.operator() == Operator::Plus && term.parts()[1].as_literal() == Some(1);
+    let next_slots = formulas.iter().flat_map(Term::all_parts).filter(is_next).filter(|term| term.sort() == Sort::Slot);
+    let limits: BTreeMap<String, Term> =
+        next_slots.map(|slot| (slot.to_string(), slot.less(&Term::literal(Sort::Slot, 3)))).collect();
+    formulas.extend(limits.into_values());
 
     let mut atoms = Vec::new();
     for symbol in symbols(&formulas).values() {

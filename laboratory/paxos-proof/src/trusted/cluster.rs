@@ -7,19 +7,24 @@
 //! - `disk`: a new replica that has replayed the records that will survive the next crash. A restart copies it.
 //! - `lost`: whether a record since the last restart will not survive. Then no later record survives, and no message
 //!   leaves that waits for the disk. One path loses each record and another keeps it, so a crash can keep any prefix.
+//! - `has_delivered`: whether it has delivered `SLOT` since its application began.
+//! - `is_in_order`: whether it has always delivered `SLOT` once, and before each later slot.
 
+mod effects;
 mod history;
+mod shortcuts;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::mem;
 
+use self::shortcuts::Method;
 use super::machine::library::{Library, quorums};
-use super::machine::{Driver, Effect, EffectKind, Machine, Round, WORLD};
+use super::machine::{Driver, Effect, Machine, Round, WORLD};
 use super::path::{Path, explore};
 use super::program::{Program, Role, Statement};
 use super::protocol::Action;
-use super::stop::{Line, Outcome, Stop, unknown};
+use super::stop::{Line, Outcome, unknown};
 use super::syntax::Name;
 use super::term::{Sort, Term};
 use super::value::{Place, Scope, Step, Value, map_fields};
@@ -37,7 +42,12 @@ pub(crate) struct Case {
 #[derive(Clone)]
 pub(crate) enum Aim {
     Invariants(Moment),
-    NoPanic(Line, Term),
+    /// The statement of a loop or a contract, or else an assertion or a precondition of the library.
+    Condition {
+        line: Line,
+        statement: Option<Name>,
+        condition: Term,
+    },
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -51,6 +61,7 @@ pub(crate) struct Moment {
 #[derive(Clone)]
 pub(crate) struct Story {
     pub(crate) action: Action,
+    /// For `Replay`, this is the record.
     pub(crate) event: Option<Value>,
     pub(crate) lines: Vec<Line>,
     pub(crate) effects: Vec<Effect>,
@@ -59,8 +70,12 @@ pub(crate) struct Story {
 pub(crate) struct Cluster<'a> {
     program: &'a Program,
     library: &'a Library,
-    /// For each loop, the parts of the world that a round can change.
+    /// For each loop and each contract, the parts of the world that a round or a call can change.
     changes: RefCell<BTreeMap<Line, Vec<Vec<Step>>>>,
+    /// Whether `changes` has grown. Then all paths must run again.
+    is_stale: Cell<bool>,
+    /// The methods with a contract that some path has called.
+    methods: RefCell<Vec<Method>>,
     cases: RefCell<Vec<Case>>,
     /// The last moment of the current path at which the invariants hold.
     before: RefCell<Option<Moment>>,
@@ -74,6 +89,8 @@ impl<'a> Cluster<'a> {
             program,
             library,
             changes: RefCell::default(),
+            is_stale: Cell::new(false),
+            methods: RefCell::default(),
             cases: RefCell::default(),
             before: RefCell::default(),
             story,
@@ -84,10 +101,16 @@ impl<'a> Cluster<'a> {
         let world = self.any_world("")?;
         for _ in 0..MAX_CHANGES {
             self.cases.take();
-            let all_paths = |action: &Action| explore(|path| self.act(*action, &world, path)).map(|_| ());
-            match self.program.protocol.actions.iter().try_for_each(all_paths) {
-                Err(Stop::Again) => {}
-                result => return result.map(|()| self.cases.take()),
+            let all_paths = |action| explore(|path| self.act(action, &world, path));
+            for action in self.program.protocol.actions {
+                all_paths(*action)?;
+            }
+            // A method can call further ones.
+            for index in (0..).take_while(|index| *index < self.methods.borrow().len()) {
+                all_paths(Action::Call(index))?;
+            }
+            if !self.is_stale.take() {
+                return Ok(self.cases.take());
             }
         }
         unknown("loops that change so much")
@@ -97,12 +120,14 @@ impl<'a> Cluster<'a> {
     pub(crate) fn any_world(&self, prefix: &str) -> Outcome<Value> {
         let mut fields = vec![("history", history::any(self.program, prefix)?)];
         for name in ["me", "other"].into_iter().filter(|_| !self.program.protocol.actions.is_empty()) {
-            let node = vec![
+            let mut node = vec![
                 ("id", Term::symbol(&format!("{prefix}{name}.id"), Sort::Node, &[]).into()),
                 ("memory", self.program.any("Replica", &format!("{prefix}{name}.memory"))?),
                 ("disk", self.program.any("Replica", &format!("{prefix}{name}.disk"))?),
-                ("lost", Term::symbol(&format!("{prefix}{name}.lost"), Sort::Bool, &[]).into()),
             ];
+            for flag in ["lost", "has_delivered", "is_in_order"] {
+                node.push((flag, Term::symbol(&format!("{prefix}{name}.{flag}"), Sort::Bool, &[]).into()));
+            }
             fields.push((name, Value::with_fields("Node", node)));
         }
         Ok(Value::with_fields("World", fields))
@@ -112,8 +137,9 @@ impl<'a> Cluster<'a> {
     pub(crate) fn formula(&self, statement: &Statement, world: &Value, node: &str) -> Outcome<Term> {
         let arguments = if statement.role == Role::OfNode { vec![world.field(node)?] } else { Vec::new() };
         let mut path = Path::default();
-        let mut machine = Machine::new(self.program, self.library, self, &mut path, world.clone());
-        machine.pure(|machine| machine.call_code(&statement.code, Scope::new(), arguments))?.term(Sort::Bool)
+        let machine = Machine::new(self.program, self.library, self, &mut path, Value::unit());
+        let formula = machine.formula(world.clone(), |it| it.call_code(&statement.code, Scope::new(), arguments));
+        formula.map_err(|stop| stop.at(&statement.code.body.line))
     }
 
     fn act(&self, action: Action, world: &Value, path: &mut Path) -> Outcome<()> {
@@ -124,11 +150,16 @@ impl<'a> Cluster<'a> {
         match action {
             Action::Begin => begin(machine)?,
             Action::Step => self.step(machine)?,
-            Action::Restart => {
-                machine.set(&part("me", "memory"), machine.get(&part("me", "disk"))?)?;
-                machine.set(&part("me", "lost"), Term::truth(false).into())?;
-            }
+            Action::Restart => restart(machine, "me", machine.get(&part("me", "disk"))?)?,
             Action::Checkpoint => checkpoint(machine)?,
+            Action::Forget => new_replica(machine, "me").and_then(|replica| restart(machine, "me", replica))?,
+            Action::Replay => {
+                let record = one_variant(machine, &self.program.any("Record", "record")?, 1)?;
+                self.story.borrow_mut().event = Some(record.clone());
+                history::recall(machine, &history::fact("Written", &[&record]))?;
+                machine.call_method(&part("me", "memory"), "replay", vec![record])?;
+            }
+            Action::Call(index) => return self.run_method(machine, index),
         }
         self.check(machine, None)
     }
@@ -138,37 +169,20 @@ impl<'a> Cluster<'a> {
         self.story.borrow_mut().event = Some(event.clone());
         let Value::Enum(_, variants) = &event else { return unknown("this `Event`") };
         match (&*variants[0].name, &*variants[0].fields) {
-            ("Receive", [(_, from), (_, message)]) => history::recall(machine, &history::sent(from, message))?,
-            ("Request", [(_, request)]) => history::add(machine, &Term::truth(true), &history::requested(request))?,
-            ("Start" | "Timeout", _) => {}
-            _ => return unknown("this `Event`"),
+            ("Receive", [(_, from), (_, message)]) => {
+                history::recall(machine, &history::fact("Sent", &[from, message]))?
+            }
+            ("Request", [(_, request)]) => {
+                history::add(machine, &[], &Term::truth(true), &history::fact("Requested", &[request]))?;
+            }
+            _ => {}
         }
         machine.call_method(&part("me", "memory"), "step", vec![event, Value::Handle("Effects", [].into())]).map(|_| ())
     }
 
     /// Carries out the effects so far. Then the invariants must hold.
     fn check(&self, machine: &mut Machine<'_>, during: Option<&Name>) -> Outcome<()> {
-        let effects = mem::take(&mut machine.effects);
-        self.story.borrow_mut().effects.extend(effects.iter().cloned());
-        for effect in effects.iter().filter(|effect| effect.kind == EffectKind::Persist) {
-            let survives = machine.either()?;
-            if survives {
-                machine.assume(&is_lost(machine)?.not())?;
-                machine.call_method(&part("me", "disk"), "replay", vec![effect.value.clone()])?;
-            }
-            machine.set(&part("me", "lost"), Term::truth(!survives).into())?;
-        }
-        let me = machine.get(&part("me", "id"))?;
-        for Effect { kind, value } in &effects {
-            match kind {
-                EffectKind::Persist => {}
-                EffectKind::Send => history::add(machine, &Term::truth(true), &history::sent(&me, value))?,
-                EffectKind::SendAfterSync => {
-                    history::add(machine, &is_lost(machine)?.not(), &history::sent(&me, value))?;
-                }
-                EffectKind::Emit => history::add(machine, &Term::truth(true), &history::reported(value))?,
-            }
-        }
+        self.carry_out(machine)?;
         self.add_case(machine, Aim::Invariants(Moment { world: machine.get(&WORLD)?, during: during.cloned() }));
         Ok(())
     }
@@ -183,46 +197,35 @@ impl<'a> Cluster<'a> {
 }
 
 impl Driver for Cluster<'_> {
-    fn require(&self, machine: &Machine<'_>, line: &Line, condition: Term) -> Outcome<()> {
-        self.add_case(machine, Aim::NoPanic(line.clone(), condition));
+    fn require(
+        &self,
+        machine: &Machine<'_>,
+        line: &Line,
+        statement: Option<&Statement>,
+        condition: Term,
+    ) -> Outcome<()> {
+        let statement = statement.map(|statement| statement.name.clone());
+        self.add_case(machine, Aim::Condition { line: line.clone(), statement, condition });
         Ok(())
     }
 
-    /// A loop is a small induction. The invariants hold before the first round, and one round from any such world keeps
-    /// them. This world differs from the present one only in the parts that a round can change.
     fn repeat(&self, machine: &mut Machine<'_>, line: &Line, round: Round<'_>) -> Outcome<()> {
-        self.check(machine, Some(&line.function))?;
-        let any = self.any_world(&format!("{}.", machine.path.new_name()))?;
-        let changes = self.changes.borrow().get(line).cloned().unwrap_or_default();
-        let mut world = machine.get(&WORLD)?;
-        let mut forgotten = Vec::new();
-        for steps in &changes {
-            // A part of a variant is missing on a path where the value is known to have another variant.
-            if world.at(steps).is_ok() {
-                world = world.replaced(steps, any.at(steps)?)?;
-                forgotten.push(steps);
-            }
-        }
-        machine.set(&WORLD, world.clone())?;
-        self.before.replace(Some(Moment { world: world.clone(), during: Some(line.function.clone()) }));
-        self.story.borrow_mut().effects.clear();
-        machine.lines = vec![line.clone()];
-        let variables = machine.cells[1..].to_vec();
+        self.run_loop(machine, line, round)
+    }
 
-        if !round(machine)? {
-            return Ok(());
-        }
-        self.check(machine, Some(&line.function))?;
-        if !machine.cells[1..].starts_with(&variables) {
-            return unknown("a loop that changes a local variable");
-        }
-        let mut changed = world.differences(&machine.get(&WORLD)?)?;
-        changed.retain(|steps| !forgotten.iter().any(|outer| steps.starts_with(outer)));
-        if changed.is_empty() {
-            return Err(Stop::End);
-        }
-        self.changes.borrow_mut().entry(line.clone()).or_default().extend(changed);
-        Err(Stop::Again)
+    fn carry_out(&self, machine: &mut Machine<'_>) -> Outcome<()> {
+        let effects = mem::take(&mut machine.effects);
+        self.story.borrow_mut().effects.extend(effects.iter().cloned());
+        effects::carry_out(machine, &effects)
+    }
+
+    fn skip(&self, machine: &mut Machine<'_>, contract: &Statement, arguments: &[Value]) -> Outcome<()> {
+        self.skip_method(machine, contract, arguments)
+    }
+
+    /// The proof takes the effects of such a `replay` as real. They only add facts, and the node delivers again with `tell`.
+    fn allows_new_effects(&self) -> bool {
+        self.story.borrow().action == Action::Replay
     }
 }
 
@@ -236,8 +239,8 @@ fn part(node: &str, field: &str) -> Place {
     WORLD.then(Step::Field(node.into())).then(Step::Field(field.into()))
 }
 
-fn is_lost(machine: &Machine<'_>) -> Outcome<Term> {
-    machine.get(&part("me", "lost"))?.term(Sort::Bool)
+fn flag(machine: &Machine<'_>, name: &str) -> Outcome<Term> {
+    machine.get(&part("me", name))?.term(Sort::Bool)
 }
 
 fn new_replica(machine: &mut Machine<'_>, node: &str) -> Outcome<Value> {
@@ -247,18 +250,23 @@ fn new_replica(machine: &mut Machine<'_>, node: &str) -> Outcome<Value> {
 
 fn begin(machine: &mut Machine<'_>) -> Outcome<()> {
     for node in ["me", "other"] {
-        for field in ["memory", "disk"] {
-            let replica = new_replica(machine, node)?;
-            machine.set(&part(node, field), replica)?;
-        }
-        machine.set(&part(node, "lost"), Term::truth(false).into())?;
+        let replica = new_replica(machine, node)?;
+        machine.set(&part(node, "disk"), replica.clone())?;
+        machine.set(&part(node, "is_in_order"), Term::truth(true).into())?;
+        restart(machine, node, replica)?;
     }
     history::clear(machine)
 }
 
+fn restart(machine: &mut Machine<'_>, node: &str, replica: Value) -> Outcome<()> {
+    machine.set(&part(node, "memory"), replica)?;
+    machine.set(&part(node, "lost"), Term::truth(false).into())?;
+    machine.set(&part(node, "has_delivered"), Term::truth(false).into())
+}
+
 /// A checkpoint that survives contains all records so far, so none of them is lost. One that does not survive changes nothing.
 fn checkpoint(machine: &mut Machine<'_>) -> Outcome<()> {
-    machine.assume(&is_lost(machine)?.not())?;
+    machine.assume(&flag(machine, "lost")?.not())?;
     let Value::List(records) = machine.call_method(&part("me", "memory"), "checkpoint", Vec::new())? else {
         return unknown("this checkpoint");
     };

@@ -53,14 +53,15 @@ struct Formula<'a> {
     term: Term,
 }
 
-/// Proves the claims with these invariants. The order of `statements` only decides which failure is found first.
+/// Proves the claims with these invariants. `first` only decides which failure is found first.
 pub(crate) fn prove<C: Critic>(
     program: &Program,
     statements: &[&Statement],
+    first: Option<&str>,
     solver: &mut Solver,
     critic: &mut C,
 ) -> Outcome<Verdict<C::Report>> {
-    let claims = |list: &mut dyn Iterator<Item = &Statement>| list.filter(|it| it.role == Role::Claim).count();
+    let claims = |list: &mut dyn Iterator<Item = &Statement>| list.filter(|it| it.is_claim).count();
     if claims(&mut statements.iter().copied()) != claims(&mut program.statements.iter()).max(1) {
         return unknown("a proof without all of its claims");
     }
@@ -75,15 +76,22 @@ pub(crate) fn prove<C: Critic>(
         }
     }
     let mut counts = Vec::new();
-    let to_prove = statements.iter().filter(|statement| statement.role != Role::History);
-    for statement in to_prove.map(|statement| Some(*statement)).chain([None]) {
+    let mut to_prove: Vec<_> = statements.iter().filter(|it| it.role != Role::History).copied().map(Some).collect();
+    to_prove.push(None);
+    to_prove.sort_by_key(|statement| Some(name_of(*statement)) != first);
+    for statement in to_prove {
         let goals = induction.goals(statement, &possible)?;
         if let Some(report) = failure(&goals, solver, critic)? {
             return Ok(Verdict::NotProved(report));
         }
-        counts.push((statement.map_or("NoPanic", |statement| &statement.name).to_owned(), goals.len()));
+        counts.push((name_of(statement).to_owned(), goals.len()));
     }
     Ok(Verdict::Proved(counts))
+}
+
+/// Without a statement, a goal belongs to an assertion of the source or to a precondition of the library.
+pub(crate) fn name_of(statement: Option<&Statement>) -> &str {
+    statement.map_or("NoPanic", |statement| &statement.name)
 }
 
 /// `None` only if z3 has proved each goal. The long attempts come last, because a later goal may have a counterexample.
@@ -91,8 +99,11 @@ fn failure<C: Critic>(goals: &[Goal<'_>], solver: &mut Solver, critic: &mut C) -
     let mut hard = Vec::new();
     for goal in goals {
         let hinted = goal.question(true);
-        if solver.refutes(&hinted, Attempt::Quick)?
+        // An assertion has no hints, and often needs no invariant.
+        if goal.statement.is_none() && solver.refutes(&goal.denial, Attempt::Quick)?
+            || solver.refutes(&hinted, Attempt::Quick)?
             || solver.refutes(&hinted, Attempt::Fresh { steps: 500_000, seed: 0 })?
+            || solver.refutes(&goal.question(false), Attempt::Fresh { steps: 1_000_000, seed: 1 })?
         {
             continue;
         }
@@ -124,7 +135,7 @@ struct Induction<'a> {
 impl<'a> Induction<'a> {
     /// The goals of a statement, or with `None` those of the assertions.
     fn goals(&mut self, statement: Option<&'a Statement>, cases: &[&'a Case]) -> Outcome<Vec<Goal<'a>>> {
-        if let Some(claim) = statement.filter(|statement| statement.role == Role::Claim) {
+        if let Some(claim) = statement.filter(|statement| statement.role == Role::Consequence) {
             return self.goals_of_claim(claim);
         }
         let mut goals = Vec::new();
@@ -135,13 +146,17 @@ impl<'a> Induction<'a> {
             let base =
                 Goal { statement, is_of_other: false, case: Some(case), world, assumed, denial, witnesses: Vec::new() };
             match (&case.aim, statement) {
-                (Aim::NoPanic(_, condition), None) => goals.extend(base.split(condition, false)),
+                (Aim::Condition { statement: name, condition, .. }, _) => {
+                    if name.as_ref() == statement.map(|statement| &statement.name) {
+                        goals.extend(base.split(condition, false));
+                    }
+                }
                 (Aim::Invariants(after), Some(statement)) => {
                     for formula in self.formulas(after)?.iter().filter(|it| it.statement.name == statement.name) {
                         goals.extend(base.split(&formula.term, formula.is_of_other));
                     }
                 }
-                (Aim::NoPanic(..), Some(_)) | (Aim::Invariants(_), None) => {}
+                (Aim::Invariants(_), None) => {}
             }
         }
         Ok(goals)
@@ -174,9 +189,9 @@ impl<'a> Induction<'a> {
         let mut formulas = Vec::new();
         for &statement in self.statements {
             let nodes: &[&str] = match statement.role {
-                Role::History => &[],
-                Role::Claim | Role::OfMessages => &["me"],
-                Role::OfNode if moment.during.is_some() && moment.during == statement.not_during => &["other"],
+                Role::History | Role::OfLoop | Role::OfQuietLoop | Role::Contract => &[],
+                Role::Consequence | Role::OfMessages => &["me"],
+                Role::OfNode if moment.during.is_some() && moment.during == statement.function => &["other"],
                 Role::OfNode => &["me", "other"],
             };
             for node in nodes {

@@ -1,4 +1,4 @@
-//! Runs Rust on symbolic values, along one path. This file has the variables, the branches and the calls.
+//! Runs Rust on symbolic values, along one path. This file has the branches and the calls.
 //!
 //! An expression runs in one of two ways. Usually, each `match` takes one arm, and other paths take the other arms. But a
 //! *pure* expression, such as an invariant or the closure of an iterator, becomes one formula for all arms. It must have no
@@ -6,17 +6,21 @@
 
 mod expressions;
 pub(crate) mod library;
+mod loops;
 mod patterns;
+mod variables;
 
+use std::collections::BTreeSet;
 use std::mem;
 
 use self::library::{Call, Library};
+use self::variables::Cell;
 use super::path::Path;
-use super::program::{Form, Program};
-use super::stop::{Line, Outcome, Stop, unknown};
-use super::syntax::{Code, Item};
+use super::program::{Form, Function, Program, Statement};
+use super::stop::{Line, Outcome, Stop, missing, unknown};
+use super::syntax::{Code, Item, Type};
 use super::term::{Sort, Term};
-use super::value::{Collection, Fields, Place, Scope, Value, Variant, map_fields, numbered};
+use super::value::{Fields, Place, Scope, Value, numbered};
 
 pub(crate) struct Machine<'a> {
     pub(crate) program: &'a Program,
@@ -25,9 +29,19 @@ pub(crate) struct Machine<'a> {
     pub(crate) path: &'a mut Path,
     /// All variables. The first one is the [`WORLD`].
     pub(crate) cells: Vec<Cell>,
+    /// The first cell of the function or closure that runs.
+    frame: usize,
+    /// The cells that a closure mentions.
+    captured: BTreeSet<usize>,
+    /// The cells to which the code has made a mutable reference.
+    lent: BTreeSet<usize>,
+    /// The places that were changed.
+    writes: Vec<Place>,
     pub(crate) effects: Vec<Effect>,
     /// The statements and arms that have run, for a counterexample.
     pub(crate) lines: Vec<Line>,
+    /// The rules of the library that have run, for the comparison with compiled code.
+    pub(crate) rules: BTreeSet<&'static str>,
     returned: Value,
     is_pure: bool,
     depth: usize,
@@ -36,18 +50,12 @@ pub(crate) struct Machine<'a> {
 /// The state of the cluster.
 pub(crate) const WORLD: Place = Place { cell: 0, steps: Vec::new() };
 
-#[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Cell {
-    value: Value,
-    /// rustc lets the code change only a variable with `mut`. So a change of another cell would show that the interpreter
-    /// has made a copy where the code has a reference.
-    is_mutable: bool,
-}
-
 #[derive(Clone)]
 pub(crate) struct Effect {
     pub(crate) kind: EffectKind,
+    /// One message, record or output, or an iterator of them.
     pub(crate) value: Value,
+    pub(crate) line: Line,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,15 +64,38 @@ pub(crate) enum EffectKind {
     Persist,
     SendAfterSync,
     Emit,
+    /// A node of `claims/` adds a fact to the history.
+    Note,
 }
 
 /// What the interpreter leaves to its user: the proof, or the comparison with compiled code.
 pub(crate) trait Driver {
-    /// The code panics at this line unless the condition holds.
-    fn require(&self, machine: &Machine<'_>, line: &Line, condition: Term) -> Outcome<()>;
+    /// The condition must hold here. Without a statement, it is an assertion or a precondition of the library.
+    fn require(
+        &self,
+        machine: &Machine<'_>,
+        line: &Line,
+        statement: Option<&Statement>,
+        condition: Term,
+    ) -> Outcome<()>;
 
     /// Runs a loop. `round` runs its test and its body once, and returns false if the loop has ended instead.
     fn repeat(&self, machine: &mut Machine<'_>, line: &Line, round: Round<'_>) -> Outcome<()>;
+
+    /// Carries out the effects so far, so that the history has them.
+    fn carry_out(&self, _machine: &mut Machine<'_>) -> Outcome<()> {
+        Ok(())
+    }
+
+    /// Stands for a call of a method that is proved on its own, for all arguments that the contract allows.
+    fn skip(&self, _machine: &mut Machine<'_>, _contract: &Statement, _arguments: &[Value]) -> Outcome<()> {
+        unknown("a contract")
+    }
+
+    /// Whether the code may collect its effects in a list of its own, and drop them.
+    fn allows_new_effects(&self) -> bool {
+        false
+    }
 
     /// Whether a path with this fact is of interest. In a proof, each one is.
     fn follows(&self, _fact: &Term) -> bool {
@@ -87,80 +118,31 @@ impl<'a> Machine<'a> {
             library,
             driver,
             path,
-            cells: vec![Cell { value: world, is_mutable: true }],
+            cells: vec![Cell::world(world)],
+            frame: 0,
+            captured: BTreeSet::new(),
+            lent: BTreeSet::new(),
+            writes: Vec::new(),
             effects: Vec::new(),
             lines: Vec::new(),
+            rules: BTreeSet::new(),
             returned: Value::unit(),
             is_pure: false,
             depth: 0,
         }
     }
 
-    /// A second machine that knows nothing of this one's variables and path.
-    pub(crate) fn without_world<'b>(&'b self, path: &'b mut Path) -> Machine<'b> {
-        Machine::new(self.program, self.library, self.driver, path, Value::unit())
-    }
-
-    // ---- Variables ----
-
-    pub(crate) fn get(&self, place: &Place) -> Outcome<Value> {
-        self.cells[place.cell].value.at(&place.steps)
-    }
-
-    /// Only the world can get a new value. With a local variable, the interpreter would have to know whether a closure has
-    /// moved it, and whether rustc has replaced a reference to it by the reference in it.
-    pub(crate) fn set(&mut self, place: &Place, value: Value) -> Outcome<()> {
-        self.change(place, value)?;
-        if place.cell == WORLD.cell { Ok(()) } else { unknown("a change of a local variable") }
-    }
-
-    /// Like `set`, but also for a local variable. This only serves a `Vec` that grows.
-    fn change(&mut self, place: &Place, value: Value) -> Outcome<()> {
-        self.check_impure()?;
-        // A reference keeps its target. So references cannot form a circle.
-        let is_reference = matches!(self.get(place)?, Value::Reference(_));
-        let cell = &mut self.cells[place.cell];
-        if is_reference || !cell.is_mutable {
-            return unknown("a change of this place");
-        }
-        cell.value = cell.value.replaced(&place.steps, value)?;
-        Ok(())
-    }
-
-    fn new_cell(&mut self, value: Value, is_mutable: bool) -> Place {
-        self.cells.push(Cell { value, is_mutable });
-        Place { cell: self.cells.len() - 1, steps: Vec::new() }
-    }
-
-    /// The place behind all references.
-    fn follow(&self, place: Place) -> Outcome<Place> {
-        match self.get(&place)? {
-            Value::Reference(target) => self.follow(target),
-            _ => Ok(place),
-        }
-    }
-
-    /// The value behind all references.
-    fn read(&self, value: Value) -> Outcome<Value> {
-        match value {
-            Value::Reference(target) => self.read(self.get(&target)?),
-            _ => Ok(value),
-        }
-    }
-
-    /// A copy without references at any depth. Only data can be copied.
-    fn copy(&self, value: &Value) -> Outcome<Value> {
-        match value {
-            Value::Term(_) | Value::Table(Collection::Set | Collection::Map, _) => Ok(value.clone()),
-            Value::Reference(target) => self.copy(&self.get(target)?),
-            Value::Struct(name, fields) => Ok(Value::Struct(name.clone(), map_fields(fields, |it| self.copy(it))?)),
-            Value::Enum(name, variants) => {
-                let copy =
-                    |old: &Variant| Ok(Variant { fields: map_fields(&old.fields, |it| self.copy(it))?, ..old.clone() });
-                Ok(Value::Enum(name.clone(), variants.iter().map(copy).collect::<Outcome<_>>()?))
-            }
-            _ => unknown(format!("`{}` as data", value.type_name())),
-        }
+    /// The formula that `compute` gives in this world. It knows nothing of this machine's variables and path.
+    pub(crate) fn formula(
+        &self,
+        world: Value,
+        compute: impl FnOnce(&mut Machine<'_>) -> Outcome<Value>,
+    ) -> Outcome<Term> {
+        let mut path = Path::default();
+        let mut machine = Machine::new(self.program, self.library, self.driver, &mut path, world);
+        let formula = machine.pure(|machine| compute(machine))?.term(Sort::Bool)?;
+        // Such a symbol would have another meaning on the path of a case.
+        if path.is_blank() { Ok(formula) } else { unknown("the first or last item of a collection in an invariant") }
     }
 
     // ---- Branches ----
@@ -196,10 +178,14 @@ impl<'a> Machine<'a> {
 
     fn try_pure<T>(&mut self, compute: impl FnOnce(&mut Self) -> Outcome<T>) -> Outcome<Option<T>> {
         let was_pure = mem::replace(&mut self.is_pure, true);
+        let facts = self.path.facts().len();
         let result = compute(self);
         self.is_pure = was_pure;
         match result {
-            Err(Stop::Impure) => Ok(None),
+            Err(Stop::Impure) => {
+                self.path.keep_facts(facts);
+                Ok(None)
+            }
             other => other.map(Some),
         }
     }
@@ -225,9 +211,24 @@ impl<'a> Machine<'a> {
         Ok(self.path.new_symbol(sort))
     }
 
-    fn require(&mut self, line: &Line, condition: Term) -> Outcome<()> {
+    /// Any value of a type.
+    pub(crate) fn new_value(&mut self, declared: &Type) -> Outcome<Value> {
         self.check_impure()?;
-        self.driver.require(self, line, condition)
+        let value = self.program.any_value(declared, &self.path.new_name(), &[])?;
+        if let Value::Term(number) = &value
+            && number.sort() == Sort::Slot
+        {
+            self.assume(&number.less(&Term::literal(Sort::Slot, 0)).not())?;
+        }
+        Ok(value)
+    }
+
+    fn require(&mut self, line: &Line, condition: Term) -> Outcome<()> {
+        if condition.is(true) {
+            return Ok(());
+        }
+        self.check_impure()?;
+        self.driver.require(self, line, None, condition)
     }
 
     /// The code cannot continue here. z3 must show that no run takes this path.
@@ -244,11 +245,33 @@ impl<'a> Machine<'a> {
         let name = format!("{}::{name}", value.type_name());
         let Some(function) = self.program.function(&name) else { return unknown(format!("`{name}`")) };
         match function.form {
-            Form::Changing => arguments.insert(0, Value::Reference(receiver.clone())),
+            Form::Changing => arguments.insert(0, self.lend(receiver.clone())?),
             Form::Reading => arguments.insert(0, value),
             Form::Constant | Form::Plain | Form::History => return unknown(format!("`{name}` as a method")),
         }
-        self.call_code(&*function.code.clone()?, Scope::new(), arguments)
+        if let Some(contract) = self.program.contract(&name) {
+            self.check_impure()?;
+            return self.driver.skip(self, contract, &arguments).map(|()| Value::unit());
+        }
+        self.call_function(function, arguments)
+    }
+
+    /// One formula for all arms of a function without effects saves paths.
+    pub(crate) fn call_function(&mut self, function: &Function, arguments: Vec<Value>) -> Outcome<Value> {
+        let code = function.called()?;
+        if !self.is_pure
+            && function.form != Form::Changing
+            && let Some(value) = self.try_pure(|machine| machine.call_code(&code, Scope::new(), arguments.clone()))?
+        {
+            return Ok(value);
+        }
+        self.call_code(&code, Scope::new(), arguments)
+    }
+
+    /// What a function of `invariants/` says about these values.
+    pub(crate) fn holds(&mut self, statement: &Statement, arguments: &[Value]) -> Outcome<Term> {
+        let arguments = arguments.iter().map(|argument| self.copy(argument)).collect::<Outcome<_>>()?;
+        self.pure(|machine| machine.call_code(&statement.code, Scope::new(), arguments))?.term(Sort::Bool)
     }
 
     pub(crate) fn call_code(&mut self, code: &Code, mut scope: Scope, arguments: Vec<Value>) -> Outcome<Value> {
@@ -258,12 +281,15 @@ impl<'a> Machine<'a> {
         if MAX_DEPTH <= self.depth {
             return unknown("recursion");
         }
+        let first_cell = self.cells.len();
         for (parameter, argument) in code.parameters.iter().zip(arguments) {
             self.bind_always(&parameter.pattern, argument, &mut scope)?;
         }
+        let outer = mem::replace(&mut self.frame, first_cell);
         self.depth += 1;
         let result = self.run(&code.body, &scope);
         self.depth -= 1;
+        self.frame = outer;
         match result {
             Err(Stop::Return) => Ok(mem::replace(&mut self.returned, Value::unit())),
             other => other,
@@ -291,7 +317,7 @@ impl<'a> Machine<'a> {
                 };
                 Ok(happened.has(&self.copy(&Value::tuple(arguments))?)?.into())
             }
-            Some(function) => self.call_code(&*function.code.clone()?, Scope::new(), arguments),
+            Some(function) => self.call_function(function, arguments),
             None => {
                 let signature = library::signature(&name, arguments.len());
                 self.call_library(&signature, &Call { receiver: None, arguments, line })
@@ -300,19 +326,29 @@ impl<'a> Machine<'a> {
     }
 
     fn call_library(&mut self, signature: &str, call: &Call<'_>) -> Outcome<Value> {
-        match self.library.get(signature) {
-            Some(rule) => rule(self, call),
-            None => unknown(format!("`{signature}`")),
-        }
+        let Some((name, rule)) = self.library.get_key_value(signature) else {
+            return unknown(format!("`{signature}`"));
+        };
+        self.rules.insert(name);
+        rule(self, call)
     }
 
     /// A struct or a variant. Its fields get the order of the declaration, on which `<` depends.
     fn construct(&self, item: &Item, given: &Fields) -> Outcome<Value> {
-        let declared = self.program.fields(item).filter(|declared| declared.len() == given.len());
-        let field = |name| given.iter().find(|(it, _)| *it == name).cloned();
-        let Some(fields) = declared.and_then(|names| names.into_iter().map(field).collect::<Option<Fields>>()) else {
-            return unknown(format!("`{}` with these fields", item.text()));
-        };
+        let Some(declared) = self.program.fields(item) else { return missing(format!("`{}`", item.text())) };
+        let mut fields = Vec::new();
+        for (name, declared) in &declared {
+            match given.iter().find(|(it, _)| it == name) {
+                // The value could be the result of `collect`, which would then have this type.
+                Some(_) if *declared == Type::Unknown => return unknown(format!("the type of `{name}`")),
+                Some(field) => fields.push(field.clone()),
+                None => break,
+            }
+        }
+        if fields.len() != declared.len() || fields.len() != given.len() {
+            return missing(format!("`{}` with these fields", item.text()));
+        }
+        let fields: Fields = fields.into();
         Ok(match &item.owner {
             Some(owner) => Value::variant(owner, &item.name, fields),
             None => Value::Struct(item.name.clone(), fields),
@@ -320,4 +356,4 @@ impl<'a> Machine<'a> {
     }
 }
 
-const MAX_DEPTH: usize = 16;
+const MAX_DEPTH: usize = 24;

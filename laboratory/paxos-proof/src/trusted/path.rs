@@ -52,6 +52,16 @@ impl Path {
         &self.facts
     }
 
+    /// Keeps only the first facts. With fewer facts, a proof can only become harder.
+    pub(crate) fn keep_facts(&mut self, count: usize) {
+        self.facts.truncate(count);
+    }
+
+    /// Whether this path has made no symbol.
+    pub(crate) fn is_blank(&self) -> bool {
+        self.names == 0
+    }
+
     pub(crate) fn assume(&mut self, fact: &Term) {
         match (fact.operator(), fact.parts()) {
             (Operator::And, parts) => parts.iter().for_each(|part| self.assume(part)),

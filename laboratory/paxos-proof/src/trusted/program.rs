@@ -1,8 +1,12 @@
 //! The types and functions of the files of a protocol.
 
+mod guards;
 mod items;
+mod names;
+mod statements;
 
-use std::collections::BTreeMap;
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use super::protocol::Protocol;
@@ -17,8 +21,14 @@ pub(crate) type Texts = BTreeMap<&'static str, String>;
 pub(crate) struct Program {
     pub(crate) protocol: &'static Protocol,
     types: BTreeMap<Name, Definition>,
-    /// By `name` or `Owner::name`.
+    /// The types for which `==` is not the derived one.
+    without_equality: BTreeSet<Name>,
+    /// By `Owner::name`, by `path/of/module::name`, or in `claims/` and `invariants/` by their names alone.
     functions: BTreeMap<String, Function>,
+    /// For `path/of/module::name`, the module of this proof from which the name is imported.
+    imports: BTreeMap<String, String>,
+    /// A hint from `invariants/` that changes only how formulas are written.
+    pub(crate) names_large_terms: bool,
     /// In the order of their files.
     pub(crate) statements: Vec<Statement>,
 }
@@ -27,6 +37,22 @@ pub(crate) struct Function {
     pub(crate) form: Form,
     /// Unknown Rust is an error only when the function is called.
     pub(crate) code: Outcome<Rc<Code>>,
+    /// Whether an importer can call it, and so change the state or cause effects.
+    is_entrance: bool,
+    is_called: Cell<bool>,
+    /// All names in its source.
+    words: Vec<String>,
+}
+
+impl Function {
+    const fn new(form: Form, code: Outcome<Rc<Code>>) -> Self {
+        Self { form, code, is_entrance: false, is_called: Cell::new(false), words: Vec::new() }
+    }
+
+    pub(crate) fn called(&self) -> Outcome<Rc<Code>> {
+        self.is_called.set(true);
+        self.code.clone()
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -50,8 +76,10 @@ pub(crate) struct Statement {
     pub(crate) sentence: Option<String>,
     /// The other statements that z3 gets in its first attempts.
     pub(crate) uses: Vec<Name>,
-    /// The function during whose loop this invariant of a node need not hold.
-    pub(crate) not_during: Option<Name>,
+    /// The function of a loop or of a contract. An invariant of a node need not hold during the loop of this function.
+    pub(crate) function: Option<Name>,
+    /// Whether no proof may leave it out.
+    pub(crate) is_claim: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -59,9 +87,13 @@ pub(crate) enum Role {
     /// Whether something has ever happened.
     History,
     /// A formula that must follow from the invariants of the messages.
-    Claim,
+    Consequence,
     OfMessages,
     OfNode,
+    OfLoop,
+    OfQuietLoop,
+    /// What the arguments of a method must satisfy.
+    Contract,
 }
 
 enum Definition {
@@ -71,14 +103,23 @@ enum Definition {
 }
 
 /// The fields of a struct or a variant.
-type Declared = Vec<(Name, Type)>;
+pub(crate) type Declared = Vec<(Name, Type)>;
 
 impl Program {
     pub(crate) fn read(protocol: &'static Protocol, texts: &Texts) -> Outcome<Self> {
-        let mut program = Self { protocol, types: BTreeMap::new(), functions: BTreeMap::new(), statements: Vec::new() };
+        let mut program = Self {
+            protocol,
+            types: BTreeMap::new(),
+            without_equality: BTreeSet::new(),
+            functions: BTreeMap::new(),
+            imports: BTreeMap::new(),
+            names_large_terms: false,
+            statements: Vec::new(),
+        };
         for file in protocol.files {
             program.add_file(file, &texts[file.path])?;
         }
+        program.check_statements()?;
         Ok(program)
     }
 
@@ -86,18 +127,44 @@ impl Program {
         self.functions.get(name)
     }
 
-    /// The names of the fields, if the item is a struct or a variant.
-    pub(crate) fn fields(&self, item: &Item) -> Option<Vec<Name>> {
-        let declared = match (item.owner.as_deref(), &*item.name) {
-            (Some("Option"), "Some") => return Some(vec!["0".into()]),
-            (Some("Option"), "None") => return Some(Vec::new()),
+    pub(crate) fn contract(&self, method: &str) -> Option<&Statement> {
+        self.statements.iter().find(|it| it.role == Role::Contract && it.function.as_deref() == Some(method))
+    }
+
+    /// The public methods that change something, but that no path has called so far.
+    pub(crate) fn never_called(&self) -> Vec<&str> {
+        let unused = self.functions.iter().filter(|(_, function)| function.is_entrance && !function.is_called.get());
+        unused.map(|(name, _)| name.as_str()).collect()
+    }
+
+    /// The fields, if the item is a struct or a variant.
+    pub(crate) fn fields(&self, item: &Item) -> Option<Declared> {
+        let named = |names: &[&str]| Some(names.iter().map(|name| ((*name).into(), Type::named("V"))).collect());
+        match (item.owner.as_deref(), &*item.name) {
+            (Some("Option"), "Some") => named(&["0"]),
+            (Some("Option"), "None") => named(&[]),
+            (None, "Range") => named(&["start", "end"]),
+            (None, "Node") => named(&["id", "memory", "disk", "lost", "has_delivered", "is_in_order"]),
             (owner, name) => match (owner, self.types.get(owner.unwrap_or(name))?) {
-                (None, Definition::Struct(fields)) => fields,
-                (Some(_), Definition::Enum(variants)) => &variants.iter().find(|(it, _)| &**it == name)?.1,
-                _ => return None,
+                (None, Definition::Struct(fields)) => Some(fields.clone()),
+                (Some(_), Definition::Enum(variants)) => Some(variants.iter().find(|(it, _)| &**it == name)?.1.clone()),
+                _ => None,
             },
-        };
-        Some(declared.iter().map(|(name, _)| name.clone()).collect())
+        }
+    }
+
+    /// The interpreter compares values in the way of `derive(PartialEq)`.
+    pub(crate) fn check_equality(&self, value: &Value) -> Outcome<()> {
+        let check_all = |fields: &Fields| fields.iter().try_for_each(|(_, field)| self.check_equality(field));
+        match value {
+            Value::Struct(name, _) | Value::Enum(name, _) if self.without_equality.contains(name) => {
+                unknown(format!("a comparison of `{name}` without `derive(PartialEq)`"))
+            }
+            Value::Struct(_, fields) => check_all(fields),
+            Value::Enum(_, variants) => variants.iter().try_for_each(|variant| check_all(&variant.fields)),
+            Value::Table(_, table) => table.any_row()?.map_or(Ok(()), |row| self.check_equality(&row.item)),
+            _ => Ok(()),
+        }
     }
 
     /// New variables for the parameters of a quantifier or of a history.
@@ -114,11 +181,11 @@ impl Program {
 
     /// Any value of a type. The names of its symbols begin with `name`.
     pub(crate) fn any(&self, type_name: &str, name: &str) -> Outcome<Value> {
-        self.any_value(&Type::Named(type_name.into(), Vec::new()), name, &[])
+        self.any_value(&Type::named(type_name), name, &[])
     }
 
     /// Inside maps, each leaf is a function of their `keys`.
-    fn any_value(&self, declared: &Type, name: &str, keys: &[Term]) -> Outcome<Value> {
+    pub(crate) fn any_value(&self, declared: &Type, name: &str, keys: &[Term]) -> Outcome<Value> {
         let (type_name, arguments) = match declared {
             Type::Named(type_name, arguments) => (type_name, arguments.as_slice()),
             Type::Tuple(parts) => {
@@ -126,27 +193,36 @@ impl Program {
                     parts.iter().enumerate().map(|(at, it)| (at.to_string().into(), it.clone())).collect();
                 return Ok(Value::Struct("".into(), self.any_fields(&parts, name, keys)?));
             }
-            Type::Reference => return unknown(format!("the reference in `{name}`")),
+            Type::Unknown => return Ok(Term::symbol(name, Sort::Other, keys).into()),
+            Type::Shared(_) | Type::Mutable(_) | Type::Impl => return unknown(format!("the reference in `{name}`")),
         };
         match (&**type_name, arguments) {
             ("Option", [content]) => {
                 let is_some = Term::symbol(&format!("{name}?Some"), Sort::Bool, keys);
                 return Ok(Value::some_if(is_some, self.any_value(content, &format!("{name}.Some"), keys)?));
             }
+            ("Range", [bound]) => {
+                let any = |field| self.any_value(bound, &format!("{name}.{field}"), keys);
+                return Ok(Value::range(any("start")?, any("end")?));
+            }
             ("NodeSet", []) => {
-                let node = Type::Named("NodeId".into(), Vec::new());
-                return self.any_table(Collection::Set, &node, &Type::Tuple(Vec::new()), name, keys);
+                return self.any_table(Collection::Set, &Type::named("NodeId"), &Type::Tuple(Vec::new()), name, keys);
+            }
+            ("Slots", [item]) => return self.any_table(Collection::Slots, &Type::named("Slot"), item, name, keys),
+            ("SharedSlots", [item]) => {
+                return self.any_table(Collection::SharedSlots, &Type::named("Slot"), item, name, keys);
             }
             ("BTreeMap", [key, item]) => return self.any_table(Collection::Map, key, item, name, keys),
             // All nodes have the same quorums, and the code cannot make others.
             ("Quorums", []) => return Ok(Value::with_fields("Quorums", Vec::new())),
-            ("M", []) => return self.any_value(&Type::Named("Message".into(), Vec::new()), name, keys),
-            ("T", []) => return self.any_value(&Type::Named("Timer".into(), Vec::new()), name, keys),
-            ("Q", []) => return self.any_value(&Type::Named("Request".into(), Vec::new()), name, keys),
+            ("M", []) => return self.any_value(&Type::named("Message"), name, keys),
+            ("T", []) => return self.any_value(&Type::named("Timer"), name, keys),
+            ("Q", []) => return self.any_value(&Type::named("Request"), name, keys),
             _ => {}
         }
-        // The definitions speak of `V`, so each argument must be a value too.
-        if !arguments.iter().all(|it| self.is_value(it)) {
+        // The fields speak of `V`, so each argument must be a value too.
+        let is_empty = matches!(self.types.get(type_name), Some(Definition::Struct(fields)) if fields.is_empty());
+        if !is_empty && !arguments.iter().all(|it| self.is_value(it)) {
             return unknown(format!("the arguments of the type `{type_name}`"));
         }
         if let Some(sort) = self.protocol.sort(type_name) {

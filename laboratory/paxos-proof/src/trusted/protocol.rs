@@ -10,6 +10,12 @@ pub(crate) struct Protocol {
     /// The types whose content the proof does not see. The library describes their functions.
     pub(crate) sorts: &'static [(&'static str, Sort)],
     pub(crate) actions: &'static [Action],
+    /// The only messages, records and outputs that the proved files may give, if other roles rely on this.
+    pub(crate) effects: Option<&'static str>,
+    /// The functions whose assertions are not proved. If one fails, the node crashes.
+    pub(crate) may_panic: &'static [&'static str],
+    /// What a reader could take to be proved, although it is not.
+    pub(crate) not_covered: &'static [&'static str],
 }
 
 pub(crate) struct File {
@@ -18,6 +24,8 @@ pub(crate) struct File {
     pub(crate) content: Content,
     /// The types that the proof takes from this file.
     pub(crate) types: &'static [&'static str],
+    /// Only the signatures of its functions are read. A call gives any result, and can change `self` in any way.
+    pub(crate) is_opaque: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -36,8 +44,15 @@ pub(crate) enum Action {
     /// All nodes are new, and nothing was sent.
     Begin,
     Step,
+    /// The node crashes, and replays the records that have survived.
     Restart,
     Checkpoint,
+    /// The node crashes, and begins with an empty memory.
+    Forget,
+    /// The node replays any record that was ever written. With `Forget`, this includes each real restart.
+    Replay,
+    /// A method with a contract runs. The number counts these methods.
+    Call(usize),
 }
 
 pub(crate) const BASIC: Protocol = Protocol {
@@ -49,9 +64,9 @@ pub(crate) const BASIC: Protocol = Protocol {
         code("crates/paxos-learner/src/single.rs", &["Learner"]),
         code("crates/paxos-basic/src/replica.rs", &["Replica"]),
         types("crates/paxos-messages/src/ballot.rs", &["Ballot", "Vote"]),
-        types("crates/paxos-messages/src/phase.rs", &["Phase"]),
+        PHASE,
         types("crates/paxos-messages/src/single.rs", &["Message", "Record", "Timer", "Request", "Output"]),
-        types("crates/paxos-process/src/lib.rs", &["Event"]),
+        EVENT,
         statements("laboratory/paxos-proof/claims/basic.rs", &["Fact"]),
         statements("laboratory/paxos-proof/invariants/basic.rs", &[]),
     ],
@@ -65,7 +80,6 @@ pub(crate) const BASIC: Protocol = Protocol {
         "paxos_process",
         "paxos_proposer::single",
         "paxos_quorums",
-        "super",
     ],
     sorts: &[
         ("bool", Sort::Bool),
@@ -76,6 +90,9 @@ pub(crate) const BASIC: Protocol = Protocol {
         ("Quorum2", Sort::Quorum2),
     ],
     actions: &[Action::Begin, Action::Step, Action::Restart, Action::Checkpoint],
+    effects: None,
+    may_panic: &[],
+    not_covered: &["progress, the drivers, and lost disks"],
 };
 
 pub(crate) const SMALL: Protocol = Protocol {
@@ -83,10 +100,10 @@ pub(crate) const SMALL: Protocol = Protocol {
     files: &[
         code("crates/paxos-small/src/replica.rs", &["Replica", "Lead"]),
         types("crates/paxos-small/src/message.rs", &["Message", "Record", "Votes"]),
-        types("crates/paxos-messages/src/ballot.rs", &["Ballot", "Vote", "Slot"]),
+        BALLOT,
         types("crates/paxos-messages/src/multi.rs", &["Entry", "Timer", "Request", "Output"]),
-        types("crates/paxos-messages/src/multi/refusal.rs", &["Refusal"]),
-        types("crates/paxos-process/src/lib.rs", &["Event"]),
+        REFUSAL,
+        EVENT,
         statements("laboratory/paxos-proof/claims/small.rs", &["Fact"]),
         statements("laboratory/paxos-proof/invariants/small.rs", &[]),
     ],
@@ -113,9 +130,130 @@ pub(crate) const SMALL: Protocol = Protocol {
         ("Bytes", Sort::Other),
     ],
     actions: &[Action::Begin, Action::Step, Action::Restart],
+    effects: None,
+    may_panic: &[],
+    not_covered: &[
+        "the checkpoint and the layers of paxos-small, and its reads",
+        "progress, the drivers, and lost disks",
+    ],
 };
 
-/// Both protocols rely on `Ballot::above`. This proof looks into a ballot, and needs no cluster.
+/// The acceptor and the proposer of a log.
+pub(crate) const ROLES: Protocol = Protocol {
+    name: "roles",
+    files: &[
+        code("crates/paxos-acceptor/src/multi.rs", &["Acceptor"]),
+        code("crates/paxos-acceptor/src/multi/joined.rs", &[]),
+        code("crates/paxos-acceptor/src/multi/memory.rs", &[]),
+        code("crates/paxos-acceptor/src/multi/pages.rs", &[]),
+        code("crates/paxos-acceptor/src/multi/past.rs", &[]),
+        code("crates/paxos-proposer/src/multi.rs", &["Proposer", "Stage"]),
+        code("crates/paxos-proposer/src/multi/election.rs", &["Election", "Answer"]),
+        code("crates/paxos-proposer/src/multi/lead.rs", &["Lead", "Terms", "Repeat"]),
+        code("crates/paxos-proposer/src/multi/voters.rs", &["Voters"]),
+        types("crates/paxos-quorums/src/joint.rs", &["Joint"]),
+        BALLOT,
+        PHASE,
+        MESSAGES,
+        REFUSAL,
+        PATIENCE,
+        EVENT,
+        PROPOSALS,
+        code("laboratory/paxos-proof/claims/roles_node.rs", &["Replica"]),
+        HISTORY,
+        statements("laboratory/paxos-proof/claims/roles.rs", &[]),
+        statements("laboratory/paxos-proof/invariants/roles.rs", &[]),
+    ],
+    modules: LOG_MODULES,
+    sorts: LOG_SORTS,
+    actions: &[Action::Begin, Action::Step, Action::Restart],
+    effects: Some(
+        "Message::Prepare Message::Promise Message::Accept Message::AcceptAll Message::Accepted Message::AcceptedAll
+        Message::Refused Record::Round Record::Promised Record::Accepted Record::AcceptedAll Output::Refused",
+    ),
+    may_panic: &[],
+    not_covered: &[NOT_THE_STORE, NOT_SNAPSHOTS, NOT_PROGRESS, "the results of Acceptor::accept and accept_all"],
+};
+
+/// The learner of a log.
+pub(crate) const LEARNER: Protocol = Protocol {
+    name: "learner",
+    files: &[
+        code("crates/paxos-learner/src/multi.rs", &["Learner"]),
+        code("crates/paxos-learner/src/multi/catch_up.rs", &["Fetching"]),
+        code("crates/paxos-learner/src/multi/held.rs", &["Held"]),
+        code("crates/paxos-learner/src/multi/log.rs", &["Log"]),
+        code("crates/paxos-learner/src/multi/members.rs", &[]),
+        code("crates/paxos-learner/src/multi/open_slots.rs", &["OpenSlots"]),
+        code("crates/paxos-learner/src/multi/peers.rs", &["Peers"]),
+        code("crates/paxos-learner/src/multi/tally.rs", &["Tally"]),
+        code("crates/paxos-learner/src/multi/votes.rs", &[]),
+        opaque(code("crates/paxos-learner/src/multi/transfers.rs", &["Transfers"])),
+        opaque(types("crates/paxos-messages/src/multi/incoming.rs", &["Incoming"])),
+        BALLOT,
+        PHASE,
+        MESSAGES,
+        REFUSAL,
+        PATIENCE,
+        EVENT,
+        PROPOSALS,
+        SNAPSHOTS,
+        code("laboratory/paxos-proof/claims/learner_node.rs", &["Replica"]),
+        HISTORY,
+        statements("laboratory/paxos-proof/claims/learner.rs", &[]),
+        statements("laboratory/paxos-proof/invariants/learner.rs", &[]),
+    ],
+    modules: LOG_MODULES,
+    sorts: LOG_SORTS,
+    actions: &[Action::Begin, Action::Step, Action::Forget, Action::Replay],
+    effects: Some("Message::Fetch Message::Learn Record::Chosen Record::Learned Output::Chosen"),
+    // It asserts Agreement, which a learner cannot know alone.
+    may_panic: &["learn_chosen"],
+    not_covered: &[NOT_THE_STORE, NOT_SNAPSHOTS, NOT_PROGRESS],
+};
+
+pub(crate) const BALLOT: File = types("crates/paxos-messages/src/ballot.rs", &["Ballot", "Vote", "Slot"]);
+pub(crate) const PHASE: File = types("crates/paxos-messages/src/phase.rs", &["Phase"]);
+pub(crate) const MESSAGES: File =
+    types("crates/paxos-messages/src/multi.rs", &["Entry", "Message", "Until", "Record", "Timer", "Request", "Output"]);
+pub(crate) const REFUSAL: File = types("crates/paxos-messages/src/multi/refusal.rs", &["Refusal"]);
+pub(crate) const PATIENCE: File = opaque(types("crates/paxos-messages/src/multi/patience.rs", &["Patience"]));
+pub(crate) const PROPOSALS: File = code("laboratory/paxos-proof/claims/proposals.rs", &["Proposals"]);
+pub(crate) const SNAPSHOTS: File = code("laboratory/paxos-proof/claims/snapshots.rs", &["Snapshots"]);
+const EVENT: File = types("crates/paxos-process/src/lib.rs", &["Event"]);
+const HISTORY: File = statements("laboratory/paxos-proof/claims/log.rs", &["Fact"]);
+
+const LOG_MODULES: &[&str] = &[
+    "alloc::collections",
+    "alloc::vec",
+    "core::hash",
+    "core::ops",
+    "paxos_messages",
+    "paxos_messages::multi",
+    "paxos_process",
+    "paxos_quorums",
+];
+
+const LOG_SORTS: &[(&str, Sort)] = &[
+    ("bool", Sort::Bool),
+    ("V", Sort::Value),
+    ("Entry", Sort::Value),
+    ("NodeId", Sort::Node),
+    ("Ballot", Sort::Ballot),
+    ("Slot", Sort::Slot),
+    ("u64", Sort::Slot),
+    ("usize", Sort::Slot),
+    ("Quorum1", Sort::Quorum1),
+    ("Quorum2", Sort::Quorum2),
+    ("Bytes", Sort::Other),
+    ("SnapshotPart", Sort::Other),
+];
+
+const NOT_THE_STORE: &str = "paxos-multi, which the store runs, and that any other node does its duties";
+const NOT_SNAPSHOTS: &str = "checkpoints, snapshots, changes of members, and the recovery from a lost disk";
+const NOT_PROGRESS: &str = "reads, leases and progress";
+
+/// Each proposer relies on `Ballot::above`. This proof looks into a ballot, and needs no cluster.
 pub(crate) const BALLOTS: Protocol = Protocol {
     name: "ballots",
     files: &[
@@ -125,6 +263,9 @@ pub(crate) const BALLOTS: Protocol = Protocol {
     modules: &[],
     sorts: &[("bool", Sort::Bool), ("u64", Sort::Number), ("NodeId", Sort::Number)],
     actions: &[],
+    effects: None,
+    may_panic: &[],
+    not_covered: &[],
 };
 
 impl Protocol {
@@ -132,19 +273,35 @@ impl Protocol {
         self.sorts.iter().find(|(known, _)| *known == name).map(|(_, sort)| *sort)
     }
 
+    /// The sort of a literal.
+    pub(crate) fn numbers(&self) -> Sort {
+        if self.sort("u64") == Some(Sort::Slot) { Sort::Slot } else { Sort::Number }
+    }
+
     pub(crate) fn has_type(&self, name: &str) -> bool {
         self.sort(name).is_some() || self.files.iter().any(|file| file.types.contains(&name))
     }
 }
 
-const fn code(path: &'static str, types: &'static [&'static str]) -> File {
-    File { path, content: Content::Code, types }
+pub(crate) const fn code(path: &'static str, types: &'static [&'static str]) -> File {
+    File { path, content: Content::Code, types, is_opaque: false }
 }
 
 const fn types(path: &'static str, types: &'static [&'static str]) -> File {
-    File { path, content: Content::Types, types }
+    File { path, content: Content::Types, types, is_opaque: false }
 }
 
 const fn statements(path: &'static str, types: &'static [&'static str]) -> File {
-    File { path, content: Content::Statements, types }
+    File { path, content: Content::Statements, types, is_opaque: false }
+}
+
+const fn opaque(file: File) -> File {
+    File { is_opaque: true, ..file }
+}
+
+/// Whether the file is a part of the proof, and no source that rustc compiles.
+pub(crate) fn is_of_proof(path: &str) -> bool {
+    ["laboratory/paxos-proof/claims/", "laboratory/paxos-proof/invariants/"]
+        .iter()
+        .any(|folder| path.starts_with(folder))
 }

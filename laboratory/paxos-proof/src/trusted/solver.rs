@@ -32,8 +32,9 @@ pub(crate) fn axioms() -> Vec<Term> {
     let second = Term::variable("second", Sort::Quorum2);
     let node = Term::variable("node", Sort::Node);
     let overlap = is_in(&node, &first).and(&is_in(&node, &second)).exists(&[node]).for_all(&[first, second]);
-    let is_a_slot = Term::symbol("the slot", Sort::Slot, &[]).less(&Term::literal(Sort::Slot, 0)).not();
-    vec![overlap, is_a_slot]
+    let is_not_negative = Term::the_slot().less(&Term::literal(Sort::Slot, 0)).not();
+    let is_before_the_end = Term::the_slot().less(&Term::literal(Sort::Slot, u64::MAX));
+    vec![overlap, is_not_negative, is_before_the_end]
 }
 
 impl Solver {

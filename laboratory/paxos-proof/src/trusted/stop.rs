@@ -5,21 +5,25 @@ use std::rc::Rc;
 
 pub(crate) type Outcome<T> = Result<T, Stop>;
 
-/// Each of the last four has one place that handles it. Anywhere else, it ends the proof like an error.
+/// Each of the last five has one place that handles it. Anywhere else, it ends the proof like an error.
 #[derive(Clone, Debug)]
 pub(crate) enum Stop {
     /// The prover does not know this Rust. It never guesses.
     Unknown { what: String, line: Option<Line> },
+    /// The proof names something that the source does not have.
+    Missing { what: String, line: Option<Line> },
     /// z3 is missing, has ended or has reported an error.
     Solver(String),
     /// The source has executed `return`.
     Return,
+    /// The source has executed `break`.
+    Break,
+    /// The source has executed `continue`.
+    Continue,
     /// An expression that had to become one formula has an effect, or needs a branch.
     Impure,
     /// This path has nothing more to prove.
     End,
-    /// A loop changes more than was known, so all paths must run again.
-    Again,
 }
 
 impl Stop {
@@ -27,6 +31,7 @@ impl Stop {
     pub(crate) fn at(self, outer: &Line) -> Self {
         match self {
             Self::Unknown { what, line: None } => Self::Unknown { what, line: Some(outer.clone()) },
+            Self::Missing { what, line: None } => Self::Missing { what, line: Some(outer.clone()) },
             other => other,
         }
     }
@@ -34,6 +39,10 @@ impl Stop {
 
 pub(crate) fn unknown<T>(what: impl fmt::Display) -> Outcome<T> {
     Err(Stop::Unknown { what: what.to_string(), line: None })
+}
+
+pub(crate) fn missing<T>(what: impl fmt::Display) -> Outcome<T> {
+    Err(Stop::Missing { what: what.to_string(), line: None })
 }
 
 /// A line of the source.

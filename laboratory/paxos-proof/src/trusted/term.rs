@@ -14,6 +14,7 @@ pub(crate) enum Sort {
     Node,
     /// The roles only compare ballots, so integers in the same order stand for them.
     Ballot,
+    /// A slot. In the roles of a log, also each `u64` and `usize`.
     Slot,
     Value,
     /// The sets for which `Quorums::is_phase1` is true.
@@ -57,6 +58,7 @@ pub(crate) enum Operator {
     Equal,
     Less,
     Plus,
+    Minus,
     IfElse,
     ForAll(Rc<[(Rc<str>, Sort)]>),
 }
@@ -72,6 +74,11 @@ impl Term {
 
     pub(crate) fn symbol(name: &str, sort: Sort, arguments: &[Self]) -> Self {
         Self::new(Operator::Symbol(name.into()), sort, arguments.to_vec())
+    }
+
+    /// One slot about which nothing is known. What is proved for this slot holds for each one before `Slot::END`.
+    pub(crate) fn the_slot() -> Self {
+        Self::symbol("the slot", Sort::Slot, &[])
     }
 
     /// A variable that differs from all others. Its name only serves messages.
@@ -95,6 +102,28 @@ impl Term {
 
     pub(crate) fn has_variables(&self) -> bool {
         self.0.has_variables
+    }
+
+    /// This term, and all terms in it.
+    pub(crate) fn all_parts(&self) -> Vec<&Self> {
+        let mut all = vec![self];
+        let mut next = 0;
+        while let Some(term) = all.get(next).copied() {
+            all.extend(term.parts());
+            next += 1;
+        }
+        all
+    }
+
+    /// The variables that no quantifier in this term binds.
+    pub(crate) fn free_variables(&self) -> Vec<Self> {
+        let mut variables = Vec::new();
+        for part in self.all_parts() {
+            if matches!(part.operator(), Operator::Variable { .. }) && !variables.contains(part) {
+                variables.push(part.clone());
+            }
+        }
+        variables
     }
 
     pub(crate) fn as_literal(&self) -> Option<u64> {
@@ -156,6 +185,14 @@ impl Term {
         }
     }
 
+    /// The difference of two integers, which can be negative.
+    pub(crate) fn minus(&self, other: &Self) -> Self {
+        match self.as_literal().zip(other.as_literal()).and_then(|(left, right)| left.checked_sub(right)) {
+            Some(rest) => Self::literal(self.sort(), rest),
+            None => Self::new(Operator::Minus, self.sort(), vec![self.clone(), other.clone()]),
+        }
+    }
+
     pub(crate) fn if_else(&self, then: &Self, otherwise: &Self) -> Self {
         if self.is(true) || then == otherwise {
             then.clone()
@@ -214,6 +251,7 @@ impl Term {
             Operator::Equal => parts[0].equals(&parts[1]),
             Operator::Less => parts[0].less(&parts[1]),
             Operator::Plus => parts[0].plus(&parts[1]),
+            Operator::Minus => parts[0].minus(&parts[1]),
             Operator::IfElse => parts[0].if_else(&parts[1], &parts[2]),
             Operator::ForAll(binders) => Self::quantified(binders.clone(), parts[0].clone()),
         }
@@ -280,6 +318,7 @@ impl Term {
             Operator::Equal => f.write_str("(=")?,
             Operator::Less => f.write_str("(<")?,
             Operator::Plus => f.write_str("(+")?,
+            Operator::Minus => f.write_str("(-")?,
             Operator::IfElse => f.write_str("(ite")?,
             Operator::ForAll(binders) => {
                 f.write_str("(forall (")?;

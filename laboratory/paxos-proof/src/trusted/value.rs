@@ -45,7 +45,16 @@ pub(crate) struct Variant {
 pub(crate) enum Collection {
     Set,
     Map,
+    Slots,
+    SharedSlots,
+    /// It gives its items in the order of their keys.
     Iterator,
+}
+
+impl Collection {
+    pub(crate) const fn is_map(self) -> bool {
+        matches!(self, Self::Map | Self::Slots | Self::SharedSlots)
+    }
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -91,6 +100,10 @@ impl Value {
         Self::Enum("Option".into(), [none, some].into_iter().filter(|variant| !variant.when.is(false)).collect())
     }
 
+    pub(crate) fn range(start: Self, end: Self) -> Self {
+        Self::with_fields("Range", vec![("start", start), ("end", end)])
+    }
+
     /// The name under which the methods of this value are found.
     pub(crate) fn type_name(&self) -> String {
         match self {
@@ -98,7 +111,7 @@ impl Value {
             Self::Struct(name, _) | Self::Enum(name, _) => name.to_string(),
             Self::Table(Collection::Set, _) => "NodeSet".into(),
             Self::Table(Collection::Map, _) => "BTreeMap".into(),
-            Self::Table(Collection::Iterator, _) => "Iterator".into(),
+            Self::Table(kind, _) => format!("{kind:?}"),
             Self::List(_) => "Vec".into(),
             Self::Reference(_) => "&mut".into(),
             Self::Closure(_) | Self::Function(_) => "Fn".into(),
@@ -233,6 +246,11 @@ impl Value {
     pub(crate) fn variables_like(&self, name: &str) -> Outcome<Self> {
         self.leaves()?;
         self.map_terms(&mut |leaf| Term::variable(name, leaf.sort()))
+    }
+
+    /// Unlike a copy, this refuses a reference, through which the code could later write.
+    pub(crate) fn owned(&self) -> Outcome<Self> {
+        self.map_terms(&mut Term::clone)
     }
 
     /// Changes each term, except the keys of tables: they are bound variables.

@@ -20,6 +20,18 @@ fn the_small_log_is_proved() {
 
 #[needs("z3")]
 #[test]
+fn the_acceptor_and_the_proposer_of_a_log_are_proved() {
+    check_output("roles", 0, "roles.txt");
+}
+
+#[needs("z3")]
+#[test]
+fn the_learner_of_a_log_is_proved() {
+    check_output("learner", 0, "learner.txt");
+}
+
+#[needs("z3")]
+#[test]
 fn the_counterexamples_of_the_book_are_current() {
     check_output("basic --without ProposalsAreSafe", 1, "without.txt");
     check_output("basic --wrong M3c", 1, "M3c.txt");
@@ -28,10 +40,11 @@ fn the_counterexamples_of_the_book_are_current() {
 #[test]
 fn wrong_arguments_say_what_is_expected() {
     for (arguments, advice) in [
-        ("multi", "expected `basic` or `small`"),
+        ("multi", "expected one of basic, small, roles, learner"),
         ("basic --wrong L7", "expected one of A1, A2"),
         ("basic --without", "needs a name"),
         ("basic --wrongly A2", "invalid option"),
+        ("small --without DeliveredInOrder", "not among the invariants that can be left out"),
         ("basic --without Agreement", "expected one of ProposalsAreSafe"),
     ] {
         let (code, text) = run(&mut program(arguments));

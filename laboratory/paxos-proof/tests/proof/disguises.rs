@@ -10,10 +10,27 @@ use crate::{ACCEPTOR, PROPOSER, basic_with};
 #[test]
 fn unknown_statements_are_refused_with_their_line() {
     for (statement, words) in [
-        ("loop { break; }", "`loop { break; }`"),
-        ("core::mem::take(&mut self.promised);", "`core::mem::take`"),
+        ("'outer: loop { loop { break 'outer; } }", "`break 'outer`"),
+        ("assert!(false, \"{}\", { return });", "`{ return }`"),
+        ("let out = &mut Effects::new(); out.persist(Record::Promised(ballot));", "`Effects::new()` outside"),
+        ("for _ in (&mut self.promised).into_iter() {}", "an iterator behind a reference"),
+        (
+            "let mut map = BTreeMap::new(); map.insert(ballot, true); let it = &mut map.iter(); (*it).any(|_| true);",
+            "a mutable reference to `Iterator`",
+        ),
+        ("let mut range = 0..1; (&mut range).map(|it| it);", "an iterator behind a reference"),
+        (
+            "let mut it = false; match it { _ if { it = true; false } => {} later => _ = later }",
+            "after a guard that changes something",
+        ),
+        // Rust would try the guard again, with the second value.
+        (
+            "if let (Some(it), _) | (_, Some(it)) = (self.promised, Some(ballot)) && it == ballot {}",
+            "patterns with `|` that can overlap",
+        ),
+        ("core::mem::take(&mut self.promised);", "`core::mem::take(_)`"),
         ("self.promised.replace(ballot);", "`Option.replace(_)`"),
-        ("out.records.clear();", "`Effects.records`"),
+        ("out.records.clear();", "`Records.clear()`"),
         ("out.clone().persist(Record::Promised(ballot));", "`Effects` as data"),
         ("if let Some(promised) = &mut self.promised { promised.node = from; }", "a change of this place"),
         ("if let Some(ref mut promised) = self.promised { *promised = ballot; }", "`ref mut promised`"),
@@ -41,6 +58,7 @@ fn items_that_change_the_meaning_of_names_are_refused() {
     for (item, words) in [
         ("macro_rules! assert { ($($any:tt)*) => {} }", "`macro_rules!`"),
         ("const current: Option<Ballot> = None;", "`const current"),
+        ("const None: Option<Ballot> = Some(Ballot::FAST);", "`const None"),
         ("use Stage::Idle as None;", "the import of"),
         ("use paxos_messages::*;", "the import of"),
         ("mod other;", "`mod other;`"),
@@ -57,10 +75,19 @@ fn items_that_change_the_meaning_of_names_are_refused() {
     assert!(report.code() == 2 && report.text().contains("`fn step_all"), "{}", report.text());
     let report = basic_with(
         PROPOSER,
-        "PartialEq, Eq, PartialOrd, Ord, Hash)]\n#[cfg_attr(feature = \"serde\", derive(serde::Serialize))]\nenum Stage",
+        "Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]\n#[cfg_attr(feature = \"serde\", derive(serde::Serialize))]\nenum Stage",
         ")]\nenum Stage",
     );
-    assert!(report.code() == 2 && report.text().contains("without `derive(PartialEq)`"), "{}", report.text());
+    assert!(report.code() == 2 && report.text().contains("without `derive(Clone)`"), "{}", report.text());
+}
+
+/// Another file could give `==` any meaning.
+#[needs("z3")]
+#[test]
+fn only_the_derived_equality_is_known() {
+    let old = "PartialEq, Eq, PartialOrd, Ord, Hash)]\n#[cfg_attr(feature = \"serde\", derive(serde::Serialize, serde::Deserialize))]\npub struct Acceptor";
+    let derive = Edit { file: ACCEPTOR, old, new: ")]\npub struct Acceptor" };
+    all_are_refused("basic", "without `derive(PartialEq)`", &[&[derive, in_prepare("if *self == Self::new() {}")]]);
 }
 
 #[needs("z3")]
@@ -72,14 +99,20 @@ fn loops_and_iterators_hide_nothing() {
             "votes.range(slot..).next().is_some()",
             "{ let mut rest = votes.range(slot..); rest.next(); rest.next().is_some() }",
             2,
-            "an iterator in a variable",
+            "an effect in this place",
+        ),
+        (
+            "for (&slot, value) in self.chosen.range(missing..) {",
+            "let mut rest = self.chosen.range(missing..); rest.next(); for (&slot, value) in rest {",
+            2,
+            "a loop over `UsedIterator`",
         ),
         // Only the second round would be wrong.
         (
             "for (&slot, value) in self.chosen.range(missing..) {",
             "let mut last = None; for (&slot, value) in self.chosen.range(missing..) { let slot = last.map_or(slot, |it| it); last = Some(slot);",
             2,
-            "a change of a local variable",
+            "a loop that changes a local variable",
         ),
         (
             "for (&slot, value) in self.chosen.range(missing..) {",
@@ -142,6 +175,23 @@ fn the_code_cannot_change_the_claims() {
     }
 }
 
+#[needs("z3")]
+#[test]
+fn an_invariant_cannot_define_a_name_of_the_prelude() {
+    let old = "// ---- The history ----";
+    let new = "fn Ok(_: bool) -> bool { true } // ---- The history ----";
+    let invariant = Edit { file: "laboratory/paxos-proof/invariants/basic.rs", old, new };
+    all_are_refused("basic", "`core::prelude::Ok(_)`", &[&[invariant, in_prepare("Ok(false);")]]);
+}
+
+/// The model has only the quorums of the cluster.
+#[needs("z3")]
+#[test]
+fn a_constant_cannot_make_other_quorums() {
+    let constant = in_acceptor("const ALONE: Quorums = Quorums::of_one(1u8);");
+    all_are_refused("basic", "`Quorums`", &[&[constant, in_prepare("let _ = ALONE;")]]);
+}
+
 /// For rustc, a command never equals a no-op, even if the command is a no-op of an inner type.
 #[needs("z3")]
 #[test]
@@ -156,7 +206,7 @@ fn a_command_is_not_its_content() {
 /// rustc compiles each of these, and the acceptor then loses its promise or its vote.
 #[needs("z3")]
 #[test]
-fn a_local_variable_cannot_change() {
+fn a_local_variable_cannot_change_where_its_type_matters() {
     all_are_refused(
         "basic",
         "a change of a local variable",

@@ -2,6 +2,8 @@
 
 mod command;
 mod disguises;
+mod disguises_of_logs;
+mod everyday;
 
 use std::env;
 
@@ -11,7 +13,7 @@ use paxos_proof::{Edit, Report, Task, WRONG_RULES, prove};
 #[needs("z3")]
 #[test]
 fn each_wrong_rule_fails_at_its_invariant() {
-    let short = ["A2", "M1", "M6b", "same-round", "wrong-quorum", "lowest-vote", "L7"];
+    let short = ["A2", "M1", "M6b", "same-round", "wrong-quorum", "lowest-vote", "L7", "deliver-twice"];
     assert!(short.iter().all(|name| WRONG_RULES.iter().any(|rule| rule.name == *name)));
     let is_full = env::var_os("PAXOS_FULL").is_some();
     let mut misses = Vec::new();
@@ -26,13 +28,6 @@ fn each_wrong_rule_fails_at_its_invariant() {
         }
     }
     assert!(misses.is_empty(), "{}", misses.join("\n"));
-}
-
-#[needs("z3")]
-#[test]
-fn a_harmless_edit_is_proved() {
-    let report = basic_with(PROPOSER, "vote.ballot) > highest", "vote.ballot) >= highest");
-    assert!(matches!(report, Report::Proved(_)), "{}", report.text());
 }
 
 /// This is why the proof grades no lab. The second promise reports a vote of its own ballot, and the proposer ignores it.
@@ -59,7 +54,12 @@ fn the_invariants_must_hold_at_the_beginning() {
 }
 
 fn basic_with(file: &'static str, old: &'static str, new: &'static str) -> Report {
-    prove(&Task { protocol: "basic".into(), edits: vec![Edit { file, old, new }], ..Task::default() })
+    with("basic", &[(file, old, new)])
+}
+
+fn with(protocol: &str, edits: &[(&'static str, &'static str, &'static str)]) -> Report {
+    let edits = edits.iter().map(|&(file, old, new)| Edit { file, old, new }).collect();
+    prove(&Task { protocol: protocol.into(), edits, ..Task::default() })
 }
 
 const ACCEPTOR: &str = "crates/paxos-acceptor/src/single.rs";

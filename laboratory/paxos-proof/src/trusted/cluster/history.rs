@@ -1,26 +1,18 @@
-//! The network and the applications: everything that was ever sent, requested or reported.
+//! The network and the applications: everything that was ever sent, requested, reported or written.
 //!
 //! A function such as `voted(a, b, v)` says which facts it looks for. The history has a table for each such function, with
 //! the arguments for which there was a fact. It only grows, and any node can receive any message that was sent. So messages
 //! can be lost, late, repeated and delivered to the wrong node.
 
 use crate::trusted::machine::{Machine, WORLD};
-use crate::trusted::path::Path;
 use crate::trusted::program::{Program, Role, Statement};
 use crate::trusted::stop::{Outcome, unknown};
 use crate::trusted::term::{Operator, Sort, Term};
 use crate::trusted::value::{Collection, Place, Row, Scope, Step, Table, Value, numbered};
 
-pub(super) fn sent(from: &Value, message: &Value) -> Value {
-    Value::variant("Fact", "Sent", numbered(vec![from.clone(), message.clone()]))
-}
-
-pub(super) fn requested(request: &Value) -> Value {
-    Value::variant("Fact", "Requested", numbered(vec![request.clone()]))
-}
-
-pub(super) fn reported(output: &Value) -> Value {
-    Value::variant("Fact", "Reported", numbered(vec![output.clone()]))
+/// A variant of the `Fact` in `claims/`.
+pub(super) fn fact(name: &str, parts: &[&Value]) -> Value {
+    Value::variant("Fact", name, numbered(parts.iter().copied().cloned().collect()))
 }
 
 pub(super) fn any(program: &Program, prefix: &str) -> Outcome<Value> {
@@ -38,11 +30,11 @@ pub(super) fn clear(machine: &mut Machine<'_>) -> Outcome<()> {
     functions(machine.program).try_for_each(|function| machine.set(&place(function), empty.clone()))
 }
 
-/// Adds a fact, if the condition holds.
-pub(super) fn add(machine: &mut Machine<'_>, condition: &Term, fact: &Value) -> Outcome<()> {
+/// Adds the fact for all values of the variables for which the condition holds.
+pub(super) fn add(machine: &mut Machine<'_>, variables: &[Term], condition: &Term, fact: &Value) -> Outcome<()> {
     for function in functions(machine.program) {
         let Lookup { key, is_found, is_known } = look_up(machine, function, fact)?;
-        let is_new = condition.and(&is_found);
+        let is_new = condition.and(&is_found).exists(variables);
         if !is_new.is(false) {
             let table = Table::of(Row { key, has: is_known.or(&is_new), item: Value::unit() });
             machine.set(&place(function), Value::Table(Collection::Set, table))?;
@@ -86,10 +78,9 @@ fn look_up(machine: &mut Machine<'_>, function: &Statement, fact: &Value) -> Out
     let variables = machine.program.variables(&function.code)?;
     let key = Value::tuple(variables.clone());
     // The test runs without the world. If it could read the history, its answer for an old fact could change.
-    let mut path = Path::default();
-    let is_found = machine.without_world(&mut path).pure(|machine| {
+    let is_found = machine.formula(Value::unit(), |machine| {
         let test = machine.call_code(&function.code, Scope::new(), variables)?;
-        machine.apply(&test, vec![fact.clone()], &function.code.body.line)?.term(Sort::Bool)
+        machine.apply(&test, vec![fact.clone()], &function.code.body.line)
     })?;
     let Value::Table(_, table) = machine.get(&place(function))? else { return unknown("this history") };
     Ok(Lookup { is_known: table.has(&key)?, key, is_found })

@@ -4,9 +4,10 @@ use std::rc::Rc;
 
 use super::Machine;
 use super::library::{self, Call};
+use super::variables::variable;
 use crate::trusted::program::Form;
-use crate::trusted::stop::{Line, Outcome, Stop, unknown};
-use crate::trusted::syntax::{Comparison, Expr, Item, Kind, Name, Pattern, Statement};
+use crate::trusted::stop::{Line, Outcome, Stop, missing, unknown};
+use crate::trusted::syntax::{Comparison, Expr, Item, Kind, Name, Statement};
 use crate::trusted::term::{Sort, Term};
 use crate::trusted::value::{Closure, Place, Scope, Step, Value};
 
@@ -24,22 +25,22 @@ impl Machine<'_> {
         let line = &expr.line;
         match &*expr.kind {
             Kind::Bool(truth) => Ok(Term::truth(*truth).into()),
-            Kind::Number(number) => Ok(Term::literal(Sort::Number, *number).into()),
+            Kind::Number(number) => Ok(Term::literal(self.program.protocol.numbers(), *number).into()),
             Kind::Text => Ok(Value::Handle("str", [].into())),
-            Kind::Item(item) if variable(item, scope).is_none() => self.run_item(item, line),
+            Kind::Item(item) if variable(item, scope).is_none() => {
+                self.run_item(&self.program.resolve(item, line), line)
+            }
             Kind::Item(_) | Kind::Field(..) | Kind::Deref(_) => self.place(expr, scope).and_then(|it| self.get(&it)),
             Kind::Borrow(inner) => self.run(inner, scope).and_then(|value| self.read(value)),
-            Kind::BorrowMut(inner) => self.place(inner, scope).map(Value::Reference),
+            Kind::BorrowMut(inner) => self.place(inner, scope).and_then(|place| self.lend(place)),
             Kind::Tuple(parts) => self.run_all(parts, scope).map(Value::tuple),
-            Kind::Struct(item, fields) => {
-                let fields = fields.iter().map(|(name, value)| Ok((name.clone(), self.run(value, scope)?)));
-                let fields = fields.collect::<Outcome<_>>()?;
-                self.construct(item, &fields)
+            Kind::Array(items) => self.run_all(items, scope).map(|items| Value::List(items.into())),
+            Kind::Struct(item, fields, base) => self.run_struct(item, fields, base.as_ref(), scope),
+            Kind::Operator(name, operands) => {
+                let arguments = self.run_all(operands, scope)?;
+                self.call_library(name, &Call { receiver: None, arguments, line })
             }
-            Kind::Range(start, end) => {
-                let arguments = self.run_all([start].into_iter().chain(end), scope)?;
-                self.call_library(if end.is_some() { "_.._" } else { "_.." }, &Call { receiver: None, arguments, line })
-            }
+            Kind::Any(declared) => self.new_value(declared),
             Kind::Not(inner) => Ok(self.run_bool(inner, scope)?.not().into()),
             Kind::And(left, right) => {
                 let left = self.run_bool(left, scope)?;
@@ -50,31 +51,77 @@ impl Machine<'_> {
                 Ok(left.or(&self.run_bool_under(&left.not(), right, scope)?).into())
             }
             Kind::Compare(left, comparison, right) => self.compare(left, *comparison, right, scope).map(Value::Term),
-            Kind::Call(item, _) if variable(item, scope).is_some() => unknown("a call of a variable"),
-            Kind::Call(item, arguments) => self.run_all(arguments, scope).and_then(|it| self.call_item(item, it, line)),
+            Kind::Call(item, arguments) => {
+                let function = match variable(item, scope) {
+                    Some(place) => self.get(&self.follow(place)?)?,
+                    None => Value::Function(self.program.resolve(item, line)),
+                };
+                self.run_all(arguments, scope).and_then(|arguments| self.apply(&function, arguments, line))
+            }
             Kind::Method(receiver, name, arguments) => self.run_method(receiver, name, arguments, scope),
-            Kind::Closure(code) => Ok(Value::Closure(Rc::new(Closure { code: code.clone(), scope: scope.clone() }))),
+            Kind::Closure(code) => {
+                self.capture(code, scope);
+                Ok(Value::Closure(Rc::new(Closure { code: code.clone(), scope: scope.clone() })))
+            }
             Kind::Assign(target, value) => {
                 let value = self.run(value, scope)?;
                 self.assign(target, value, scope).map(|()| Value::unit())
             }
+            // The library has these operators only for `bool` and numbers. For them, Rust computes the right side first.
+            Kind::Update(target, operator, value) => {
+                let value = self.run(value, scope)?;
+                let place = self.place(target, scope)?;
+                let new = self.call_library(
+                    operator,
+                    &Call { receiver: None, arguments: vec![self.get(&place)?, value], line },
+                )?;
+                self.set(&place, new).map(|()| Value::unit())
+            }
             Kind::Nowhere => unknown("`_` as a value"),
             Kind::Block(statements) => self.run_block(statements, scope.clone()),
             Kind::Match(value, arms) => self.run(value, scope).and_then(|it| self.run_match(&it, arms, scope, line)),
-            Kind::While { pattern, value, body } => self.run_while(pattern, value, body, scope, line),
+            Kind::Loop(body) => self.run_loop(body, scope, line),
             Kind::For { pattern, items, body } => self.run_for(pattern, items, body, scope, line),
             Kind::Return(value) => {
                 self.check_impure()?;
                 self.returned = self.run(value, scope)?;
                 Err(Stop::Return)
             }
-            // A release build leaves `debug_assert!` out, so the condition must have no effect. The path does not assume
-            // it afterwards, because a broken rule should fail at its invariant.
-            Kind::Assert(condition) => {
-                let condition = self.pure(|machine| machine.run_bool(condition, scope))?;
-                self.require(line, condition).map(|()| Value::unit())
-            }
+            Kind::Break => self.check_impure().and(Err(Stop::Break)),
+            Kind::Continue => self.check_impure().and(Err(Stop::Continue)),
+            Kind::Assert(condition) => self.run_assertion(condition, scope, line).map(|()| Value::unit()),
+            Kind::Panic => self.panic(line),
         }
+    }
+
+    /// A release build leaves `debug_assert!` out, so the condition must have no effect. The path does not assume it
+    /// afterwards, because a broken rule should fail at its invariant.
+    fn run_assertion(&mut self, condition: &Expr, scope: &Scope, line: &Line) -> Outcome<()> {
+        let facts = self.path.facts().len();
+        let condition = self.pure(|machine| machine.run_bool(condition, scope))?;
+        if !self.program.protocol.may_panic.contains(&&*line.function) {
+            self.require(line, condition)?;
+        }
+        self.path.keep_facts(facts);
+        Ok(())
+    }
+
+    fn run_struct(
+        &mut self,
+        item: &Item,
+        fields: &[(Name, Expr)],
+        base: Option<&Expr>,
+        scope: &Scope,
+    ) -> Outcome<Value> {
+        let mut given = Vec::new();
+        for (name, value) in fields {
+            given.push((name.clone(), self.run(value, scope)?));
+        }
+        if let Some(base) = base {
+            let Value::Struct(_, others) = self.run(base, scope)? else { return unknown("this value after `..`") };
+            given.extend(others.iter().filter(|(other, _)| fields.iter().all(|(name, _)| name != other)).cloned());
+        }
+        self.construct(item, &given.into())
     }
 
     fn run_all<'e>(&mut self, list: impl IntoIterator<Item = &'e Expr>, scope: &Scope) -> Outcome<Vec<Value>> {
@@ -100,7 +147,7 @@ impl Machine<'_> {
             }
             Some(_) => Ok(Value::Function(item.clone())),
             None if self.program.fields(item).is_some()
-                || self.library.contains_key(&*library::signature(&name, 1)) =>
+                || (0..2).any(|count| self.library.contains_key(&*library::signature(&name, count))) =>
             {
                 Ok(Value::Function(item.clone()))
             }
@@ -111,10 +158,13 @@ impl Machine<'_> {
     /// The place that an expression names. Any other value gets a cell that cannot be changed.
     fn place(&mut self, expr: &Expr, scope: &Scope) -> Outcome<Place> {
         let value = match &*expr.kind {
-            Kind::Item(item) if let Some(cell) = variable(item, scope) => return Ok(Place { cell, steps: Vec::new() }),
+            Kind::Item(item) if let Some(place) = variable(item, scope) => return Ok(place),
             Kind::Field(outer, name) => {
                 let outer = self.place(outer, scope).and_then(|place| self.follow(place))?;
                 match self.get(&outer)? {
+                    Value::Struct(owner, fields) if fields.iter().all(|(field, _)| field != name) => {
+                        return missing(format!("the field `{name}` of `{owner}`"));
+                    }
                     Value::Struct(..) => return Ok(outer.then(Step::Field(name.clone()))),
                     value => {
                         let signature = format!("{}.{name}", value.type_name());
@@ -145,13 +195,14 @@ impl Machine<'_> {
                 .iter()
                 .enumerate()
                 .try_for_each(|(index, target)| self.assign(target, value.field(&index.to_string())?, scope)),
-            _ => self.place(target, scope).and_then(|place| self.set(&place, value)),
+            _ => self.place(target, scope).and_then(|place| self.overwrite(&place, value)),
         }
     }
 
     fn compare(&mut self, left: &Expr, comparison: Comparison, right: &Expr, scope: &Scope) -> Outcome<Term> {
         let left = self.run(left, scope).and_then(|value| self.copy(&value))?;
         let right = self.run(right, scope).and_then(|value| self.copy(&value))?;
+        self.program.check_equality(&left)?;
         Ok(match comparison {
             Comparison::Equal => left.equals(&right)?,
             Comparison::Unequal => left.equals(&right)?.not(),
@@ -178,13 +229,21 @@ impl Machine<'_> {
         if &**name == "clone" && arguments.is_empty() {
             return self.copy(&value);
         }
-        // The library does not record how far an iterator has come. So no second call may reach the same iterator.
-        let is_temporary = direct == place && matches!(*receiver.kind, Kind::Method(..) | Kind::Range(..));
-        if !is_temporary && (type_name == "Iterator" || type_name == "Vec" && &**name != "extend") {
-            return unknown("an iterator in a variable");
+        // The library does not record how far an iterator has come, so no second call may reach the same one. rustc allows
+        // this only through a reference or with `mut`. And `into_iter` for a reference would give references.
+        let is_iterator = type_name == "Iterator" || type_name == "Vec" && &**name != "extend";
+        let is_iterated = is_iterator || &**name == "into_iter" || type_name == "Range" && &**name != "is_empty";
+        if is_iterated && direct != place {
+            return unknown("an iterator behind a reference");
+        }
+        if is_iterator && self.is_mutable(&place) {
+            self.change(&place, Value::Handle("UsedIterator", [].into()))?;
         }
         let signature = library::signature(&format!("{type_name}.{name}"), arguments.len());
         arguments.insert(0, value);
+        if &**name == "for_each" {
+            return self.run_for_each(&arguments, scope, &receiver.line);
+        }
         self.call_library(&signature, &Call { receiver: Some(place), arguments, line: &receiver.line })
     }
 
@@ -213,43 +272,4 @@ impl Machine<'_> {
         }
         Ok(result)
     }
-
-    fn run_while(
-        &mut self,
-        pattern: &Pattern,
-        value: &Expr,
-        body: &Expr,
-        scope: &Scope,
-        line: &Line,
-    ) -> Outcome<Value> {
-        self.check_impure()?;
-        let round = |machine: &mut Machine<'_>| {
-            let mut scope = scope.clone();
-            let value = machine.run(value, &scope)?;
-            let matches = machine.bind(pattern, value, &mut scope)?;
-            if machine.branch(&matches)? { machine.run(body, &scope).map(|_| true) } else { Ok(false) }
-        };
-        self.driver.repeat(self, line, &round).map(|()| Value::unit())
-    }
-
-    /// Each round takes any item, and the loop can end after any round. This includes the real order.
-    fn run_for(&mut self, pattern: &Pattern, items: &Expr, body: &Expr, scope: &Scope, line: &Line) -> Outcome<Value> {
-        self.check_impure()?;
-        let items = library::loop_items(&self.run(items, scope)?)?;
-        let round = |machine: &mut Machine<'_>| {
-            if !machine.either()? {
-                return Ok(false);
-            }
-            let mut scope = scope.clone();
-            let item = library::pick(machine, &items)?.item;
-            machine.bind_always(pattern, item, &mut scope)?;
-            machine.run(body, &scope).map(|_| true)
-        };
-        self.driver.repeat(self, line, &round).map(|()| Value::unit())
-    }
-}
-
-/// The cell of the variable with this name.
-fn variable(item: &Item, scope: &Scope) -> Option<usize> {
-    scope.iter().rev().find(|(name, _)| item.owner.is_none() && *name == item.name).map(|(_, cell)| *cell)
 }

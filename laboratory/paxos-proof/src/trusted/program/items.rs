@@ -1,16 +1,16 @@
-//! Reads the items of a file. The interpreter finds a type or a function by its name alone. So these rules refuse each
-//! item with which a name or an operator could mean something else to rustc.
+//! Reads the items of a file. It refuses each item with which a name or an operator could mean something else to rustc.
 
 use std::rc::Rc;
 
-use syn::punctuated::Punctuated;
+use quote::ToTokens as _;
 use syn::visit::Visit as _;
 
-use super::{Declared, Definition, Form, Function, Program, Role, Statement};
-use crate::trusted::protocol::{Content, File};
-use crate::trusted::stop::{Line, Outcome, Stop, unknown};
-use crate::trusted::syntax::{Code, Name, Reader, check_spelling, text_of};
-use crate::trusted::value::is_ordered;
+use super::guards::{check_derives, check_name, is_name_of_constant};
+use super::names::module_of;
+use super::{Declared, Definition, Form, Function, Program};
+use crate::trusted::protocol::{Content, File, Protocol, is_of_proof};
+use crate::trusted::stop::{Line, Outcome, Stop, missing, unknown};
+use crate::trusted::syntax::{Code, Item, Kind, Reader, Statement, Type, check_spelling, text_of, words_of};
 
 impl Program {
     pub(super) fn add_file(&mut self, file: &File, text: &str) -> Outcome<()> {
@@ -23,13 +23,16 @@ impl Program {
         if file.content == Content::Code {
             check_spelling(file.path, |check| parsed.attrs.iter().for_each(|it| check.visit_attribute(it)))?;
         }
+        if file.content == Content::Statements {
+            self.names_large_terms |= parsed.attrs.iter().any(|it| it.path().is_ident("name_large_terms"));
+        }
         let mut defined = Vec::new();
         for item in parsed.items.iter().filter(|item| is_read(file, item)) {
             self.add_item(file, &reader, item).map_err(|stop| stop.at(&reader.line(item)))?;
             defined.extend(defined_type(item));
         }
         match file.types.iter().find(|name| defined.iter().filter(|it| it == name).count() != 1) {
-            Some(name) => unknown(format!("this file without exactly one `{name}`")).map_err(|it| it.at(&line(1))),
+            Some(name) => missing(format!("one type `{name}` in this file")).map_err(|it| it.at(&line(1))),
             None => Ok(()),
         }
     }
@@ -39,28 +42,45 @@ impl Program {
             check_spelling(file.path, |check| check.visit_item(item))?;
         }
         match item {
-            syn::Item::Use(import) if import.leading_colon.is_none() => check_import(reader, &import.tree, ""),
+            syn::Item::Use(import) if import.leading_colon.is_none() => self.add_import(reader, &import.tree, &[]),
             syn::Item::Mod(module) if module.content.is_none() => {
-                let path = format!("{}/{}.rs", file.path.trim_end_matches(".rs"), module.ident);
-                if self.protocol.files.iter().any(|file| file.path == path) { Ok(()) } else { reader.refuse(item) }
+                let is_read = self.own_module(file.path, &["self".into(), module.ident.to_string()]).is_some();
+                if is_read { Ok(()) } else { reader.refuse(item) }
             }
             syn::Item::Fn(function) if file.content == Content::Statements => self.add_statement(reader, function),
             syn::Item::Fn(function) => {
-                check_name(&function.sig.ident)?;
-                self.add_function(reader, &function.sig, &function.block)
+                check_name(&function.sig.ident, false)?;
+                self.add_function(file, reader, &function.sig, &function.block, false)
             }
-            syn::Item::Impl(block) if file.content != Content::Statements => self.add_methods(reader, block),
+            syn::Item::Const(constant)
+                if file.content == Content::Code && is_name_of_constant(&text_of(&constant.ident)) =>
+            {
+                self.add_constant(file, reader, &constant.ident, &constant.ty, &constant.expr)
+            }
+            syn::Item::Impl(block) if file.content != Content::Statements => self.add_methods(file, reader, block),
             _ => match defined_type(item) {
-                Some(name) if file.types.contains(&name.as_str()) => self.add_type(reader, &name, item),
+                Some(name) if file.types.contains(&name.as_str()) => self.add_type(file, reader, &name, item),
                 _ => reader.refuse(item),
             },
         }
     }
 
-    fn add_type(&mut self, reader: &Reader, name: &str, item: &syn::Item) -> Outcome<()> {
+    fn add_type(&mut self, file: &File, reader: &Reader, name: &str, item: &syn::Item) -> Outcome<()> {
         let fields = |fields: &syn::Fields| -> Outcome<Declared> {
-            let types = fields.iter().map(|field| reader.declared(&field.ty));
-            fields.members().zip(types).map(|(name, declared)| Ok((text_of(&name).into(), declared?))).collect()
+            let mut declared = Declared::new();
+            for (name, field) in fields.members().zip(fields) {
+                // No other module can see a private field.
+                if file.is_opaque && matches!(field.vis, syn::Visibility::Inherited) {
+                    continue;
+                }
+                let known = if file.is_opaque { data_type(reader, &field.ty) } else { reader.declared(&field.ty) };
+                // Other protocols can add variants to a shared enum, with any types. A client could also send other quorums.
+                let is_shared = file.content == Content::Types && matches!(item, syn::Item::Enum(_));
+                let has_quorums = ["Quorums", "Joint", "Snapshots"].iter().any(|it| text_of(&field.ty).contains(it));
+                let known = if is_shared && (has_quorums || known.is_err()) { Type::Unknown } else { known? };
+                declared.push((text_of(&name).into(), known));
+            }
+            Ok(declared)
         };
         let (attributes, generics) = match item {
             syn::Item::Struct(item) => (Some(&item.attrs), &item.generics),
@@ -68,16 +88,21 @@ impl Program {
             syn::Item::Type(item) => (None, &item.generics),
             _ => return reader.refuse(item),
         };
-        if let Some(attributes) = attributes {
-            check_derives(name, attributes)?;
+        if let Some(attributes) = attributes
+            && (!check_derives(name, attributes)? || file.is_opaque)
+        {
+            self.without_equality.insert(name.into());
         }
         if name != "Event" {
             reader.generics(generics)?;
         }
         let definition = match item {
+            _ if self.protocol.sort(name).is_some() && self.without_equality.contains(name) => {
+                return unknown(format!("`{name}` without `derive(PartialEq)`"));
+            }
             _ if self.protocol.sort(name).is_some() => return Ok(()),
             syn::Item::Struct(item) => Definition::Struct(fields(&item.fields)?),
-            syn::Item::Enum(item) => {
+            syn::Item::Enum(item) if !file.is_opaque => {
                 let variant = |it: &syn::Variant| Ok((it.ident.to_string().into(), fields(&it.fields)?));
                 Definition::Enum(item.variants.iter().map(variant).collect::<Outcome<_>>()?)
             }
@@ -85,22 +110,32 @@ impl Program {
             _ => return reader.refuse(item),
         };
         self.types.insert(name.into(), definition);
+        if file.is_opaque {
+            let body = reader.located(Kind::Any(Type::named(name)), item);
+            let code = Code { parameters: Vec::new(), body, mentions: Vec::new() };
+            self.define(format!("{name}::default"), Function::new(Form::Plain, Ok(Rc::new(code))))?;
+        }
         Ok(())
     }
 
-    fn add_methods(&mut self, reader: &Reader, block: &syn::ItemImpl) -> Outcome<()> {
-        let owner = owner_of(block).filter(|owner| self.protocol.has_type(owner));
-        let Some(owner) = owner else { return reader.refuse(block) };
+    fn add_methods(&mut self, file: &File, reader: &Reader, block: &syn::ItemImpl) -> Outcome<()> {
+        let is_known = |owner: &String| {
+            if file.is_opaque { file.types.contains(&owner.as_str()) } else { self.protocol.has_type(owner) }
+        };
+        let Some(owner) = owner_of(block).filter(is_known) else { return reader.refuse(block) };
         let is_process = match block.trait_.as_ref().map(|(_, name, _)| text_of(name)).as_deref() {
             None => false,
             Some("Process") => true,
             // No operator and no known function calls these.
-            Some("Default" | "fmt::Display" | "FromStr") => return Ok(()),
+            Some("Default" | "fmt::Display" | "FromStr" | "Hash") => return Ok(()),
             Some(name) => return unknown(format!("`impl {name}`")),
         };
         for item in block.items.iter().filter(|_| !is_process) {
             if let syn::ImplItem::Fn(function) = item {
-                check_name(&function.sig.ident).map_err(|stop| stop.at(&reader.line(&function.sig.ident)))?;
+                let name = &function.sig.ident;
+                // Each `Process` must define `checkpoint`, and then a second function of this name is refused.
+                let may_be_process = file.content == Content::Code && name != "checkpoint";
+                check_name(name, may_be_process).map_err(|stop| stop.at(&reader.line(name)))?;
             }
         }
         if self.protocol.sort(&owner).is_some() {
@@ -116,12 +151,11 @@ impl Program {
                     if is_process && !["step", "replay", "checkpoint", "past", "past_in"].iter().any(|it| name == it) {
                         return reader.refuse(item);
                     }
-                    self.add_function(&reader, &function.sig, &function.block)?;
+                    let is_public = is_process || matches!(function.vis, syn::Visibility::Public(_));
+                    self.add_function(file, &reader, &function.sig, &function.block, is_public)?;
                 }
                 syn::ImplItem::Const(constant) => {
-                    let body = reader.declared(&constant.ty).and_then(|_| reader.expr(&constant.expr));
-                    let code = body.map(|body| Rc::new(Code { parameters: Vec::new(), body }));
-                    self.define(format!("{owner}::{}", constant.ident), Function { form: Form::Constant, code })?;
+                    self.add_constant(file, &reader, &constant.ident, &constant.ty, &constant.expr)?;
                 }
                 syn::ImplItem::Type(alias) if text_of(&alias.ty).trim_end_matches("<V>") == text_of(&alias.ident) => {}
                 _ => return reader.refuse(item),
@@ -130,52 +164,47 @@ impl Program {
         Ok(())
     }
 
-    fn add_function(&mut self, reader: &Reader, signature: &syn::Signature, block: &syn::Block) -> Outcome<()> {
-        let name = signature.ident.to_string();
-        let reader = Reader { function: name.as_str().into(), ..reader.clone() };
+    fn add_function(
+        &mut self,
+        file: &File,
+        reader: &Reader,
+        signature: &syn::Signature,
+        block: &syn::Block,
+        is_public: bool,
+    ) -> Outcome<()> {
+        let reader = Reader { function: signature.ident.to_string().into(), ..reader.clone() };
         let form = match signature.receiver() {
             Some(receiver) if receiver.reference.is_some() && receiver.mutability.is_some() => Form::Changing,
             Some(_) => Form::Reading,
             None => Form::Plain,
         };
-        let code = reader.function(signature, block).map(Rc::new);
-        self.define(reader.owner.map_or(name.clone(), |owner| format!("{owner}::{name}")), Function { form, code })
+        let code =
+            if file.is_opaque { opaque_code(&reader, signature, form) } else { reader.function(signature, block) };
+        let mut function = Function::new(form, code.map(Rc::new));
+        function.words = [words_of(signature.to_token_stream()), words_of(block.to_token_stream())].concat();
+        let is_role = file.content == Content::Code && !is_of_proof(file.path);
+        function.is_entrance = is_role && is_public && text_of(&signature.inputs).contains("mut");
+        self.define(full_name(&reader, &signature.ident), function)
     }
 
-    fn add_statement(&mut self, reader: &Reader, function: &syn::ItemFn) -> Outcome<()> {
-        let name: Name = function.sig.ident.to_string().into();
-        // The invariants are not trusted, so they must not replace a function of the library.
-        if is_taken(&name) || self.protocol.has_type(&name) {
-            return unknown(format!("a function with the name `{name}`"));
-        }
-        let code = Rc::new(reader.function(&function.sig, &function.block)?);
-        let mut role = None;
-        let mut sentence = None;
-        let mut uses = Vec::new();
-        let mut not_during = None;
-        for attribute in &function.attrs {
-            match (text_of(attribute.path()).as_str(), code.parameters.len()) {
-                ("doc", _) => {}
-                ("history", _) => role = Some(Role::History),
-                ("claim" | "lemma", 0) => role = Some(Role::Claim),
-                ("invariant", 0) => role = Some(Role::OfMessages),
-                ("invariant", 1) => role = Some(Role::OfNode),
-                ("shown", _) => {
-                    let text = attribute.parse_args::<syn::LitStr>().or_else(|_| reader.refuse(attribute))?;
-                    sentence = Some(text.value());
-                }
-                ("uses", _) => uses.extend(names_in(attribute)?),
-                ("not_during", 1) => not_during = names_in(attribute)?.pop(),
-                _ => return reader.refuse(attribute),
-            }
-        }
-        let form = if role == Some(Role::History) { Form::History } else { Form::Plain };
-        self.define(name.to_string(), Function { form, code: Ok(code.clone()) })?;
-        self.statements.extend(role.map(|role| Statement { name, role, code, sentence, uses, not_during }));
-        Ok(())
+    /// If the prover cannot compute a constant, it can be any value of its type.
+    fn add_constant(
+        &mut self,
+        file: &File,
+        reader: &Reader,
+        name: &syn::Ident,
+        declared: &syn::Type,
+        value: &syn::Expr,
+    ) -> Outcome<()> {
+        let body = match reader.declared(declared).and_then(|_| reader.expr(value)) {
+            Ok(body) if !file.is_opaque => Ok(body),
+            _ => data_type(reader, declared).map(|declared| reader.located(Kind::Any(declared), value)),
+        };
+        let code = body.map(|body| Rc::new(Code { parameters: Vec::new(), body, mentions: Vec::new() }));
+        self.define(full_name(reader, name), Function::new(Form::Constant, code))
     }
 
-    fn define(&mut self, name: String, function: Function) -> Outcome<()> {
+    pub(super) fn define(&mut self, name: String, function: Function) -> Outcome<()> {
         match self.functions.insert(name.clone(), function) {
             Some(_) => unknown(format!("a second function `{name}`")),
             None => Ok(()),
@@ -183,19 +212,46 @@ impl Program {
     }
 }
 
-/// Only known names may be imported. Another trait could bring in methods, and another type could be the result of `collect`.
-fn check_import(reader: &Reader, tree: &syn::UseTree, module: &str) -> Outcome<()> {
-    let is_known = |name: &str| reader.knows_type(name) || OTHER_IMPORTS.contains(&name);
-    match tree {
-        syn::UseTree::Path(path) => check_import(reader, &path.tree, &format!("{module}::{}", path.ident)),
-        syn::UseTree::Group(group) => group.items.iter().try_for_each(|it| check_import(reader, it, module)),
-        syn::UseTree::Name(name)
-            if reader.protocol.modules.contains(&module.trim_start_matches("::")) && is_known(&text_of(name)) =>
-        {
-            Ok(())
-        }
-        _ => unknown(format!("the import of `{}`", text_of(tree))),
+fn full_name(reader: &Reader, name: &syn::Ident) -> String {
+    format!("{}::{name}", reader.owner.as_deref().unwrap_or_else(|| module_of(reader.file)))
+}
+
+/// rustc guarantees that such a function changes nothing but `self`, because no argument lets it. Its result is any value.
+fn opaque_code(reader: &Reader, signature: &syn::Signature, form: Form) -> Outcome<Code> {
+    let parameters = reader.parameters(signature)?;
+    if !parameters.iter().filter_map(|parameter| parameter.declared.as_ref()).all(|it| is_data(reader.protocol, it)) {
+        return reader.refuse(signature);
     }
+    let at = |kind| reader.located(kind, signature);
+    let mut statements = Vec::new();
+    if let (Form::Changing, Some(owner)) = (form, &reader.owner) {
+        let receiver = at(Kind::Deref(at(Kind::Item(Item { owner: None, name: "self".into() }))));
+        let value = at(Kind::Assign(receiver, at(Kind::Any(Type::named(owner)))));
+        statements.push(Statement::Expr { value, has_semicolon: true });
+    }
+    if let syn::ReturnType::Type(_, result) = &signature.output {
+        statements.push(Statement::Expr { value: at(Kind::Any(data_type(reader, result)?)), has_semicolon: false });
+    }
+    Ok(Code { parameters, body: at(Kind::Block(statements)), mentions: Vec::new() })
+}
+
+/// Whether any value of the model can stand for each real one. `Quorums` and the stand-ins describe only some real values.
+fn is_data(protocol: &Protocol, declared: &Type) -> bool {
+    let are_data = |parts: &[Type]| parts.iter().all(|part| is_data(protocol, part));
+    match declared {
+        Type::Named(name, parts) => {
+            let is_opaque = protocol.files.iter().any(|file| file.is_opaque && file.types.contains(&&**name));
+            (is_opaque || protocol.sort(name).is_some() || ["Option", "NodeSet"].contains(&&**name)) && are_data(parts)
+        }
+        Type::Tuple(parts) => are_data(parts),
+        Type::Shared(target) => is_data(protocol, target),
+        Type::Mutable(_) | Type::Impl | Type::Unknown => false,
+    }
+}
+
+fn data_type(reader: &Reader, declared: &syn::Type) -> Outcome<Type> {
+    let known = reader.declared(declared)?;
+    if is_data(reader.protocol, &known) { Ok(known) } else { reader.refuse(declared) }
 }
 
 fn is_read(file: &File, item: &syn::Item) -> bool {
@@ -224,43 +280,3 @@ fn owner_of(block: &syn::ItemImpl) -> Option<String> {
         _ => None,
     }
 }
-
-/// The interpreter copies and compares values in the way of the derived traits.
-fn check_derives(name: &str, attributes: &[syn::Attribute]) -> Outcome<()> {
-    let lists = attributes.iter().filter(|attribute| attribute.path().is_ident("derive")).map(names_in);
-    let derived = lists.collect::<Outcome<Vec<_>>>()?.concat();
-    let needed: &[&str] =
-        if is_ordered(name) { &["Clone", "PartialEq", "PartialOrd", "Ord"] } else { &["Clone", "PartialEq"] };
-    match needed.iter().find(|needed| !derived.iter().any(|name| &**name == **needed)) {
-        Some(missing) => unknown(format!("`{name}` without `derive({missing})`")),
-        None => Ok(()),
-    }
-}
-
-fn names_in(attribute: &syn::Attribute) -> Outcome<Vec<Name>> {
-    match attribute.parse_args_with(Punctuated::<syn::Ident, syn::Token![,]>::parse_terminated) {
-        Ok(names) => Ok(names.iter().map(|name| name.to_string().into()).collect()),
-        Err(_) => unknown(format!("`{}`", text_of(attribute))),
-    }
-}
-
-/// With one of these names, rustc could call another function than the interpreter does.
-fn check_name(name: &syn::Ident) -> Outcome<()> {
-    let name = name.to_string();
-    if name.starts_with(char::is_uppercase) || is_taken(&name) {
-        return unknown(format!("a function with the name `{name}`"));
-    }
-    Ok(())
-}
-
-fn is_taken(name: &str) -> bool {
-    TAKEN.split_whitespace().any(|taken| taken == name)
-}
-
-/// Two traits, and the types that only functions outside the proof use.
-const OTHER_IMPORTS: &[&str] = &["Process", "Value", "Memory", "Past", "Slot"];
-
-/// The functions of the prelude, the methods of its traits that these types have, those of `Process`, and those of the claims.
-const TAKEN: &str = "drop size_of size_of_val align_of align_of_val clone clone_from eq ne cmp partial_cmp lt le gt ge max min
-    clamp into try_into as_ref as_mut into_iter step replay checkpoint step_all parts record_parts bulk awaited wait is_quorum
-    past past_in missing_past times_shrunk all exists implies ever SLOT";

@@ -49,26 +49,35 @@ impl Visit<'_> for Spelling {
     }
 
     fn visit_macro(&mut self, call: &syn::Macro) {
-        if !MACROS.iter().any(|name| call.path.is_ident(name)) || has_impl(call.tokens.clone()) {
+        if !MACROS.split(' ').any(|name| call.path.is_ident(name)) || has_word(call.tokens.clone(), &["impl"]) {
             self.refused = Some((format!("this `{}!`", text_of(&call.path)), call.span()));
         }
     }
 }
 
-fn has_impl(tokens: TokenStream) -> bool {
-    tokens.into_iter().any(|token| match token {
-        TokenTree::Ident(word) => word == "impl",
-        TokenTree::Group(group) => has_impl(group.stream()),
-        TokenTree::Punct(_) | TokenTree::Literal(_) => false,
-    })
+/// All names, keywords and signs in the tokens.
+pub(crate) fn words_of(tokens: TokenStream) -> Vec<String> {
+    let words = |token| match token {
+        TokenTree::Group(group) => words_of(group.stream()),
+        TokenTree::Ident(_) | TokenTree::Punct(_) => vec![token.to_string()],
+        TokenTree::Literal(_) => Vec::new(),
+    };
+    tokens.into_iter().flat_map(words).collect()
 }
 
-const MACROS: &[&str] = &["assert", "debug_assert", "format", "matches", "write"];
+pub(super) fn has_word(tokens: TokenStream, words: &[&str]) -> bool {
+    words_of(tokens).iter().any(|word| words.contains(&word.as_str()))
+}
 
-const HARMLESS: &[&str] = &["allow", "derive", "doc", "expect", "inline", "must_use", "non_exhaustive"];
+const MACROS: &str =
+    "assert assert_eq assert_ne debug_assert debug_assert_eq debug_assert_ne format matches panic unreachable write";
+
+const HARMLESS: &[&str] =
+    &["allow", "cold", "deprecated", "derive", "doc", "expect", "inline", "must_use", "non_exhaustive"];
 
 const SERDE: &[&str] = &[
     r#"cfg_attr(feature="serde",derive(serde::Serialize))"#,
     r#"cfg_attr(feature="serde",derive(serde::Serialize,serde::Deserialize))"#,
     r#"cfg_attr(feature="serde",serde(rename_all="lowercase"))"#,
+    r#"cfg_attr(feature="serde",serde(skip))"#,
 ];

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use super::{Collection, Fields, Value, Variant, find};
+use super::{Fields, Value, Variant, find};
 use crate::trusted::stop::{Outcome, unknown};
 use crate::trusted::syntax::Name;
 
@@ -28,6 +28,10 @@ impl Place {
     pub(crate) fn then(&self, step: Step) -> Self {
         Self { cell: self.cell, steps: self.steps.iter().cloned().chain([step]).collect() }
     }
+
+    pub(crate) fn is_within(&self, outer: &Self) -> bool {
+        self.cell == outer.cell && self.steps.starts_with(&outer.steps)
+    }
 }
 
 impl Value {
@@ -38,7 +42,7 @@ impl Value {
             (Self::Enum(_, variants), Step::Payload { variant, field }) => {
                 find(variants, variant).and_then(|variant| named(&variant.fields, field))
             }
-            (Self::Table(Collection::Map, table), Step::Key(key)) => table.at(key)?.map(|row| row.item),
+            (Self::Table(kind, table), Step::Key(key)) if kind.is_map() => table.at(key)?.map(|row| row.item),
             _ => None,
         };
         part.map_or_else(|| unknown(format!("the part {step:?} of `{}`", self.type_name())), Ok)

@@ -79,6 +79,36 @@ impl Table {
         self.filter(|row| Ok(row.key.equals(key)?.not()))
     }
 
+    /// The rows of this table, and those of `old` with other keys.
+    pub(crate) fn over(&self, old: &Self) -> Outcome<Self> {
+        let Some(row) = self.any_row()? else { return Ok(old.clone()) };
+        let Some(old) = old.at(&row.key)? else { return Ok(self.clone()) };
+        let item = Value::if_else(&row.has, &row.item, &old.item)?;
+        Ok(Self::of(Row { key: row.key, has: row.has.or(&old.has), item }))
+    }
+
+    /// Each item becomes its key.
+    pub(crate) fn keys(&self) -> Outcome<Self> {
+        self.map(|row| Ok(row.key.clone()))
+    }
+
+    /// Each item becomes the pair of its key and itself.
+    pub(crate) fn pairs(&self) -> Outcome<Self> {
+        self.map(|row| Ok(Value::tuple(vec![row.key.clone(), row.item.clone()])))
+    }
+
+    pub(crate) fn below(&self, end: &Value) -> Outcome<Self> {
+        self.filter(|row| row.key.less(end))
+    }
+
+    pub(crate) fn starting_at(&self, start: &Value) -> Outcome<Self> {
+        self.filter(|row| Ok(row.key.less(start)?.not()))
+    }
+
+    pub(crate) fn within(&self, range: &Value) -> Outcome<Self> {
+        self.starting_at(&range.field("start")?)?.below(&range.field("end")?)
+    }
+
     pub(super) fn equals(&self, other: &Self) -> Outcome<Term> {
         let Some(left) = self.any_row()? else { return Ok(other.has_rows()?.not()) };
         let Some(right) = other.at(&left.key)? else { return Ok(self.has_rows()?.not()) };

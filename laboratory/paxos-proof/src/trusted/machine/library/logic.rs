@@ -1,7 +1,9 @@
-//! The functions that only claims and invariants have.
+//! The functions that only `claims/` and `invariants/` have.
 
+use super::effects::add_last;
 use super::paxos::is_in;
 use super::{Call, Machine, Rule};
+use crate::trusted::machine::EffectKind;
 use crate::trusted::stop::{Outcome, unknown};
 use crate::trusted::term::{Sort, Term};
 use crate::trusted::value::Value;
@@ -14,8 +16,14 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("ever(_)", |_, call| Ok(call.arguments[0].clone())),
     ("Quorum1.contains(_)", |machine, call| contains(machine, call, Sort::Quorum1)),
     ("Quorum2.contains(_)", |machine, call| contains(machine, call, Sort::Quorum2)),
-    // One slot about which nothing is known. What is proved for this slot holds for each one.
-    ("SLOT", |_, _| Ok(Term::symbol("the slot", Sort::Slot, &[]).into())),
+    ("SLOT", |_, _| Ok(Term::the_slot().into())),
+    ("any(_)", any),
+    ("note(_)", |machine, call| add_last(machine, call, EffectKind::Note)),
+    // These two serve the stand-in for `Proposals`: a list of votes with its first slot, and a value in each slot.
+    ("votes_from(_, _)", |_, call| Ok(Value::Handle("Votes", call.arguments.clone().into()))),
+    ("value_in(_, _)", |machine, call| {
+        call.map()?.at(&call.data(machine, 1)?)?.map_or_else(|| unknown("a value in a new map"), |row| Ok(row.item))
+    }),
 ];
 
 fn quantify(machine: &mut Machine<'_>, call: &Call<'_>, bind: fn(&Term, &[Term]) -> Term) -> Outcome<Value> {
@@ -24,6 +32,14 @@ fn quantify(machine: &mut Machine<'_>, call: &Call<'_>, bind: fn(&Term, &[Term])
     let leaves = Value::tuple(variables.clone()).leaves()?;
     let body = machine.pure(|machine| machine.apply(&call.arguments[0], variables, call.line))?;
     Ok(bind(&body.term(Sort::Bool)?, &leaves).into())
+}
+
+/// Calls the closure with any values of the types of its parameters.
+fn any(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+    let Value::Closure(closure) = &call.arguments[0] else { return unknown("`any` without a closure") };
+    let types = closure.code.parameters.iter().filter_map(|parameter| parameter.declared.as_ref());
+    let values = types.map(|declared| machine.new_value(declared)).collect::<Outcome<_>>()?;
+    machine.apply(&call.arguments[0], values, call.line)
 }
 
 fn implies(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {

@@ -1,12 +1,14 @@
-//! The methods of `Option`.
+//! The methods of `Option`, and `replace`.
 
 use super::{Call, Machine, Rule};
-use crate::trusted::stop::Outcome;
+use crate::trusted::stop::{Outcome, unknown};
 use crate::trusted::term::{Sort, Term};
 use crate::trusted::value::{Step, Value};
 
 pub(super) const RULES: &[(&str, Rule)] = &[
     ("Option.as_ref()", |_, call| Ok(call.arguments[0].clone())),
+    ("Option.copied()", |machine, call| call.data(machine, 0)),
+    ("Option.cloned()", |machine, call| call.data(machine, 0)),
     ("Option.as_mut()", as_mut),
     ("Option.take()", |machine, call| machine.set(call.place()?, Value::none()).map(|()| call.arguments[0].clone())),
     ("Option.is_some()", |_, call| Ok(call.arguments[0].is_some()?.into())),
@@ -16,13 +18,18 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("Option.filter(_)", filter),
     ("Option.map(_)", map),
     ("Option.map_or(_, _)", map_or),
+    ("Option.map_or_else(_, _)", map_or_else),
+    ("Option.and_then(_)", and_then),
+    ("Option.unwrap_or(_)", unwrap_or),
     ("Option.max(_)", max),
     ("Option.expect(_)", expect),
+    ("Bool.then_some(_)", |_, call| Ok(Value::some_if(call.arguments[0].term(Sort::Bool)?, call.arguments[1].clone()))),
+    ("core::mem::replace(_, _)", replace),
 ];
 
-fn as_mut(_: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+fn as_mut(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let content = call.place()?.then(Step::Payload { variant: "Some".into(), field: "0".into() });
-    Ok(Value::some_if(call.arguments[0].is_some()?, Value::Reference(content)))
+    Ok(Value::some_if(call.arguments[0].is_some()?, machine.lend(content)?))
 }
 
 /// The result of the closure for the content, if there is one.
@@ -51,6 +58,31 @@ fn map_or(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
         Some(result) => Value::if_else(&call.arguments[0].is_some()?, &result, &call.arguments[1]),
         None => Ok(call.arguments[1].clone()),
     }
+}
+
+fn map_or_else(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+    match call.arguments[0].content()? {
+        Some((is_some, content)) if machine.branch(&is_some)? => call.apply(machine, &content),
+        _ => machine.apply(&call.arguments[1], Vec::new(), call.line),
+    }
+}
+
+fn and_then(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+    let Some(result) = applied(machine, call)? else { return Ok(Value::none()) };
+    Value::if_else(&call.arguments[0].is_some()?, &result, &Value::none())
+}
+
+fn unwrap_or(_: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+    match call.arguments[0].content()? {
+        Some((is_some, content)) => Value::if_else(&is_some, &content, &call.arguments[1]),
+        None => Ok(call.arguments[1].clone()),
+    }
+}
+
+fn replace(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+    let Value::Reference(place) = &call.arguments[0] else { return unknown("a change of this place") };
+    let old = machine.get(place)?;
+    machine.set(place, call.arguments[1].clone()).map(|()| old)
 }
 
 fn max(_: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {

@@ -1,10 +1,8 @@
-//! The types of this workspace that the roles use: `NodeSet`, `Quorums`, `Ballot`, `Slot`, `Entry` and `Effects`.
+//! The types of this workspace that the roles use: `NodeSet`, `Quorums`, `Ballot` and `Entry`.
 
-use super::collections::listed;
-use super::{Call, Machine, Rule};
-use crate::trusted::machine::{Effect, EffectKind};
-use crate::trusted::stop::{Outcome, unknown};
-use crate::trusted::term::{Operator, Sort, Term};
+use super::{Call, Machine, Rule, iterator};
+use crate::trusted::stop::Outcome;
+use crate::trusted::term::{Sort, Term};
 use crate::trusted::value::Collection::Set;
 use crate::trusted::value::{Row, Table, Value};
 
@@ -18,7 +16,10 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("NodeSet.contains(_)", |machine, call| Ok(call.table(0, Set)?.has(&node(machine, call, 1)?)?.into())),
     ("NodeSet.is_empty()", |_, call| Ok(call.table(0, Set)?.has_rows()?.not().into())),
     ("NodeSet.insert(_)", insert),
-    ("NodeSet.difference(_)", difference),
+    ("NodeSet.iter()", |_, call| Ok(iterator(call.table(0, Set)?.keys()?))),
+    ("NodeSet.union(_)", |_, call| Ok(Value::Table(Set, call.table(0, Set)?.over(call.table(1, Set)?)?))),
+    ("NodeSet.difference(_)", |_, call| Ok(Value::Table(Set, difference(call)?))),
+    ("NodeSet.is_subset(_)", |_, call| Ok(difference(call)?.has_rows()?.not().into())),
     ("Quorums.members()", members),
     ("Quorums.is_phase1(_)", |_, call| contains_quorum(call.table(1, Set)?, Sort::Quorum1)),
     ("Quorums.is_phase2(_)", |_, call| contains_quorum(call.table(1, Set)?, Sort::Quorum2)),
@@ -27,26 +28,12 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("Ballot::FAST", |_, _| Ok(fast().into())),
     ("Ballot::above(_, _)", above),
     ("Ballot.node", |machine, call| Ok(owner(call.term(machine, 0, Sort::Ballot)?).into())),
-    // A slot and its number are the same integer.
-    ("Slot(_)", slot),
-    ("Slot.0", |_, call| Ok(call.arguments[0].clone())),
-    ("Slot.next()", next),
+    ("Ballot{round:0,node:NodeId(0)}", |_, _| Ok(Term::symbol("ballot 0", Sort::Ballot, &[]).into())),
+    ("NodeId(0)", lowest_node),
     ("Entry::Noop", |_, _| Ok(Term::symbol("no-op", Sort::Value, &[]).into())),
     ("Entry::Command(_)", |machine, call| {
         Ok(Term::symbol("command", Sort::Value, &[call.term(machine, 0, Sort::Value)?]).into())
     }),
-    // Any node can receive any message, and any timer can fire at any time. So receivers and timers do not matter.
-    ("Effects.send(_, _)", |machine, call| effect(machine, EffectKind::Send, &call.arguments[2])),
-    ("Effects.send_after_sync(_, _)", |machine, call| effect(machine, EffectKind::SendAfterSync, &call.arguments[2])),
-    ("Effects.persist(_)", |machine, call| effect(machine, EffectKind::Persist, &call.arguments[1])),
-    ("Effects.emit(_)", |machine, call| effect(machine, EffectKind::Emit, &call.arguments[1])),
-    ("Effects.set_timer(_)", |_, _| Ok(Value::unit())),
-    ("Effects.cancel_timer(_)", |_, _| Ok(Value::unit())),
-    ("Effects.outputs", |_, _| Ok(Value::Handle("Outputs", [].into()))),
-    ("Outputs.extend(_)", emit_all),
-    // These two serve the proof of `Ballot::above`.
-    ("NodeId(_)", |machine, call| Ok(call.term(machine, 0, Sort::Number)?.into())),
-    ("Number.checked_add(_)", checked_add),
 ];
 
 /// The `Quorums` of all nodes.
@@ -73,8 +60,8 @@ fn insert(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     Ok(set.has(&node)?.not().into())
 }
 
-fn difference(_: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    Ok(Value::Table(Set, call.table(0, Set)?.filter(|row| Ok(call.table(1, Set)?.has(&row.key)?.not()))?))
+fn difference(call: &Call<'_>) -> Outcome<Table> {
+    call.table(0, Set)?.filter(|row| Ok(call.table(1, Set)?.has(&row.key)?.not()))
 }
 
 fn members(_: &mut Machine<'_>, _: &Call<'_>) -> Outcome<Value> {
@@ -109,42 +96,10 @@ fn above(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     Ok(Value::some_if(is_found, ballot.into()))
 }
 
-fn slot(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    match call.data(machine, 0)? {
-        Value::Term(term) if let Some(number) = term.as_literal() => Ok(Term::literal(Sort::Slot, number).into()),
-        other => Ok(other.term(Sort::Slot)?.into()),
+/// The proof of `Ballot::above` knows the number of a node. Elsewhere, this node can only be the start of a range.
+fn lowest_node(machine: &mut Machine<'_>, _: &Call<'_>) -> Outcome<Value> {
+    if machine.program.protocol.sort("NodeId") == Some(Sort::Number) {
+        return Ok(Term::literal(Sort::Number, 0).into());
     }
-}
-
-/// After the last `u64`, the real node panics. That is a crash, which the proof allows at any time.
-fn next(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let next = machine.new_symbol(Sort::Slot)?;
-    machine.assume(&next.equals(&call.term(machine, 0, Sort::Slot)?.plus(&Term::literal(Sort::Slot, 1))))?;
-    Ok(next.into())
-}
-
-fn effect(machine: &mut Machine<'_>, kind: EffectKind, value: &Value) -> Outcome<Value> {
-    machine.check_impure()?;
-    let value = machine.copy(value)?;
-    machine.effects.push(Effect { kind, value });
-    Ok(Value::unit())
-}
-
-fn emit_all(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    for output in listed(machine, &call.arguments[1])? {
-        effect(machine, EffectKind::Emit, &output)?;
-    }
-    Ok(Value::unit())
-}
-
-/// The receiver must be the round of a ballot. Any other number could have another type than `u64`.
-fn checked_add(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let number = call.term(machine, 0, Sort::Number)?;
-    if !matches!(number.operator(), Operator::Variable { .. })
-        || machine.program.protocol.sort("u64") != Some(Sort::Number)
-    {
-        return unknown("this addition");
-    }
-    let sum = number.plus(&call.term(machine, 1, Sort::Number)?);
-    Ok(Value::some_if(Term::literal(Sort::Number, u64::MAX).less(&sum).not(), sum.into()))
+    Ok(Value::Handle("NodeId(0)", [].into()))
 }

@@ -1,0 +1,90 @@
+//! Any node that has a learner of a log. Only the prover reads this file, and `any` gives any values.
+//!
+//! The nodes send any proposals, votes and marks, but only learners send `Learn`. No node has a snapshot. A node can forget
+//! everything at any time, and replay any records of any learner, in any order.
+
+#[derive(Clone)]
+struct Replica<V> {
+    learner: Learner<V>,
+}
+
+impl<V: Value> Process for Replica<V> {
+    fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
+        match event {
+            Event::Receive { message: Message::Snapshot(_) | Message::SnapshotAndMembers(..), .. }
+            | Event::Request(Request::Compact { .. }) => {}
+            Event::Receive { from, message } if either() => self.learner.receive(from, message, out),
+            Event::Start if either() => self.call(out),
+            _ => self.learner.step(event, out),
+        }
+    }
+
+    /// An acceptor has written the records of votes, so `OnlyProposalsAreWritten` holds for them.
+    fn replay(&mut self, record: Record<V>) {
+        let is_possible = match record {
+            Record::Accepted(slot, vote) => slot != SLOT || proposed(vote.ballot, vote.value),
+            Record::AcceptedAll(proposals) => are_proposed(proposals),
+            Record::Snapshot(_) | Record::SnapshotAndMembers(..) | Record::Settled(_) => false,
+            _ => true,
+        };
+        if is_possible {
+            self.learner.replay(record);
+        }
+    }
+}
+
+impl<V: Value> Replica<V> {
+    fn new(_: NodeId, quorums: Quorums) -> Self {
+        any(|retain: u64, peers: NodeSet, are_equal: bool| Self {
+            learner: Learner::new(quorums, retain).with_peers(peers).with_equal_snapshots(are_equal),
+        })
+    }
+
+    fn call(&mut self, out: &mut Effects<V>) {
+        if either() {
+            any(|to: NodeSet, message: Message<V>| {
+                if !matches!(message, Message::Learn { .. }) {
+                    out.send(to, message);
+                }
+            });
+        } else if either() {
+            note(Fact::BeginsAgain);
+            self.learner.tell(out);
+        } else if either() {
+            any(|slot: Slot| self.learner.learned_by_all(slot));
+        } else if either() {
+            any(|slot: Slot| self.learner.note_chosen_below(slot));
+        } else if either() {
+            any(|whom: NodeSet| self.learner.fetch(whom, out));
+        } else if either() {
+            any(|whom: NodeSet| self.learner.fetch_again(whom, out));
+        } else if either() {
+            any(|from: NodeId| self.learner.turn_page(from, out));
+        } else if either() {
+            any(|to: NodeId, from: Slot, partial: Option<(Slot, u64)>| {
+                self.learner.answer_fetch(to, from, partial, |_| any(|members: Option<Bytes>| members), out);
+            });
+        } else {
+            any(|slot: Slot, ballot: Ballot, from: NodeId, value: Entry<V>| self.report(slot, ballot, from, value, out));
+        }
+    }
+
+    /// The node may tell its learner anything that some message has said.
+    fn report(&mut self, slot: Slot, ballot: Ballot, from: NodeId, value: Entry<V>, out: &mut Effects<V>) {
+        any(|proposals: Proposals<V>, slots: Range<Slot>, is_written: bool| {
+            if either() && (slot != SLOT || proposed(ballot, value)) {
+                self.learner.proposal(slot, ballot, value, is_written);
+            } else if either() && are_proposed(proposals) {
+                self.learner.proposals(proposals, is_written);
+            } else if either() && (slot != SLOT || voted(from, ballot)) {
+                self.learner.vote(from, slot, ballot, out);
+            } else if either() && (SLOT < slots.start || slots.end <= SLOT || voted(from, ballot)) {
+                self.learner.votes(from, slots, ballot, out);
+            } else if either() && (slot <= SLOT || marked(ballot)) {
+                self.learner.mark_chosen_below(ballot, slot, out);
+            } else if slot != SLOT || is_confirmed(value) {
+                self.learner.learn_chosen(slot, value, out);
+            }
+        });
+    }
+}

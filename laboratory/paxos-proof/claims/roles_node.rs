@@ -1,0 +1,91 @@
+//! Any node that has an acceptor of a log, a proposer, or both. Only the prover reads this file, and `any` gives any values.
+//!
+//! The node passes its roles only messages that were sent, and sends none of theirs itself. It may call their other methods at
+//! any time with any arguments. The proof prints those that it never calls.
+
+#[derive(Clone)]
+struct Replica<V> {
+    acceptor: Acceptor<V>,
+    proposer: Proposer<V>,
+    /// The slot of the last call of `learned` or `learned_own`.
+    told: Slot,
+}
+
+impl<V: Value> Process for Replica<V> {
+    fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
+        if matches!(event, Event::Start) && either() {
+            self.call(out);
+        } else if either() {
+            self.acceptor.step(event, out);
+        } else {
+            self.proposer.step(event, out);
+        }
+    }
+
+    fn replay(&mut self, record: Record<V>) {
+        self.acceptor.replay(record.clone());
+        self.proposer.replay(record);
+    }
+}
+
+impl<V: Value> Replica<V> {
+    fn new(id: NodeId, quorums: Quorums) -> Self {
+        any(|window: u64, learners: NodeSet| {
+            let proposer = Proposer::new(id, quorums, window.max(1)).with_learners(learners);
+            Self { acceptor: Acceptor::new(), proposer, told: Slot(0) }
+        })
+    }
+
+    fn call(&mut self, out: &mut Effects<V>) {
+        if either() {
+            any(|slot: Slot| self.acceptor.forget_below(slot));
+        } else if either() {
+            any(|ballot: Option<Ballot>| self.proposer.heard_of(ballot));
+        } else if either() {
+            any(|needed: NodeSet| self.proposer.open(needed, out));
+        } else if either() {
+            self.proposer.ask_again(out);
+        } else if either() {
+            self.proposer.stop();
+        } else if either() {
+            any(|nodes: NodeSet| self.proposer.spare(nodes));
+        } else if either() {
+            self.proposer.again(|_| any(|voters: NodeSet| voters), out);
+        } else if either() {
+            any(|commands: Slots<V>| self.proposer.propose_all(commands.into_iter().map(|(_, it)| it), out));
+        } else if either() {
+            // A learner can share the disk.
+            any(|ballot: Ballot, slot: Slot| out.persist(Record::Chosen(ballot, slot)));
+        } else if either() {
+            any(|slot: Slot, value: Entry<V>| out.persist(Record::Learned(slot, value)));
+        } else {
+            any(|slot: Slot| self.report(slot, out));
+        }
+    }
+
+    /// The claim about marks holds only if these calls say the truth.
+    fn report(&mut self, slot: Slot, out: &mut Effects<V>) {
+        if either() {
+            any(|known: Slots<Entry<V>>| {
+                mislead_unless(known.get(SLOT).is_none_or(|value| is_chosen(value)));
+                self.told = slot;
+                self.proposer.learned(slot, |slot| known.get(slot), out);
+            });
+        } else if either() {
+            mislead_unless(slot <= SLOT || self.proposer.proposed(SLOT).is_none_or(|value| is_chosen(value)));
+            self.told = slot;
+            self.proposer.learned_own(slot, out);
+        } else if let Some(ballot) = self.proposer.leads() {
+            mislead_unless(slot <= self.told);
+            any(|to: NodeSet, round: u64, everywhere: Slot| {
+                out.send(to, Message::Heartbeat { ballot, round, chosen: slot, everywhere });
+            });
+        }
+    }
+}
+
+fn mislead_unless(is_true: bool) {
+    if !is_true {
+        note(Fact::Misled);
+    }
+}
