@@ -64,6 +64,19 @@
 //! disk: [`forget_below`](multi::Acceptor::forget_below) says when it may remove them.
 //! `examples/roles_apart/README.md` in the repository leads through a log whose roles are on seven machines.
 //!
+//! # What is proved
+//!
+//! `cargo xtask prove roles` in the repository proves from this source that acceptors and proposers of a log never choose
+//! two values in one slot. This holds in any node that has these duties:
+//!
+//! - It handles the effects and the restart as above, and never loses its disk.
+//! - It passes on only messages that were sent, with their true senders, and sends no promise or vote itself.
+//! - All nodes have the same quorums, and different IDs.
+//!
+//! Even a wrong call of [`forget_below`](multi::Acceptor::forget_below) cannot break this, although it can lose a chosen
+//! value. `checkpoint` and the recovery from a lost disk are not proved for a log. `prove basic` covers the acceptor of
+//! one decision, but only inside `paxos-basic`.
+//!
 //! # The rules, and where they come from
 //!
 //! The acceptor implements these rules of Lamport's *Paxos Made Simple* (2001), in our words:

@@ -120,6 +120,21 @@
 //! `Proposer::with_learners`.
 //! `examples/roles_apart/README.md` in the repository leads through a log whose roles are on seven machines.
 //!
+//! # What is proved
+//!
+//! `cargo xtask prove learner` in the repository proves from this source that the learner of a log delivers the slots in
+//! order and without gaps. It delivers, sends and restores only a proposal that has a quorum of votes, or a mark, in its
+//! ballot. By the proof of the other two roles, such a value is chosen. This holds in any node that has these duties:
+//!
+//! - It reports only proposals, votes and marks that were sent, and each vote with its true sender. The vote of its own
+//!   acceptor counts only after the sync.
+//! - It passes to `learn_chosen` only what a learner has delivered or sent, and sends no `Learn` itself.
+//! - It replays only records that a learner or an acceptor has written, and then calls `tell`.
+//! - All nodes have the same quorums.
+//!
+//! Snapshots, `checkpoint`, `set_voters` and the record `Settled` are not proved. `prove basic` covers the learner of one
+//! decision, but only inside `paxos-basic`.
+//!
 //! # The rules, and where they come from
 //!
 //! The learner implements these rules of Lamport's *Paxos Made Simple* (2001), in our words:

@@ -71,6 +71,25 @@
 //! all other learners in [`with_learners`](multi::Proposer::with_learners), or they get no proposals and learn nothing.
 //! `examples/roles_apart/README.md` in the repository leads through a log whose roles are on seven machines.
 //!
+//! # What is proved
+//!
+//! `cargo xtask prove roles` in the repository proves from this source that proposers and acceptors of a log never choose
+//! two values in one slot. This holds in any node that has these duties, however it calls the other methods:
+//!
+//! - It handles the effects and the restart as above, and never loses its disk.
+//! - It passes on only messages that were sent, with their true senders, and sends no `Prepare` or `Accept` itself.
+//! - All nodes have the same quorums, and different IDs.
+//!
+//! The proof also shows that each proposal below a mark of its ballot is chosen. Learners rely on this, and it needs
+//! three more duties:
+//!
+//! - The closure for [`learned`](multi::Proposer::learned) returns only chosen values.
+//! - With [`learned_own`](multi::Proposer::learned_own), all proposals below the slot are chosen.
+//! - A `Heartbeat` has the ballot of [`leads`](multi::Proposer::leads), and at most the slot of the last such call.
+//!
+//! `checkpoint` and `set_voters` are not proved for a log. `prove basic` covers the proposer of one decision, but only
+//! inside `paxos-basic`.
+//!
 //! # The rules, and where they come from
 //!
 //! The proposer implements these rules of Lamport's *Paxos Made Simple* (2001), in our words:
