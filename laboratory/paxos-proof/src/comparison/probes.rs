@@ -97,6 +97,7 @@ impl<V: Value> Probe<V> {
         self.maybe = (start.0..end.0).map(Slot).max();
     }
 
+    #[expect(clippy::redundant_iter_cloned, reason = "the library has a rule for it")]
     pub(super) fn iterators(&mut self) {
         self.flags.0 = self.map.values().copied().all(|value| value < self.a);
         self.flags.1 = self.shared.iter().map(|(_, vote)| vote).cloned().any(|vote| vote == self.vote);

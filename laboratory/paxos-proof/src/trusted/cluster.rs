@@ -170,7 +170,7 @@ impl<'a> Cluster<'a> {
         let Value::Enum(_, variants) = &event else { return unknown("this `Event`") };
         match (&*variants[0].name, &*variants[0].fields) {
             ("Receive", [(_, from), (_, message)]) => {
-                history::recall(machine, &history::fact("Sent", &[from, message]))?
+                history::recall(machine, &history::fact("Sent", &[from, message]))?;
             }
             ("Request", [(_, request)]) => {
                 history::add(machine, &[], &Term::truth(true), &history::fact("Requested", &[request]))?;
