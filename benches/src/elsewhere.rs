@@ -1,5 +1,9 @@
 //! Starts measurements that are in other packages, so that all of them can be started in the same way.
 
+#[allow(unreachable_pub, reason = "it is public in its own crate")]
+#[path = "../../crates/paxos-quick/src/workspace.rs"]
+mod workspace;
+
 use std::{
     env,
     process::{Command, ExitCode},
@@ -14,7 +18,8 @@ use std::{
 /// When cargo does not start.
 pub fn rivals(bench: &str) -> ExitCode {
     let action = if env::args_os().any(|argument| argument == "--bench") { "bench" } else { "test" };
-    cargo(&[action, "--manifest-path", RIVALS, "--bench", bench, "--"])
+    let rivals = workspace::root().expect("benches/ is a folder of the workspace").join("laboratory/rivals/Cargo.toml");
+    cargo(&[action, "--manifest-path", &rivals.to_string_lossy(), "--bench", bench, "--"])
 }
 
 /// Measures a store of three processes with `paxos bench compare`. `--set` gets `setting`, which can have several values.
@@ -33,5 +38,3 @@ fn cargo(arguments: &[&str]) -> ExitCode {
     let status = command.status().expect("cargo starts");
     ExitCode::from(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
 }
-
-const RIVALS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../laboratory/rivals/Cargo.toml");

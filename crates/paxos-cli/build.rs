@@ -31,7 +31,8 @@ fn main() {
 
     let files = git(&root, &[&["ls-files", "--"], &sources[..]].concat()).unwrap_or_default();
     for path in files.lines().map(str::to_owned).chain(references(&root)).chain(["Cargo.lock".to_owned()]) {
-        println!("cargo::rerun-if-changed={}", root.join(path).display());
+        // With a whole path, a copy of the workspace would watch the files of the original.
+        println!("cargo::rerun-if-changed={}", Path::new("../..").join(path).display());
     }
 }
 

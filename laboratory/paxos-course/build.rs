@@ -38,8 +38,8 @@ const FOLDERS: &[&str] = &[
 ];
 
 fn main() {
-    let root = Path::new(&env::var("CARGO_MANIFEST_DIR").expect("cargo sets it")).join("../..");
-    let root = root.canonicalize().expect("the workspace exists");
+    // Cargo runs this in the folder of the package. With a whole path, a copy of the workspace would use the files of the original.
+    let root = PathBuf::from("../..");
     println!("cargo::rerun-if-changed=build.rs");
     let mut files = Vec::new();
     for folder in FOLDERS {
@@ -59,7 +59,8 @@ fn main() {
     for file in &files {
         let name = file.strip_prefix(&root).expect("a file of the workspace").to_string_lossy().replace('\\', "/");
         println!("cargo::rerun-if-changed={}", file.display());
-        _ = writeln!(list, "    ({name:?}, include_str!({file:?})),");
+        let text = fs::read_to_string(file).expect("a file of the judge");
+        _ = writeln!(list, "    ({name:?}, {text:?}),");
     }
     _ = writeln!(list, "    (\"Cargo.toml\", {:?}),\n]", manifest(&root));
     let out = PathBuf::from(env::var("OUT_DIR").expect("cargo sets it")).join("judge.rs");

@@ -28,9 +28,13 @@ mod prove;
 mod released;
 mod systems;
 mod wasm;
+#[allow(unreachable_pub, reason = "it is public in its own crate")]
+#[path = "../../crates/paxos-quick/src/workspace.rs"]
+mod workspace;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
+use std::sync::LazyLock;
 
 use anyhow::{Context as _, Result, ensure};
 
@@ -93,7 +97,8 @@ fn output(command: &mut Command) -> Result<String> {
 
 /// The root of the workspace. Every command works on the whole workspace, whatever the current directory is.
 fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask/ is a folder of the workspace")
+    static ROOT: LazyLock<PathBuf> = LazyLock::new(|| workspace::root().expect("xtask/ is a folder of the workspace"));
+    &ROOT
 }
 
 const USAGE: &str = include_str!("usage.txt");

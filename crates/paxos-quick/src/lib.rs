@@ -54,6 +54,7 @@ pub mod replay;
 pub mod version;
 mod voters;
 pub mod whole;
+pub mod workspace;
 pub mod worlds;
 
 pub use cluster::etcd::EtcdCode;

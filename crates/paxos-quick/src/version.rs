@@ -3,7 +3,7 @@
 //! A program that users install contains its commit. The programs of `cargo paxos` do not, because cargo would then build them
 //! again after each commit. They ask git when they need it.
 
-use std::{env, path::Path, sync::OnceLock};
+use std::{env, sync::OnceLock};
 
 mod git;
 
@@ -20,7 +20,7 @@ pub fn commit() -> Option<String> {
     }
     // Only a program that cargo has just built and started is known to match the checkout.
     env::var_os("CARGO")?;
-    git::commit(Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")), &git::SOURCES)
+    git::commit(&crate::workspace::root()?, &git::SOURCES)
 }
 
 /// The version, with the commit if it is known.

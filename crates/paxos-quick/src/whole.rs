@@ -14,6 +14,7 @@ use crate::{
     cargo::{cargo, executable},
     output::on_stderr,
     replay::Run,
+    workspace,
 };
 
 /// Builds `program` if necessary, and runs it with the arguments of this process.
@@ -70,16 +71,18 @@ pub(crate) fn wait_for(mut command: Command) -> anyhow::Result<ExitCode> {
 /// Builds the program with cargo, and returns its path. Cargo shows its progress, and does nothing if the program is up
 /// to date.
 pub(crate) fn build(program: &Program) -> anyhow::Result<PathBuf> {
-    let manifest = Path::new(MANIFEST);
-    if !manifest.exists() {
-        bail!("the workspace that this program was built from has moved: run `cargo paxos` in its new directory");
-    }
+    let root =
+        workspace::root().context("this command needs the sources of this program: run `cargo paxos` in a clone")?;
     let is_built = env::current_exe().ok().and_then(|this| Some(this.parent()?.parent()?.join(program.path)));
     if !is_built.is_some_and(|program| program.with_extension(env::consts::EXE_EXTENSION).exists()) {
         on_stderr(program.first_use);
     }
     let mut build = cargo();
-    build.args(["build", "--profile", program.profile, "--package", program.package, "--manifest-path"]).arg(manifest);
+    build.args(["build", "--profile", program.profile, "--package", program.package, "--manifest-path"]);
+    build.arg(root.join("Cargo.toml"));
+    if let Some(config) = program.config {
+        build.arg("--config").arg(root.join(config));
+    }
     build.args(program.options).env("PAXOS_WITHOUT_COMMIT", "1"); // see `version.rs`
     build.arg("--message-format=json-render-diagnostics").stdin(Stdio::null()).stderr(Stdio::inherit());
     let built = build.output().with_context(|| format!("cannot start cargo, which builds {}", program.package))?;
@@ -96,6 +99,8 @@ pub struct Program {
     profile: &'static str,
     /// Other options of `cargo build`.
     options: &'static [&'static str],
+    /// A file with further settings of cargo, from the root of the workspace.
+    config: Option<&'static str>,
     /// The path of the built program in the target directory.
     path: &'static str,
     /// The message for the user before the first build.
@@ -107,6 +112,7 @@ pub const WHOLE: Program = Program {
     package: "paxos-cli",
     profile: "laboratory",
     options: &["--no-default-features"],
+    config: None,
     path: "laboratory/paxos",
     first_use: FIRST_USE,
 };
@@ -115,7 +121,8 @@ pub const WHOLE: Program = Program {
 pub const COMPARISON: Program = Program {
     package: "paxos-compare",
     profile: "quick",
-    options: &["--config", concat!(env!("CARGO_MANIFEST_DIR"), "/../../laboratory/paxos-compare/optimised.toml")],
+    options: &[],
+    config: Some("laboratory/paxos-compare/optimised.toml"),
     path: "quick/paxos-compare",
     first_use: "The comparison is now built with optimisation. This is necessary only once, and takes a few minutes.",
 };
@@ -125,6 +132,7 @@ pub const SMALL: Program = Program {
     package: "paxos-play",
     profile: "quick",
     options: &[],
+    config: None,
     path: "quick/paxos-play",
     first_use: "The program for mutants, `play` and scripts of stores is now built. This is necessary only once, and takes about a minute.",
 };
@@ -134,6 +142,7 @@ pub const LABS: Program = Program {
     package: "paxos-course",
     profile: "quick",
     options: &[],
+    config: None,
     path: "quick/paxos-course",
     first_use: "The program of the labs is now built. This is necessary only once, and takes a few seconds.",
 };
@@ -143,6 +152,7 @@ pub const PROBLEMS: Program = Program {
     package: "paxos-problems",
     profile: "quick",
     options: &[],
+    config: None,
     path: "quick/paxos-problems",
     first_use: "The program for problems is now built. This is necessary only once, and takes a few seconds.",
 };
@@ -152,6 +162,7 @@ pub(crate) const ETCD: Program = Program {
     package: "paxos-etcd",
     profile: "quick",
     options: &["--no-default-features"],
+    config: None,
     path: "quick/paxos-etcd",
     first_use: "The nodes with etcd's API are now built. This is necessary only once, and takes about a minute.",
 };
@@ -161,12 +172,10 @@ pub(crate) const FAST_ETCD: Program = Program {
     package: "paxos-etcd",
     profile: "fastest",
     options: &[],
+    config: None,
     path: "fastest/paxos-etcd",
     first_use: "The optimised nodes with etcd's API are now built. This is necessary only once, and takes several minutes.",
 };
-
-/// The manifest of the workspace.
-const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../Cargo.toml");
 
 const FIRST_USE: &str = "\
 This command belongs to the laboratory, which contains the searches and simulations.

@@ -23,6 +23,9 @@ mod trusted;
 
 mod counterexample;
 mod finite;
+#[allow(unreachable_pub, reason = "it is public in its own crate")]
+#[path = "../../../crates/paxos-quick/src/workspace.rs"]
+mod workspace;
 mod wrong;
 
 #[cfg(test)]
@@ -32,7 +35,6 @@ mod comparison;
 
 use std::fmt::Write as _;
 use std::fs;
-use std::path::Path;
 
 use self::counterexample::{Explainer, Failure};
 use self::trusted::induction::{self, Verdict};
@@ -148,7 +150,7 @@ fn limits(program: &Program) -> String {
 }
 
 fn read(protocol: &Protocol, edits: &[Edit]) -> Result<Texts, String> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let root = workspace::root().ok_or("cannot find the workspace: run `cargo xtask prove` in a clone")?;
     let mut texts = Texts::new();
     for file in protocol.files.iter().chain(BALLOTS.files) {
         let text =
