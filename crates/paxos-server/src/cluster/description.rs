@@ -36,6 +36,7 @@ use super::Cause;
 use super::Nodes;
 use crate::{
     Protocol,
+    data::members_file::as_toml,
     data::members_file::{MEMBERS, MembersFile, update_members},
     options::args::{self, called},
 };
@@ -181,11 +182,11 @@ impl LocalCluster {
         let name = &self.name;
         let protocol = self.protocol.name();
         _ = writeln!(text, "cluster = \"{name}\"\nprotocol = \"{protocol}\"");
-        self.machine.iter().for_each(|machine| _ = writeln!(text, "machine = {machine:?}"));
+        self.machine.iter().for_each(|machine| _ = writeln!(text, "machine = {}", as_toml(machine)));
         self.key.iter().for_each(|_| _ = writeln!(text, "key = \"{KEY}\""));
         _ = writeln!(text, "quorums = \"{}\"\n\n[peers]", self.rule);
         for (id, address) in &self.members {
-            _ = writeln!(text, "{} = \"{address}\"", id.0);
+            _ = writeln!(text, "{} = {}", id.0, as_toml(&address.to_string()));
         }
         self.replace_description(&text)
     }

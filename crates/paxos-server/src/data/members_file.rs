@@ -168,12 +168,17 @@ fn updated(text: &str, first: &Quorums, now: &Configuration) -> anyhow::Result<O
     let listed: NodeSet = old.peers.keys().filter_map(|id| node_id(id).ok()).collect();
     for node in now.nodes().difference(listed).difference(removed).iter().filter(|_| old.changes <= now.members.number)
     {
-        now.members.addresses.get(&node).into_iter().for_each(|at| _ = writeln!(lines, "{} = {at:?}", node.0));
+        now.members.addresses.get(&node).into_iter().for_each(|at| _ = writeln!(lines, "{} = {}", node.0, as_toml(at)));
     }
     let new =
         toml::from_str::<Written>(&lines).ok().filter(|new| has_table && !new.peers.keys().any(|id| is_removed(id)));
     ensure!(new.is_some() || now.members.number == 0, "it needs a table [peers] with one line for each node");
     Ok((0 < now.members.number && new != Some(old)).then_some(lines))
+}
+
+/// A text as a string of TOML. A string of JSON is one, except for the sign DEL. But `{:?}` has other escapes.
+pub(crate) fn as_toml(text: &str) -> String {
+    serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007f")
 }
 
 fn numbers(nodes: NodeSet) -> Vec<u8> {

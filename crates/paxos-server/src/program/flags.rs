@@ -16,6 +16,7 @@ use paxos_quorums::Rule;
 
 use crate::{
     Config, LogFormat, Protocol, Start,
+    data::members_file::as_toml,
     options::{
         args::{self, Member},
         problem::{Problem, resolved},
@@ -177,7 +178,8 @@ impl Flags {
             let name = |machine: Option<&str>| machine.unwrap_or("the key-value store").to_owned();
             let written = name(written.machine.as_deref());
             let own = name(machine);
-            let add = machine.map(|machine| format!(". Is it a new file? Then add the line `machine = {machine:?}`"));
+            let add = machine
+                .map(|machine| format!(". Is it a new file? Then add the line `machine = {}`", as_toml(machine)));
             let add = add.or((written == "etcd/1").then(|| format!(": use `{} etcd node`", args::called())));
             return Err(format!(
                 "the cluster in the --config file is for {written}, but this program is for {own}{}",
