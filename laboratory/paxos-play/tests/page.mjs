@@ -708,6 +708,8 @@ test("other sites are refused", async () => {
   assert.equal(await status({ host }), 200);
   assert.equal(await status({ host: "example.com" }), 403);
   assert.equal(await status({ host, origin: "http://example.com" }), 403);
+  assert.equal(await status({ host: "localhost:8080", origin: "http://localhost:8080" }), 200, "a forwarded port");
+  assert.equal(await status({ host, origin: "http://localhost:8080" }), 403, "another page of this machine");
   assert.equal(await status({ host }, `http://${host}/`), 200);
   assert.equal(await status({ host }, "http://example.com/"), 403);
 });

@@ -7,7 +7,7 @@
 
 use std::{
     io::{self, IsTerminal as _},
-    net::{Ipv4Addr, SocketAddr, TcpListener},
+    net::{Ipv4Addr, TcpListener},
     sync::atomic::{AtomicBool, Ordering},
     thread,
     time::Duration,
@@ -35,7 +35,7 @@ pub fn serve(page: &Page, stop: &AtomicBool, ask: impl Ask) -> anyhow::Result<()
         None => "cannot serve the page".to_owned(),
     })?;
     let address = listener.local_addr()?;
-    let _server = Server::start(listener, MOST_BYTES, move |request| answer(address, &ask, request))?;
+    let _server = Server::start(listener, MOST_BYTES, move |request| answer(&ask, request))?;
     let url = format!("http://{address}/");
     if page.json {
         say(json!({ "url": url }));
@@ -57,8 +57,8 @@ pub fn serve(page: &Page, stop: &AtomicBool, ask: impl Ask) -> anyhow::Result<()
 pub trait Ask: Fn(&str, &dyn Fn() -> bool) -> Result<String, String> + Send + Sync + 'static {}
 impl<F: Fn(&str, &dyn Fn() -> bool) -> Result<String, String> + Send + Sync + 'static> Ask for F {}
 
-fn answer(address: SocketAddr, ask: &impl Ask, request: &Request<'_>) -> Response {
-    if !is_from_the_page(address, request) {
+fn answer(ask: &impl Ask, request: &Request<'_>) -> Response {
+    if !is_from_the_page(request) {
         return response("403 Forbidden", "text/plain", "only the page itself may ask this server");
     }
     match (request.method.as_str(), request.path.as_str()) {
@@ -80,18 +80,18 @@ fn answer(address: SocketAddr, ask: &impl Ask, request: &Request<'_>) -> Respons
     }
 }
 
-fn is_from_the_page(address: SocketAddr, request: &Request<'_>) -> bool {
-    // Browsers leave out the port 80.
-    let is_own = |value: &str| {
-        let (host, port) = value.split_once(':').unwrap_or((value, "80"));
-        ["127.0.0.1", "localhost"].contains(&host) && port == address.port().to_string()
-    };
+/// Any port counts, because a tunnel can forward another one. A page on another port of this machine has another origin.
+fn is_from_the_page(request: &Request<'_>) -> bool {
     let value = |name| request.headers.get(name).map(String::as_str);
+    let Some(host) = value("host") else { return false };
+    // Browsers leave out the port 80.
+    let (name, port) = host.split_once(':').unwrap_or((host, "80"));
     // Another site may link to the page, but not load its files.
     let is_loaded = value("sec-fetch-site") == Some("cross-site") && value("sec-fetch-mode") != Some("navigate");
     !is_loaded
-        && value("host").is_some_and(is_own)
-        && value("origin").is_none_or(|origin| origin.strip_prefix("http://").is_some_and(is_own))
+        && ["127.0.0.1", "localhost"].contains(&name)
+        && port.parse::<u16>().is_ok()
+        && value("origin").is_none_or(|origin| origin.strip_prefix("http://") == Some(host))
 }
 
 fn response(status: &'static str, kind: &'static str, content: &str) -> Response {
