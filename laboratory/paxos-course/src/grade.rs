@@ -1,12 +1,15 @@
 //! `paxos lab grade`: judges the answers of many students, one after the other.
 //!
-//! - `submissions.rs` finds the answer of each student. `name.rs` and `platform.rs` read the name of a file.
+//! - `submissions.rs` finds the answer of each student, with `entry.rs` and `student.rs`. `name.rs` and `platform.rs` read the
+//!   name of a file.
 //! - `report.rs` prints the grades of a class, and `gradescope.rs` those of one student for this platform.
 
+mod entry;
 mod gradescope;
 mod name;
 mod platform;
 mod report;
+mod student;
 mod submissions;
 
 use std::{

@@ -1,23 +1,24 @@
-//! Finds the submissions in a folder, as a platform or a mail program has left it.
+//! Finds the submissions in a folder, as a platform or a mail program has left it:
+//!
+//! 1. `entry.rs` lists the files, each with its lab.
+//! 2. `platform.rs` or else `student.rs` says whose each file is.
+//! 3. Of the files of one student for one lab, the one with the highest [`Preference`] is graded.
 //!
 //! Each student gets one submission for each lab, also if no file can be graded. So no student is lost without a word.
 
 use std::{
     cmp::Reverse,
     collections::BTreeMap,
-    fs, io,
+    io,
     path::{Path, PathBuf},
 };
 
 use super::{
-    name::{Format, Name},
+    entry::{EMPTY, Entry, NO_LAB, NOT_RUST, entries, read},
     platform,
+    student::{Question, is_like, student},
 };
-use crate::{
-    course::{self, Course},
-    encoding::decode,
-    folder::is_own,
-};
+use crate::course::{self, Course};
 
 /// All that a folder contains.
 #[derive(Debug, Default)]
@@ -47,67 +48,68 @@ pub(super) struct Unused {
     pub(super) cause: &'static str,
 }
 
-/// A file, or something else that a student may have meant as an answer.
-struct Entry {
-    path: PathBuf,
-    name: Name,
-    /// The lab that its name or its imports show.
-    course: Option<&'static Course>,
-    /// Why it is not read as an answer.
-    obstacle: Option<&'static str>,
-    rank: Rank,
+/// Which file is graded. The first field in which two files differ decides.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Preference {
+    is_answer: bool,
+    /// An archive says more about a missing answer than a document does.
+    is_no_document: bool,
+    /// `vote.rs` and `vote (2).rs` come before `vote-old.rs`, and this comes before a file that only imports the lab.
+    is_upload: bool,
+    is_worded: bool,
+    /// `vote.rs` comes before `old/vote.rs`.
+    folders: Reverse<usize>,
+    /// The last upload wins.
+    upload: Option<Upload>,
 }
 
-/// Of several files for one lab in one folder, the one with the highest rank is graded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
-    /// Only its imports show the lab.
-    Unnamed,
-    /// Words follow the name of the lab, as in `vote-old.rs`.
-    Worded,
-    Upload {
-        number: u64,
-        is_exact: bool,
-        /// Whether no words come before the name of the lab, unlike in `test_vote.rs`.
-        is_bare: bool,
-    },
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Upload {
+    number: u64,
+    /// `vote.rs` comes before `Vote.rs.txt`, and before `test_vote.rs`.
+    is_exact: bool,
+    is_bare: bool,
+}
+
+impl Preference {
+    fn of(entry: &Entry) -> Self {
+        let Entry { name, obstacle, .. } = entry;
+        Self {
+            is_answer: obstacle.is_none(),
+            is_no_document: *obstacle != Some(NOT_RUST),
+            is_upload: name.upload().is_some(),
+            is_worded: entry.is_worded(),
+            folders: Reverse(Path::new(&name.folder).components().count()),
+            upload: name.upload().map(|number| Upload {
+                number,
+                is_exact: name.is_exact,
+                is_bare: name.before.is_empty(),
+            }),
+        }
+    }
 }
 
 /// Reads a folder. With `has_one_student`, all its files belong to one student with an empty name.
 pub(super) fn find(folder: &Path, has_one_student: bool) -> io::Result<Found> {
-    let mut paths = Vec::new();
-    list(folder, DEPTH, &mut paths)?;
-    let mut entries: Vec<Entry> =
-        paths.into_iter().map(|(path, obstacle)| Entry::new(folder, path, obstacle)).collect();
-    // In a class without answers to lab 13, `project.pdf` is only a document.
-    let answered: Vec<u8> =
-        entries.iter().filter(|it| it.obstacle != Some(NOT_RUST)).filter_map(|it| Some(it.course?.number)).collect();
-    for entry in &mut entries {
-        entry.course = entry.course.filter(|course| answered.is_empty() || answered.contains(&course.number));
-    }
+    let mut entries = entries(folder)?;
     // The clearest names come first, because they show who the students are.
     entries.sort_by_key(|it| {
-        (
-            !it.name.is_exact,
-            it.obstacle.is_some(),
-            it.path.components().count(),
-            it.name.upload().is_none(),
-            it.path.clone(),
-        )
+        let depth = it.path.components().count();
+        (!it.name.is_exact, it.obstacle.is_some(), depth, it.name.upload().is_none(), it.path.clone())
     });
-    let mut named = platform::students(folder, entries.iter().map(|entry| entry.path.as_path()));
+    let mut of_platform = platform::students(folder, entries.iter().map(|entry| entry.path.as_path()));
     let mut found = Found::default();
-    let mut students: BTreeMap<String, Vec<Entry>> = BTreeMap::new();
-    let is_alike: Vec<bool> =
-        entries.iter().map(|it| 1 < entries.iter().filter(|other| it.is_like(other)).count()).collect();
-    for (entry, is_alike) in entries.into_iter().zip(is_alike) {
-        let given = if has_one_student { Some(String::new()) } else { named.remove(&entry.path) };
-        match given.or_else(|| entry.student(&students, is_alike)) {
-            Some(student) => students.entry(student).or_default().push(entry),
-            None => found.others.push(entry.unused()),
+    let mut by_student: BTreeMap<String, Vec<&Entry>> = BTreeMap::new();
+    for entry in &entries {
+        let students: Vec<&str> = by_student.keys().map(String::as_str).collect();
+        let has_twin = entries.iter().any(|other| other.path != entry.path && is_like(entry, other));
+        let given = if has_one_student { Some(String::new()) } else { of_platform.remove(&entry.path) };
+        match given.or_else(|| student(&Question { entry, students: &students, has_twin })) {
+            Some(student) => by_student.entry(student).or_default().push(entry),
+            None => found.others.push(Unused::of(entry)),
         }
     }
-    for (student, entries) in students {
+    for (student, entries) in by_student {
         found.add(&student, &entries);
     }
     // If the class has only one lab, each submission is for it.
@@ -121,19 +123,20 @@ pub(super) fn find(folder: &Path, has_one_student: bool) -> io::Result<Found> {
 }
 
 impl Found {
-    /// Adds the submissions of a student.
-    fn add(&mut self, student: &str, entries: &[Entry]) {
-        let before = self.submissions.len();
+    /// Adds a submission for each lab of a student. A student without a lab gets one for the other files.
+    fn add(&mut self, student: &str, entries: &[&Entry]) {
+        let of_lab = |lab: Option<u8>| -> Vec<&Entry> {
+            entries.iter().copied().filter(|entry| entry.course.map(|course| course.number) == lab).collect()
+        };
         for course in course::all() {
-            let own = entries.iter().filter(|entry| entry.course.is_some_and(|its| its.name == course.name));
-            self.submissions.extend(Submission::of(student, &own.collect::<Vec<_>>()));
+            self.submissions.extend(Submission::of(student, &of_lab(Some(course.number))));
         }
-        let rest: Vec<&Entry> = entries.iter().filter(|entry| entry.course.is_none()).collect();
-        if self.submissions.len() == before {
+        let rest = of_lab(None);
+        if rest.len() == entries.len() {
             self.submissions.extend(Submission::of(student, &rest));
         } else {
             let may_be_answer = |entry: &&Entry| ![Some(NOT_RUST), Some(EMPTY)].contains(&entry.obstacle);
-            self.others.extend(rest.into_iter().filter(may_be_answer).map(Entry::unused));
+            self.others.extend(rest.into_iter().filter(may_be_answer).map(Unused::of));
         }
     }
 }
@@ -141,170 +144,58 @@ impl Found {
 impl Submission {
     /// Selects one of the entries for a lab. `None` if there are none.
     fn of(student: &str, entries: &[&Entry]) -> Option<Self> {
-        let order = |Entry { name, obstacle, rank, .. }: &Entry| {
-            let depth = Path::new(&name.folder).components().count();
-            let clarity = (matches!(rank, Rank::Upload { .. }), *rank == Rank::Worded);
-            (obstacle.is_none(), *obstacle != Some(NOT_RUST), clarity, Reverse(depth), *rank)
-        };
-        let best = *entries.iter().rev().max_by_key(|entry| order(entry))?;
+        let best = *entries.iter().min_by_key(|entry| Reverse(Preference::of(entry)))?;
+        let others: Vec<&Entry> = entries.iter().copied().filter(|entry| entry.path != best.path).collect();
         let file = best.path.display();
-        let others = || entries.iter().filter(|entry| entry.path != best.path);
-        let names = |entries: Vec<&&Entry>| {
-            entries.iter().map(|it| it.path.display().to_string()).collect::<Vec<_>>().join(", ")
-        };
-        let mut text = match best.obstacle {
-            Some(obstacle) => Err(format!("{file} {obstacle}")),
-            None => read(&best.path).map_err(|cause| format!("{file} {cause}")),
-        };
-        let is_rival = |entry: &&&Entry| order(entry) == order(best) && read(&entry.path).ok() != text.clone().ok();
-        let rivals: Vec<_> = others().filter(|entry| best.obstacle.is_none() && is_rival(entry)).collect();
-        if !rivals.is_empty() {
-            text = Err(format!("{file} differs from {}, and no name shows the last upload: keep one", names(rivals)));
-        }
-        let note = match (&text, others().count()) {
-            (Ok(_), 0) => (!best.name.is_exact).then(|| format!("{file} was taken")),
-            (Ok(_), _) => Some(format!("{file} was taken, and not {}", names(others().collect()))),
-            (Err(_), 0) => None,
-            (Err(_), _) => Some(format!("there is also {}", names(others().take(NAMED).collect()))),
+        let text = answer(best, &others).map_err(|cause| format!("{file} {cause}"));
+        let note = match (text.is_ok(), others.is_empty()) {
+            (true, true) => (!best.name.is_exact).then(|| format!("{file} was taken")),
+            (true, false) => Some(format!("{file} was taken, and not {}", names(&others))),
+            (false, true) => None,
+            (false, false) => Some(format!("there is also {}", names(&others[..others.len().min(NAMED)]))),
         };
         Some(Self { student: student.to_owned(), course: best.course, file: best.path.clone(), text, note })
     }
 }
 
-impl Entry {
-    fn new(root: &Path, path: PathBuf, obstacle: Option<&'static str>) -> Self {
-        let relative = path.strip_prefix(root).unwrap_or(&path);
-        // An empty folder counts as a file in this folder.
-        let name = Name::of(&if obstacle == Some(EMPTY) { relative.join("-") } else { relative.to_owned() });
-        let is_source = obstacle.is_none() && matches!(name.format, Format::Rust | Format::Text);
-        let imported = is_source.then(|| read(&path).ok()).flatten().and_then(|text| imported_lab(&text));
-        let is_rust = name.format == Format::Rust || imported.is_some();
-        // In `vote-notes.pdf`, the name of a lab is only a word.
-        let named = name.course.filter(|_| is_rust || name.format == Format::Archive || name.upload().is_some());
-        let course = if name.upload().is_some() { named } else { imported.or(named) };
-        let obstacle = obstacle.or(match name.format {
-            Format::Archive => Some(ARCHIVE),
-            _ if !is_rust => Some(NOT_RUST),
-            _ => course.is_none().then_some(NO_LAB),
-        });
-        let rank = match name.upload() {
-            Some(number) => Rank::Upload { number, is_exact: name.is_exact, is_bare: name.before.is_empty() },
-            None if name.course.is_some() => Rank::Worded,
-            None => Rank::Unnamed,
-        };
-        Self { path, name, course, obstacle, rank }
-    }
-
-    /// Whether the names differ only in the words after the lab.
-    fn is_like(&self, other: &Self) -> bool {
-        let lab = |entry: &Self| entry.course.filter(|_| entry.rank == Rank::Worded).map(|course| course.number);
-        let [own, its] = [self, other].map(|entry| (lab(entry), &entry.name.folder, &entry.name.before));
-        lab(self).is_some() && own == its
-    }
-
-    /// The student of this entry, who may be one of those that are `known`. `None` if it seems to be from no student.
-    /// `is_alike` tells whether it [is like](Self::is_like) another entry.
-    fn student(&self, known: &BTreeMap<String, Vec<Self>>, is_alike: bool) -> Option<String> {
-        let Name { folder, stem, before, after, is_exact, .. } = &self.name;
-        let inside = |name: &str| [folder, name].join("/").trim_matches('/').to_owned();
-        let is_below = |lower: &str, upper: &str| lower.strip_prefix(upper).is_some_and(|rest| rest.starts_with('/'));
-        if *is_exact && self.obstacle.is_none() {
-            return Some(inside(before));
-        }
-        // A folder with students in it is that of a class, also if the teacher has left an answer there.
-        let is_shared = |folder: &str| folder.is_empty() || known.keys().any(|student| is_below(student, folder));
-        let is_upload = self.name.upload().is_some();
-        let is_owner = |student: &&String| {
-            let is_here = *student == folder && !folder.is_empty();
-            is_here && is_upload && before.is_empty() || (is_here || is_below(folder, student)) && !is_shared(student)
-        };
-        if let Some(student) = known.keys().find(is_owner) {
-            return Some(student.clone());
-        }
-        let is_named = self.name.course.is_some() && self.course.is_some();
-        match (is_named, is_shared(folder)) {
-            (true, _) if !before.is_empty() => {
-                let same = known.keys().find(|student| student.to_lowercase() == inside(before).to_lowercase());
-                // In `lab2-vote-ada.rs` and `lab2-vote-bob.rs`, the student follows the lab.
-                Some(same.cloned().unwrap_or_else(|| inside(if is_alike { stem } else { before })))
-            }
-            (_, false) => Some(folder.clone()),
-            (true, true) => Some(inside(after)),
-            (false, true) => (self.course.is_some() || self.obstacle == Some(ARCHIVE)).then(|| inside(stem)),
-        }
-    }
-
-    fn unused(&self) -> Unused {
-        Unused { file: self.path.clone(), cause: self.obstacle.unwrap_or(NO_LAB) }
+impl Unused {
+    fn of(entry: &Entry) -> Self {
+        Self { file: entry.path.clone(), cause: entry.obstacle.unwrap_or(NO_LAB) }
     }
 }
 
-/// Adds all files of a folder and of the folders in it, down to `depth`. In a folder of `paxos lab`, only `src` has answers.
-/// Also adds what it does not read, with the cause.
-fn list(folder: &Path, depth: u8, paths: &mut Vec<(PathBuf, Option<&'static str>)>) -> io::Result<()> {
-    // A student can also hand in only a part of such a folder.
-    let has = |part: &str| folder.join(part).is_dir();
-    let is_lab = is_own(folder) || has("src") && (has("judge") || has("passed"));
-    for entry in fs::read_dir(folder)? {
-        let entry = entry?;
-        let name = entry.file_name().to_string_lossy().into_owned();
-        let (path, kind) = (entry.path(), entry.file_type()?);
-        // Cargo marks its folder `target` with this file.
-        let is_litter = name.starts_with('.') || LITTER.contains(&&*name) || path.join("CACHEDIR.TAG").exists();
-        if is_litter || is_lab && name != "src" {
-            continue;
-        }
-        let before = paths.len();
-        let obstacle = match kind {
-            _ if kind.is_file() => None,
-            _ if !kind.is_dir() => Some(LINK),
-            _ if depth == 0 => Some(TOO_DEEP),
-            _ if list(&path, depth - 1, paths).is_err() => Some(UNREADABLE),
-            _ if paths.len() == before => Some(EMPTY),
-            _ => continue,
-        };
-        paths.push((path, obstacle));
+/// The text of the best file. If an equally good file has another text, the teacher must decide.
+fn answer(best: &Entry, others: &[&Entry]) -> Result<String, String> {
+    if let Some(obstacle) = best.obstacle {
+        return Err(obstacle.to_owned());
     }
-    Ok(())
-}
-
-fn read(file: &Path) -> Result<String, String> {
-    let unreadable = |error| format!("{UNREADABLE}: {error}");
-    if LONGEST < fs::metadata(file).map_err(unreadable)?.len() {
-        return Err(format!("has more than {} MiB", LONGEST >> 20));
-    }
-    decode(&fs::read(file).map_err(unreadable)?).map_err(str::to_owned)
-}
-
-/// The lab whose types an answer imports, if there is only one.
-fn imported_lab(answer: &str) -> Option<&'static Course> {
-    let module = |course: &Course| {
-        let import = course.starter.lines().find(|line| line.starts_with("use paxos_"))?;
-        import.rsplit_once("::").map(|(module, _)| format!("{module}::"))
+    let text = read(&best.path);
+    let is_rival = |other: &&Entry| {
+        Preference::of(other) == Preference::of(best) && read(&other.path).ok().as_ref() != text.as_ref().ok()
     };
-    let is_imported = |module: String| answer.lines().any(|line| line.starts_with(&module));
-    let mut labs = course::all().iter().filter(|course| module(course).is_some_and(is_imported));
-    labs.next().filter(|_| labs.next().is_none())
+    let rivals: Vec<&Entry> = others.iter().copied().filter(is_rival).collect();
+    if rivals.is_empty() {
+        return text;
+    }
+    Err(format!("differs from {}, and no name shows the last upload: keep one", names(&rivals)))
 }
 
-const ARCHIVE: &str = "is an archive: unpack it into a folder";
-const EMPTY: &str = "is an empty folder";
-const LINK: &str = "is a symbolic link or a device, and is not read";
-const NO_LAB: &str = "shows no lab in its name or its imports";
-const NOT_RUST: &str = "is not a Rust file";
-const TOO_DEEP: &str = "is inside more than four folders";
-const UNREADABLE: &str = "cannot be read";
-/// What operating systems add to folders and archives, besides hidden files.
-const LITTER: [&str; 3] = ["__MACOSX", "Thumbs.db", "desktop.ini"];
-const DEPTH: u8 = 4;
-/// The bytes of the longest answer.
-const LONGEST: u64 = 16 << 20;
+fn names(entries: &[&Entry]) -> String {
+    entries.iter().map(|entry| entry.path.display().to_string()).collect::<Vec<_>>().join(", ")
+}
+
 /// The number of other files that the note of a submission without an answer names.
 const NAMED: usize = 5;
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
+    use crate::grade::{
+        entry::{ARCHIVE, imported_lab},
+        name::Name,
+    };
 
     const PROJECT: &str = "use paxos_project::{Node, Out};";
 
