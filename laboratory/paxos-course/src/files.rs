@@ -2,6 +2,7 @@
 
 use std::{
     fs::{self, File},
+    hash::{Hash as _, Hasher},
     io::Write as _,
     path::{Component, Path, PathBuf},
 };
@@ -55,4 +56,22 @@ pub(super) fn write_new(path: &Path, text: &str) -> anyhow::Result<()> {
 pub(super) fn remove(files: &[PathBuf]) -> anyhow::Result<()> {
     let mut present = files.iter().filter(|file| file.exists());
     present.try_for_each(|file| fs::remove_file(file).with_context(|| format!("cannot remove {}", file.display())))
+}
+
+/// A path as a string of TOML. A string of JSON is one, except for the sign DEL. But `{:?}` has other escapes.
+pub(super) fn as_toml(path: &Path) -> anyhow::Result<String> {
+    let text = path.to_str().with_context(|| format!("cargo needs a path in UTF-8: rename {}", path.display()))?;
+    Ok(serde_json::to_string(text)?.replace('\u{7f}', "\\u007f"))
+}
+
+/// A hash of the files in a folder and below it, and of their names.
+pub(super) fn hash_files(folder: &Path, hasher: &mut impl Hasher) {
+    let mut paths: Vec<PathBuf> = fs::read_dir(folder).into_iter().flatten().flatten().map(|it| it.path()).collect();
+    paths.sort();
+    for path in paths {
+        (path.file_name(), fs::read(&path).ok()).hash(hasher);
+        if !path.is_symlink() {
+            hash_files(&path, hasher);
+        }
+    }
 }

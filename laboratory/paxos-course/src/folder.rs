@@ -24,7 +24,7 @@ use paxos_server::cluster::is_empty;
 use super::{
     course::{self, Course, SOURCES},
     encoding::decode,
-    files::{create, remove, without_dots, without_links, workspace, write, write_new},
+    files::{as_toml, create, remove, without_dots, without_links, workspace, write, write_new},
     verdict::{Broken, COPY, JUDGED, Part, Program},
 };
 
@@ -90,7 +90,9 @@ impl Folder {
     pub(super) fn lock(&self) -> anyhow::Result<File> {
         let mark = self.path.join(MARK);
         if !mark.exists() {
-            write(&mark, "This folder belongs to `paxos lab`. Your answers are in `src`.\n")?;
+            let written = write(&mark, "This folder belongs to `paxos lab`. Your answers are in `src`.\n");
+            let advice = "choose a folder that you may write to, and name it in each command with --dir";
+            written.with_context(|| format!("the labs cannot use {}: {advice}", self.path.display()))?;
         }
         let lock =
             File::options().write(true).open(&mark).with_context(|| format!("cannot open {}", mark.display()))?;
@@ -246,7 +248,13 @@ impl Folder {
         let version = hash(SOURCES);
         if fs::read_to_string(judge.join(VERSION)).ok().as_deref() != Some(&version) {
             remove_others(&judge, &judge).with_context(|| format!("cannot replace {}", judge.display()))?;
-            // Cargo builds only those crates again whose files have changed.
+            // Cargo compares only the times of files, and the clock can have gone back since its last build.
+            let differs =
+                |(path, text): &(&str, &str)| fs::read_to_string(judge.join(path)).ok().as_deref() != Some(text);
+            let target = self.path.join("target");
+            if SOURCES.iter().any(differs) && target.exists() {
+                fs::remove_dir_all(&target).with_context(|| format!("cannot remove {}", target.display()))?;
+            }
             for (path, text) in SOURCES {
                 write_new(&judge.join(path), text)?;
             }
@@ -263,8 +271,9 @@ impl Folder {
         // The student can also type `cargo paxos lab` in this folder. If the workspace has moved, its path is new.
         let config = self.path.join(".cargo/config.toml");
         let is_own = fs::read_to_string(&config).map_or(!config.exists(), |text| text.starts_with(ALIAS));
-        if called().starts_with("cargo") && is_own {
-            write_new(&config, &format!("{ALIAS}paxos = [\"run\", \"--manifest-path\", {WORKSPACE:?}, {QUICK}]\n"))?;
+        if let Some(root) = paxos_quick::workspace::root().filter(|_| called().starts_with("cargo") && is_own) {
+            let manifest = as_toml(&root.join("Cargo.toml"))?;
+            write_new(&config, &format!("{ALIAS}paxos = [\"run\", \"--manifest-path\", {manifest}, {QUICK}]\n"))?;
         }
         let ignored = self.path.join(".gitignore");
         if !ignored.exists() {
@@ -327,8 +336,7 @@ const MANIFEST: &str = include_str!("manifest.toml");
 
 /// The beginning of the file with the alias `cargo paxos`.
 const ALIAS: &str = "# `paxos lab` writes this file.\n[alias]\n";
-/// The workspace from which this program was built, and the rest of the alias.
-const WORKSPACE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../Cargo.toml");
+/// The rest of the alias.
 const QUICK: &str = r#""--profile", "quick", "--package", "paxos-quick", "--""#;
 /// The line of this manifest that no other one has.
 const PACKAGE: &str = "name = \"paxos-labs-answers\"";

@@ -21,7 +21,7 @@ pub(super) use self::rule::suspicious;
 use super::{
     begun, capital,
     course::{self, Course},
-    files::{without_dots, write, write_new},
+    files::{as_toml, write, write_new},
     folder::Folder,
     lab,
     verdict::{Broken, NEEDS_BAD_NETWORK, NEEDS_FAIL_OVER, Part, Program, build},
@@ -103,10 +103,10 @@ pub(super) fn replay(flags: &Replay, folder: &Folder) -> anyhow::Result<ExitCode
 /// Builds the comparison with the node of the student, and runs it.
 pub(super) fn compare(flags: &Compare, folder: &Folder) -> anyhow::Result<ExitCode> {
     let course = own(folder)?;
-    let root = without_dots(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../.."));
+    let root =
+        paxos_quick::workspace::root().context("the comparison needs the sources: run `cargo paxos` in a clone")?;
     let main = fs::read_to_string(root.join("laboratory/paxos-bench/examples/project.rs"));
-    let main =
-        main.with_context(|| format!("the comparison needs the repository of this program in {}", root.display()))?;
+    let main = main.with_context(|| format!("cannot read the comparison in {}", root.display()))?;
     let lock = folder.lock()?;
     folder.update()?;
     let package = folder.path.join("judge/comparison");
@@ -116,9 +116,11 @@ pub(super) fn compare(flags: &Compare, folder: &Folder) -> anyhow::Result<ExitCo
         ("crates", "paxos-codec", "features = []"),
         ("crates", "paxos-small", "features = [\"serde\"]"),
     ];
-    let crates =
-        crates.map(|(kind, name, more)| format!("{name} = {{ path = {:?}, {more} }}\n", root.join(kind).join(name)));
-    write_new(&package.join("Cargo.toml"), &[include_str!("project/manifest.toml"), &crates.concat()].concat())?;
+    let mut manifest = include_str!("project/manifest.toml").to_owned();
+    for (kind, name, more) in crates {
+        manifest += &format!("{name} = {{ path = {}, {more} }}\n", as_toml(&root.join(kind).join(name))?);
+    }
+    write_new(&package.join("Cargo.toml"), &manifest)?;
     write(&package.join("Cargo.lock"), course::source("Cargo.lock"))?;
     let main: String = main.split_inclusive('\n').filter(|line| !line.starts_with("#[path")).collect();
     write_new(&package.join("src/main.rs"), &main)?;

@@ -2,7 +2,10 @@
 //!
 //! A verdict depends only on the answer. What a busy or small machine can cause is an error instead, and costs no points.
 
+mod build;
+
 use std::{
+    env,
     hash::{BuildHasher as _, RandomState},
     io::Write as _,
     path::{Path, PathBuf},
@@ -12,17 +15,11 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use paxos_quick::{
-    cargo::{cargo, executable},
-    output::on_stderr,
-};
-use serde_json::Value;
+use paxos_quick::output::on_stderr;
 
-use super::{
-    files::{without_dots, write},
-    limits::{
-        End, MEMORY, PROCESSOR, Reader, begin_group, last_lines, read, wait, with_little_memory, with_little_time,
-    },
+pub(super) use self::build::build;
+use super::limits::{
+    End, MEMORY, PROCESSOR, Reader, begin_group, last_lines, read, wait, with_little_memory, with_little_time,
 };
 
 /// A program with the code of a student.
@@ -190,6 +187,11 @@ fn judge_stages(mut judge: impl FnMut(usize, bool) -> anyhow::Result<Verdict>) -
 fn run(program: &Program, built: &Path, arguments: &[&str]) -> anyhow::Result<Verdict> {
     let mut command = with_little_time(built);
     command.arg("--report").args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    // These variables set the size of stacks, and what a panic prints.
+    for name in env::vars_os().filter_map(|(name, _)| name.into_string().ok()).filter(|name| name.starts_with("RUST_"))
+    {
+        command.env_remove(name);
+    }
     if program.is_graded {
         begin_group(&mut command);
     }
@@ -234,78 +236,6 @@ fn without_verdict(end: End, errors: &str, part: Part) -> anyhow::Result<Verdict
 /// A text that the function of a student does not know, so it cannot print a report of its own.
 pub(super) fn secret() -> String {
     format!("{:016x}", RandomState::new().hash_one(()))
-}
-
-/// Builds a program, and returns its file. Returns the verdict if the answer cannot be built.
-pub(super) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict>> {
-    let Program { package, lab, part, is_graded, stop, .. } = program;
-    let (target, features, first_use) = program.settings();
-    let (name, library) = match part {
-        Part::Node => ("node", "paxos_lab_node"),
-        Part::Comparison => ("comparison", "paxos_bench"),
-        Part::Stages { .. } | Part::Replay => (JUDGED, "paxos_project"),
-        Part::Search | Part::Suite | Part::Page => (JUDGED, "paxos_labs"),
-    };
-    let mark = without_dots(&package.join(target)).join(format!(".built-{features}"));
-    let is_first = !mark.exists();
-    let fetch = |options: &[&str], errors: Stdio| {
-        let mut fetch = cargo();
-        fetch.args(["fetch", "--quiet"]).args(options).current_dir(package).stderr(errors);
-        fetch.status().context(NO_CARGO)
-    };
-    // The few crates that the judge needs are usually on this machine already.
-    if !fetch(&["--offline"], Stdio::null())?.success() && !fetch(&[], Stdio::inherit())?.success() {
-        bail!("cannot download the crates that the judge needs: check the network connection");
-    }
-    if is_first {
-        on_stderr(format_args!("{first_use} It is necessary only once."));
-    }
-    let mut build = cargo();
-    build.args(["rustc", "--release", "--offline", "--locked", "--bin", name, "--target-dir", target]);
-    build.args(["--no-default-features", "--features", features]);
-    // Cargo lists what it has built on its output. It shows the errors to a student as text.
-    build.arg(if *is_graded { "--message-format=json" } else { "--message-format=json-render-diagnostics" });
-    build.args((!is_first).then_some("--quiet")).current_dir(package).stdin(Stdio::null()).stdout(Stdio::piped());
-    // With the checks, a subtraction such as `slot - alpha` names its line instead of giving a huge number.
-    build.args(["--", "-Coverflow-checks=on"]).args(lab.map(|lab| format!("--remap-path-prefix={COPY}=src/{lab}.rs")));
-    if *part == Part::Replay {
-        build.args(["-Copt-level=0", "-Cdebuginfo=2", "-Cstrip=none"]);
-    }
-    if *is_graded {
-        build.stderr(Stdio::null());
-        begin_group(&mut build);
-    }
-    let mut child = build.spawn().context(NO_CARGO)?;
-    let built = read(child.stdout.take());
-    let limit = if *is_graded { BUILD } else { FIRST_BUILD };
-    let Some(status) = wait(&mut child, limit, stop)? else {
-        bail!("the compiler did not finish in {} seconds: is the machine busy?", limit.as_secs());
-    };
-    let messages = built.finish();
-    if !status.success() && !messages.contains(&format!("\"name\":\"{library}\"")) {
-        bail!("cargo cannot build the judge, so your file was not judged: see its messages above");
-    }
-    write(&mark, "")?;
-    if !status.success() {
-        let error = first_error(&messages);
-        if *is_graded && error.is_none() {
-            bail!("the compiler has failed without an error in the answer: is the disk or the memory full?");
-        }
-        return Ok(Err(Verdict::NotCompiled(error)));
-    }
-    executable(&messages).map(Ok).context("cargo does not name the program that it has built")
-}
-
-/// The first error of the compiler in the messages of cargo, with its line. An error of the linker or the disk has no line.
-fn first_error(messages: &str) -> Option<String> {
-    let message = |line| Some(serde_json::from_str::<Value>(line).ok()?["message"].take());
-    messages.lines().filter_map(message).filter(|message| message["level"] == "error").find_map(|error| {
-        let place = error["spans"].as_array()?.iter().find(|span| span["is_primary"] == true)?;
-        let text = error["message"].as_str()?;
-        // If a function is missing, the line is one of the judge.
-        let is_in_judge = place["file_name"].as_str().is_some_and(|file| file.ends_with(&format!("{JUDGED}.rs")));
-        Some(if is_in_judge { text.to_owned() } else { format!("line {}: {text}", place["line_start"]) })
-    })
 }
 
 /// Reads the fields that `paxos_labs::run` prints. The function of the student can print something before them.
@@ -362,7 +292,7 @@ const FIRST_BUILD: Duration = Duration::from_secs(1800);
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{build::first_error, *};
 
     #[test]
     fn each_stage_has_its_own_point_unless_it_needs_an_earlier_one() {

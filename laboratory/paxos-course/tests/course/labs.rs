@@ -6,9 +6,9 @@ use std::{
     fs::{self, File},
     io::{Read as _, Write as _},
     net::TcpStream,
-    path::Path,
+    path::{Path, PathBuf},
     process::Command,
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use paxos_testbed::Guard;
@@ -29,6 +29,7 @@ fn a_student_passes_a_lab_and_a_teacher_grades_it() {
     follow("lab_begin");
     the_page_shows_the_own_rule(place.path());
     follow("lab_answers");
+    a_verdict_depends_only_on_the_answer(place.path());
     follow("lab_old_folder");
     follow("lab_project");
     let used = File::options().write(true).open(place.path().join("paxos-labs/.paxos-labs"));
@@ -38,6 +39,50 @@ fn a_student_passes_a_lab_and_a_teacher_grades_it() {
     drop(used);
     if env::var_os("PAXOS_FULL").is_some() {
         cargo_builds_the_node_with_the_answers(place.path());
+    }
+}
+
+/// The workspace has moved to a folder with a mark in its name, the clock has gone back, and warnings are errors.
+fn a_verdict_depends_only_on_the_answer(here: &Path) {
+    let package = here.join("Universita\u{308}t/crates/paxos-quick");
+    fs::create_dir_all(&package).expect("a folder");
+    fs::write(package.join("Cargo.toml"), "").expect("a manifest");
+    let lab = |task, code| {
+        let mut command = paxos(task);
+        command.current_dir(here).env("CARGO", env!("CARGO")).env("CARGO_PKG_NAME", "paxos-quick");
+        ends_with(command.env("CARGO_MANIFEST_DIR", &package).env("RUSTFLAGS", "-D warnings"), code, &[])
+    };
+    let labs = here.join("paxos-labs");
+    let answer = labs.join("src/promise.rs");
+    fs::write(&answer, lab("lab solution promise", 0) + "\nfn unused() {}\n").expect("an answer");
+    lab("lab check promise", 0);
+    let alias = fs::read_to_string(labs.join(".cargo/config.toml")).expect("the alias");
+    assert!(alias.contains("Universita\u{308}t/Cargo.toml"), "{alias}");
+
+    let mut built = Vec::new();
+    add_files(&labs.join("target/release"), &mut built);
+    let shift = |by| {
+        for (file, time) in &built {
+            // The judge removes the files of the earlier answer.
+            _ = File::open(file).and_then(|file| file.set_modified(*time + by));
+        }
+    };
+    shift(Duration::from_secs(3600));
+    fs::write(&answer, "to do\n").expect("an answer");
+    lab("lab check promise", 1);
+    shift(Duration::ZERO);
+}
+
+/// Adds all files below a folder, with their times.
+fn add_files(folder: &Path, files: &mut Vec<(PathBuf, SystemTime)>) {
+    for entry in fs::read_dir(folder).expect("a folder") {
+        let path = entry.expect("an entry").path();
+        if path.is_dir() {
+            add_files(&path, files);
+        } else {
+            let time = path.metadata().and_then(|file| file.modified()).expect("a time");
+            files.push((path, time));
+        }
     }
 }
 
