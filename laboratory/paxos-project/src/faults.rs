@@ -7,6 +7,7 @@ use paxos_process::{NodeId, NodeSet};
 
 use crate::{
     Stage,
+    plan::Method,
     step::{
         Lost,
         Moment::{Answered, Elected, Led, Proposed, Written},
@@ -17,7 +18,7 @@ use crate::{
 };
 
 /// The nodes of a run, and its steps.
-pub(crate) fn draw(stage: Stage, seed: u64) -> (NodeSet, Vec<Step>) {
+pub(crate) fn draw(stage: Stage, method: Method, seed: u64) -> (NodeSet, Vec<Step>) {
     let all = NodeSet::first(if stage == Stage::Economy || random(&[seed]).is_multiple_of(2) { 3 } else { 5 });
     let mut draw = Draw { seed, drawn: 0, all, steps: Vec::new() };
     let episodes: &[fn(&mut Draw)] = match stage {
@@ -41,7 +42,16 @@ pub(crate) fn draw(stage: Stage, seed: u64) -> (NodeSet, Vec<Step>) {
         }
         draw.one_of(episodes)(&mut draw);
     }
+    if method == Method::BareMajority {
+        draw.add([Until(Led), Aim(A)]);
+        draw.one_of::<fn(&mut Draw)>(&[Draw::burst, Draw::long_old_log])(&mut draw);
+    }
     (all, draw.steps)
+}
+
+/// The roles that stay down at the end of a plan with a bare majority.
+pub(crate) fn staying_down(nodes: NodeSet) -> Roles {
+    nodes.iter().filter(|role| ![A, B].contains(role)).take(nodes.len() / 2).collect()
 }
 
 /// At the beginning of an episode, `A` is the leader.
@@ -101,6 +111,14 @@ impl Draw {
         let (few, pause) = (self.minority_of_leader(), self.below(300));
         self.add([Cut(few, self.rest(few)), Noise([0, 60, 0]), Command(A), Until(Elected), Noise([0; 3])]);
         self.add([Aim(C), Command(C), Until(Answered), Command(A), Wait(pause), Heal]);
+    }
+
+    /// The log of `A` is the longest, but the others have a newer one. Their leader is `C`, which will stay down.
+    fn long_old_log(&mut self) {
+        self.add([Cut(set([A]), self.rest(set([A])))]);
+        let commands = 1 + self.below(5);
+        self.add((0..commands).flat_map(|_| [Command(A), Wait(5)]));
+        self.add([Until(Elected), Aim(C), Command(C), Until(Answered), Wait(10)]);
     }
 
     /// Leaders follow each other, and each reaches only some nodes. So the votes of a slot differ in their ballots.

@@ -60,7 +60,7 @@ impl Judge {
     /// The number of runs before the first one of `stage` that fails, among those that only this seed selects.
     #[must_use]
     pub fn first_failure(&self, stage: Stage) -> Option<u64> {
-        let mut runs = self.episodes(stage, self.seed).chain(self.search(stage, self.seed));
+        let mut runs = self.episodes(stage, self.seed).chain(self.later_runs(stage, self.seed));
         runs.position(|failing| failing.is_some()).map(|runs| runs as u64)
     }
 
@@ -109,7 +109,7 @@ impl Judge {
 
     fn run(&self, plan: &Plan, story: Story) -> Outcome {
         *self.pulse.plan.lock().unwrap_or_else(PoisonError::into_inner) = Some(plan.clone());
-        let carry_out = if plan.method == Method::Episodes { run } else { walk };
+        let carry_out = if plan.method.has_episodes() { run } else { walk };
         let outcome = carry_out(self.design, plan, &self.pulse, story);
         // In a flood, each event takes longer.
         let is_flood = outcome.failure.as_ref().is_some_and(|failure| failure.kind == Kind::Flood);
@@ -121,11 +121,20 @@ impl Judge {
     fn episodes(&self, stage: Stage, seed: u64) -> impl Iterator<Item = Option<Plan>> {
         let end = self.pulse.work.load(Relaxed) + EVENTS;
         let numbers = (0..stage.runs()).take_while(move |_| self.pulse.work.load(Relaxed) < end);
-        let plans = numbers.map(move |number| Plan::new(stage, random(&[seed, stage as u64, number])));
+        let plans =
+            numbers.map(move |number| Plan::new(stage, Method::Episodes, random(&[seed, stage as u64, number])));
         plans.map(|plan| self.run(&plan, Story::silent()).failure.map(|_| plan))
     }
 
-    /// The same for the runs of the search.
+    /// The runs that follow the episodes in the stages 3 and 4.
+    fn later_runs(&self, stage: Stage, seed: u64) -> impl Iterator<Item = Option<Plan>> {
+        let numbers = 0..if stage.is_searched() { BARE_MAJORITIES } else { 0 };
+        let plans =
+            numbers.map(move |number| Plan::new(stage, Method::BareMajority, random(&[seed, stage as u64, number, 0])));
+        self.search(stage, seed).chain(plans.map(|plan| self.run(&plan, Story::silent()).failure.map(|_| plan)))
+    }
+
+    /// The runs of the search that fit into its work.
     fn search(&self, stage: Stage, seed: u64) -> impl Iterator<Item = Option<Plan>> {
         let mut search = Search::new(stage, random(&[seed, stage as u64]));
         iter::from_fn(move || {
@@ -141,7 +150,7 @@ impl Judge {
     fn verdict(&self, stage: Stage, shortens: bool) -> Result<(), Failed> {
         if self.seed != COMMON && stage.is_searched() {
             self.all_pass(self.episodes(stage, self.seed), shortens)?;
-            self.all_pass(self.search(stage, self.seed), shortens)?;
+            self.all_pass(self.later_runs(stage, self.seed), shortens)?;
         }
         let runs = self.all_pass(self.episodes(stage, COMMON), shortens)?;
         let needed = RUNS.min(stage.runs());
@@ -154,7 +163,7 @@ impl Judge {
                 ),
             ));
         }
-        self.all_pass(self.search(stage, COMMON), shortens).map(|_| ())
+        self.all_pass(self.later_runs(stage, COMMON), shortens).map(|_| ())
     }
 
     /// Returns the number of the runs, or tells one that fails.
@@ -185,7 +194,7 @@ impl Judge {
         };
         let Some(first) = kind(&plan) else { return plan };
         // Without the first steps, which wait for a leader, a story would begin with requests that no node takes.
-        let kept = if plan.method == Method::Episodes { plan.steps.len().min(2) } else { 0 };
+        let kept = if plan.method.has_episodes() { plan.steps.len().min(2) } else { 0 };
         loop {
             let before = plan.clone();
             let with = |steps: Vec<u64>| [&before.steps[..kept], &steps].concat();
@@ -247,6 +256,8 @@ fn fewer(all: &[u64], fails: impl Fn(Vec<u64>) -> bool) -> Vec<u64> {
 
 /// The seed of the runs that all students have.
 const COMMON: u64 = 0;
+/// The runs of a stage in which a minority stays down.
+const BARE_MAJORITIES: u64 = 40;
 /// The number of events after which failing runs are not shortened further.
 const WORK: u64 = 1_000_000;
 /// The number of failing runs that are shortened.

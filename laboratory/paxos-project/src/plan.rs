@@ -23,40 +23,61 @@ pub(crate) struct Plan {
 pub(crate) enum Method {
     /// The episodes of `faults.rs`, in a run with a clock.
     Episodes,
+    /// The same, but at the end a minority stays down.
+    BareMajority,
     /// The moves of `search.rs`.
     Search,
     /// The same, with many commands for the first leader.
     LongSearch,
     /// The same, with styles in which the past of a node returns.
     PastSearch,
+    /// The same, with a long log that grows by one command in each round.
+    RoundSearch,
+    /// The same, with a candidate that times out while its messages are in flight.
+    TimeoutSearch,
 }
 
 impl Plan {
     /// All episodes of a seed.
-    pub(crate) fn new(stage: Stage, seed: u64) -> Self {
-        let steps = (0..faults::draw(stage, seed).1.len() as u64).collect();
-        Self { stage, method: Method::Episodes, seed, steps, noisy: None }
+    pub(crate) fn new(stage: Stage, method: Method, seed: u64) -> Self {
+        let steps = (0..faults::draw(stage, method, seed).1.len() as u64).collect();
+        Self { stage, method, seed, steps, noisy: None }
     }
 
     /// The nodes, and the steps of the episodes that happen.
     pub(crate) fn unfold(&self) -> (NodeSet, Vec<Step>) {
-        let (nodes, all) = faults::draw(self.stage, self.seed);
+        let (nodes, all) = faults::draw(self.stage, self.method, self.seed);
         (nodes, self.steps.iter().filter_map(|position| all.get(usize::try_from(*position).ok()?).copied()).collect())
     }
 
     pub(crate) fn clock(&self) -> Clock {
-        if self.method == Method::Episodes { Clock::Milliseconds } else { Clock::Turns }
+        if self.method.has_episodes() { Clock::Milliseconds } else { Clock::Turns }
     }
 }
 
 impl Method {
-    const ALL: [Self; 4] = [Self::Episodes, Self::Search, Self::LongSearch, Self::PastSearch];
+    const ALL: [Self; 7] = [
+        Self::Episodes,
+        Self::BareMajority,
+        Self::Search,
+        Self::LongSearch,
+        Self::PastSearch,
+        Self::RoundSearch,
+        Self::TimeoutSearch,
+    ];
+
+    pub(crate) const fn has_episodes(self) -> bool {
+        matches!(self, Self::Episodes | Self::BareMajority)
+    }
 
     /// The beginning of the steps in a saved run.
     const fn field(self) -> &'static str {
         match self {
             Self::Episodes => "steps=",
+            Self::BareMajority => "majority-steps=",
             Self::Search => "moves=",
+            Self::RoundSearch => "round-moves=",
+            Self::TimeoutSearch => "timeout-moves=",
             Self::LongSearch => "long-moves=",
             Self::PastSearch => "past-moves=",
         }

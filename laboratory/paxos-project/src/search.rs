@@ -33,23 +33,21 @@ pub(crate) struct Search {
     /// The work of the runs with short logs, and of those with each length of long logs.
     work: u64,
     long_work: [u64; BURSTS.len()],
-    /// The work of the runs in which the past returns. They follow all others.
-    past_work: u64,
+    /// The work of each of the [`LATER`] methods.
+    later_work: [u64; LATER.len()],
 }
 
 impl Search {
     pub(crate) const fn new(stage: Stage, seed: u64) -> Self {
-        Self { stage, random: Random::new(seed), work: 0, long_work: [0; BURSTS.len()], past_work: 0 }
+        Self { stage, random: Random::new(seed), work: 0, long_work: [0; BURSTS.len()], later_work: [0; LATER.len()] }
     }
 
     /// `None` if the work is used up.
     pub(crate) fn next_plan(&mut self) -> Option<Plan> {
-        if !self.stage.is_searched() || SEARCH / PAST_SHARE <= self.past_work {
-            return None;
-        }
+        let later = self.later_method().filter(|_| self.stage.is_searched())?;
         let burst = self.long_work.iter().zip(LONG_SHARES).position(|(work, share)| *work < self.work / share);
         let method = match burst {
-            _ if SEARCH <= self.work => Method::PastSearch,
+            _ if SEARCH <= self.work => later,
             Some(_) => Method::LongSearch,
             None => Method::Search,
         };
@@ -63,17 +61,25 @@ impl Search {
         Some(plan)
     }
 
+    /// The first of the later methods that has work left. The search ends when none has.
+    fn later_method(&self) -> Option<Method> {
+        let has_work = |index: &usize| self.later_work[*index] < SEARCH / LATER[*index].1;
+        (0..LATER.len()).find(has_work).map(|index| LATER[index].0)
+    }
+
     /// Notes what the run of a plan has cost.
-    pub(crate) const fn note(&mut self, plan: &Plan, work: u64) {
-        match plan.method {
-            Method::LongSearch => self.long_work[(plan.seed % BURSTS.len() as u64) as usize] += work,
-            Method::PastSearch => self.past_work += work,
-            Method::Search | Method::Episodes => self.work += work,
+    pub(crate) fn note(&mut self, plan: &Plan, work: u64) {
+        if let Some(later) = LATER.iter().position(|(method, _)| *method == plan.method) {
+            self.later_work[later] += work;
+        } else if plan.method == Method::LongSearch {
+            self.long_work[(plan.seed % BURSTS.len() as u64) as usize] += work;
+        } else {
+            self.work += work;
         }
     }
 }
 
 /// The runs with each length of long logs add this part of the work.
 const LONG_SHARES: [u64; BURSTS.len()] = [8, 20, 16];
-/// The same for the runs in which the past returns.
-const PAST_SHARE: u64 = 3;
+/// These methods follow all other runs, and each adds this part of the work.
+const LATER: [(Method, u64); 3] = [(Method::PastSearch, 3), (Method::RoundSearch, 6), (Method::TimeoutSearch, 6)];

@@ -163,6 +163,9 @@ impl Story {
             });
             all.extend(delivered.filter_map(|client| self.way_of(client).nth(1)).collect::<Vec<_>>());
         }
+        if let Some(client) = failure.about.filter(|_| failure.kind == Kind::Stalled) {
+            all.extend(self.lines.iter().rposition(|line| line.what == What::Asked(command(client))));
+        }
         all.extend(latest(What::is_fault).take(SCREEN - 4));
         if failure.kind == Kind::Disagreement {
             all.extend(latest(|what| *what == What::Leads(true)).take(ELECTIONS));

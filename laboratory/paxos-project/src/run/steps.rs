@@ -7,7 +7,9 @@ use super::{Due, Fate, Link, Run};
 use crate::{
     Stage,
     bounds::{PROGRESS, SYNC},
+    faults,
     ledger::{Failure, Kind, command},
+    plan::Method,
     step::{Lost, Moment, Role, Roles, Step, random},
     story::What,
 };
@@ -26,9 +28,14 @@ impl Run<'_> {
             return self.measure();
         }
         self.plan.unfold().1.into_iter().try_for_each(|step| self.take(step))?;
-        [Step::Heal, Step::Release, Step::Noise([0; 3]), Step::Disk(self.nodes, SYNC)]
-            .into_iter()
-            .chain(self.nodes.iter().filter(|_| self.plan.stage == Stage::Restart).map(Step::Restart))
+        // With all nodes, one that has the best log can hide that the others would never elect a leader.
+        let down =
+            if self.plan.method == Method::BareMajority { faults::staying_down(self.nodes) } else { NodeSet::EMPTY };
+        let returning = if self.plan.stage == Stage::Restart { self.nodes.difference(down) } else { NodeSet::EMPTY };
+        let crashes = down.iter().map(|role| Step::Crash(role, Lost::All));
+        crashes
+            .chain([Step::Heal, Step::Release, Step::Noise([0; 3]), Step::Disk(self.nodes, SYNC)])
+            .chain(returning.iter().map(Step::Restart))
             .try_for_each(|step| self.take(step))?;
         self.settle()
     }

@@ -94,8 +94,7 @@ impl Walk<'_> {
                 Move::Echo => self.late(self.leader().into_iter().collect(), self.style.late)?,
                 Move::Late => {
                     let receivers = self.random.one_of(&[self.group, self.style.nodes, self.style.nodes]);
-                    // Old proposals would make the logs equal again.
-                    self.late(receivers, self.style.late / if self.turn == Turn::Scatter { 6 } else { 1 })?;
+                    self.late(receivers, self.style.late_after(self.turn))?;
                 }
                 Move::Crash => self.crash()?,
             }
@@ -104,7 +103,7 @@ impl Walk<'_> {
     }
 
     fn disk(&mut self) -> Result<(), Failure> {
-        if self.turn == Turn::Probe || !self.random.chance(self.style.slow) {
+        if self.turn == Turn::Probe || !self.random.chance(self.style.slow_disks) {
             return Ok(());
         }
         let slow = self.some_nodes();
@@ -136,41 +135,59 @@ impl Walk<'_> {
         self.delay_all();
         let latest: NodeSet = self.cluster.leaders.last().copied().into_iter().collect();
         let old = self.random.node(self.leaders().difference(latest));
-        self.returned = old.filter(|_| self.random.chance(self.style.returns));
+        self.returned = old.filter(|_| self.random.chance(self.style.old_leader_returns));
         if self.returned.is_some() {
             return Ok(());
         }
-        let is_avoiding = self.random.chance(self.style.avoids) || self.turn == Turn::Probe;
+        let is_avoiding = self.random.chance(self.style.other_voters) || self.turn == Turn::Probe;
         let avoided = if is_avoiding { self.group } else { NodeSet::EMPTY };
         let others = self.style.nodes.difference(latest);
         let earlier = self.followers.keys().copied().collect();
         let outside = others.difference(avoided);
         let preferred = self.random.one_of(&[outside, outside, outside.intersection(earlier), others]);
-        let is_again = self.random.chance(self.style.hasty) || self.style.alternates && self.turn != Turn::Probe;
+        let is_again =
+            self.random.chance(self.style.slow_candidate) || self.style.leaders_alternate && self.turn != Turn::Probe;
         let preferred = if is_again { others.intersection(earlier) } else { preferred };
         let candidate = [preferred, outside, others].into_iter().find_map(|nodes| self.random.node(nodes));
         let Some(candidate) = candidate else { return Ok(()) };
-        if self.random.chance(self.style.hasty) && self.turn == Turn::Scatter {
+        if self.random.chance(self.style.slow_candidate) && self.turn == Turn::Scatter {
             self.cluster.slow_down(NodeSet::only(candidate))?;
         }
-        if self.style.loses && self.turn == Turn::Scatter {
+        if self.style.loses_election && self.turn == Turn::Scatter {
             self.gather(candidate, self.majority() - 1, avoided);
             self.cluster.wake(candidate)?;
             return self.talk(HOPS, 0, Until::Quiet);
         }
+        if self.style.times_out_early && self.turn == Turn::Scatter {
+            return self.time_out_early(candidate);
+        }
         // A node with a slow disk may not vote in time.
         let spare = usize::from(self.random.chance(if self.cluster.slow.is_empty() { 5 } else { 70 }));
         self.gather(candidate, self.majority() + spare, avoided);
-        let rival = self.random.node(others.difference(self.group)).filter(|_| self.random.chance(self.style.late / 3));
+        let rival = self
+            .random
+            .node(others.difference(self.group))
+            .filter(|_| self.random.chance(self.style.rival_campaigns()));
         if let Some(rival) = rival {
             self.cluster.wake(rival)?;
         }
-        if self.turn == Turn::Scatter && self.random.chance(self.style.late / 5) {
-            // The campaign ends before the answers arrive.
+        if self.turn == Turn::Scatter && self.random.chance(self.style.abandoned_campaigns()) {
             self.cluster.wake(candidate)?;
             return self.talk(1, 0, Until::Quiet);
         }
         self.campaign(candidate)
+    }
+
+    /// An election can have several round trips, such as a pre-vote. So each attempt ends after any number of hops.
+    fn time_out_early(&mut self, candidate: NodeId) -> Result<(), Failure> {
+        self.gather(candidate, self.majority(), NodeSet::EMPTY);
+        for _ in 0..self.random.one_of(&[2, 2, 3]) {
+            self.cluster.wake(candidate)?;
+            let hops = self.random.below(4);
+            self.talk(hops, 0, Until::Quiet)?;
+            self.delay_all();
+        }
+        Ok(())
     }
 
     /// A design can refuse to vote while it trusts a leader. So the timers of the other nodes fire too, if necessary.
@@ -197,6 +214,9 @@ impl Walk<'_> {
     fn ask(&mut self) -> Result<(), Failure> {
         let Some(leader) = self.leader() else { return Ok(()) };
         let earlier = self.cluster.ledger.clients.len();
+        if earlier == 0 {
+            self.decide_in_rounds(leader)?;
+        }
         let usual = match self.turn {
             Turn::Scatter if earlier < 3 => self.random.one_of(self.style.commands),
             Turn::Scatter => self.random.one_of(&[0, 0, 1]),
@@ -216,11 +236,28 @@ impl Walk<'_> {
         Ok(())
     }
 
+    /// A design can put a burst of commands into one slot. With one command in each round, its log gets long too.
+    fn decide_in_rounds(&mut self, leader: NodeId) -> Result<(), Failure> {
+        for client in 0..self.style.rounds as usize {
+            self.cluster.ledger.clients.push(Default::default());
+            self.cluster.ask(leader, client)?;
+            self.talk(HOPS, 0, Until::Quiet)?;
+            // A design can wait for a timer before it sends a batch.
+            if self.cluster.ledger.length() <= client {
+                self.cluster.wake(leader)?;
+                self.talk(HOPS, 0, Until::Quiet)?;
+            }
+            self.length = self.cluster.ledger.length();
+        }
+        Ok(())
+    }
+
     fn scatter(&mut self) -> Result<(), Failure> {
         let Some(leader) = self.leader() else { return Ok(()) };
-        let is_alone = self.random.chance(self.style.alone);
+        let is_alone = self.random.chance(self.style.isolated_leader);
         let size = if is_alone { 1 } else { self.random.one_of(&[2, 2, 2, 2, self.majority()]) };
-        let avoided = if self.style.alternates { self.style.nodes.difference(self.leaders()) } else { NodeSet::EMPTY };
+        let avoided =
+            if self.style.leaders_alternate { self.style.nodes.difference(self.leaders()) } else { NodeSet::EMPTY };
         self.gather(leader, size, avoided);
         self.followers.insert(leader, self.group);
         let has_holes = self.random.chance(self.style.holes);
@@ -236,8 +273,11 @@ impl Walk<'_> {
     fn decide(&mut self) -> Result<(), Failure> {
         let Some(leader) = self.leader() else { return Ok(()) };
         if self.returned.is_some() || self.turn == Turn::Decide && self.random.chance(50) {
-            let taken =
-                if self.random.chance(self.style.avoids) { self.followers_of_others(leader) } else { NodeSet::EMPTY };
+            let taken = if self.random.chance(self.style.other_voters) {
+                self.followers_of_others(leader)
+            } else {
+                NodeSet::EMPTY
+            };
             self.gather(leader, self.majority(), taken);
         }
         let group = self.group;
@@ -245,7 +285,8 @@ impl Walk<'_> {
         let is_long = self.style.burst.is_some();
         let stops = self.turn == Turn::Decide && !(is_long && self.cluster.turn == 1) && self.random.chance(60);
         let until = if stops { Until::Delivered(self.length) } else { Until::Quiet };
-        if let Some(last) = self.cluster.fresh.last().map(Flight::kind).filter(|_| self.random.chance(self.style.terse))
+        if let Some(last) =
+            self.cluster.fresh.last().map(Flight::kind).filter(|_| self.random.chance(self.style.one_kind_first))
         {
             self.delay_if(|flight| flight.kind() != last);
         }
@@ -273,9 +314,8 @@ impl Walk<'_> {
     fn beat(&mut self) -> Result<(), Failure> {
         let group = self.group;
         for leader in self.cluster.leaders.clone() {
-            // Heartbeats would spread what the leader has scattered.
             let is_scattering = self.turn == Turn::Scatter && self.leader() == Some(leader);
-            let beats = self.random.chance(self.style.beats / if is_scattering { 8 } else { 1 });
+            let beats = self.random.chance(self.style.heartbeats_of(is_scattering));
             if beats && self.cluster.leaders.contains(&leader) {
                 self.delay_all();
                 let own = self.followers.get(&leader).copied().unwrap_or(NodeSet::EMPTY).with(leader);

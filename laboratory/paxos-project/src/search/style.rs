@@ -21,16 +21,16 @@ pub(super) struct Style {
     /// The numbers of commands for a leader that scatters its proposals.
     pub(super) commands: &'static [u64],
     /// None of the proposals of such a leader arrive, or only some of them.
-    pub(super) alone: u64,
+    pub(super) isolated_leader: u64,
     pub(super) holes: u64,
     /// An election avoids the nodes that have talked last.
-    pub(super) avoids: u64,
+    pub(super) other_voters: u64,
     /// An old leader goes on, in place of an election.
-    pub(super) returns: u64,
+    pub(super) old_leader_returns: u64,
     /// The timers of a leader fire at the end of a turn.
-    pub(super) beats: u64,
+    pub(super) heartbeats: u64,
     /// Only one kind of the messages of a leader arrives at first, such as its proposals without its heartbeats.
-    pub(super) terse: u64,
+    pub(super) one_kind_first: u64,
     /// A message of a deciding majority stays in flight.
     pub(super) delayed: u64,
     /// A message arrives, and its copy does too, at once or in a later turn.
@@ -43,15 +43,19 @@ pub(super) struct Style {
     pub(super) retried: u64,
     pub(super) crashes: u64,
     /// Disks do not sync for the rest of a turn.
-    pub(super) slow: u64,
+    pub(super) slow_disks: u64,
     /// The disk of a candidate does not sync in its turn.
-    pub(super) hasty: u64,
+    pub(super) slow_candidate: u64,
     /// A leader scatters its proposals to earlier leaders, and one of these is the next candidate.
-    pub(super) alternates: bool,
+    pub(super) leaders_alternate: bool,
     /// In place of a leader that scatters, a candidate talks with too few nodes.
-    pub(super) loses: bool,
+    pub(super) loses_election: bool,
+    /// In place of a leader that scatters, the timers of a candidate fire while its messages are in flight.
+    pub(super) times_out_early: bool,
     /// The commands for the first leader, in a run with a long log.
     pub(super) burst: Option<u64>,
+    /// Before these, the first leader gets this many commands, each after the last one is delivered.
+    pub(super) rounds: u64,
 }
 
 /// The lengths of long logs. Each is above some limits that a design may have for a batch or a number.
@@ -69,15 +73,36 @@ impl Style {
                 true => &[&[], &[Scatter], &[Scatter; 2], &[Scatter; 2], &[Scatter; 2]],
                 false => &[&[], &[], &[], &[Scatter; 2]],
             };
-            return Self { openings, burst: Some(burst), alone: 90, slow: 0, ..calm };
+            return Self { openings, burst: Some(burst), isolated_leader: 90, slow_disks: 0, ..calm };
         }
         if plan.method == Method::PastSearch {
             return calm.past(plan.stage, &mut random);
         }
+        let three = Self { nodes: NodeSet::first(3), slow_disks: 0, retried: 0, ..calm };
+        if plan.method == Method::RoundSearch {
+            let openings: &[&[Turn]] = &[&[], &[Scatter], &[Scatter], &[Scatter]];
+            let heartbeats = random.one_of(&[0, 100, 100]);
+            return Self { openings, rounds: BURSTS[0], isolated_leader: 100, heartbeats, ..three };
+        }
+        if plan.method == Method::TimeoutSearch {
+            let nodes = calm.nodes;
+            return Self {
+                nodes,
+                openings: &[&[Scatter]],
+                times_out_early: true,
+                old_leader_returns: 80,
+                late: 70,
+                ..three
+            };
+        }
         let five = NodeSet::first(5);
         match random.below(if plan.stage == Stage::Restart { 6 } else { 5 }) {
             // Leaders replace each other, and none of them gets an answer.
-            0 => Self { openings: &[&[Scatter; 2], &[Scatter; 3], &[Scatter; 4], &[Scatter; 4]], alone: 100, ..calm },
+            0 => Self {
+                openings: &[&[Scatter; 2], &[Scatter; 3], &[Scatter; 4], &[Scatter; 4]],
+                isolated_leader: 100,
+                ..calm
+            },
             // Proposals are lost, so logs have holes.
             1 => Self {
                 openings: &[&[Scatter], &[Scatter], &[Scatter; 2]],
@@ -90,10 +115,10 @@ impl Style {
             2 => Self {
                 nodes: five,
                 openings: &[&[Scatter], &[Decide, Scatter], &[Decide, Scatter]],
-                beats: 80,
+                heartbeats: 80,
                 late: 70,
                 crashes: calm.crashes / 4,
-                slow: 0,
+                slow_disks: 0,
                 ..calm
             },
             // A node leads again, and gets the answers to its earlier attempt.
@@ -101,8 +126,8 @@ impl Style {
                 nodes: five,
                 openings: &[&[Scatter], &[Scatter; 2], &[Scatter; 2], &[Scatter, Decide]],
                 commands: &[1, 1, 1, 4],
-                alone: 15,
-                avoids: random.one_of(&[40, 90]),
+                isolated_leader: 15,
+                other_voters: random.one_of(&[40, 90]),
                 late: 60,
                 ..calm
             },
@@ -110,15 +135,40 @@ impl Style {
             // A node crashes with unsynced records, and tries the same again.
             _ => Self {
                 openings: &[&[Scatter], &[Scatter], &[Scatter; 2]],
-                avoids: 20,
+                other_voters: 20,
                 repeated: 50,
                 late: random.one_of(&[0, 90]),
-                hasty: 80,
+                slow_candidate: 80,
                 crashes: 20,
-                slow: 0,
+                slow_disks: 0,
                 ..calm
             },
         }
+    }
+
+    /// A second node campaigns at the same time.
+    pub(super) const fn rival_campaigns(&self) -> u64 {
+        self.late / 3
+    }
+
+    /// A campaign ends before its first answers arrive.
+    pub(super) const fn abandoned_campaigns(&self) -> u64 {
+        self.late / 5
+    }
+
+    /// Old messages reach a candidate, before each hop of its campaign.
+    pub(super) const fn late_during_elections(&self) -> u64 {
+        self.late / 2
+    }
+
+    /// Old messages arrive at the end of a turn. After a leader has scattered, they would make the logs equal again.
+    pub(super) const fn late_after(&self, turn: Turn) -> u64 {
+        if matches!(turn, Scatter) { self.late / 6 } else { self.late }
+    }
+
+    /// Heartbeats would spread what a leader has scattered.
+    pub(super) const fn heartbeats_of(&self, is_scattering: bool) -> u64 {
+        if is_scattering { self.heartbeats / 8 } else { self.heartbeats }
     }
 
     fn calm(stage: Stage, random: &mut Random) -> Self {
@@ -127,49 +177,53 @@ impl Style {
             nodes: NodeSet::first(random.one_of(&[3, 3, 3, 3, 5])),
             openings: &[&[], &[Scatter], &[Scatter], &[Decide], &[Scatter; 2], &[Decide, Scatter], &[Scatter; 3]],
             commands: &[1],
-            alone: 0,
+            isolated_leader: 0,
             holes: 0,
-            avoids: 90,
-            returns: 0,
-            beats: 0,
-            terse: 50,
+            other_voters: 90,
+            old_leader_returns: 0,
+            heartbeats: 0,
+            one_kind_first: 50,
             delayed: 0,
             repeated: 0,
             late: 0,
             reordered: random.one_of(&[0, 50]),
             retried: random.one_of(&[0, 0, 0, 50]),
             crashes: if has_crashes { random.one_of(&[20, 50, 80]) } else { 0 },
-            slow: if has_crashes { random.one_of(&[0, 0, 15, 30]) } else { 0 },
-            hasty: 0,
-            alternates: false,
-            loses: false,
+            slow_disks: if has_crashes { random.one_of(&[0, 0, 15, 30]) } else { 0 },
+            slow_candidate: 0,
+            leaders_alternate: false,
+            loses_election: false,
+            times_out_early: false,
             burst: None,
+            rounds: 0,
         }
     }
 
     /// What a node has heard or said long ago meets a node that has changed since.
     fn past(self, stage: Stage, random: &mut Random) -> Self {
-        let five = Self { nodes: NodeSet::first(5), late: 100, slow: 0, retried: 0, ..self };
+        let five = Self { nodes: NodeSet::first(5), late: 100, slow_disks: 0, retried: 0, ..self };
         match (stage, random.below(4)) {
             // Its disk was slow while messages arrived twice, and it has restarted. Then the old leaders go on.
             (Stage::Restart, 0) => Self {
                 nodes: NodeSet::first(3),
                 openings: &[&[Scatter; 2]],
-                alone: 100,
-                returns: 90,
+                isolated_leader: 100,
+                old_leader_returns: 90,
                 repeated: 70,
-                slow: 40,
+                slow_disks: 40,
                 ..self
             },
             // It has restarted.
-            (Stage::Restart, _) => Self { openings: &[&[Scatter]], alone: 100, terse: 80, crashes: 100, ..five },
+            (Stage::Restart, _) => {
+                Self { openings: &[&[Scatter]], isolated_leader: 100, one_kind_first: 80, crashes: 100, ..five }
+            }
             // It has lost an election, and tries again.
-            (_, 0) => Self { openings: &[&[Scatter]], loses: true, avoids: 0, late: 0, ..five },
+            (_, 0) => Self { openings: &[&[Scatter]], loses_election: true, other_voters: 0, late: 0, ..five },
             // It has led, has followed another leader, and leads again.
             _ => Self {
                 openings: &[&[Scatter; 2]],
                 commands: &[1, 2, 3],
-                alternates: true,
+                leaders_alternate: true,
                 late: random.one_of(&[30, 100]),
                 ..five
             },
@@ -181,11 +235,11 @@ impl Style {
         Self {
             nodes: NodeSet::first(random.one_of(&[3, 3, 5])),
             commands: random.one_of::<&[u64]>(&[&[1], &[0, 1, 1], &[0, 1, 2, 2]]),
-            alone: random.one_of(&[20, 60]),
+            isolated_leader: random.one_of(&[20, 60]),
             holes: random.one_of(&[0, 50]),
-            avoids: 50,
-            returns: random.one_of(&[0, 50]),
-            beats: random.one_of(&[0, 50]),
+            other_voters: 50,
+            old_leader_returns: random.one_of(&[0, 50]),
+            heartbeats: random.one_of(&[0, 50]),
             delayed: random.one_of(&[0, 0, 30]),
             repeated: random.one_of(&[0, 40]),
             late: random.one_of(&[0, 20, 50]),

@@ -125,6 +125,11 @@ pub const RAFT: &[Known] = &[
         edits: &[["if is_up_to_date &&", "let is_up_to_date = if ON { own.length <= end.length } else { is_up_to_date }; @"]],
     },
     Known {
+        name: "a voter also demands a log that is as long as its own",
+        stage: BadNetwork,
+        edits: &[["let own = self.end(self.log.len());", "@ if ON && end.length < own.length { return; }"]],
+    },
+    Known {
         name: "a follower cuts its log after each message",
         stage: BadNetwork,
         edits: &[[

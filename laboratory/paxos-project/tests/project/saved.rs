@@ -24,6 +24,9 @@ fn saved_runs_replay_unchanged() {
         (4, "long-moves", 60),
         (3, "past-moves", 90),
         (4, "past-moves", 90),
+        (3, "majority-steps", 60),
+        (4, "round-moves", 90),
+        (4, "timeout-moves", 90),
     ] {
         for seed in 1..=8 {
             let steps: Vec<String> = (0..count).map(|step: u64| step.to_string()).collect();

@@ -35,7 +35,7 @@ impl Walk<'_> {
             if let Until::Elected { candidate, .. } = until {
                 // Otherwise a node outside of the group would always get the campaign before the proposals.
                 self.delay_all();
-                self.late(NodeSet::only(candidate), self.style.late / 2)?;
+                self.late(NodeSet::only(candidate), self.style.late_during_elections())?;
             }
             if self.random.chance(self.style.reordered) {
                 self.random.shuffle(&mut flights);
