@@ -7,7 +7,6 @@ use paxos_process::{NodeId, NodeSet};
 
 use crate::{
     Stage,
-    plan::Method,
     step::{
         Lost,
         Moment::{Answered, Elected, Led, Proposed, Written},
@@ -18,7 +17,7 @@ use crate::{
 };
 
 /// The nodes of a run, and its steps.
-pub(crate) fn draw(stage: Stage, method: Method, seed: u64) -> (NodeSet, Vec<Step>) {
+pub(crate) fn draw(stage: Stage, has_bare_majority: bool, seed: u64) -> (NodeSet, Vec<Step>) {
     let all = NodeSet::first(if stage == Stage::Economy || random(&[seed]).is_multiple_of(2) { 3 } else { 5 });
     let mut draw = Draw { seed, drawn: 0, all, steps: Vec::new() };
     let episodes: &[fn(&mut Draw)] = match stage {
@@ -42,7 +41,7 @@ pub(crate) fn draw(stage: Stage, method: Method, seed: u64) -> (NodeSet, Vec<Ste
         }
         draw.one_of(episodes)(&mut draw);
     }
-    if method == Method::BareMajority {
+    if has_bare_majority {
         draw.add([Until(Led), Aim(A)]);
         draw.one_of::<fn(&mut Draw)>(&[Draw::burst, Draw::long_old_log])(&mut draw);
     }

@@ -40,13 +40,13 @@ pub(crate) enum Method {
 impl Plan {
     /// All episodes of a seed.
     pub(crate) fn new(stage: Stage, method: Method, seed: u64) -> Self {
-        let steps = (0..faults::draw(stage, method, seed).1.len() as u64).collect();
+        let steps = (0..faults::draw(stage, method == Method::BareMajority, seed).1.len() as u64).collect();
         Self { stage, method, seed, steps, noisy: None }
     }
 
     /// The nodes, and the steps of the episodes that happen.
     pub(crate) fn unfold(&self) -> (NodeSet, Vec<Step>) {
-        let (nodes, all) = faults::draw(self.stage, self.method, self.seed);
+        let (nodes, all) = faults::draw(self.stage, self.method == Method::BareMajority, self.seed);
         (nodes, self.steps.iter().filter_map(|position| all.get(usize::try_from(*position).ok()?).copied()).collect())
     }
 
