@@ -304,10 +304,10 @@ addEventListener("hashchange", () => {
 });
 
 // A phone changes its height whenever its address bar hides. A new drawing would then take the focus from the reader.
-let width = innerWidth;
+let drawnFor = innerWidth;
 addEventListener("resize", () => {
-  if (width !== innerWidth) draw();
-  width = innerWidth;
+  if (drawnFor !== innerWidth) draw();
+  drawnFor = innerWidth;
 });
 
 // A presenter's remote sends Page Down and Page Up. In the picture, and while the page can scroll, these keys scroll.
