@@ -116,7 +116,7 @@ test("the first page leads to the essay, and the essay to the next chapter", () 
   await until(page, `document.title === "Invent Paxos"`);
   await page.value(`location.hash = "what-you-have-invented"`);
   await until(page, `document.getElementById("title").textContent === "What you have invented"`);
-  for (let step = 0; step < 2; step += 1) await page.press("ArrowRight");
+  for (let step = 0; step < 3; step += 1) await page.press("ArrowRight");
   await follow(page, "Paxos in five steps");
   await until(page, `location.pathname === "${PATH}five-steps.html" && document.title.includes("five steps")`);
 }));
