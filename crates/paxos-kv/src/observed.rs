@@ -52,10 +52,7 @@ impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R,
     }
 
     fn without_memory(&self, life: u64) -> Option<Self> {
-        let mut new = Self::of(self.replica().without_memory(life)?, self.options());
-        new.report = self.report;
-        new.ready = self.ready;
-        Some(new.with_overlapping_reads(self.has_overlapping_reads()))
+        Some(self.blank(self.replica().without_memory(life)?))
     }
 
     fn first_members(&self) -> Option<String> {

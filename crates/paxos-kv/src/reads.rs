@@ -16,8 +16,8 @@ type Group = Vec<(u64, Query)>;
 /// The waiting reads.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Reads {
-    /// The maximum number of confirmations in progress.
-    pub(crate) most: usize,
+    /// Whether the last confirmation was allowed to overlap with others. Only the hash needs this.
+    overlaps: bool,
     /// The number of requested confirmations. It is also the number of the last one.
     asked: u64,
     /// The numbers of the confirmations in progress, with their reads.
@@ -30,7 +30,7 @@ pub(crate) struct Reads {
 
 impl Reads {
     pub(crate) const fn new() -> Self {
-        Self { most: 1, asked: 0, confirming: VecDeque::new(), next: Vec::new(), cost: 0 }
+        Self { overlaps: false, asked: 0, confirming: VecDeque::new(), next: Vec::new(), cost: 0 }
     }
 
     /// Adds a read. Returns false if there is no room.
@@ -44,11 +44,12 @@ impl Reads {
         room
     }
 
-    /// Starts a confirmation if reads wait for one, and if there is room for it. Returns its number.
-    pub(crate) fn ask(&mut self) -> Option<u64> {
-        if self.next.is_empty() || self.most <= self.confirming.len() {
+    /// Starts a confirmation if reads wait for one, and if fewer than `most` are in progress. Returns its number.
+    pub(crate) fn ask(&mut self, most: usize) -> Option<u64> {
+        if self.next.is_empty() || most <= self.confirming.len() {
             return None;
         }
+        self.overlaps = 1 < most;
         self.asked += 1;
         self.confirming.push_back((self.asked, core::mem::take(&mut self.next)));
         Some(self.asked)
@@ -77,9 +78,10 @@ impl Reads {
 impl Hash for Reads {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.asked.hash(state);
-        match self.most {
-            1 => self.confirming.front().map_or(&[][..], |(_, reads)| reads).hash(state),
-            _ => self.confirming.hash(state),
+        if self.overlaps {
+            self.confirming.hash(state);
+        } else {
+            self.confirming.front().map_or(&[][..], |(_, reads)| reads).hash(state);
         }
         (&self.next, self.cost).hash(state);
     }

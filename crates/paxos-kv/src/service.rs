@@ -20,20 +20,21 @@ mod snapshots;
 mod status;
 mod time;
 mod together;
+mod tuning;
 mod versions;
 
 use alloc::vec::Vec;
 
 use paxos_members::{Function, Report};
 use paxos_messages::{
-    Ballot, Bytes, Slot,
+    Ballot, Bytes, Slot, Tuning,
     multi::{self, Entry, Heartbeat, Timer},
 };
 use paxos_process::{
     Awaited, BulkId, Effects, EffectsOf, Event, EventOf, MissingPast, NodeId, NodeSet, Past, Process, Wait,
 };
 
-use self::shrinking::Shrinking;
+use self::{shrinking::Shrinking, tuning::Switches};
 use crate::{
     Actions, AfterSlot, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Query, Reply, Request,
     SessionId, State, Store,
@@ -62,9 +63,7 @@ type Reporter<R> = Function<fn(&R) -> Option<Report>>;
 pub struct Service<R, S: State = Store> {
     replica: R,
     /// `None` if the members cannot change.
-    pub(crate) report: Option<Reporter<R>>,
-    /// The nodes that a change may rely on.
-    pub(crate) ready: Function<fn(&Report) -> NodeSet>,
+    report: Option<Reporter<R>>,
     machine: Machine<S>,
     part: S::Part,
     queue: Queue,
@@ -91,6 +90,7 @@ pub struct Service<R, S: State = Store> {
     survey: Option<Bytes>,
     after_slot: Option<AfterSlot>,
     options: Options,
+    tuning: Switches,
 }
 
 impl<R: Log> Service<R> {
@@ -123,7 +123,6 @@ impl<R: Log, S: State> Service<R, S> {
         Self {
             replica,
             report: None,
-            ready: Function(Report::ready),
             machine: Machine::with(state),
             part,
             queue: Queue::new(),
@@ -136,10 +135,11 @@ impl<R: Log, S: State> Service<R, S> {
             may_write: 0,
             writing: None,
             sharing: None,
-            shrinking: Shrinking::OFF,
+            shrinking: Shrinking::NEW,
             survey: None,
             after_slot: None,
             options,
+            tuning: Switches(Tuning::NONE),
         }
     }
 
@@ -280,7 +280,7 @@ impl<R: Log, S: State> Service<R, S> {
     fn next_request(&mut self) -> Option<multi::Request<Batch>> {
         if self.leads.is_some() {
             let proposal = self.queue.propose(self.options.pipeline).map(multi::Request::Propose);
-            let request = proposal.or_else(|| self.reads.ask().map(multi::Request::Read));
+            let request = proposal.or_else(|| self.reads.ask(self.most_confirmations()).map(multi::Request::Read));
             if request.is_some() {
                 return request;
             }

@@ -2,8 +2,7 @@
 
 use alloc::boxed::Box;
 
-use paxos_members::{Change, Changeable, Function, Members, Objection, Report, Roles};
-use paxos_messages::{Tunable, Tuning};
+use paxos_members::{Change, Changeable, Function, Members, Objection, Roles};
 
 use super::{Log, Service};
 use crate::{Batch, Reply, State};
@@ -16,23 +15,7 @@ impl<R: Log + Changeable, S: State> Service<R, S> {
     }
 }
 
-/// Tunes the replica too.
-impl<R: Log + Tunable, S: State> Tunable for Service<R, S> {
-    fn tuned(self, tuning: Tuning) -> Self {
-        let mut service = self.map_replica(|replica| replica.tuned(tuning)).with_overlapping_reads(tuning.short_waits);
-        service.shrinking.is_on = tuning.shrinking;
-        if tuning.measured { service.measured() } else { Self { ready: Function(Report::ready), ..service } }
-    }
-}
-
 impl<R: Log, S: State> Service<R, S> {
-    /// For a driver that measures which nodes can vote now, and itself refuses a change that needs others. Without this
-    /// call, the service [guesses](paxos_members::Report::ready) by the slots that a node lacks.
-    #[must_use]
-    pub fn measured(self) -> Self {
-        Self { ready: Function(|report| report.alive), ..self }
-    }
-
     /// The answer to [`Ask::Members`](crate::Ask::Members).
     pub(super) fn members(&self) -> Reply {
         let report = self.report.and_then(|report| report.0(&self.replica));
@@ -48,7 +31,8 @@ impl<R: Log, S: State> Service<R, S> {
         if self.leads.is_none() {
             return Some(Reply::NotLeader { leader: self.leader });
         }
-        if let Err(objection) = report.check_with(&members, self.ready.0(&report)) {
+        let ready = if self.tuning.0.measured { report.alive } else { report.ready() };
+        if let Err(objection) = report.check_with(&members, ready) {
             return Some(Reply::Objection(objection));
         }
         Roles::carry(&report.configuration.members, &mut members);

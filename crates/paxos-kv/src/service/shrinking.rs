@@ -10,8 +10,6 @@ use crate::Options;
 /// The size of the state over time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Shrinking {
-    /// See [`Tuning::shrinking`](crate::Tuning::shrinking).
-    pub(super) is_on: bool,
     /// The largest size since the state has last shrunk, or 0 if it was too small to matter.
     largest: u64,
     /// Whether the snapshot of a state that has shrunk is not finished. It then also advances without writes.
@@ -21,7 +19,7 @@ pub(super) struct Shrinking {
 }
 
 impl Shrinking {
-    pub(super) const OFF: Self = Self { is_on: false, largest: 0, is_urgent: false, times: 0 };
+    pub(super) const NEW: Self = Self { largest: 0, is_urgent: false, times: 0 };
 
     /// Notes the size of the state. Returns whether it has shrunk by a quarter, and by enough bytes to be worth a snapshot.
     pub(super) fn note(&mut self, bytes: usize, options: &Options) -> bool {
@@ -31,7 +29,7 @@ impl Shrinking {
         if has_shrunk {
             self.largest = 0;
         }
-        if self.is_on && least <= bytes {
+        if least <= bytes {
             self.largest = self.largest.max(bytes);
         }
         has_shrunk
@@ -41,7 +39,7 @@ impl Shrinking {
 /// A small state adds nothing, because saved searches contain such hashes.
 impl Hash for Shrinking {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if *self != (Self { is_on: self.is_on, ..Self::OFF }) {
+        if *self != Self::NEW {
             (self.largest, self.is_urgent, self.times).hash(state);
         }
     }

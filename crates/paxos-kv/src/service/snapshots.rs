@@ -17,7 +17,7 @@ impl<R: Log, S: State> Service<R, S> {
         self.machine = machine;
         (self.since_snapshot, self.writing, self.sharing) = (0, None, None);
         self.compact_after = self.next_after(state);
-        let has_shrunk = self.shrinking.note(self.machine.bytes(), &self.options);
+        let has_shrunk = self.note_size();
         let was_urgent = core::mem::take(&mut self.shrinking.is_urgent);
         self.shrinking.times += u64::from(has_shrunk || was_urgent);
         self.after_slot.iter().flat_map(|after| &after.witnesses).for_each(|witness| witness.restored());
@@ -27,12 +27,17 @@ impl<R: Log, S: State> Service<R, S> {
 
     /// If the state has shrunk, the next snapshot begins at once. It replaces an unfinished one, which has the deleted data.
     pub(super) fn follow_size(&mut self) {
-        if self.shrinking.note(self.machine.bytes(), &self.options) {
+        if self.note_size() {
             self.shrinking.is_urgent = true;
             self.compact_after = 0;
             self.writing = None;
             self.sharing = None;
         }
+    }
+
+    /// Returns whether the state has shrunk, if [`Tuning::shrinking`](crate::Tuning::shrinking) is on.
+    fn note_size(&mut self) -> bool {
+        self.tuning.0.shrinking && self.shrinking.note(self.machine.bytes(), &self.options)
     }
 
     /// How many bytes must be applied before the next snapshot. The log keeps them in memory until then. So for a large

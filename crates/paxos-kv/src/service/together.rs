@@ -6,18 +6,6 @@ use super::{Log, Service};
 use crate::{Ask, Command, Reply, Request, State};
 
 impl<R: Log, S: State> Service<R, S> {
-    /// With `true`, as many confirmations of reads can be in progress as [batches](crate::Options::pipeline), instead of one. This
-    /// saves a read up to one round trip, if the replica of a leader has the option of the same name.
-    #[must_use]
-    pub const fn with_overlapping_reads(mut self, is_on: bool) -> Self {
-        self.reads.most = if is_on { self.options.pipeline } else { 1 };
-        self
-    }
-
-    pub(crate) const fn has_overlapping_reads(&self) -> bool {
-        1 < self.reads.most
-    }
-
     /// Lets a command wait for the next batch, for a process that contains this one. The next call of `step_all` proposes
     /// it, also without events. Returns the refusal, if this node does not lead or has no room.
     ///

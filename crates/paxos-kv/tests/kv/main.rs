@@ -11,6 +11,7 @@ mod overload;
 mod scripted;
 mod service;
 mod slow;
+mod tuning;
 mod versions;
 
 use paxos_kv::{Batch, Command, Machine, Operation, Outcome, Query, SessionId, State};

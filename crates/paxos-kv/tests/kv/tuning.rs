@@ -1,0 +1,21 @@
+//! A node that has lost its disk keeps its switches.
+
+use paxos_kv::{Batch, Options, Service, Tunable as _, Tuning};
+use paxos_messages::Observed as _;
+use paxos_multi::Replica;
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Quorums;
+
+/// The list has all switches, so this also holds for a later one.
+#[test]
+fn the_service_and_its_replica_keep_each_switch_without_their_memory() {
+    let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
+    let new = Service::new(Replica::<Batch>::new(NodeId(1), quorums, Default::default()), Options::default());
+    let lost = new.without_memory(7).unwrap();
+    for switch in Tuning::SHIPPED.names() {
+        let tuning = Tuning::named(&[switch]);
+        let recovering = new.clone().tuned(tuning).without_memory(7).unwrap();
+        assert!(recovering == lost.clone().tuned(tuning), "{switch} is lost");
+        assert!(recovering != lost, "a comparison does not see {switch}");
+    }
+}
