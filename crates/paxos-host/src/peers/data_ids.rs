@@ -129,6 +129,12 @@ impl DataIds {
                         "{own} was started as a member of a new cluster, but {id} knows earlier data of it. So {own} \
                          has lost its data"
                     ))
+                } else if self.origin == Origin::Lost {
+                    // The peer can have begun its call before it has stored the new ID.
+                    Rejection::Wrong(format!(
+                        "{id} knows other data of {own}, which has once lost its data. If the next call succeeds, all is \
+                         well. Otherwise, one of the two nodes uses a data directory of another cluster, or an old copy"
+                    ))
                 } else {
                     Rejection::Wrong(format!(
                         "{id} knows other data of {own}: one of the two nodes uses a data directory of another \
@@ -157,8 +163,11 @@ impl DataIds {
         peer.knew_no_other = knew_no_other;
         // If the peer sends no ID, the stored one stays. An attacker who can change the traffic can pretend that the
         // peer has an old version. Without a key, every program can.
-        let Some(&Introduction { own: data, lost, .. }) = introduction else { return Ok(()) };
+        let Some(&Introduction { own: data, lost, receiver }) = introduction else { return Ok(()) };
         if peer.data.is_some_and(|before| before != data) {
+            if !lost && receiver == Knowledge::NeverMet {
+                return Err(Rejection::Wrong(started_as_new(id)));
+            }
             if !lost {
                 return Err(Rejection::Wrong(if peer.has_lost { never_again(id) } else { other_data(id) }));
             }
@@ -167,6 +176,14 @@ impl DataIds {
         peer.data = Some(data);
         Ok(())
     }
+}
+
+/// Why a known node is refused that takes itself for a new one. From this refusal, it learns that it has lost its data.
+fn started_as_new(node: NodeId) -> String {
+    format!(
+        "{node} {OTHER_DATA}: it was started as a new member. If it has lost its disk, it now recovers without your help. \
+         If this message repeats, {node} belongs to another cluster: check its data directory and the addresses"
+    )
 }
 
 /// Why a node with other data than before is refused, if it has never reported a loss.

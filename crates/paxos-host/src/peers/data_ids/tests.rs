@@ -67,6 +67,25 @@ fn a_new_member_learns_that_it_had_data_before() {
 }
 
 #[test]
+fn no_refusal_during_a_correct_recovery_tells_the_operator_to_start_a_node() {
+    let (mut first, mut second) = (known(1, Origin::NewCluster), known(2, Origin::NewCluster));
+    assert!(meet(&mut first, &mut second));
+    let check = |result| match result {
+        Err(Rejection::Wrong(why)) => assert!(!why.contains("Start ") && why.len() < 400, "{why}"),
+        other => panic!("{other:?}"),
+    };
+    for loss in [3, 5] {
+        // The command of the node still has --new-cluster.
+        check(first.recognize(ME, PEER, Some(&known(loss, Origin::NewCluster).introduction(ME))));
+        // Both nodes call at the same time.
+        let slow_call = first.introduction(PEER);
+        second = known(loss + 1, Origin::Lost);
+        assert!(meet(&mut first, &mut second));
+        check(second.recognize(PEER, ME, Some(&slow_call)));
+    }
+}
+
+#[test]
 fn a_new_member_waits_for_a_node_that_knows_whether_it_is_new() {
     for origin in [Origin::Earlier, Origin::Lost] {
         let (mut unsure, mut new) = (known(1, origin), known(2, Origin::NewCluster));
