@@ -66,7 +66,7 @@ impl Counts {
         for (name, what, value) in [
             (
                 "paxos_certificate_expiry_timestamp_seconds",
-                "When a certificate of this node or its authority ends.",
+                "When the first certificate ends that all callers of this node need.",
                 expiry,
             ),
             (

@@ -28,7 +28,7 @@ impl Chain {
         let rank = |chain: &&Self| {
             let is_valid = |certificate: &Certificate| certificate.is_valid_at(now);
             let validity = [chain.needed().all(is_valid), chain.shown().all(is_valid), chain.whole().all(is_valid)];
-            (chain.is_trusted, validity, chain.first_to_end().end)
+            (chain.is_trusted, validity, chain.end())
         };
         all.iter().max_by_key(rank).expect("there is a chain")
     }
@@ -53,8 +53,9 @@ impl Chain {
         self.shown().chain(self.authority.as_deref())
     }
 
-    pub(super) fn first_to_end(&self) -> &Certificate {
-        self.whole().min_by_key(|certificate| certificate.end).unwrap_or(&self.own)
+    /// When the first certificate ends that every verifier needs.
+    pub(super) fn end(&self) -> u64 {
+        self.needed().chain(self.needed_authority()).map(|certificate| certificate.end).min().unwrap_or(self.own.end)
     }
 
     /// The last certificate before the authority.

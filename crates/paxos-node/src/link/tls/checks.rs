@@ -60,9 +60,9 @@ impl Files {
         is_alone.then(|| format!("is not followed by that of its issuer, unlike the last one. {ONLY_SOME}"))
     }
 
-    /// When the first certificate of the chain ends, which can be that of the authority.
+    /// When the first certificate ends that every caller needs. The others cause only a [warning](Self::ending).
     pub(super) fn expiry(&self) -> u64 {
-        self.chain().first_to_end().end
+        self.chain().end()
     }
 
     /// Why the chain is not valid at the time of this machine. rustls ignores the dates of an authority, but the clients

@@ -119,6 +119,7 @@ fn without_a_known_authority_only_the_certificate_and_its_issuer_decide() {
     let options = TlsOptions::new(files.path("used.pem"), files.path("leaf.key"), files.path("ca.pem"));
     let tls = HttpTls::read(options).unwrap();
     tls.is_reached_at("127.0.0.1:2379");
+    assert!(Some(IN_2100) < tls.expiry(), "no caller needs the expired signature");
     for (extensions, years, above, is_refused) in [
         (NODE, [2020, 2021], &["middle.pem", "root.pem"][..], true),
         (NAMED, VALID, &["middle.pem", "root.pem"], true),
