@@ -5,7 +5,7 @@
 #     docs/scripts/measure.sh store fail-over    only these
 #
 # It needs jq and openssl, etcd for the section of that name, and etcd and strace for slow-disks.
-# PAXOS and PAXOS_ETCD can name programs that are already built.
+# PAXOS can name a program `paxos` that is already built.
 set -euo pipefail
 sections=(builds store fail-over etcd slow-disks simulator protocols libraries)
 rounds=${ROUNDS:-5}
@@ -54,7 +54,7 @@ measure-fail-over() {
 measure-etcd() {
     etcd --version | sed -n 1p
     cargo bench --quiet --profile release -p paxos-etcd --bench beside_etcd -- --rounds "$rounds" "$@" \
-        ${PAXOS_ETCD:+--program "$(realpath "$PAXOS_ETCD")"}
+        --program "$(realpath "$(program)")"
 }
 
 measure-slow-disks() {
@@ -158,7 +158,7 @@ echo "$(nproc) cores of$(grep -m1 'model name' /proc/cpuinfo | cut -d: -f2), $(f
     "$(df --output=fstype "$work" | tail -n 1), $(uname -sr), $(rustc --version), commit $(git rev-parse --short HEAD)"
 for section; do
     echo -e "\n## $section (load average $(cut -d' ' -f1 /proc/loadavg))\n"
-    if [[ -z ${PAXOS:-} && $section =~ store|fail-over|slow-disks|simulator ]]; then cargo build --quiet --release -p paxos-cli; fi
+    if [[ -z ${PAXOS:-} && $section =~ store|fail-over|etcd|slow-disks|simulator ]]; then cargo build --quiet --release -p paxos-cli; fi
     work_before=$(pulse) before=$(head -n 1 /proc/stat)
     "measure-$section"
     # A virtual machine can look idle while its host serves other guests.

@@ -24,7 +24,7 @@ struct Options {
     /// The server of etcd
     #[arg(long, default_value = "etcd")]
     etcd: PathBuf,
-    /// A build of paxos-etcd. Repeat the option to compare several builds
+    /// A build of paxos or of paxos-etcd. Repeat the option to compare several builds
     #[arg(long, default_value = env!("CARGO_BIN_EXE_paxos-etcd"))]
     program: Vec<PathBuf>,
     /// The number of turns of each program
@@ -84,7 +84,8 @@ fn turn(program: &Path, is_etcd: bool, slow_syncs: Option<u16>) -> Result<Vec<(S
                  http://{client} --listen-peer-urls http://{peer} --initial-advertise-peer-urls http://{peer}"
             )
         } else {
-            format!("node --new-cluster --id {id} --peers {all} --data n{id} --key key --clients {client}")
+            let subcommand = if program.file_stem().is_some_and(|name| name == "paxos") { "etcd node" } else { "node" };
+            format!("{subcommand} --new-cluster --id {id} --peers {all} --data n{id} --key key --clients {client}")
         };
         let mut node = command(program.canonicalize().as_deref().unwrap_or(program), slow_syncs);
         node.args(arguments.split(' ')).current_dir(&directory).stdout(Stdio::null()).stderr(Stdio::null());
