@@ -132,9 +132,11 @@ impl Clerk {
 
     fn tidy(&mut self, store: &Store) -> Vec<Call> {
         let (history, compacted) = (&store.history, store.compacted());
+        let lacks_room = MAX_STORE.saturating_sub(history.current_bytes) / 2 < history.past_bytes;
         if history.freed < compacted {
+            let grace = if lacks_room { SHORT_GRACE } else { GRACE };
             let (revision, ticks) = self.freeing.get_or_insert((compacted, 0));
-            *ticks = (*ticks + 1) % GRACE;
+            *ticks = if *ticks + 1 < grace { *ticks + 1 } else { 0 };
             return Vec::from_iter((*ticks == 0).then_some(Call::Free(Free { revision: *revision })));
         }
         let may_be_lost = self.freeing.take().is_some_and(|(revision, _)| compacted.max(0) < revision);
@@ -142,7 +144,6 @@ impl Clerk {
         if self.keeps_history || !trimming.is_empty() {
             return trimming;
         }
-        let lacks_room = MAX_STORE.saturating_sub(history.current_bytes) / 2 < history.past_bytes;
         let half = compacted.midpoint(store.revision() + 1);
         Vec::from_iter((lacks_room && compacted < store.revision()).then(|| compact(half)))
     }
@@ -181,3 +182,5 @@ const ENDED_AT_ONCE: usize = 1_000;
 const DELETED_AT_ONCE: usize = 50_000;
 /// The ticks between a compaction and freeing its memory. A watch that is only a moment behind still gets its events.
 const GRACE: u8 = 10;
+/// The same if the store lacks room, because its writers then matter more.
+const SHORT_GRACE: u8 = 2;

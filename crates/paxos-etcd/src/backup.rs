@@ -14,19 +14,18 @@ mod source;
 use std::{mem::take, sync::Arc, time::Duration};
 
 use paxos_coordination::{
-    Call, Error, Load, Member, Store,
-    api::{Empty, Header, LeaseLeasesResponse, RangeRequest, RangeResponse},
+    Call, Load,
+    api::{Empty, Header, LeaseLeasesResponse, RangeRequest},
     messages,
 };
 use paxos_server::backup::{Backup, BackupError};
 use prost::{Message, bytes::Bytes};
 use sha2::{Digest as _, Sha256};
-use tokio::{task::yield_now, time::timeout};
+use tokio::time::timeout;
 
 use crate::{
-    node::{Node, status},
+    node::{Node, answer_of},
     responses::Responses,
-    shared::Stage,
     status::{Cause, Code, Status},
 };
 
@@ -35,15 +34,13 @@ messages! {
     SnapshotResponse { header: Header = [message], remaining_bytes: u64 = [uint64], blob: Bytes = [bytes = "bytes"] }
 }
 
-/// Sends the file page by page from a copy of the store, so that no compaction can end it. The copy shares its memory with the store.
+/// Sends the file page by page from a copy of the store, so that no compaction can end it.
 pub(crate) async fn save(node: &Node, responses: &Responses) -> Result<(), Status> {
     let node = &Node::new(Arc::clone(&node.shared), false); // `source.rs` decides whether a leader is needed
     source::check(node).await?;
     let _place = node.shared.backups.try_acquire().map_err(|_| Cause::Backups)?;
-    let store = node.shared.port.look(|member: &Member| member.store().clone()).await;
-    let is_stopping = Stage::Serving < node.shared.stage();
-    let store = store.ok_or(if is_stopping { Cause::Stopped } else { Cause::Refused(Error::TooManyRequests) })?;
-    let LeaseLeasesResponse { mut header, leases } = read(&store, &Call::Leases(Empty {}))?;
+    let store = node.copy_of_store().await?;
+    let LeaseLeasesResponse { mut header, leases } = answer_of(&store, &Call::Leases(Empty {}))?;
     let (revision, size) = (store.revision(), store.size() as u64);
     node.sign(&mut header);
     let (mut hash, mut length) = (Sha256::new(), 0);
@@ -65,21 +62,15 @@ pub(crate) async fn save(node: &Node, responses: &Responses) -> Result<(), Statu
     let all = RangeRequest { key: all.clone(), range_end: all, revision, serializable: true, ..Default::default() };
     let mut next = Some(all.clone());
     while let Some(request) = next {
-        let mut page: RangeResponse = read(&store, &Call::Range(request))?;
+        let mut page = node.page_of(&store, request).await?;
         for load in parts(Load { kvs: take(&mut page.kvs), ..empty.clone() }) {
             send(responses, &part(load.encode_length_delimited_to_vec())).await?;
         }
         next = all.after(&page);
-        yield_now().await;
     }
     let mut blob = vec![0; BLOCK - length as usize % BLOCK];
     blob.extend(hash.chain_update(&blob).finalize());
     send(responses, &SnapshotResponse { header, remaining_bytes: 0, blob: blob.into() }).await
-}
-
-fn read<T: Message + Default>(store: &Store, call: &Call) -> Result<T, Status> {
-    let answer = Bytes::from(store.read(call).map_err(status)?);
-    T::decode(answer).map_err(|_| status(Error::Unreadable))
 }
 
 /// A client that stops reading must not keep its place and the copy of the store.

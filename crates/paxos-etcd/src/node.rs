@@ -9,7 +9,7 @@ use std::{
 };
 
 use paxos_coordination::{
-    Call, Error, Kind, MAX_CALL, MAX_REQUEST, Request, Restore, Stream,
+    Call, Error, Kind, MAX_CALL, MAX_REQUEST, Member, Request, Restore, Store, Stream,
     api::{
         CompactionRequest, Done, Empty, Header, LeaseResponse, MemberListResponse, RangeRequest, RangeResponse,
         ResponseHeader, StatusResponse, Watch, WatchRequest,
@@ -22,6 +22,7 @@ use paxos_process::{NodeId, NodeSet};
 use prost::{Message, bytes::Bytes};
 use tokio::{
     select,
+    task::yield_now,
     time::{Instant, sleep, sleep_until},
 };
 
@@ -234,39 +235,69 @@ impl Node {
         status(Error::NoLeader)
     }
 
-    /// Reads all pages of a range. They are from one revision. If it was the current one, and is compacted between two
-    /// pages, begins again.
+    /// Reads all pages of a range. They are from one revision.
     pub(crate) async fn range(&self, request: &RangeRequest) -> Result<RangeResponse, Status> {
         self.pass_range(request.encode_to_vec().into()).await
     }
 
-    /// Like [`range`](Self::range), with the message of a client. The server decodes it only to ask for further pages.
+    /// Like [`range`](Self::range), with the message of a client. The process answers with the first page. The further ones come
+    /// from a copy of the store, so that no compaction can end the call.
     pub(crate) async fn pass_range(&self, message: Bytes) -> Result<RangeResponse, Status> {
-        'again: for _ in 0..ATTEMPTS {
-            let mut response: RangeResponse = self.pass(Kind::Range, &message).await?;
-            if response.next.is_empty() {
-                return Ok(response);
-            }
-            let request: RangeRequest = read(message.clone())?;
-            while let Some(next) = request.after(&response) {
-                let _turn = self.shared.paging.lock().await;
-                match self.call(Call::Range(next)).await {
-                    Err(status) if status.code() == Code::OutOfRange && request.revision <= 0 => continue 'again,
-                    page => request.join(&mut response, page?),
-                }
-            }
-            request.finish(&mut response);
+        let mut response: RangeResponse = self.pass(Kind::Range, &message).await?;
+        if response.next.is_empty() {
             return Ok(response);
         }
-        Err(status(Error::TimedOut))
+        let request: RangeRequest = read(message)?;
+        let store = self.copy_of_store().await?;
+        // A compaction can have come between the first page and the copy. The copy is newer, so its first page will do.
+        if request.after(&response).is_some_and(|next| next.revision < store.compacted()) {
+            response = self.page_of(&store, request.clone()).await?;
+        }
+        while let Some(next) = request.after(&response) {
+            request.join(&mut response, self.page_of(&store, next).await?);
+        }
+        request.finish(&mut response);
+        Ok(response)
+    }
+
+    /// The copy shares its memory with the store.
+    pub(crate) async fn copy_of_store(&self) -> Result<Store, Status> {
+        let store = self.shared.port.look(|member: &Member| member.store().clone()).await;
+        let is_stopping = Stage::Serving < self.shared.stage();
+        store.ok_or_else(|| if is_stopping { Cause::Stopped.into() } else { status(Error::TooManyRequests) })
+    }
+
+    /// Reads the first page of a range in a copy of the store, when it is the turn of this call.
+    pub(crate) async fn page_of(&self, store: &Store, request: RangeRequest) -> Result<RangeResponse, Status> {
+        let _turn = self.shared.paging.lock().await;
+        yield_now().await;
+        answer_of(store, &Call::Range(request))
     }
 
     /// With `physical`, also waits until the memory is free.
     pub(crate) async fn compact(&self, request: CompactionRequest) -> Result<Done, Status> {
         let done = self.call(Call::Compact(request.clone())).await?;
+        if request.physical {
+            self.until_freed(request.revision).await?;
+        }
+        Ok(done)
+    }
+
+    /// The store frees its memory by itself after a compaction. So this only waits, and the next write finds the room.
+    pub(crate) async fn defragment(&self) -> Result<(), Status> {
+        // As in etcd, the call also works without a leader. But then nothing is freed.
+        match Self::new(Arc::clone(&self.shared), true).catch_up().await {
+            Err(refusal) if refusal.is(Error::NoLeader) => return Ok(()),
+            caught_up => caught_up?,
+        }
+        let compacted = self.shared.port.look(|member: &Member| member.store().compacted()).await;
+        self.until_freed(compacted.ok_or_else(|| status(Error::TooManyRequests))?).await
+    }
+
+    async fn until_freed(&self, revision: i64) -> Result<(), Status> {
         for _ in 0..LOOKS {
-            if !request.physical || request.revision <= self.status().await?.freed {
-                return Ok(done);
+            if revision <= self.status().await?.freed {
+                return Ok(());
             }
             sleep(PAUSE).await;
         }
@@ -339,6 +370,12 @@ pub(crate) fn read<T: Message + Default>(bytes: Bytes) -> Result<T, Status> {
     T::decode(bytes).map_err(|error| Status::invalid_argument(format!("cannot read the request: {error}")))
 }
 
+/// The answer of a copy of the store to a call that only reads.
+pub(crate) fn answer_of<T: Message + Default>(store: &Store, call: &Call) -> Result<T, Status> {
+    let answer = Bytes::from(store.read(call).map_err(status)?);
+    T::decode(answer).map_err(|_| status(Error::Unreadable))
+}
+
 pub(crate) fn status(error: Error) -> Status {
     Cause::Refused(error).into()
 }
@@ -348,5 +385,3 @@ pub(crate) const PAUSE: Duration = Duration::from_millis(20);
 const LOOKS: usize = 3_000;
 /// How long a node that has just started may need to publish that it is updated.
 const STARTING: Duration = Duration::from_millis(500);
-/// How often a node begins to read a range.
-const ATTEMPTS: usize = 10;

@@ -75,8 +75,7 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes, deadline: Optio
         "/etcdserverpb.Maintenance/MoveLeader" => {
             Box::pin(members::lead(node, read(bytes)?, Time::until(deadline))).await?.encode_to_vec()
         }
-        // The store is in memory, and frees it by itself.
-        "/etcdserverpb.Maintenance/Defragment" => Vec::new(),
+        "/etcdserverpb.Maintenance/Defragment" => Box::pin(node.defragment()).await.map(|()| Vec::new())?,
         ALARM => signed!(alarms(node, read(bytes)?)),
         "/etcdserverpb.Maintenance/Downgrade" => return Err(members::refuse_downgrade(&read(bytes)?)),
 

@@ -1,11 +1,11 @@
 //! The history, the disk and the backups follow the data, and a full store says so.
 
-use std::{fs, io::Write as _};
+use std::{fs, io::Write as _, thread};
 
 use paxos_coordination::Call;
 use paxos_coordination::api::{
-    AlarmResponse, CompactionRequest, DeleteRangeRequest, Empty, Operation, PutRequest, StatusResponse, TxnRequest,
-    Watch, WatchCreateRequest, WatchRequest, WatchResponse,
+    AlarmResponse, CompactionRequest, DeleteRangeRequest, Empty, Operation, PutRequest, RangeRequest, RangeResponse,
+    StatusResponse, TxnRequest, Watch, WatchCreateRequest, WatchRequest, WatchResponse,
 };
 use paxos_kv::client::blocking::Client;
 use paxos_testbed::poll;
@@ -15,16 +15,47 @@ use crate::{DATA, NO_LIMIT, Node, PROGRAM, backups::command, call_with, exchange
 
 #[test]
 fn the_leader_compacts_what_is_older_than_the_retention() {
-    for (options, first) in
-        [("--auto-compaction-retention 1s", 6), ("--auto-compaction-mode revision --auto-compaction-retention 2", 4)]
-    {
-        let node = Node::start("", 1, options);
-        until("200 OK", || get(node.clients, "/health"));
-        for _ in 0..5 {
-            node.ask(PUT, &PutRequest { key: "key".into(), ..PutRequest::default() });
-        }
-        node.has_metric(&format!("\netcd_debugging_mvcc_compact_revision {first}\n"));
+    let node = Node::start("", 1, "--auto-compaction-retention 1s");
+    until("200 OK", || get(node.clients, "/health"));
+    for _ in 0..5 {
+        node.ask(PUT, &PutRequest { key: "key".into(), ..PutRequest::default() });
     }
+    node.has_metric("\netcd_debugging_mvcc_compact_revision 6\n");
+}
+
+#[test]
+fn a_retention_in_revisions_is_applied_before_the_store_fills() {
+    let node = Node::start("", 1, "--auto-compaction-mode revision --auto-compaction-retention 2");
+    until("200 OK", || get(node.clients, "/health"));
+    let again = rewriting(&node);
+    let rewrite = |times| (0..times).for_each(|_| _ = node.ask(TXN, &again));
+    let untouched = "\netcd_debugging_mvcc_compact_revision 0\n";
+    rewrite(100);
+    node.has_metric(untouched);
+    rewrite(60);
+    poll(|| if get(node.clients, "/metrics").contains(untouched) { Err("no compaction") } else { Ok(()) });
+}
+
+#[test]
+fn no_compaction_ends_a_long_range() {
+    const KEYS: u16 = 400 * 128;
+    let node = Node::start("", 1, "");
+    until("200 OK", || get(node.clients, "/health"));
+    let put = |key: u16| PutRequest { key: [&[1][..], &key.to_be_bytes()].concat().into(), ..PutRequest::default() };
+    for first in (0..KEYS).step_by(128) {
+        let success = (first..first + 128).map(|key| Operation::Put(put(key)).into()).collect();
+        node.ask(TXN, &TxnRequest { success, ..TxnRequest::default() });
+    }
+    // The node visits all keys, in seven pages, and returns none.
+    let (key, range_end) = (vec![1].into(), vec![2].into());
+    let all = RangeRequest { key, range_end, min_mod_revision: i64::MAX, ..RangeRequest::default() };
+    let calls = [(); 8].map(|()| node.begin("/etcdserverpb.KV/Range", NO_LIMIT, &all));
+    let count = |call| RangeResponse::decode(&exchange(&call, Vec::new(), 1, 1)[..]).unwrap().count;
+    let lists = thread::spawn(move || calls.map(count));
+    while !lists.is_finished() {
+        node.ask(COMPACT, &CompactionRequest { revision: node.ask(PUT, &put(0)), physical: false });
+    }
+    assert_eq!(lists.join().unwrap(), [i64::from(KEYS); 8]);
 }
 
 #[test]
@@ -66,12 +97,8 @@ fn a_full_store_shows_its_signs_until_it_has_room() {
             status().errors.concat().contains("NOSPACE"),
         ]
     };
-    let put = |key: u8| PutRequest { key: vec![1, key].into(), ..PutRequest::default() };
-    (0..128).for_each(|key| _ = node.ask(PUT, &PutRequest { value: vec![1; VALUE].into(), ..put(key) }));
+    let again = rewriting(&node);
     assert_eq!(signs(), [false; 3]);
-    // Each transaction counts the values again, but needs hardly any memory or disk.
-    let success = (0..128).map(|key| Operation::Put(PutRequest { ignore_value: true, ..put(key) }).into()).collect();
-    let again = TxnRequest { success, ..TxnRequest::default() };
     let rounds = paxos_kv::MAX_STORE / status().db_size as usize;
     let revision = (1..rounds).map(|_| node.ask(TXN, &again)).max().unwrap();
 
@@ -82,16 +109,18 @@ fn a_full_store_shows_its_signs_until_it_has_room() {
     node.has_metric("\npaxos_etcd_refusals_total{limit=\"space\"} 1\n");
     until("200 OK", || get(node.clients, "/health?exclude=NOSPACE"));
 
-    node.ask(COMPACT, &CompactionRequest { revision, physical: true });
+    node.ask(COMPACT, &CompactionRequest { revision, physical: false });
+    answer("Defragment");
+    node.ask(TXN, &again);
     assert_eq!(signs(), [false; 3]);
     node.logs("the store has room again");
 
-    let success = vec![Operation::Put(put(0)).into(); 129];
+    let success = vec![again.success[0].clone(); 129];
     node.refusal(TXN, NO_LIMIT, &TxnRequest { success, ..TxnRequest::default() });
     node.logs("because the transaction has too many operations");
 }
 
-/// It writes 320 MiB.
+/// It writes 320 MiB before the restart, and as much after it.
 #[cfg(target_os = "linux")]
 #[test]
 #[ignore = "long"]
@@ -101,10 +130,11 @@ fn a_small_store_stays_below_400_mib_also_after_a_restart() {
     let put = |key| PutRequest { key: vec![1, key].into(), value: vec![key; 100_000].into(), ..PutRequest::default() };
     let success = (0..5).map(|key| Operation::Put(put(key)).into()).collect();
     let write = command(Call::Txn(TxnRequest { success, ..TxnRequest::default() }));
-    let client = Client::open(node.directory.path().join("cluster.toml")).unwrap();
-    for _ in 0..670 {
-        client.wait(|client| client.execute(write.clone())).unwrap();
-    }
+    let write_all = |node: &Node, times| {
+        let client = Client::open(node.directory.path().join("cluster.toml")).unwrap();
+        (0..times).for_each(|_| _ = client.wait(|client| client.execute(write.clone())).unwrap());
+    };
+    write_all(&node, 670);
     let peak = |node: &Node| -> u64 {
         let status = node.shell("cat /proc/$(cat pid)/status");
         let line = status.lines().find(|line| line.starts_with("VmHWM")).unwrap();
@@ -113,6 +143,7 @@ fn a_small_store_stays_below_400_mib_also_after_a_restart() {
     let before = peak(&node);
     node.restart();
     until("200 OK", || get(node.clients, "/health"));
+    write_all(&node, 670);
     assert!(before < 400 && peak(&node) < 400, "{before} and {} MiB", peak(&node));
 }
 
@@ -134,6 +165,14 @@ fn a_refused_watch_is_logged_and_counted() {
     assert!(!get(node.clients, "/metrics").contains("{limit=\"watches\"} 0\n"));
     let answer = exchange(&http2(&node), call_with(1, WATCH, NO_LIMIT, &request), 1, 1);
     assert!(!WatchResponse::decode(&answer[..]).unwrap().canceled, "another connection still has room");
+}
+
+/// Writes 2 MB. Returns a transaction that counts these values again, but needs hardly any memory or disk.
+fn rewriting(node: &Node) -> TxnRequest {
+    let put = |key: u8| PutRequest { key: vec![1, key].into(), ..PutRequest::default() };
+    (0..128).for_each(|key| _ = node.ask(PUT, &PutRequest { value: vec![1; VALUE].into(), ..put(key) }));
+    let success = (0..128).map(|key| Operation::Put(PutRequest { ignore_value: true, ..put(key) }).into()).collect();
+    TxnRequest { success, ..TxnRequest::default() }
 }
 
 const WATCH: &str = "/etcdserverpb.Watch/Watch";
