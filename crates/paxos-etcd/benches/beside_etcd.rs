@@ -84,7 +84,7 @@ fn turn(program: &Path, is_etcd: bool, slow_syncs: Option<u16>) -> Result<Vec<(S
                  http://{client} --listen-peer-urls http://{peer} --initial-advertise-peer-urls http://{peer}"
             )
         } else {
-            let subcommand = if program.file_stem().is_some_and(|name| name == "paxos") { "etcd node" } else { "node" };
+            let subcommand = if has_other_commands(program) { "etcd node" } else { "node" };
             format!("{subcommand} --new-cluster --id {id} --peers {all} --data n{id} --key key --clients {client}")
         };
         let mut node = command(program.canonicalize().as_deref().unwrap_or(program), slow_syncs);
@@ -95,6 +95,11 @@ fn turn(program: &Path, is_etcd: bool, slow_syncs: Option<u16>) -> Result<Vec<(S
     }
     let runtime = Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async { time::timeout(Duration::from_secs(600), measure(clients, slow_syncs.is_some())).await })?
+}
+
+/// Whether this is the whole program `paxos`, in which `node` starts the key-value store.
+fn has_other_commands(program: &Path) -> bool {
+    Command::new(program).args(["etcd", "--help"]).output().is_ok_and(|help| help.status.success())
 }
 
 /// With `-D`, strace does not become the parent of the program, so killing the child ends both.

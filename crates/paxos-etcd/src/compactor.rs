@@ -80,7 +80,8 @@ impl Compactor {
                 let room = MAX_STORE.saturating_sub(size);
                 self.most_room = self.most_room.max(room);
                 let would_fill = room <= self.most_room / 2 || room < LEAST_ROOM;
-                if would_fill || BETWEEN_COUNTS <= now - self.counted {
+                let pause = if would_fill { SHORTEST_PAUSE } else { BETWEEN_COUNTS };
+                if pause <= now - self.counted {
                     (self.counted, self.most_room, self.first_kept) = (now, room, revision - i64::from(count));
                 }
                 self.first_kept
@@ -91,6 +92,7 @@ impl Compactor {
 }
 
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
 const BETWEEN_COUNTS: Duration = Duration::from_mins(5);
 /// With less room, a few long writes could fill the store before it has used half of its room.
 const LEAST_ROOM: usize = MAX_STORE / 16;
@@ -123,6 +125,10 @@ mod tests {
     fn it_is_applied_earlier_if_the_store_would_fill() {
         let sizes = [(1, 100, 0), (2, 200, 250), (3, 300, 260), (4, 400, 100), (5, 500, 300), (6, 600, 310)];
         assert_eq!(kept(Retention::Revisions(25), sizes), [0, 0, 275, 275, 275, 575]);
-        assert_eq!(kept(Retention::Revisions(25), [(1, 100, 500), (2, 200, 501)]), [75, 175], "after a restart");
+        assert_eq!(
+            kept(Retention::Revisions(25), [(1, 100, 500), (2, 200, 501), (2, 300, 502)]),
+            [75, 175, 175],
+            "nearly full"
+        );
     }
 }

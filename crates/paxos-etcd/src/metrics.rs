@@ -83,7 +83,7 @@ impl Monitor {
             (
                 GAUGE,
                 "paxos_etcd_certificate_expiry_timestamp_seconds",
-                "When the certificate for clients or its authority ends.",
+                "When the first certificate ends that all clients of this port need.",
                 end,
             )
         });

@@ -241,15 +241,17 @@ impl Node {
     }
 
     /// Like [`range`](Self::range), with the message of a client. The process answers with the first page. The further ones come
-    /// from a copy of the store, so that no compaction can end the call.
+    /// from a copy of the store, which no later compaction changes.
     pub(crate) async fn pass_range(&self, message: Bytes) -> Result<RangeResponse, Status> {
         let mut response: RangeResponse = self.pass(Kind::Range, &message).await?;
         if response.next.is_empty() {
             return Ok(response);
         }
         let request: RangeRequest = read(message)?;
+        let _place = self.shared.long_ranges.acquire().await;
         let store = self.copy_of_store().await?;
-        // A compaction can have come between the first page and the copy. The copy is newer, so its first page will do.
+        // A compaction can have come between the first page and the copy. Unless the client has named a revision, the newer one
+        // of the copy will do.
         if request.after(&response).is_some_and(|next| next.revision < store.compacted()) {
             response = self.page_of(&store, request.clone()).await?;
         }
@@ -285,13 +287,15 @@ impl Node {
 
     /// The store frees its memory by itself after a compaction. So this only waits, and the next write finds the room.
     pub(crate) async fn defragment(&self) -> Result<(), Status> {
-        // As in etcd, the call also works without a leader. But then nothing is freed.
-        match Self::new(Arc::clone(&self.shared), true).catch_up().await {
-            Err(refusal) if refusal.is(Error::NoLeader) => return Ok(()),
-            caught_up => caught_up?,
-        }
+        let caught_up = Self::new(Arc::clone(&self.shared), true).catch_up().await;
         let compacted = self.shared.port.look(|member: &Member| member.store().compacted()).await;
-        self.until_freed(compacted.ok_or_else(|| status(Error::TooManyRequests))?).await
+        let compacted = compacted.ok_or_else(|| status(Error::TooManyRequests))?;
+        match caught_up {
+            // As in etcd, the call needs no leader, unless something is left to free.
+            Err(refusal) if refusal.is(Error::NoLeader) && compacted <= self.status().await?.freed => Ok(()),
+            Err(refusal) => Err(refusal),
+            Ok(()) => self.until_freed(compacted).await,
+        }
     }
 
     async fn until_freed(&self, revision: i64) -> Result<(), Status> {

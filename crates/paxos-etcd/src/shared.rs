@@ -47,6 +47,8 @@ pub(crate) struct Shared {
     pub(crate) unready: Notify,
     /// Long ranges take turns for their further pages, so that the server handles other calls between any two of them.
     pub(crate) paging: Mutex<()>,
+    /// A place for each long range that has a copy of the store.
+    pub(crate) long_ranges: Semaphore,
     /// A place for each backup that is being sent.
     pub(crate) backups: Semaphore,
     /// Whether the node stops. A call keeps a receiver while it has something to take back.
@@ -71,6 +73,7 @@ impl Shared {
             unready_ticks,
             unready,
             paging,
+            long_ranges: Semaphore::new(LONG_RANGES),
             backups: Semaphore::new(BACKUPS),
             stopping,
             candidates,
@@ -123,3 +126,5 @@ impl Shared {
 
 /// The backups that a node sends at a time. Each keeps the memory of an earlier state.
 const BACKUPS: usize = 4;
+/// The same for long ranges. Further ones wait.
+const LONG_RANGES: usize = 16;

@@ -58,6 +58,7 @@ impl<V: Value> Observed for Replica<V> {
         let leased = self.detector.is_leased();
         let new = Self::without_memory(self.id, self.quorums, self.options, life).leased(leased).tuned(self.tuning());
         let new = new.with_equal_snapshots(self.learner.has_equal_snapshots());
+        let new = new.probing_at_start(self.detector.probes_at_start());
         let new = Self { thrifty: self.thrifty.clone(), ..new };
         Some(self.members.commands().into_iter().fold(new, Self::changeable))
     }

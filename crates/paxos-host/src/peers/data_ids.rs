@@ -132,8 +132,8 @@ impl DataIds {
                 } else if self.origin == Origin::Lost {
                     // The peer can have begun its call before it has stored the new ID.
                     Rejection::Wrong(format!(
-                        "{id} knows other data of {own}, which has once lost its data. If the next call succeeds, all is \
-                         well. Otherwise, one of the two nodes uses a data directory of another cluster, or an old copy"
+                        "{id} knows other data of {own}, which has once lost its data. If this goes on for a minute, \
+                         one of the two nodes uses a data directory of another cluster, or an old copy"
                     ))
                 } else {
                     Rejection::Wrong(format!(
@@ -182,7 +182,7 @@ impl DataIds {
 fn started_as_new(node: NodeId) -> String {
     format!(
         "{node} {OTHER_DATA}: it was started as a new member. If it has lost its disk, it now recovers without your help. \
-         If this message repeats, {node} belongs to another cluster: check its data directory and the addresses"
+         If this goes on for a minute, {node} belongs to another cluster: check its data directory and the addresses"
     )
 }
 

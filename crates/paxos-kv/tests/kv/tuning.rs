@@ -19,3 +19,19 @@ fn the_service_and_its_replica_keep_each_switch_without_their_memory() {
         assert!(recovering != lost, "a comparison does not see {switch}");
     }
 }
+
+#[test]
+fn a_replica_also_keeps_its_other_settings() {
+    let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
+    let new = Replica::<Batch>::new(NodeId(1), quorums, Default::default());
+    let settings: [fn(Replica<Batch>) -> Replica<Batch>; 4] = [
+        |replica| replica.probing_at_start(true),
+        |replica| replica.with_equal_snapshots(true),
+        |replica| replica.thrifty(true),
+        |replica| replica.leased(true),
+    ];
+    let lose = |replica: Replica<Batch>| replica.without_memory(7).unwrap();
+    for (nth, set) in settings.into_iter().enumerate() {
+        assert!(lose(set(new.clone())) == set(lose(new.clone())), "setting {nth} is lost");
+    }
+}

@@ -28,7 +28,7 @@ impl Chain {
         let rank = |chain: &&Self| {
             let is_valid = |certificate: &Certificate| certificate.is_valid_at(now);
             let validity = [chain.needed().all(is_valid), chain.shown().all(is_valid), chain.whole().all(is_valid)];
-            (chain.is_trusted, validity, chain.end())
+            (chain.is_trusted, validity, chain.end(), chain.whole().map(|certificate| certificate.end).min())
         };
         all.iter().max_by_key(rank).expect("there is a chain")
     }
