@@ -73,6 +73,7 @@ mod question;
 mod results;
 
 mod choices;
+mod derived;
 mod limits;
 mod remarks;
 mod setup;

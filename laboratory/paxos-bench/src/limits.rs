@@ -33,7 +33,9 @@ impl Results {
         };
         let mut trials = self.simulate(of_rows(&without_limits), seed, stop);
         let limits = trials.len();
+        let mut timeouts = Vec::new();
         if is_question {
+            timeouts = self.simulate(of_rows(&|point| self.shorter_timeouts(point)), seed, stop);
             trials.extend(self.simulate(of_rows(&|point| self.other_choices(point)), seed, stop));
         }
         let higher = trials.iter().filter_map(|trial| Some((trial.row, self.with_higher_rate(trial)?))).collect();
@@ -44,7 +46,9 @@ impl Results {
             let is_own = |trial: &&Trial| trial.row == row;
             let gains = trials[..limits].iter().filter(is_own).filter_map(|it| point.gain(&it.tried, much)).collect();
             let others = trials[limits..].iter().chain(&higher).filter(is_own).filter_map(|trial| trial.remark(point));
-            let choices = others.chain(self.reordered(row, &trials).into_iter().filter(|_| is_question)).collect();
+            let timeouts = timeouts.iter().filter(is_own).filter_map(|trial| point.remark_on_timeout(&trial.tried));
+            let order = self.reordered(row, &trials).into_iter().filter(|_| is_question);
+            let choices = others.chain(timeouts).chain(order).collect();
             (self.points[row].gains, self.points[row].choices) = (Some(gains), choices);
         }
     }
@@ -133,4 +137,4 @@ impl Measured {
 }
 
 /// A limit has decided a row of a prepared scenario if the row is better by this factor without it.
-const MUCH: f64 = 1.2;
+pub(crate) const MUCH: f64 = 1.2;

@@ -3,7 +3,7 @@
 use paxos_catalogue::Protocol;
 
 use crate::{
-    Backend, Cell, Fault, Measured, Metric, Reads, Results, Setting, ignored::KEYS, median, run::Halves, statistic,
+    Backend, Cell, Fault, Measured, Metric, Reads, Results, Run, Setting, ignored::KEYS, median, run::Halves, statistic,
 };
 
 /// A sentence that can concern several rows, and the numbers of one row. These can be empty.
@@ -19,12 +19,12 @@ pub(crate) enum Scope {
 
 impl Measured {
     /// The mean of the halves of its runs. `None` if they need not be alike, because of a fault or a counted load.
-    fn halves(&self) -> Option<Halves> {
+    fn halves(&self, of_run: impl Fn(&Run) -> Option<Halves>) -> Option<Halves> {
         let setting = &self.cell.setting;
         if !self.holds() || setting.is_counted() || setting.faults.iter().any(|(at, _)| 0 < *at) {
             return None;
         }
-        let all: Vec<Halves> = self.runs.iter().map(|run| run.halves).collect::<Option<_>>()?;
+        let all: Vec<Halves> = self.runs.iter().map(of_run).collect::<Option<_>>()?;
         let count = all.len() as f64;
         let mean = |of: fn(&Halves) -> f64| all.iter().map(of).sum::<f64>() / count;
         let change = mean(|it| it.second - it.first);
@@ -36,21 +36,30 @@ impl Measured {
 
     /// Whether its numbers would stay in a longer run. `None` if this is unknown.
     pub(crate) fn is_steady(&self) -> Option<bool> {
-        if self.why_unsteady().is_some() { Some(false) } else { self.halves().map(|_| true) }
+        if self.why_unsteady().is_some() { Some(false) } else { self.halves(|run| run.halves).map(|_| true) }
     }
 
     /// The sign that it has reached no steady state, with its numbers.
     fn why_unsteady(&self) -> Option<String> {
+        let Setting { workload, clients, network, .. } = &self.cell.setting;
+        let has_regions = 1 < clients.len();
         // If nearly all keys are new in both halves, these are alike.
         let new_keys = self.runs.iter().map(|run| run.new_keys).sum::<f64>() / self.runs.len() as f64;
-        let has_own_keys = self.cell.setting.workload.private || 99.0 < self.number(&median(Metric::MostAsked));
+        let has_own_keys =
+            workload.private || workload.local && has_regions || 99.0 < self.number(&median(Metric::MostAsked));
         if self.cell.contender.protocol == Protocol::Cas && has_own_keys && NEW_KEYS < new_keys {
-            return Some(format!("{new_keys:.0} % of the operations were the first on their keys, and needed phase 1"));
+            let whose = if has_regions { "a region's" } else { "the" };
+            return Some(format!(
+                "{new_keys:.0} % of {whose} operations were the first on their keys, and needed phase 1"
+            ));
         }
-        let Halves { first, second, variance } = self.halves()?;
-        let least = (first.min(second) / 20.0).max(3.0 * variance.sqrt());
-        (least < (first - second).abs())
-            .then(|| format!("a mean of {first:.2} ms in the first half, and {second:.2} ms in the second"))
+        // Fast regions make most operations, so the halves of all operations can hide a slow region that still changes.
+        let of_region = |(nth, region): (usize, &usize)| {
+            let change = self.halves(|run| *run.places_halves.get(nth)?)?.change()?;
+            Some(format!("in {}, {change}", network.regions[*region]))
+        };
+        let mut regions = clients.iter().enumerate().filter(|_| has_regions);
+        self.halves(|run| run.halves)?.change().or_else(|| regions.find_map(of_region))
     }
 }
 
@@ -71,6 +80,7 @@ impl Results {
         if self.has_own_faults() {
             all.extend(point.cell.idle_faults().map(|it| (it, String::new())));
         }
+        all.extend(self.remark_on_length(point));
         let mut remark =
             |is_so: bool, sentence: &str, numbers: String| all.extend(is_so.then(|| (sentence.into(), numbers)));
 
@@ -201,7 +211,7 @@ fn surprises(Cell { contender, setting, .. }: &Cell, changed: &[&str]) -> [(bool
 }
 
 /// What slows down this point, although the paper of Egalitarian Paxos does not need it. `docs/src/epaxos.md` has the reasons.
-pub(crate) fn handicaps(point: &Measured, backend: &Backend) -> impl Iterator<Item = String> {
+fn handicaps(point: &Measured, backend: &Backend) -> impl Iterator<Item = String> {
     let Cell { contender, setting: Setting { nodes, workload, costs, batch, .. }, .. } = &point.cell;
     let has_disk = 0 < costs.sync.1 && *backend != Backend::Threads;
     let could_batch = 1 < *batch && workload.conflict < 100.0 && 2.0 < point.in_progress();

@@ -1,12 +1,9 @@
 //! The report: for each scenario its question, the expected results, the measured results and the figures.
 
-use std::collections::BTreeSet;
-
 use paxos_plot::{Report, Section, Table};
 
 use crate::{
     Claim, Did, Measured, Metric, Pulse, Results, SECOND, Scenario, Setting, Shown, Time,
-    remarks::handicaps,
     results::program,
     scenario::{own, starts_at_zero},
     statistics::statistic,
@@ -43,7 +40,7 @@ impl Experiment {
         for figure in &mut experiment.shown.figures {
             let (command, name) = if is_usual { ("reproduce", &*figure.name) } else { ("run", &*scenario.name) };
             figure.command = format!("{} bench {command} {name}{options}", paxos_server::args::called());
-            figure.notes.clone_from(&notes);
+            figure.notes.extend(notes.clone());
             // The theoretical values are for the costs of the simulator.
             if backend.is_real() && !scenario.for_real {
                 figure.chart.without_theory();
@@ -66,6 +63,7 @@ impl Experiment {
         self.results.changed()
     }
 
+    /// What all figures say below their warnings. Their command has the changed settings, but not the lines of a schedule.
     fn notes(&self) -> Vec<String> {
         // If the user stopped the command, there are fewer runs than requested.
         let Results { points, seeds, backend, .. } = &self.results;
@@ -94,17 +92,8 @@ impl Experiment {
         );
         let source = Some(&self.scenario.source).filter(|source| !source.is_empty() && self.change().is_none());
         let source = source.map(|source| format!("After {source}."));
-        let costs: BTreeSet<_> = points.iter().filter(|it| it.holds()).flat_map(|it| handicaps(it, backend)).collect();
-        let costs = costs.into_iter().map(|cost| format!("{cost}."));
-        let setup = self.change().map(|_| self.results.setup().join(" "));
-        source
-            .into_iter()
-            .chain([backend.to_string()])
-            .chain(setup)
-            .chain(costs)
-            .chain(self.change())
-            .chain([settings])
-            .collect()
+        let faults = self.results.setup().into_iter().filter(|line| line.starts_with("Faults"));
+        faults.chain(source).chain([backend.to_string(), settings]).collect()
     }
 
     /// A note about the settings that the user has changed, and about the times that follow from them. `None` if there are

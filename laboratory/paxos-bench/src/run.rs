@@ -39,7 +39,11 @@ pub struct Run {
     /// The latency in both halves of the measurement. Earlier versions did not store it.
     #[serde(default)]
     pub(crate) halves: Option<Halves>,
-    /// The percentage of the operations that were the first on their keys. Earlier versions did not store it.
+    /// The same in each region.
+    #[serde(default)]
+    pub(crate) places_halves: Vec<Option<Halves>>,
+    /// The percentage of the operations that were the first on their keys, in the region that had most. Earlier versions did
+    /// not store it.
     #[serde(default)]
     pub(crate) new_keys: f64,
     /// The work of the nodes and the clients.
@@ -111,10 +115,10 @@ impl Run {
         let waited = |operation: &&Operation| operation.answered.unwrap_or(outcome.given_up) - operation.intended;
         let never_begun = never_begun(outcome).map(|intended| outcome.given_up - intended);
         let of_place = |place: &usize| all.iter().filter(|operation| operation.place == *place).map(waited).collect();
-        let until_chosen = |place: Option<usize>| {
-            let there = all.iter().filter(|operation| place.is_none_or(|place| operation.place == place));
-            there.filter_map(|operation| Some(operation.chosen? - operation.intended)).collect()
-        };
+        let there =
+            |place: Option<usize>| all.iter().filter(move |operation| place.is_none_or(|it| operation.place == it));
+        let until_chosen = |place| there(place).filter_map(|it| Some(it.chosen? - it.intended)).collect();
+        let halves = |place| Halves::of(there(place).map(|it| (it.intended, waited(it))), from.midpoint(until));
         let mut answers: Vec<Time> = outcome.operations.iter().filter_map(|operation| operation.answered).collect();
         answers.sort_unstable();
         let mut timeline = vec![0; usize::try_from((until - from).div_ceil(SECOND / 10)).unwrap_or(0)];
@@ -129,11 +133,9 @@ impl Run {
             until_chosen: until_chosen(None),
             places_until_chosen: setting.clients.iter().map(|place| until_chosen(Some(*place))).collect(),
             timeline,
-            halves: Halves::of(
-                all.iter().map(|operation| (operation.intended, waited(operation))),
-                from.midpoint(until),
-            ),
-            new_keys: new_keys(outcome, &all),
+            halves: halves(None),
+            places_halves: setting.clients.iter().map(|place| halves(Some(*place))).collect(),
+            new_keys: setting.clients.iter().map(|place| new_keys(outcome, &all, *place)).fold(0.0, f64::max),
             did: outcome.did.clone(),
             numbers: numbers(outcome, &all, &answers),
             verdict: outcome.verdict.clone(),
@@ -168,12 +170,12 @@ fn never_begun(outcome: &Outcome) -> impl Iterator<Item = Time> {
     outcome.never_begun.iter().copied().filter(move |at| (from..until).contains(at))
 }
 
-/// The percentage of the `measured` operations whose keys no earlier operation has used.
-fn new_keys(outcome: &Outcome, measured: &[&Operation]) -> f64 {
+/// The percentage of the `measured` operations of this place whose keys no earlier operation has used.
+fn new_keys(outcome: &Outcome, measured: &[&Operation], place: usize) -> f64 {
     let warm_up = outcome.operations.iter().filter(|operation| operation.intended < outcome.measured.0);
     let mut used: HashSet<&str> = warm_up.map(|operation| operation.key.as_str()).collect();
-    let new = measured.iter().filter(|operation| used.insert(&operation.key)).count();
-    100.0 * new as f64 / measured.len().max(1) as f64
+    let new = measured.iter().filter(|operation| used.insert(&operation.key) && operation.place == place).count();
+    100.0 * new as f64 / measured.iter().filter(|operation| operation.place == place).count().max(1) as f64
 }
 
 /// The longest time of the measurement in which an operation was due, and no client got an answer.

@@ -202,7 +202,12 @@ impl Scenario {
                 if here.points.is_empty() {
                     continue; // it is left out with this effort
                 }
-                figures.push(charts::draw(drawing, name, panel, &here, &predictions));
+                let mut figure = charts::draw(drawing, name, panel, &here, &predictions);
+                // A prepared caption names the settings of the scenario, and what happens with them.
+                if !results.changed().is_empty() || results.backend.is_real() != self.for_real {
+                    figure.says = format!("The scenario {} with other settings.", self.name);
+                }
+                figures.push(figure);
                 let valid = here.points.iter().filter(|measured| measured.holds());
                 let runs = valid.map(|measured| measured.runs.len()).min().unwrap_or(0);
                 let number = |text: &str| self.number(text, &here, &drawing.of);
@@ -274,7 +279,7 @@ pub enum Effort {
 /// What the results of a scenario show.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Shown {
-    /// The figures, without their notes and commands.
+    /// The figures. Their only notes are their warnings, and they have no commands yet.
     pub figures: Vec<Figure>,
     /// The expected results, and whether they appeared.
     pub claims: Vec<Claim>,

@@ -142,9 +142,10 @@ fn reads(Cell { contender, setting, .. }: &Cell) -> Option<String> {
     (0.0 < setting.workload.reads).then(|| how.to_owned())
 }
 
-/// The faults as they were understood, in the words of a schedule.
+/// The faults as they were understood.
 fn faults(Cell { setting, .. }: &Cell) -> Option<String> {
-    let lines: Vec<_> = setting.faults.iter().map(|(at, fault)| format!("{} {fault}", shown(*at))).collect();
+    let lines: Vec<_> =
+        setting.faults.iter().map(|(at, fault)| format!("at {}, {}", shown(*at), fault.in_words())).collect();
     (!lines.is_empty()).then(|| lines.join("; "))
 }
 

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    Estimate, Experiment, Fault, Measured, Metric, mean_of, median, percentile_of, remarks::Scope, statistic,
+    Estimate, Experiment, Fault, Measured, Metric, Results, mean_of, median, percentile_of,
+    remarks::{Remark, Scope},
+    statistic,
     window::FEW,
 };
 
@@ -90,7 +92,7 @@ impl Experiment {
             }
         }
         lines.extend(self.details());
-        let shown = self.warnings_in(Scope::Decisive);
+        let shown = self.results.warnings_in(Scope::Decisive);
         let hidden = self.warnings().iter().filter(|warning| !shown.contains(warning)).count();
         lines.extend(shown);
         if 0 < hidden {
@@ -145,10 +147,19 @@ impl Experiment {
 
     /// Sentences about the numbers that can mislead, each with the points that it concerns.
     pub fn warnings(&self) -> Vec<String> {
-        self.warnings_in(Scope::All)
+        self.results.warnings_in(Scope::All)
     }
 
-    fn warnings_in(&self, scope: Scope) -> Vec<String> {
+    /// The warnings about fairness: ignored settings, facts that contradict a name, and limits that have decided a row. If one
+    /// of them concerns a whole curve, it names only the curve.
+    pub fn remarks(&self) -> Vec<String> {
+        self.results.remarks_in(Scope::All)
+    }
+}
+
+impl Results {
+    /// The warnings about these points.
+    pub(crate) fn warnings_in(&self, scope: Scope) -> Vec<String> {
         let has_few = |it: &Measured| it.runs.iter().map(|run| run.latency.len()).sum::<u64>() < FEW;
         let fails_early = |it: &Measured| it.cell.setting.failures().any(|at| at < it.cell.setting.warm_up);
         let few = format!("Fewer than {FEW} operations, so 99 % is uncertain (use more --runs, or a longer length)");
@@ -159,28 +170,25 @@ impl Experiment {
             ("An outage lasted until the end of a run, so it is longer than the gap", &Measured::stays_down),
         ];
         let warning = |(text, concerns): Warning<'_>| {
-            let points = self.results.points.iter().filter(|measured| measured.holds() && concerns(measured));
-            let names: Vec<_> = points.map(|measured| self.results.row_name(measured)).collect();
-            (!names.is_empty()).then(|| format!("{text}: {}", names.join("; ")))
+            self.with_names(&|point| concerns(point).then(|| (text.to_owned(), String::new())).into_iter().collect())
         };
-        all.into_iter().filter_map(warning).chain(self.remarks_in(scope)).collect()
-    }
-
-    /// The warnings about fairness: ignored settings, facts that contradict a name, and limits that have decided a row. If one
-    /// of them concerns a whole curve, it names only the curve.
-    pub fn remarks(&self) -> Vec<String> {
-        self.remarks_in(Scope::All)
+        all.into_iter().flat_map(warning).chain(self.remarks_in(scope)).collect()
     }
 
     fn remarks_in(&self, scope: Scope) -> Vec<String> {
-        let valid = self.results.points.iter().filter(|measured| measured.holds());
-        let all: Vec<_> = valid.map(|measured| (measured, self.results.remarks(measured, scope))).collect();
+        self.with_names(&|point| self.remarks(point, scope))
+    }
+
+    /// Each sentence with the names of its valid points. If it concerns a whole curve, it names only the curve.
+    fn with_names(&self, remarks_on: &dyn Fn(&Measured) -> Vec<Remark>) -> Vec<String> {
+        let valid = self.points.iter().filter(|measured| measured.holds());
+        let all: Vec<_> = valid.map(|measured| (measured, remarks_on(measured))).collect();
         let mut rows = BTreeMap::<&str, Vec<String>>::new();
         for (measured, remarks) in &all {
             for remark @ (sentence, numbers) in remarks {
                 let curve = &measured.cell.series;
                 let is_whole = all.iter().all(|(other, its)| other.cell.series != *curve || its.contains(remark));
-                let name = if is_whole { curve.clone() } else { self.results.row_name(measured) };
+                let name = if is_whole { curve.clone() } else { self.row_name(measured) };
                 let name = if numbers.is_empty() { name } else { format!("{name} ({numbers})") };
                 let names = rows.entry(sentence).or_default();
                 if !names.contains(&name) {

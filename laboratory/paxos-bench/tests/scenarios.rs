@@ -61,6 +61,10 @@ Where two intervals overlap, these runs alone do not prove it: repeat them with 
 /// first runs. An update makes the further runs only if this has changed.
 const RUNS: u64 = 5;
 
+fn is_in_book(figure: &str) -> bool {
+    IN_THE_BOOK.split(' ').any(|name| name == figure)
+}
+
 fn is_updating() -> bool {
     env::var_os("UPDATE_GOLDEN").is_some()
 }
@@ -108,9 +112,13 @@ fn the_expected_results_appear() {
     let full = is_updating() || env::var_os("PAXOS_FULL").is_some();
     for scenario in scenarios().iter().filter(|scenario| full || SHORT.contains(&&*scenario.name)) {
         let mut results = measure(scenario.cells(Effort::Quick), scenario.seeds.0);
+        // The trials add warnings to a figure, as in `bench reproduce`.
+        if scenario.figures().any(is_in_book) {
+            results.try_without_limits(&AtomicBool::new(false));
+        }
         let (text, figures) = section(scenario, results.clone(), &mut wrong);
         assert!(figures.iter().all(|figure| scenario.figures().any(|name| name == figure.name)), "{}", scenario.name);
-        for figure in figures.iter().filter(|figure| IN_THE_BOOK.split(' ').any(|name| name == figure.name)) {
+        for figure in figures.iter().filter(|figure| is_in_book(&figure.name)) {
             drawn += 1;
             compare(&format!("figures/{}.svg", figure.name), &figure.svg(), &mut wrong);
         }

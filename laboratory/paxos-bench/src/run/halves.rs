@@ -28,4 +28,12 @@ impl Halves {
         let (second, of_second) = half(false)?;
         Some(Self { first, second, variance: of_first + of_second })
     }
+
+    /// Both means in words, if they differ by more than a twentieth, and by more than chance explains.
+    pub(crate) fn change(self) -> Option<String> {
+        let Self { first, second, variance } = self;
+        let least = (first.min(second) / 20.0).max(3.0 * variance.sqrt());
+        (least < (first - second).abs())
+            .then(|| format!("a mean of {first:.2} ms in the first half, and {second:.2} ms in the second"))
+    }
 }

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use super::{Drawing, machine, regions};
 use crate::{
     Arrivals, Cell, Costs, Estimate, Fault, MILLISECOND, Measured, Results, Run, SECOND, Setting, Statistic, Time,
-    Timing, cell::number, statistics::statistic,
+    Timing, cell::number, remarks::Scope, statistics::statistic,
 };
 
 /// The form of a figure.
@@ -66,9 +66,21 @@ pub(super) fn draw(
         }
         Form::Ratios => Chart::Bars(machine::ratios(y, predictions)),
         Form::Regions => Chart::Bars(regions::bars(y, results)),
-        Form::Own => return first_own(name, results),
+        Form::Own => return with_warnings(first_own(name, results), results),
     };
-    Figure::new(name, &drawing.title.replace("{panel}", panel), &drawing.says, chart)
+    let figure = Figure::new(name, &drawing.title.replace("{panel}", panel), &drawing.says, chart);
+    with_warnings(figure, results)
+}
+
+/// Adds the warnings that can change the order of the drawn `results`, because readers copy a figure without its table.
+fn with_warnings(figure: Figure, results: &Results) -> Figure {
+    let mut drawn = results.clone();
+    // A figure of one panel names its points without the panel.
+    if results.distinct(|cell| &cell.panel).count() == 1 {
+        drawn.points.iter_mut().for_each(|point| point.cell.panel.clear());
+    }
+    let notes = drawn.warnings_in(Scope::Decisive).into_iter().map(|warning| format!("{warning}.")).collect();
+    Figure { notes, ..figure }
 }
 
 impl Results {
@@ -202,7 +214,7 @@ pub(crate) fn own(name: &str, results: &Results) -> Vec<Figure> {
         figures.insert(0, further(gap, "Outage", "longest time without an answer", "gap"));
         figures.push(of_each_outage(&format!("{name}{each_gap}"), results));
     }
-    figures
+    figures.into_iter().map(|figure| with_warnings(figure, results)).collect()
 }
 
 /// The results with a curve for each row of the table.

@@ -1,5 +1,7 @@
 //! Each protocol gets a fair run, and a row says what has decided it.
 
+mod derived;
+mod figures;
 mod ignored;
 mod questions;
 mod scenarios;
@@ -21,12 +23,25 @@ fn points(name: &str, protocol: &str, changes: &str) -> Vec<Cell> {
 
 /// One run of the first of these points.
 fn row(name: &str, protocol: &str, changes: &str) -> Experiment {
-    let options = changes.split_whitespace().fold(String::new(), |all, change| all + " --set '" + change + "'");
     let cells = vec![points(name, protocol, changes).remove(0)];
-    let mut results = Results::new(cells, Backend::Simulator, 1, false, &options);
+    let mut results = Results::new(cells, Backend::Simulator, 1, false, &options(changes));
     results.measure(0..1, &AtomicBool::new(false), &|| {});
     assert!(results.points[0].holds(), "{name}, {protocol}, {changes}: {}", results.points[0].why());
     Experiment::new(scenario(name).unwrap(), results)
+}
+
+/// One run of all points of these protocols, which have commas between them, and the trials that follow.
+fn asked(name: &str, protocols: &str, changes: &str) -> Experiment {
+    let cells = protocols.split(',').flat_map(|protocol| points(name, protocol, changes)).collect();
+    let (mut results, stop) =
+        (Results::new(cells, Backend::Simulator, 1, false, &options(changes)), AtomicBool::new(false));
+    results.measure(0..1, &stop, &|| {});
+    results.try_without_limits(&stop);
+    Experiment::new(scenario(name).unwrap(), results)
+}
+
+fn options(changes: &str) -> String {
+    changes.split_whitespace().fold(String::new(), |all, change| all + " --set '" + change + "'")
 }
 
 fn number(row: &Experiment, name: &str) -> f64 {

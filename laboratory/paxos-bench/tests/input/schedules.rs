@@ -2,7 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
-use paxos_bench::{Backend, Experiment, FAULTS, Fault, MILLISECOND, Results, Setting, scenario};
+use paxos_bench::{Backend, Effort, Experiment, FAULTS, Fault, MILLISECOND, Results, Setting, contender, scenario};
 
 use crate::asked;
 
@@ -142,7 +142,30 @@ fn the_table_and_the_json_name_a_fault_without_an_effect() {
 #[test]
 fn the_table_has_the_faults_as_they_were_understood() {
     let table = measured("time (ms);fault;node\n500;Crash;n2\n1500;restart;-").table(false);
-    assert!(table.contains("\nFaults: 500ms crash 2; 1.5s restart.\n"), "{table}");
+    assert!(table.contains("\nFaults: at 500ms, n2 crashes; at 1.5s, all nodes that are down restart.\n"), "{table}");
+}
+
+/// A table with swapped columns can be valid, as in `slow 3 2` for `slow 2 3`.
+#[test]
+fn each_fault_is_repeated_in_words() {
+    let said = |line: &str| {
+        let mut cells = scenario("custom").unwrap().cells_of(Effort::Quick, &[contender("multi").unwrap()]);
+        cells[0].setting = cells[0].setting.with("nodes=4").unwrap().failing(&format!("100ms {line}")).unwrap();
+        Results::new(cells, Backend::Simulator, 1, false, " --schedule faults.txt").setup().pop().unwrap()
+    };
+    for (_, example, _) in FAULTS {
+        assert!(said(example).starts_with("Faults: at 100ms, ") && !said(example).contains(example), "{example}");
+    }
+    for (line, words) in [
+        ("slow 3 2", "n3 is 2 times slower"),
+        ("slow-disk 2 3", "the disk of n2 is 3 times slower"),
+        ("slow 3 1", "n3 has its usual speed"),
+        ("slow-link 3 1MB/s", "each link of n3 carries 1 MB/s"),
+        ("loss 1 2 3", "the link between n1 and n2 loses 3 % of its messages"),
+        ("swap 3 4", "n4 replaces n3 as a member"),
+    ] {
+        assert_eq!(said(line), format!("Faults: at 100ms, {words}."));
+    }
 }
 
 #[test]
