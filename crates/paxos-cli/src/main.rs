@@ -3,14 +3,12 @@
 
 use std::process::ExitCode;
 
-/// The `main.rs` of `paxos-etcd` has the reasons for this allocator, and for its option.
+/// A busy node allocates dozens of times for each call, and one thread frees what another one has allocated.
 #[cfg(feature = "mimalloc")]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    #[cfg(feature = "mimalloc")]
-    mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, 0);
     if let Some(commit) = option_env!("PAXOS_COMMIT") {
         paxos_quick::version::set_commit(commit);
     }

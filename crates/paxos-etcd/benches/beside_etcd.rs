@@ -43,10 +43,18 @@ fn main() -> Result<()> {
     let mut rounds = Vec::new();
     for round in 1..=options.rounds {
         eprintln!("round {round} of {}", options.rounds);
-        let turns = [(&options.etcd, true)].into_iter().chain(options.program.iter().map(|program| (program, false)));
-        rounds.push(
-            turns.map(|(program, is_etcd)| turn(program, is_etcd, options.slow_syncs)).collect::<Result<Vec<_>>>()?,
-        );
+        let programs: Vec<_> = [&options.etcd].into_iter().chain(&options.program).collect();
+        let mut results = vec![Vec::new(); programs.len()];
+        // A turn can slow down the next one, so the order is reversed in each second round, and each program begins in turn.
+        let mut order: Vec<_> = (0..programs.len()).collect();
+        order.rotate_left(usize::from(round / 2) % programs.len());
+        if round % 2 == 0 {
+            order.reverse();
+        }
+        for column in order {
+            results[column] = turn(programs[column], column == 0, options.slow_syncs)?;
+        }
+        rounds.push(results);
     }
     for (column, program) in (1..).zip(&options.program) {
         let (unit, digits) = if options.slow_syncs.is_some() { ("mean, ms", 1) } else { ("per second", 0) };

@@ -8,6 +8,7 @@
 //!    `wire.rs`, `frames.rs` and `headers.rs` pass the bytes of a connection to the crate h2.
 //!    `grpc.rs`, `requests.rs`, `responses.rs` and `status.rs` run one call. `methods.rs` and `routes.rs` list all calls.
 //! 2. `node.rs` passes a request to the process of the node, and `clock.rs` the time. `compactor.rs` removes old history.
+//!    `allocator.rs` limits the memory of a start.
 //! 3. `streams.rs` has the streams of watches and of renewals, and `events.rs` the responses of watches.
 //! 4. `queue.rs` builds locks and elections from keys, leases and watches, as a client could. `candidates.rs` decides
 //!    when the key of a failed call is removed.
@@ -20,6 +21,7 @@ use paxos_coordination::Member;
 use paxos_multi::{Replica, Tunable, Tuning};
 use paxos_server::{ending, etcd::Commands, tools::command_line};
 
+mod allocator;
 mod backup;
 mod candidates;
 mod clock;
@@ -57,6 +59,7 @@ pub fn run(command: Commands) -> anyhow::Result<ExitCode> {
     match command {
         Commands::Node(node) => {
             ending::collect_orphans();
+            allocator::keep_free_memory(allocator::STARTING);
             node.run_with(
                 |id, quorums, options, keeps_history, progress| -> Member {
                     let replica = Replica::new(id, quorums, options.log)

@@ -22,8 +22,5 @@ struct Program {
 }
 
 fn main() -> ExitCode {
-    // A node that starts frees its whole log, but allocates blocks of other sizes. By default, both would take memory for seconds.
-    #[cfg(feature = "mimalloc")]
-    mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, 0);
     exit_code(paxos_etcd::run(command_line::parse::<Program>().command))
 }

@@ -19,6 +19,7 @@ use tokio::{
 use tracing::{info, warn};
 
 use crate::{
+    allocator,
     metrics::Monitor,
     node::{Node, PAUSE},
     queue::LEFT_KEYS,
@@ -53,6 +54,7 @@ pub(crate) async fn open(shared: Arc<Shared>) {
         () = gives_up => warn!(target: "paxos::node", %node, "takes calls, although it has found no leader"),
     }
     shared.enter(Stage::Serving);
+    allocator::keep_free_memory(allocator::RUNNING);
     let mut logged = None;
     loop {
         sleep(TICK).await;
