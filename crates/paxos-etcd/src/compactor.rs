@@ -28,7 +28,7 @@ struct Compactor {
     counted: Duration,
     /// The most room that the store has had since then.
     most_room: usize,
-    /// Its result, which the leader repeats until it has succeeded.
+    /// The first revision that was to stay then. The leader asks for this compaction until it has succeeded.
     first_kept: i64,
 }
 
