@@ -4,6 +4,7 @@ import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 
 /** @typedef {(method: string, params: any) => void} Listener */
 
@@ -101,15 +102,29 @@ export async function open({ send, listeners }, url, { width = 1280, height = 12
     if (exceptionDetails) throw new Error(exceptionDetails.exception?.description ?? exceptionDetails.text);
     return result.value;
   };
-  /** Waits until an expression is true. @param {string} expression */
+  /** The `{ answer }` to an expression, or an `{ error }`. While the browser changes to another page, it can refuse to
+   * answer, or never answer. @param {string} expression */
+  const ask = (expression) => Promise.race([
+    value(expression).then((answer) => ({ answer }), (error) => ({ error })),
+    delay(3_000, { error: "the page gives no answer" }, { ref: false }),
+  ]);
+  /** Waits until an expression is true, also across a change of the page. @param {string} expression */
   const until = async (expression) => {
-    for (const end = Date.now() + 20_000; Date.now() < end; await new Promise((resolve) => setTimeout(resolve, 10))) {
-      if (await value(expression)) return;
+    let last = {};
+    for (const end = Date.now() + 60_000; Date.now() < end; await delay(10)) {
+      last = await ask(expression);
+      if (last.answer) return;
     }
-    throw new Error(`this never became true: ${expression}\n${await value("document.body.innerText")}`);
+    throw new Error(`this never became true: ${expression}\n${last.error ?? (await ask("document.body.innerText")).answer}`);
+  };
+  /** Runs a statement that leaves the page, and waits until the next one is loaded. @param {string} statement */
+  const leave = async (statement) => {
+    await value("globalThis.isOld = true");
+    await ask(`setTimeout(() => { ${statement} })`);
+    await until(`!globalThis.isOld && document.readyState === "complete"`);
   };
   return {
-    errors, value, until, send: page,
+    errors, value, until, leave, send: page,
     /** Clicks the control with this accessible name. @param {string} name */
     click: (name) => value(`(() => {
       const controls = [...document.querySelectorAll("button")];

@@ -171,7 +171,7 @@ test("in a clone, each edition links to the same scene of the other", async () =
   try {
     for (const title of ["4. 再次投票", "4. Vote again"]) {
       await page.until(`Boolean(document.getElementById("edition")?.href)`);
-      await page.value(`document.getElementById("edition").click()`);
+      await page.leave(`document.getElementById("edition").click()`);
       await page.until(`document.getElementById("title")?.textContent === "${title}"`);
     }
     assert.deepEqual(page.errors, []);

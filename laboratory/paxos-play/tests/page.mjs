@@ -893,9 +893,8 @@ testPage("a pause opens other panels on request and remembers them, and a single
   const panels = `${visible("main .card")}.map((it) => it.id || it.dataset.key).join()`;
   await page.until(`${panels} === "picture,log,clock"`);
   await page.value(`[...document.querySelectorAll("#panels label")].find((it) => it.textContent === "Messages and links").click()`);
-  await page.value("globalThis.isOld = true");
-  await page.send("Page.reload");
-  await page.until(`!globalThis.isOld && ${panels} === "picture,messages,log,clock"`);
+  await page.leave("location.reload()");
+  await page.until(`${panels} === "picture,messages,log,clock"`);
   await page.click("Cut n1 → n2");
   await page.until(`${moments}.includes("The link n1 → n2 is cut.") && ${visible("#ring span.cut")}.length === 1`);
 });
@@ -919,9 +918,8 @@ testPage("the clock goes on from a run that was played by hand", hash(`${log("mu
 });
 
 testPage("the clock runs again after a reload, and a lesson does not ask with the settings of the last run", "", async (page) => {
-  await page.value("globalThis.isOld = true");
-  await page.send("Page.reload");
-  await page.until(`!globalThis.isOld && "running" in (document.body?.dataset ?? {})`);
+  await page.leave("location.reload()");
+  await page.until(`"running" in document.body.dataset`);
   await drag(page, "timeout", 400);
   await page.click("Crash the leader");
   await page.click("Crash the leader");
@@ -938,7 +936,7 @@ testPage("the clock stops when the program gives no answer", "", async (page) =>
 });
 
 testPage("the running cluster leads a beginner to the essay", "", async (page) => {
-  await page.value(`document.getElementById("essay").click()`);
+  await page.leave(`document.getElementById("essay").click()`);
   await page.until(`document.title === "Invent Paxos" && document.querySelector("#controls button")?.textContent === "Next"`);
 });
 

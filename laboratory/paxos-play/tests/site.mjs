@@ -6,7 +6,6 @@ import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { createServer } from "node:http";
 import { dirname, extname, join } from "node:path";
 import { after, before, test } from "node:test";
-import { setTimeout as delay } from "node:timers/promises";
 
 import { LESSONS } from "../page/lessons.js";
 import { open, start } from "./browser.mjs";
@@ -42,24 +41,12 @@ after(async () => {
   server.closeAllConnections();
 });
 
-/** The value of an expression, or `undefined`. While the browser changes to another page, it can fail to answer at all.
- * @param {Awaited<ReturnType<typeof open>>} page @param {string} expression */
-const ask = (page, expression) => Promise.race([page.value(expression).catch(() => undefined), delay(3_000, undefined, { ref: false })]);
-
-/** Waits until an expression is true, also across a change of the page. @param {Awaited<ReturnType<typeof open>>} page @param {string} expression */
-async function until(page, expression) {
-  for (const end = Date.now() + 60_000; Date.now() < end; await delay(20)) {
-    if (await ask(page, expression)) return;
-  }
-  throw new Error(`this never became true: ${expression}`);
-}
-
 /** Opens a page of the site. It must find all its files. @param {string} address @param {(page: Awaited<ReturnType<typeof open>>) => Promise<void>} steps */
 async function visit(address, steps) {
   const page = await open(browser, site + address);
   try {
     await steps(page);
-    await until(page, `document.readyState === "complete"`);
+    await page.until(`document.readyState === "complete"`);
     assert.deepEqual(page.errors, []);
   } finally {
     await page.close();
@@ -70,8 +57,8 @@ const link = (/** @type {string} */ text) => `[...document.links].find((it) => i
 
 /** @param {Awaited<ReturnType<typeof open>>} page @param {string} text */
 async function follow(page, text) {
-  await until(page, `document.readyState === "complete" && Boolean(${link(text)})`);
-  await ask(page, `void setTimeout(() => ${link(text)}.click())`);
+  await page.until(`document.readyState === "complete" && Boolean(${link(text)})`);
+  await page.leave(`${link(text)}.click()`);
 }
 
 test("each link, picture and redirection stays below the path, and finds its file", () => {
@@ -93,12 +80,12 @@ test("each link, picture and redirection stays below the path, and finds its fil
 test("a reader goes from the first page to a chapter, and plays its lesson", () => visit("", async (page) => {
   await follow(page, "Why a new proposer must keep the value");
   await follow(page, "Open lesson");
-  await until(page, `Boolean(document.getElementById("time")?.textContent)`);
+  await page.until(`Boolean(document.getElementById("time")?.textContent)`);
   assert.equal(await page.value("location.pathname"), `${PATH}play.html`);
   await page.click("Next step");
   await page.value(`document.querySelector("#help details").open = true`);
   await follow(page, "Read the chapter");
-  await until(page, `location.pathname === "${PATH}keep-the-value.html"`);
+  await page.until(`location.pathname === "${PATH}keep-the-value.html"`);
 }));
 
 test("the book has the chapter of each lesson", () => {
@@ -107,28 +94,28 @@ test("the book has the chapter of each lesson", () => {
 
 test("the first page leads to the essay, and the essay to the next chapter", () => visit("", async (page) => {
   await follow(page, "docs/invent.html");
-  await until(page, `document.getElementById("title")?.textContent === "How can machines agree?"`);
+  await page.until(`document.getElementById("title")?.textContent === "How can machines agree?"`);
   const preview = await page.value(`new URL(document.querySelector("meta[property='og:image']").content, location).pathname`);
   assert.ok(fileAt(preview), preview);
   await follow(page, "中文");
-  await until(page, `document.title === "发明 Paxos"`);
+  await page.until(`document.title === "发明 Paxos"`);
   await follow(page, "English");
-  await until(page, `document.title === "Invent Paxos"`);
+  await page.until(`document.title === "Invent Paxos"`);
   await page.value(`location.hash = "what-you-have-invented"`);
-  await until(page, `document.getElementById("title").textContent === "What you have invented"`);
+  await page.until(`document.getElementById("title").textContent === "What you have invented"`);
   for (let step = 0; step < 3; step += 1) await page.press("ArrowRight");
   await follow(page, "Paxos in five steps");
-  await until(page, `location.pathname === "${PATH}five-steps.html" && document.title.includes("five steps")`);
+  await page.until(`location.pathname === "${PATH}five-steps.html" && document.title.includes("five steps")`);
 }));
 
 test("the search finds a chapter", () => visit("?search=snapshot", async (page) => {
-  await until(page, `[...document.querySelectorAll("#mdbook-searchresults a")].some((it) => it.pathname === "${PATH}snapshots.html")`);
+  await page.until(`[...document.querySelectorAll("#mdbook-searchresults a")].some((it) => it.pathname === "${PATH}snapshots.html")`);
 }));
 
 test("an old address leads to the new one", () => visit("fairly.html", async (page) => {
-  await until(page, `location.pathname + location.hash === "${PATH}threats.html#how-to-compare-fairly"`);
+  await page.until(`location.pathname + location.hash === "${PATH}threats.html#how-to-compare-fairly"`);
 }));
 
 test("the old address of a section leads to its new page", () => visit("raft.html#changing-the-members", async (page) => {
-  await until(page, `location.pathname + location.hash === "${PATH}members.html#how-raft-changes-its-members"`);
+  await page.until(`location.pathname + location.hash === "${PATH}members.html#how-raft-changes-its-members"`);
 }));
