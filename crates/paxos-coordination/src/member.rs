@@ -63,8 +63,9 @@ pub enum Message {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Member<S: Hosted = Store> {
     pub(crate) service: Service<Replica<Batch>, S>,
-    pub(crate) relay: Relay,
-    pub(crate) watches: Watches,
+    pub(crate) settings: Settings,
+    relay: Relay,
+    watches: Watches,
     backlog: Backlog,
     /// The ID for the next fence, if a write that was sent has timed out since the last one.
     fence: Option<u64>,
@@ -81,6 +82,17 @@ pub struct Member<S: Hosted = Store> {
     has_news: bool,
 }
 
+/// All that the creator of a [`Member`] chooses beside its service. It is one value, so that a node that has lost its disk
+/// keeps each part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct Settings {
+    keeps_history: bool,
+    /// A write with more bytes than this is sent in halves.
+    longest_write: usize,
+    /// The time between the regular reports of progress to a watch.
+    between_reports: Duration,
+}
+
 impl<S: Hosted> Member<S> {
     /// Creates a node without data, with the [tuning](Tunable) of `replica`. With `keeps_history`, it never decides to compact the history.
     #[must_use]
@@ -88,14 +100,15 @@ impl<S: Hosted> Member<S> {
         let mut tuning = replica.tuning();
         tuning.shrinking = true; // a replica has no such switch
         let service = Service::of(replica.changeable(Batch::CHANGES).with_equal_snapshots(true), options).tuned(tuning);
-        Self::around(service.changeable(), keeps_history)
+        let settings = Settings { keeps_history, longest_write: MAX_REQUEST, between_reports: BETWEEN_REPORTS };
+        Self::around(service.changeable(), settings)
     }
 
     /// Sends each write with more bytes than this in two halves. The default and the maximum is [`MAX_REQUEST`]. With less, a
     /// simulation needs no long values.
     #[must_use]
     pub fn halving_above(mut self, bytes: usize) -> Self {
-        self.relay.longest = Some(bytes.min(MAX_REQUEST));
+        self.settings.longest_write = bytes.min(MAX_REQUEST);
         self
     }
 
@@ -103,14 +116,27 @@ impl<S: Hosted> Member<S> {
     /// default, which is ten minutes.
     #[must_use]
     pub const fn reporting_every(mut self, interval: Duration) -> Self {
-        self.watches.interval = interval;
+        self.settings.between_reports = if interval.is_zero() { BETWEEN_REPORTS } else { interval };
         self
     }
 
-    pub(crate) fn around(mut service: Service<Replica<Batch>, S>, keeps_history: bool) -> Self {
-        service.part_mut().keeps_history = keeps_history;
+    pub(crate) fn around(mut service: Service<Replica<Batch>, S>, settings: Settings) -> Self {
+        service.part_mut().keeps_history = settings.keeps_history;
         let (relay, watches, backlog, fence, followed, asked, serving, told) = Default::default();
-        Self { service, relay, watches, backlog, fence, followed, asked, leaderless: 0, serving, told, has_news: false }
+        Self {
+            service,
+            settings,
+            relay,
+            watches,
+            backlog,
+            fence,
+            followed,
+            asked,
+            leaderless: 0,
+            serving,
+            told,
+            has_news: false,
+        }
     }
 
     /// The service, with the replica and the state.
@@ -233,7 +259,7 @@ impl<S: Hosted> Member<S> {
         let has_leader = self.leaderless < LEADERLESS;
         self.relay.tick(has_leader).into_iter().for_each(|(id, error)| self.finish(id, Err(error), out));
         self.age_long_writes(has_leader, out);
-        self.watches.tick();
+        self.watches.tick(self.settings.between_reports);
         if !has_leader {
             self.watches.without_leader().for_each(|token| answer(token, Err(Error::NoLeader), out));
         }
@@ -341,3 +367,5 @@ fn answer<M, R, T>(token: u64, answer: Answer, out: &mut Effects<M, R, T, Output
 pub const NEWS: Duration = Duration::from_millis(5);
 /// After this many ticks without a leader, a node refuses the requests that need one. An election is shorter.
 const LEADERLESS: u8 = 10;
+/// As in etcd.
+const BETWEEN_REPORTS: Duration = Duration::from_secs(600);

@@ -31,10 +31,7 @@ impl<S: Hosted> Observed for Member<S> {
     }
 
     fn without_memory(&self, life: u64) -> Option<Self> {
-        let mut member = Self::around(self.service.without_memory(life)?, self.service.part().keeps_history)
-            .reporting_every(self.watches.interval);
-        member.relay.longest = self.relay.longest;
-        Some(member)
+        Some(Self::around(self.service.without_memory(life)?, self.settings))
     }
 
     fn first_members(&self) -> Option<String> {

@@ -18,7 +18,7 @@ use alloc::{
 use paxos_kv::{Ask, Command, Failure, Operation, Outcome, Reply, SessionId, WINDOW};
 use paxos_messages::{Bytes, Slot};
 
-use crate::{Call, Error, MAX_REQUEST, Request, api::LeaseResponse, decode, envelope::confirmation, halves::halves};
+use crate::{Call, Error, Request, api::LeaseResponse, decode, envelope::confirmation, halves::halves};
 
 /// The waiting requests, by their IDs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -39,8 +39,6 @@ pub(crate) struct Relay {
     confirmed: BTreeSet<(Slot, u64)>,
     /// Whether a request was answered since the last tick.
     has_answered: bool,
-    /// A write with more bytes than this is sent in halves. `None` stands for [`MAX_REQUEST`].
-    pub(crate) longest: Option<usize>,
     /// What to ask the leader now.
     asks: Vec<(u64, Ask)>,
 }
@@ -50,6 +48,8 @@ pub(crate) struct Waiting {
     pub(crate) token: u64,
     request: Bytes,
     needs_leader: bool,
+    /// Whether it is sent in halves, if it is a write.
+    is_long: bool,
     /// Whether the caller has gone. The request is then not repeated.
     is_withdrawn: bool,
     /// The ticks since it has arrived, and since it was first sent.
@@ -76,7 +76,14 @@ impl Waiting {
 
 impl Relay {
     /// Adds a request. `bytes` is its encoded form. Without `read`, it is a write.
-    pub(crate) fn add(&mut self, token: u64, request: &Request, bytes: Bytes, read: Option<Call>) -> Result<(), Error> {
+    pub(crate) fn add(
+        &mut self,
+        token: u64,
+        request: &Request,
+        bytes: Bytes,
+        is_long: bool,
+        read: Option<Call>,
+    ) -> Result<(), Error> {
         let (id, needs_leader) = (request.id, request.needs_leader);
         // A lease must not end because other clients write too much.
         let is_full = MAX_WAITING <= self.waiting.len() || MAX_BYTES < self.bytes;
@@ -85,10 +92,11 @@ impl Relay {
         }
         let silence = read.as_ref().map(|_| 0);
         let work = read.map_or(Work::Write(self.next), Work::Read);
-        let numbers = 1 + u64::from(self.is_long(&bytes));
+        let numbers = 1 + u64::from(is_long);
         self.bytes += bytes.len();
-        self.waiting
-            .insert(id, Waiting { token, request: bytes, needs_leader, is_withdrawn: false, age: 0, silence, work });
+        let waiting =
+            Waiting { token, request: bytes, needs_leader, is_long, is_withdrawn: false, age: 0, silence, work };
+        self.waiting.insert(id, waiting);
         if silence.is_some() {
             self.ask(id);
         } else {
@@ -96,11 +104,6 @@ impl Relay {
             self.next += numbers;
         }
         Ok(())
-    }
-
-    /// Whether this encoded write is sent in halves.
-    pub(crate) fn is_long(&self, write: &Bytes) -> bool {
-        self.longest.unwrap_or(MAX_REQUEST) < write.len()
     }
 
     /// The read with this ID, if it waits for its confirmation.
@@ -221,14 +224,14 @@ impl Relay {
     }
 
     fn ask(&mut self, id: u64) {
-        let Some(Waiting { request, work, is_withdrawn: false, .. }) = self.waiting.get(&id) else { return };
+        let Some(Waiting { request, work, is_long, is_withdrawn: false, .. }) = self.waiting.get(&id) else { return };
         match (work, self.session, self.writes.first_key_value()) {
             (&Work::Write(number), Some(session), Some((&acknowledged, _))) => {
                 let order = |(sequence, command)| {
                     let operation = Operation::Custom { command };
                     (id, Ask::Execute(Command::Do { session, sequence, acknowledged, operation }))
                 };
-                if self.is_long(request) {
+                if *is_long {
                     self.asks.extend((number..).zip(halves(id, request.as_slice())).map(order));
                 } else {
                     self.asks.push(order((number, request.clone())));

@@ -58,8 +58,6 @@ pub(crate) struct Watches {
     events: u64,
     /// The size of the watches of each [`connection`] that has any.
     shares: BTreeMap<u64, usize>,
-    /// The time between the regular reports of progress. Zero means [`BETWEEN_REPORTS`].
-    pub(crate) interval: Duration,
 }
 
 impl Watches {
@@ -151,9 +149,8 @@ impl Watches {
     }
 
     /// Each stream counts the time between its reports of progress from its own beginning, as in etcd.
-    pub(crate) fn tick(&mut self) {
-        let interval = if self.interval.is_zero() { BETWEEN_REPORTS } else { self.interval };
-        let ticks = interval.as_nanos().div_ceil(TICK.as_nanos());
+    pub(crate) fn tick(&mut self, between_reports: Duration) {
+        let ticks = between_reports.as_nanos().div_ceil(TICK.as_nanos());
         for (number, stream) in &mut self.streams {
             stream.ticks += 1;
             if ticks <= stream.ticks.into() {
@@ -239,5 +236,3 @@ const MAX_BYTES: usize = 32 << 20;
 const SHORTEST_TURN: usize = 32 << 10;
 /// The work of passing an answer to its client, and of taking the next request.
 const ANSWER: usize = 4 << 10;
-/// As in etcd.
-const BETWEEN_REPORTS: Duration = Duration::from_secs(600);

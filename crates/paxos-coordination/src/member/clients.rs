@@ -110,13 +110,14 @@ impl<S: Hosted> Member<S> {
 
     /// Lets a call wait for the leader. `bytes` is the whole request.
     pub(super) fn relay_call(&mut self, token: u64, request: &Request, bytes: Bytes, call: Call) -> Result<(), Error> {
+        let is_long = self.settings.longest_write < bytes.len();
         if call.is_read() {
-            return self.relay.add(token, request, bytes, Some(call));
+            return self.relay.add(token, request, bytes, is_long, Some(call));
         }
-        if self.relay.is_long(&bytes) && !self.outdated().is_empty() {
+        if is_long && !self.outdated().is_empty() {
             return Err(Error::TooLarge);
         }
-        self.relay.add(token, request, bytes.clone(), None)?;
+        self.relay.add(token, request, bytes.clone(), is_long, None)?;
         self.service.part_mut().decoded.insert(request.id, Decoded { bytes, call, is_wanted: true });
         Ok(())
     }

@@ -10,10 +10,22 @@ use paxos_coordination::{
     withdrawal,
 };
 use paxos_kv::{Ask, Command, Found, Machine, Options, Outcome, Output, Query, Reply, Request::Campaign, Timer};
-use paxos_messages::multi;
+use paxos_messages::{Observed as _, multi};
 use paxos_multi::Replica;
 use paxos_process::{Effects, Event, EventOf, NodeId, NodeSet, Outgoing, Process as _};
 use paxos_quorums::Quorums;
+
+#[test]
+fn a_member_keeps_its_settings_without_its_memory() {
+    let new = |keeps_history| -> Member {
+        let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
+        Member::new(Replica::new(N2, quorums, paxos_multi::Options::default()), Options::default(), keeps_history)
+    };
+    let lose = |member: Member| member.without_memory(7).unwrap();
+    let set = |member: Member| member.halving_above(100).reporting_every(TICK);
+    assert!(lose(set(new(true))) == set(lose(new(true))));
+    assert!(lose(new(true)) != lose(new(false)));
+}
 
 #[test]
 fn a_write_at_a_follower_needs_no_timer_and_one_heartbeat_without_an_answer() {
