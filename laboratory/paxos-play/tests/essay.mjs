@@ -55,9 +55,12 @@ function problems(mayScroll) {
   const isWatched = all(".wrong, .task").length === 0 && all(".decisive").length > 0;
   const step = all(isWatched ? "#picture > g:has(.decisive) text" : "#picture > g:nth-last-child(2) text");
   const cut = step.filter((it) => box(it).top < frame.top - 2 || frame.bottom + 2 < box(it).bottom || innerHeight < frame.height);
+  const isBefore = (/** @type {Element} */ one, /** @type {Element} */ other) => one.compareDocumentPosition(other) & Node.DOCUMENT_POSITION_FOLLOWING;
+  const boxes = all("#picture rect.box").map((it) => ({ element: it, area: box(it) }));
+  const overdrawn = all("#picture text").filter((it) => boxes.some(({ element, area }) => isBefore(it, element) && overlap(box(it), area)));
   const small = all("#picture text").filter((it) => it.textContent && box(it).height < (innerWidth < 360 ? 9 : 11));
   const links = all("a[href]").filter((it) => !it.getAttribute("href")?.startsWith("#"));
-  return Object.entries({ covered, outside, overflowing, cut, small, links }).flatMap(([kind, found]) => found.map((it) => `${kind}: ${it.textContent}`));
+  return Object.entries({ covered, outside, overflowing, cut, overdrawn, small, links }).flatMap(([kind, found]) => found.map((it) => `${kind}: ${it.textContent}`));
 }
 
 /** Runs in the page. Goes through all screens with the right arrow key, as many as `most`. @param {() => string[]} look @param {number} most */

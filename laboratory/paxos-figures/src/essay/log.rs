@@ -29,6 +29,9 @@ pub(super) struct Log {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Move {
+    /// The two moves before those of the reader: n1 is elected, and writes into the first slot.
+    Elect,
+    WriteFirst,
     Split(usize),
     /// The client at this side writes.
     Write(usize),
@@ -48,17 +51,21 @@ enum Client {
 }
 
 impl Log {
-    pub(super) fn new() -> Self {
+    /// The log at the beginning of the reader's task.
+    pub(super) fn new(words: &Words) -> Self {
+        let mut log = Self::without_leader();
+        for chosen in [Move::Elect, Move::WriteFirst] {
+            log.make(chosen, words);
+        }
+        log.made.clear();
+        log
+    }
+
+    pub(super) fn without_leader() -> Self {
         let head = format!("protocol multi\nnodes {NODES}\ndisk at-once\nloopback at-once");
         let board = paxos_play::board(&head).expect("the head is valid");
         let (view, clients) = (board.view(), [Client::Idle; 2]);
-        let mut log =
-            Self { board, view, split: None, made: Vec::new(), clients, had_two_leaders: false, moved: Vec::new() };
-        log.run("request n1 campaign");
-        log.run("request n1 propose w");
-        log.heartbeats();
-        log.moved.clear();
-        log
+        Self { board, view, split: None, made: Vec::new(), clients, had_two_leaders: false, moved: Vec::new() }
     }
 
     /// Applies a command, and delivers all messages. Those that would cross the split are lost.
@@ -203,6 +210,15 @@ impl Play for Log {
     fn make(&mut self, chosen: Move, words: &Words) -> Step {
         self.moved.clear();
         let (button, story) = match chosen {
+            Move::Elect => {
+                self.run("request n1 campaign");
+                ("label-elect-me", String::new())
+            }
+            Move::WriteFirst => {
+                self.run("request n1 propose w");
+                self.heartbeats();
+                ("label-write-first", String::new())
+            }
             Move::Split(left) => {
                 (if left == 2 { "log-split-left" } else { "log-split-right" }, self.split(left, words))
             }
@@ -236,6 +252,7 @@ impl Play for Log {
     fn about(&self, words: &Words) -> String {
         let nodes = (0..NODES).map(|position| {
             let (node, log) = (name(position), self.learned(position).join(", "));
+            let log = if log.is_empty() { say!(words, "about-empty-log") } else { log };
             say!(words, if self.leads(position) { "about-leader" } else { "about-follower" }, node, log)
         });
         let clients = [LEFT, RIGHT].into_iter().filter_map(|side| {

@@ -21,10 +21,12 @@ pub(super) fn runs(name: &str, words: &Words) -> Option<Vec<Run>> {
         "who-decides" => Run::still(problem(false, words), say!(words, "about-two-clients")),
         "1" => Run::task(&OneNode::default(), &[], &[N2], words),
         "majorities" => Run::task(&Pairs::default(), &[], &[[N1, N2], [N2, N3]], words),
-        "9" => Run::task(&Log::new(), &[], &[], words),
+        "election" => Run::script(&Log::without_leader(), &[log::Move::Elect], 1, words),
+        "first-write" => Run::script(&Log::without_leader(), &[log::Move::Elect, log::Move::WriteFirst], 2, words),
+        "9" => Run::task(&Log::new(words), &[], &[], words),
         "minority" => {
             let moves = [log::Move::Split(2), log::Move::Wait, log::Move::Write(0), log::Move::Write(1)];
-            Run::script(&Log::new(), &moves, 3, words)
+            Run::script(&Log::new(words), &moves, 3, words)
         }
         "playground" => {
             let off = [None].into_iter().chain(RULES.map(Some));

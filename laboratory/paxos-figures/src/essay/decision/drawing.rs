@@ -93,8 +93,9 @@ impl Turn<'_> {
                 _ if design == Design::COPIES => {},
                 _ if matches!(self.chosen, Move::ArriveUnanswered(..)) => {
                     g class={ "arrow back " (class) } {
-                        path class="waiting" d={ "M" (x(to)) " " (BACK) "H" (gap(from, to) - 20 * inwards(from)) } {}
-                        (self::words(gap(from, to), BACK + 13, "small", &say!(words, "label-reply-is-late")))
+                        @let reached = gap(from, to) - 20 * inwards(from);
+                        path class="waiting" d={ "M" (x(to)) " " (BACK) "H" (reached) } {}
+                        (self::words(reached, BACK + 13, "small", &say!(words, "label-reply-is-late")))
                     }
                 },
                 Ok(()) => (arrow(to, from, BACK, &format!("back {class}"), &say!(words, answer))),

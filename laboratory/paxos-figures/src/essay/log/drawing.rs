@@ -17,7 +17,8 @@ pub(super) fn band(log: &Log, made: Move, words: &Words) -> Shapes {
     let (kinds, key, class): (&[&str], _, _) = match made {
         Move::Split(_) => (&[], "label-split", ""),
         Move::Write(side) => (&["Accept "], ["label-write-left", "label-write-right"][side], colour(VALUES[side])),
-        Move::Wait => (&["Prepare ", "Probe "], "label-elect-me", ""),
+        Move::WriteFirst => (&["Accept "], "label-write-first", colour("w")),
+        Move::Elect | Move::Wait => (&["Prepare ", "Probe "], "label-elect-me", ""),
         Move::Heal => (&["Heartbeat "], "label-catch-up", ""),
     };
     let first = kinds.iter().find_map(|kind| log.moved.iter().find(|message| message.text.starts_with(kind)));
