@@ -183,6 +183,8 @@ impl<'a> Cluster<'a> {
     /// Carries out the effects so far. Then the invariants must hold.
     fn check(&self, machine: &mut Machine<'_>, during: Option<&Name>) -> Outcome<()> {
         self.carry_out(machine)?;
+        let any = self.program.any("Replica", "any")?;
+        ["memory", "disk"].iter().try_for_each(|field| machine.get(&part("me", field))?.check_type(&any))?;
         self.add_case(machine, Aim::Invariants(Moment { world: machine.get(&WORLD)?, during: during.cloned() }));
         Ok(())
     }

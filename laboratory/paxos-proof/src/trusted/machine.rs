@@ -29,9 +29,7 @@ pub(crate) struct Machine<'a> {
     pub(crate) path: &'a mut Path,
     /// All variables. The first one is the [`WORLD`].
     pub(crate) cells: Vec<Cell>,
-    /// The first cell of the function or closure that runs.
-    frame: usize,
-    /// The cells that a closure mentions.
+    /// The cells that a closure mentions, if the function or closure that runs has made it.
     captured: BTreeSet<usize>,
     /// The cells to which the code has made a mutable reference.
     lent: BTreeSet<usize>,
@@ -44,6 +42,8 @@ pub(crate) struct Machine<'a> {
     pub(crate) rules: BTreeSet<&'static str>,
     returned: Value,
     is_pure: bool,
+    /// Whether the real node does not wait for the code that runs. A loop without an end would then hide what the node does next.
+    pub(crate) must_return: bool,
     depth: usize,
 }
 
@@ -119,7 +119,6 @@ impl<'a> Machine<'a> {
             driver,
             path,
             cells: vec![Cell::world(world)],
-            frame: 0,
             captured: BTreeSet::new(),
             lent: BTreeSet::new(),
             writes: Vec::new(),
@@ -128,6 +127,7 @@ impl<'a> Machine<'a> {
             rules: BTreeSet::new(),
             returned: Value::unit(),
             is_pure: false,
+            must_return: false,
             depth: 0,
         }
     }
@@ -281,15 +281,14 @@ impl<'a> Machine<'a> {
         if MAX_DEPTH <= self.depth {
             return unknown("recursion");
         }
-        let first_cell = self.cells.len();
         for (parameter, argument) in code.parameters.iter().zip(arguments) {
             self.bind_always(&parameter.pattern, argument, &mut scope)?;
         }
-        let outer = mem::replace(&mut self.frame, first_cell);
+        let outer = mem::take(&mut self.captured);
         self.depth += 1;
         let result = self.run(&code.body, &scope);
         self.depth -= 1;
-        self.frame = outer;
+        self.captured = outer;
         match result {
             Err(Stop::Return) => Ok(mem::replace(&mut self.returned, Value::unit())),
             other => other,

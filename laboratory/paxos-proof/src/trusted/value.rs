@@ -231,6 +231,12 @@ impl Value {
         }
     }
 
+    /// Before the proof puts `any` in the place of this value. Any value of a type stands for no value of another type: one that
+    /// the interpreter cannot see into could be other `Quorums`.
+    pub(crate) fn check_type(&self, any: &Self) -> Outcome<()> {
+        Self::if_else(&Term::truth(true), self, any).map(|_| ())
+    }
+
     /// The terms of a key of a map.
     pub(crate) fn leaves(&self) -> Outcome<Vec<Term>> {
         match self {

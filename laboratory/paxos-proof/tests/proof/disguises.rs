@@ -216,6 +216,11 @@ fn a_local_variable_cannot_change_where_its_type_matters() {
                 "let vote = self.accepted.clone(); let mut kept = None; let f = |_| { kept = vote; kept };
             kept = None; Some(true).map(f); self.accepted = kept;",
             )],
+            // The same, inside a closure that has taken `kept` from its function.
+            &[in_prepare(
+                "let mut kept = None; let outer = || { let vote = self.accepted.clone(); let f = |_| { kept = vote; kept };
+            kept = None; Some(true).map(f); self.accepted = kept; }; outer();",
+            )],
             // rustc makes `it` a reference to `none`, and not to `first`.
             &[in_prepare(
                 "let (none, kept) = (None, self.promised); let mut first = &none; let it: &Option<Ballot> = &mut first;

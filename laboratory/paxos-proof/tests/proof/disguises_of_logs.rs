@@ -107,6 +107,45 @@ fn the_rules_for_a_log_hide_no_code() {
     }
 }
 
+/// The real node replays nothing until it restarts. So it sends the false votes, which wait only for the disk.
+#[needs("z3")]
+#[test]
+fn a_replay_that_never_returns_hides_no_message() {
+    let end = "self.check_invariants();\n    }\n\n    /// The records of a checkpoint";
+    let report = with(
+        "roles",
+        &[
+            (ACCEPTOR, "match record {", "let hangs = matches!(record, Record::AcceptedAll(_)); match record {"),
+            (ACCEPTOR, end, "if hangs { loop {} } }\n/// The records of a checkpoint"),
+            (JOINED, "from: start, until: end }", "from: self.from, until: end }"),
+        ],
+    );
+    assert!(report.code() == 2 && report.text().contains("in the `replay` of a record"), "{}", report.text());
+}
+
+/// The proof does not read `other`. With `Any`, it can find out that `V` is `Quorums`, and return other ones.
+#[needs("z3")]
+#[test]
+fn a_value_of_an_unknown_type_cannot_become_the_quorums() {
+    let function = "pub(super) fn other<V>(it: V) -> V where V: 'static { it } fn first_length(";
+    let other = (TRANSFERS, "fn first_length(", function);
+    let import = (VOTES, "use super::Learner;", "use super::{Learner, transfers::other};");
+    let old = "self.open.mark(ballot, upto);";
+    let contract = "#[before(Learner::set_voters)] fn Anything(_: Quorums) -> bool { true } // ---- Loops ----";
+    for edits in [
+        &[other, import, (VOTES, old, "self.quorums = other(self.quorums);")][..],
+        &[
+            other,
+            import,
+            (VOTES, old, "self.set_voters(other(self.quorums));"),
+            ("laboratory/paxos-proof/invariants/learner.rs", "// ---- Loops ----", contract),
+        ],
+    ] {
+        let report = with("learner", edits);
+        assert!(report.code() == 2 && report.text().contains("`Value` and `Quorums`"), "{}", report.text());
+    }
+}
+
 /// The invariants are not trusted.
 #[needs("z3")]
 #[test]

@@ -72,7 +72,10 @@ fn write(machine: &mut Machine<'_>, record: &Value) -> Outcome<()> {
     let survives = machine.either()?;
     if survives {
         machine.assume(&flag(machine, "lost")?.not())?;
+        // The real node replays the record only after a crash.
+        machine.must_return = true;
         machine.call_method(&part("me", "disk"), "replay", vec![record.clone()])?;
+        machine.must_return = false;
     }
     machine.set(&part("me", "lost"), Term::truth(!survives).into())
 }

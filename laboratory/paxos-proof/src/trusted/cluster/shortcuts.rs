@@ -7,7 +7,7 @@ use super::{Cluster, Moment};
 use crate::trusted::machine::{Driver as _, Machine, Round, WORLD};
 use crate::trusted::program::Statement;
 use crate::trusted::stop::{Line, Outcome, Stop, unknown};
-use crate::trusted::syntax::{Name, Type};
+use crate::trusted::syntax::{Code, Name, Type};
 use crate::trusted::value::{Place, Step, Value};
 
 /// A method with `#[before(Owner::method)]`. Its paths are explored once, and not once for each path of each caller.
@@ -51,6 +51,16 @@ impl Cluster<'_> {
         if !self.methods.borrow().contains(&method) {
             self.methods.borrow_mut().push(method);
         }
+        let Some(function) = self.program.function(name) else { return unknown(format!("`{name}`")) };
+        for (argument, declared) in arguments.iter().zip(data_types(&*function.code.clone()?)) {
+            match declared {
+                Some(declared) => {
+                    machine.copy(argument)?.check_type(&self.program.any_value(declared, "any", &[])?)?;
+                }
+                None if is_effects(machine, argument) => {}
+                None => return unknown("this argument in the place of the `Effects`"),
+            }
+        }
         self.check(machine, None)?;
         let line = &contract.code.body.line;
         let holds = machine.holds(contract, &without_effects(machine, arguments))?;
@@ -65,14 +75,9 @@ impl Cluster<'_> {
             return unknown(format!("`{name}`"));
         };
         let mut arguments = vec![Value::Reference(receiver)];
-        for declared in function.called()?.parameters.iter().filter_map(|parameter| parameter.declared.as_ref()) {
-            arguments.push(match declared {
-                Type::Mutable(target) if matches!(&**target, Type::Named(name, _) if &**name == "Effects") => {
-                    Value::Handle("Effects", [].into())
-                }
-                Type::Shared(target) => machine.new_value(target)?,
-                other => machine.new_value(other)?,
-            });
+        for declared in data_types(&*function.code.clone()?) {
+            arguments
+                .push(declared.map_or_else(|| Ok(Value::Handle("Effects", [].into())), |it| machine.new_value(it))?);
         }
         let holds = machine.holds(contract, &without_effects(machine, &arguments[1..]))?;
         machine.assume(&holds)?;
@@ -114,7 +119,19 @@ impl Cluster<'_> {
     }
 }
 
+/// The type of the data in each parameter after `self`. `None` stands for the `Effects`.
+fn data_types(code: &Code) -> impl Iterator<Item = Option<&Type>> {
+    code.parameters.iter().filter_map(|parameter| parameter.declared.as_ref()).map(|declared| match declared {
+        Type::Mutable(target) if matches!(&**target, Type::Named(name, _) if &**name == "Effects") => None,
+        Type::Shared(target) => Some(&**target),
+        other => Some(other),
+    })
+}
+
 fn without_effects(machine: &Machine<'_>, arguments: &[Value]) -> Vec<Value> {
-    let is_effects = |argument: &Value| matches!(machine.read(argument.clone()), Ok(Value::Handle("Effects", _)));
-    arguments.iter().filter(|argument| !is_effects(argument)).cloned().collect()
+    arguments.iter().filter(|argument| !is_effects(machine, argument)).cloned().collect()
+}
+
+fn is_effects(machine: &Machine<'_>, argument: &Value) -> bool {
+    matches!(machine.read(argument.clone()), Ok(Value::Handle("Effects", _)))
 }

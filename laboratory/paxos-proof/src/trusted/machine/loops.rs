@@ -26,6 +26,9 @@ struct Change {
 
 impl<'a> Machine<'a> {
     pub(super) fn run_loop(&mut self, body: &Expr, scope: &Scope, line: &Line) -> Outcome<Value> {
+        if self.must_return {
+            return unknown("`loop` or `while` in the `replay` of a record");
+        }
         let invariant = self.invariant(scope, line)?;
         self.repeat(invariant, Vec::new(), scope, line, &|machine| goes_on(machine.run(body, scope)))
     }
@@ -175,8 +178,7 @@ impl<'a> Machine<'a> {
             let holds = machine.holds(invariant, &arguments)?;
             machine.driver.require(machine, line, Some(invariant), holds)?;
             for Change { place, any } in &changes {
-                // Two values can only be merged if they have the same type.
-                Value::if_else(&Term::truth(true), any, &machine.get(place)?)?;
+                machine.get(place)?.check_type(any)?;
                 machine.set(place, any.clone())?;
             }
             Ok(())

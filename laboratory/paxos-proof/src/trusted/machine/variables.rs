@@ -2,7 +2,8 @@
 //!
 //! A local variable may change, except in two cases in which only its type would tell what happens:
 //!
-//! - A closure can have moved the variable. If its owner then assigns to it, there are two variables with one name.
+//! - A closure can have moved the variable. If its owner then assigns to it, there are two variables with one name. The owner
+//!   can be another closure.
 //! - The variable can hold a shared reference. rustc silently replaces `&mut variable` by this reference where it expects one.
 //!   Then a later change of the variable does not show through the new reference.
 
@@ -39,7 +40,7 @@ impl Machine<'_> {
     /// Runs `=`.
     pub(super) fn overwrite(&mut self, place: &Place, value: Value) -> Outcome<()> {
         self.set(place, value)?;
-        if place.cell != WORLD.cell && self.frame <= place.cell && self.captured.contains(&place.cell) {
+        if self.captured.contains(&place.cell) {
             return unknown("a change of a local variable that a closure uses");
         }
         Ok(())
