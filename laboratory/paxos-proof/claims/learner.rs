@@ -36,7 +36,3 @@ fn LogIsConfirmed(node: Node) -> bool {
 fn DeliveredInOrder(node: Node) -> bool {
     node.is_in_order && node.has_delivered == (SLOT < node.memory.learner.learned())
 }
-
-fn are_proposed(proposals: Proposals<V>) -> bool {
-    proposals.get(SLOT).is_none_or(|value| proposed(proposals.ballot(), value))
-}

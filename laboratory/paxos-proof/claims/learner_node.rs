@@ -35,9 +35,7 @@ impl<V: Value> Process for Replica<V> {
 
 impl<V: Value> Replica<V> {
     fn new(_: NodeId, quorums: Quorums) -> Self {
-        any(|retain: u64, peers: NodeSet, are_equal: bool| Self {
-            learner: Learner::new(quorums, retain).with_peers(peers).with_equal_snapshots(are_equal),
-        })
+        any(|retain: u64| Self { learner: Learner::new(quorums, retain) })
     }
 
     fn call(&mut self, out: &mut Effects<V>) {
@@ -50,6 +48,10 @@ impl<V: Value> Replica<V> {
         } else if either() {
             note(Fact::BeginsAgain);
             self.learner.tell(out);
+        } else if either() {
+            any(|peers: NodeSet| self.learner = self.learner.clone().with_peers(peers));
+        } else if either() {
+            any(|are_equal: bool| self.learner = self.learner.clone().with_equal_snapshots(are_equal));
         } else if either() {
             any(|slot: Slot| self.learner.learned_by_all(slot));
         } else if either() {

@@ -46,6 +46,10 @@ fn marked(b: Ballot) -> bool {
     })
 }
 
+fn are_proposed(proposals: Proposals<V>) -> bool {
+    proposals.get(SLOT).is_none_or(|value| proposed(proposals.ballot(), value))
+}
+
 /// A quorum has voted in a ballot in which the value was proposed.
 fn is_chosen(v: Entry<V>) -> bool {
     exists(|b: Ballot, q: Quorum2| proposed(b, v) && all(|a: NodeId| implies(q.contains(a), voted(a, b))))

@@ -1,7 +1,8 @@
 //! Any node that has an acceptor of a log, a proposer, or both. Only the prover reads this file, and `any` gives any values.
 //!
-//! The node passes its roles only messages that were sent, and sends none of theirs itself. It may call their other methods at
-//! any time with any arguments. The proof prints those that it never calls.
+//! The node passes its roles only messages that were sent, and sends none of theirs itself. It passes `accept` and `accept_all`
+//! only proposals that were sent. It may call the other methods with any arguments, at any time after `replay`. The proof prints
+//! those that it never calls.
 
 #[derive(Clone)]
 struct Replica<V> {
@@ -31,14 +32,20 @@ impl<V: Value> Process for Replica<V> {
 impl<V: Value> Replica<V> {
     fn new(id: NodeId, quorums: Quorums) -> Self {
         any(|window: u64, learners: NodeSet| {
-            let proposer = Proposer::new(id, quorums, window.max(1)).with_learners(learners);
-            Self { acceptor: Acceptor::new(), proposer, told: Slot(0) }
+            let acceptor = if either() { Acceptor::new() } else { Acceptor::default() };
+            let proposer = Proposer::new(id, quorums, window.max(1));
+            let proposer = if either() { proposer } else { proposer.with_learners(learners) };
+            Self { acceptor, proposer, told: Slot(0) }
         })
     }
 
     fn call(&mut self, out: &mut Effects<V>) {
         if either() {
             any(|slot: Slot| self.acceptor.forget_below(slot));
+        } else if either() {
+            any(|from: NodeId| self.accept(from, out));
+        } else if either() {
+            any(|learners: NodeSet| self.proposer = self.proposer.clone().with_learners(learners));
         } else if either() {
             any(|ballot: Option<Ballot>| self.proposer.heard_of(ballot));
         } else if either() {
@@ -61,6 +68,16 @@ impl<V: Value> Replica<V> {
         } else {
             any(|slot: Slot| self.report(slot, out));
         }
+    }
+
+    fn accept(&mut self, from: NodeId, out: &mut Effects<V>) {
+        any(|slot: Slot, ballot: Ballot, value: Entry<V>, proposals: Proposals<V>| {
+            if either() && (slot != SLOT || proposed(ballot, value)) {
+                self.acceptor.accept(from, slot, ballot, &value, out);
+            } else if are_proposed(proposals) {
+                self.acceptor.accept_all(from, &proposals, out);
+            }
+        });
     }
 
     /// The claim about marks holds only if these calls say the truth.

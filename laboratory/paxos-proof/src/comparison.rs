@@ -113,7 +113,7 @@ fn allowing_path(program: &Program, library: &Library, sample: &Sample) -> Outco
         Method::Replay(_) => ("replay", vec![program.any("Record", "input")?]),
         Method::Checkpoint(_) => ("checkpoint", Vec::new()),
         Method::Probe(name) => {
-            let code = program.function(&format!("Probe::{name}")).expect("a probe").called()?;
+            let code = program.function(&format!("Probe::{name}")).expect("a probe").code.clone()?;
             (*name, vec![out; code.parameters.len() - 1])
         }
     };

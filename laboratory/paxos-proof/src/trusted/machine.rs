@@ -258,7 +258,7 @@ impl<'a> Machine<'a> {
 
     /// One formula for all arms of a function without effects saves paths.
     pub(crate) fn call_function(&mut self, function: &Function, arguments: Vec<Value>) -> Outcome<Value> {
-        let code = function.called()?;
+        let code = function.code.clone()?;
         if !self.is_pure
             && function.form != Form::Changing
             && let Some(value) = self.try_pure(|machine| machine.call_code(&code, Scope::new(), arguments.clone()))?
@@ -316,7 +316,10 @@ impl<'a> Machine<'a> {
                 };
                 Ok(happened.has(&self.copy(&Value::tuple(arguments))?)?.into())
             }
-            Some(function) => self.call_function(function, arguments),
+            Some(function) => {
+                self.program.note_call(function, line);
+                self.call_function(function, arguments)
+            }
             None => {
                 let signature = library::signature(&name, arguments.len());
                 self.call_library(&signature, &Call { receiver: None, arguments, line })

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use super::protocol::Protocol;
-use super::stop::{Outcome, unknown};
+use super::stop::{Line, Outcome, unknown};
 use super::syntax::{Code, Item, Name, Pattern, Type};
 use super::term::{Sort, Term};
 use super::value::{Collection, Fields, Row, Table, Value, Variant};
@@ -37,8 +37,9 @@ pub(crate) struct Function {
     pub(crate) form: Form,
     /// Unknown Rust is an error only when the function is called.
     pub(crate) code: Outcome<Rc<Code>>,
-    /// Whether an importer can call it, and so change the state or cause effects.
+    /// Whether an importer can call it, and so make or change a state, or cause effects.
     is_entrance: bool,
+    /// Whether the node has called it. A call by a role does not count, because the role may have checked the arguments.
     is_called: Cell<bool>,
     /// All names in its source.
     words: Vec<String>,
@@ -47,11 +48,6 @@ pub(crate) struct Function {
 impl Function {
     const fn new(form: Form, code: Outcome<Rc<Code>>) -> Self {
         Self { form, code, is_entrance: false, is_called: Cell::new(false), words: Vec::new() }
-    }
-
-    pub(crate) fn called(&self) -> Outcome<Rc<Code>> {
-        self.is_called.set(true);
-        self.code.clone()
     }
 }
 
@@ -131,7 +127,13 @@ impl Program {
         self.statements.iter().find(|it| it.role == Role::Contract && it.function.as_deref() == Some(method))
     }
 
-    /// The public methods that change something, but that no path has called so far.
+    pub(crate) fn note_call(&self, function: &Function, line: &Line) {
+        if Some(line.file) == self.protocol.node() {
+            function.is_called.set(true);
+        }
+    }
+
+    /// The public functions that make or change something, but that the node has not called on any path so far.
     pub(crate) fn never_called(&self) -> Vec<&str> {
         let unused = self.functions.iter().filter(|(_, function)| function.is_entrance && !function.is_called.get());
         unused.map(|(name, _)| name.as_str()).collect()

@@ -209,7 +209,7 @@ pub(crate) const LEARNER: Protocol = Protocol {
     effects: Some("Message::Fetch Message::Learn Record::Chosen Record::Learned Output::Chosen"),
     // It asserts Agreement, which a learner cannot know alone.
     may_panic: &["learn_chosen"],
-    not_covered: &[NOT_THE_STORE, NOT_SNAPSHOTS, NOT_PROGRESS],
+    not_covered: &[NOT_THE_STORE, NOT_SNAPSHOTS, NOT_PROGRESS, "the deprecated methods in renamed.rs"],
 };
 
 pub(crate) const BALLOT: File = types("crates/paxos-messages/src/ballot.rs", &["Ballot", "Vote", "Slot"]);
@@ -276,6 +276,11 @@ impl Protocol {
     /// The sort of a literal.
     pub(crate) fn numbers(&self) -> Sort {
         if self.sort("u64") == Some(Sort::Slot) { Sort::Slot } else { Sort::Number }
+    }
+
+    /// The file of the node, which calls the roles.
+    pub(crate) fn node(&self) -> Option<&'static str> {
+        self.files.iter().find(|file| file.types.contains(&"Replica")).map(|file| file.path)
     }
 
     pub(crate) fn has_type(&self, name: &str) -> bool {

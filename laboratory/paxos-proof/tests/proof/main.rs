@@ -4,6 +4,7 @@ mod command;
 mod disguises;
 mod disguises_of_logs;
 mod everyday;
+mod importers;
 
 use std::env;
 

@@ -223,7 +223,8 @@ impl Machine<'_> {
             return unknown("an argument that changes the receiver");
         }
         let type_name = value.type_name();
-        if self.program.function(&format!("{type_name}::{name}")).is_some() {
+        if let Some(function) = self.program.function(&format!("{type_name}::{name}")) {
+            self.program.note_call(function, &receiver.line);
             return self.call_method(&place, name, arguments);
         }
         if &**name == "clone" && arguments.is_empty() {

@@ -126,6 +126,7 @@ impl Program {
         let is_process = match block.trait_.as_ref().map(|(_, name, _)| text_of(name)).as_deref() {
             None => false,
             Some("Process") => true,
+            Some("Default") if file.content == Content::Code && !file.is_opaque => false,
             // No operator and no known function calls these.
             Some("Default" | "fmt::Display" | "FromStr" | "Hash") => return Ok(()),
             Some(name) => return unknown(format!("`impl {name}`")),
@@ -151,7 +152,7 @@ impl Program {
                     if is_process && !["step", "replay", "checkpoint", "past", "past_in"].iter().any(|it| name == it) {
                         return reader.refuse(item);
                     }
-                    let is_public = is_process || matches!(function.vis, syn::Visibility::Public(_));
+                    let is_public = block.trait_.is_some() || matches!(function.vis, syn::Visibility::Public(_));
                     self.add_function(file, &reader, &function.sig, &function.block, is_public)?;
                 }
                 syn::ImplItem::Const(constant) => {
@@ -183,7 +184,12 @@ impl Program {
         let mut function = Function::new(form, code.map(Rc::new));
         function.words = [words_of(signature.to_token_stream()), words_of(block.to_token_stream())].concat();
         let is_role = file.content == Content::Code && !is_of_proof(file.path);
-        function.is_entrance = is_role && is_public && text_of(&signature.inputs).contains("mut");
+        let is_driven = reader.owner.as_deref() == Some("Replica") && ["step", "replay"].contains(&&*reader.function);
+        // Only a node of `claims/` stands for other nodes, which can make their roles in another way.
+        let is_maker = self.protocol.node().is_some_and(is_of_proof)
+            && words_of(signature.output.to_token_stream()).iter().any(|it| ROLES.contains(&it.as_str()));
+        let is_changing = text_of(&signature.inputs).contains("mut");
+        function.is_entrance = is_role && is_public && !is_driven && (is_changing || is_maker);
         self.define(full_name(&reader, &signature.ident), function)
     }
 
@@ -280,3 +286,6 @@ fn owner_of(block: &syn::ItemImpl) -> Option<String> {
         _ => None,
     }
 }
+
+/// The names with which the result of a function can be a role.
+const ROLES: &[&str] = &["Self", "Acceptor", "Proposer", "Learner"];
