@@ -71,6 +71,7 @@
 //!
 //! - It handles the effects and the restart as above, and never loses its disk.
 //! - It passes on only messages that were sent, with their true senders, and sends no promise or vote itself.
+//! - It calls `accept` and `accept_all` only with proposals that were sent.
 //! - All nodes have the same quorums, and different IDs.
 //!
 //! Even a wrong call of [`forget_below`](multi::Acceptor::forget_below) cannot break this, although it can lose a chosen
