@@ -5,6 +5,7 @@ use std::{
     hash::{DefaultHasher, Hasher as _},
     path::PathBuf,
     process::{Command, Stdio},
+    sync::LazyLock,
 };
 
 use anyhow::{Context as _, bail};
@@ -86,7 +87,8 @@ pub(super) fn first_error(messages: &str) -> Option<String> {
 }
 
 /// A command of cargo without the settings of this machine. They could turn a warning into an error or a panic into a crash,
-/// or keep the programs of several students in one folder. Variables take precedence over the files of cargo.
+/// build for another system, or keep the programs of several students in one folder. Variables take precedence over the
+/// files of cargo.
 fn cargo_for(program: &Program, command: &str) -> Command {
     let mut cargo = cargo();
     let names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
@@ -105,9 +107,16 @@ fn cargo_for(program: &Program, command: &str) -> Command {
     if program.lab.is_some() {
         cargo.env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "1");
     }
-    cargo.arg(command).current_dir(&program.package);
+    cargo.arg(command).args(HOST.iter().flat_map(|host| ["--target", host])).current_dir(&program.package);
     cargo
 }
+
+/// The name of this system. `None` if cargo does not start. An old cargo does not know the word `host-tuple`, and would
+/// complain about this word instead of its own version.
+static HOST: LazyLock<Option<String>> = LazyLock::new(|| {
+    let version = cargo().arg("-vV").output().ok()?.stdout;
+    String::from_utf8_lossy(&version).lines().find_map(|line| Some(line.strip_prefix("host: ")?.to_owned()))
+});
 
 /// `cargo fetch` would also need the crates of other systems and other labs. Those of this build are usually here already.
 fn fetch(program: &Program, features: &str) -> anyhow::Result<()> {

@@ -15,7 +15,6 @@ use paxos_testbed::Guard;
 use serde_json::{Value, json};
 
 use crate::{
-    PROGRAM,
     support::{ends_with, paxos},
     transcript::follow_in,
 };
@@ -24,9 +23,14 @@ use crate::{
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_student_passes_a_lab_and_a_teacher_grades_it() {
     let place = tempfile::tempdir().expect("a folder");
-    let as_cargo_paxos = [("CARGO", env!("CARGO")), ("CARGO_PKG_NAME", "paxos-quick")];
+    let usual = env::var_os("CARGO_HOME").map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(".cargo")));
+    let homes = [place.path().join(CARGO_HOME), usual.expect("cargo has a home")];
+    let [own, usual] = homes.each_ref().map(|home| home.to_str().expect("a path in UTF-8"));
+    let as_cargo_paxos =
+        [("CARGO", env!("CARGO")), ("CARGO_PKG_NAME", "paxos-quick"), ("CARGO_HOME", own), ("USUAL_HOME", usual)];
     let follow = |name| follow_in(place.path(), name, &as_cargo_paxos);
     follow("lab_begin");
+    follow("lab_copy");
     the_page_shows_the_own_rule(place.path());
     follow("lab_answers");
     a_verdict_depends_only_on_the_answer(place.path());
@@ -42,25 +46,49 @@ fn a_student_passes_a_lab_and_a_teacher_grades_it() {
     }
 }
 
-/// The workspace has moved to a folder with a mark in its name, the clock has gone back, and warnings are errors.
+/// The student's own home of cargo, which `lab_begin.txt` fills. With another home, cargo would build the judge again.
+const CARGO_HOME: &str = "cargo-home";
+
+/// A command of the student in the folder `here`.
+fn student(here: &Path, task: &str) -> Command {
+    let mut command = paxos(task);
+    command.current_dir(here).env("CARGO", env!("CARGO")).env("CARGO_HOME", here.join(CARGO_HOME));
+    command
+}
+
+/// Settings of cargo above the labs. They stay for the later labs.
+const SETTINGS: &str = r#"[build]
+build-dir = "elsewhere/build"
+target-dir = "elsewhere/target"
+rustflags = ["-Dwarnings"]
+target = "wasm32-unknown-unknown"
+"#;
+
+/// The workspace has moved to a folder with a mark in its name, and the clock has gone back. A file and variables tell cargo
+/// that warnings are errors, and to build in other folders and for another system.
 fn a_verdict_depends_only_on_the_answer(here: &Path) {
     let package = here.join("Universita\u{308}t/crates/paxos-quick");
     fs::create_dir_all(&package).expect("a folder");
     fs::write(package.join("Cargo.toml"), "").expect("a manifest");
+    fs::create_dir(here.join(".cargo")).expect("a folder");
+    fs::write(here.join(".cargo/config.toml"), SETTINGS).expect("the settings");
+    let elsewhere = here.join("elsewhere");
     let lab = |task, code| {
-        let mut command = paxos(task);
-        command.current_dir(here).env("CARGO", env!("CARGO")).env("CARGO_PKG_NAME", "paxos-quick");
-        ends_with(command.env("CARGO_MANIFEST_DIR", &package).env("RUSTFLAGS", "-D warnings"), code, &[])
+        let mut command = student(here, task);
+        command.env("CARGO_PKG_NAME", "paxos-quick").env("CARGO_MANIFEST_DIR", &package);
+        command.envs(["CARGO_BUILD_BUILD_DIR", "CARGO_TARGET_DIR"].map(|name| (name, &elsewhere)));
+        ends_with(command.env("RUSTFLAGS", "-D warnings"), code, &[])
     };
     let labs = here.join("paxos-labs");
     let answer = labs.join("src/promise.rs");
     fs::write(&answer, lab("lab solution promise", 0) + "\nfn unused() {}\n").expect("an answer");
     lab("lab check promise", 0);
+    assert!(!elsewhere.exists(), "the answers of several students would meet in this folder");
     let alias = fs::read_to_string(labs.join(".cargo/config.toml")).expect("the alias");
     assert!(alias.contains("Universita\u{308}t/Cargo.toml"), "{alias}");
 
     let mut built = Vec::new();
-    add_files(&labs.join("target/release"), &mut built);
+    add_files(&labs.join("target"), &mut built);
     let shift = |by| {
         for (file, time) in &built {
             // The judge removes the files of the earlier answer.
@@ -91,7 +119,7 @@ fn cargo_builds_the_node_with_the_answers(here: &Path) {
     for answer in fs::read_dir(here.join("paxos-labs/src")).expect("the answers") {
         fs::remove_file(answer.expect("an answer").path()).expect("a file");
     }
-    let lab = |task, code| ends_with(paxos(task).current_dir(here).env("CARGO", env!("CARGO")), code, &[]);
+    let lab = |task, code| ends_with(&mut student(here, task), code, &[]);
     lab("lab cluster --solutions --patience 120", 0);
     lab("lab next once", 0);
     assert!(lab("lab cluster --solutions --patience 120", 1).contains("was executed more than once"));
@@ -99,7 +127,7 @@ fn cargo_builds_the_node_with_the_answers(here: &Path) {
 
 /// The rule of the starter breaks the run that the page shows first.
 fn the_page_shows_the_own_rule(here: &Path) {
-    let program = Guard::spawn(Command::new(PROGRAM).args(["lab", "play", "--json"]).current_dir(here));
+    let program = Guard::spawn(&mut student(here, "lab play --json"));
     let line = program.line_within(Duration::from_secs(1800)).expect("the address");
     let url: Value = serde_json::from_str(&line).expect("JSON");
     let address = url["url"].as_str().expect("an address").trim_start_matches("http://").trim_end_matches('/');
@@ -122,5 +150,5 @@ fn the_page_shows_the_own_rule(here: &Path) {
     assert!(broken.is_some_and(|light| light["broken_by"].is_number()), "{last}");
     assert!(first["script"].as_str().is_some_and(|script| !script.contains("mutant")), "{first}");
     // The student can check the next answer while the page is open.
-    ends_with(Command::new(PROGRAM).args(["lab", "check"]).current_dir(here), 1, &[]);
+    ends_with(&mut student(here, "lab check"), 1, &[]);
 }
