@@ -266,9 +266,6 @@ function offerShapes() {
   }
 }
 
-/** Whether the chapters of the book lie beside this file. */
-let isInClone = false;
-
 function draw(isAfterMove = false) {
   const { title } = scenes[scene];
   document.title = scene ? `${labels.title}: ${title}` : labels.title;
@@ -282,7 +279,6 @@ function draw(isAfterMove = false) {
   for (const link of element("text").querySelectorAll("a")) {
     const chapter = link.dataset.chapter ?? "";
     if (isOnSite) link.href = chapter.replace(".md", ".html");
-    if (isInClone) link.href = `src/${chapter}`;
   }
   drawSwitches();
   element("moves").replaceChildren(...moves.map(button));
@@ -329,7 +325,6 @@ addEventListener("keydown", (event) => {
 element("edition").hidden = !isOnSite;
 if (location.protocol === "file:" && /\/docs\/[^/]*$/.test(location.pathname)) {
   Object.assign(new Image(), { src: "src/figures/invent/1.svg" }).addEventListener("load", () => {
-    isInClone = true;
     element("edition").hidden = false;
     draw();
   });

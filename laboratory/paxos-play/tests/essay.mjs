@@ -169,7 +169,7 @@ test("the released link of each scene opens it, and an unknown one opens the tit
   await page.until(`${TITLE} === "9. A log"`);
 }));
 
-test("in a clone, each edition links to the same scene of the other", async () => {
+test("in a clone, each edition links to the same scene of the other, and to no Markdown", async () => {
   const page = await open(browser, `${docs("invent.html").href}#4-vote-again`, { width: 1200, height: 630, still: true });
   try {
     for (const title of ["4. 再次投票", "4. Vote again"]) {
@@ -177,6 +177,12 @@ test("in a clone, each edition links to the same scene of the other", async () =
       await page.leave(`document.getElementById("edition").click()`);
       await page.until(`document.getElementById("title")?.textContent === "${title}"`);
     }
+    await page.until(`Boolean(document.getElementById("edition").href)`);
+    await page.value(`location.hash = "what-you-have-invented"`);
+    await page.until(`${TITLE} === "What you have invented"`);
+    const markdown = `() => [...document.links].map((it) => it.href).filter((it) => it.endsWith(".md"))`;
+    const seen = await page.value(`(${walk})(${markdown}, 300)`);
+    assert.deepEqual(seen.flatMap((it) => it.problems), [], "a browser would show the source of a chapter");
     assert.deepEqual(page.errors, []);
     if (process.env.UPDATE_GOLDEN) {
       await page.value(`location.hash = "start"`);
