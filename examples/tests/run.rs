@@ -16,7 +16,7 @@ fn every_example_prints_its_results() {
     thread::scope(|scope| {
         for name in examples.map(|example| example.split('"').nth(1).expect("a name")) {
             scope.spawn(move || {
-                let (output, file) = (output_of(name), format!("tests/output/{name}.txt"));
+                let (output, file) = (run(&mut example(name)), format!("tests/output/{name}.txt"));
                 if env::var_os("UPDATE_GOLDEN").is_some() {
                     fs::write(&file, &output).expect("the file can be written");
                 }
@@ -24,6 +24,31 @@ fn every_example_prints_its_results() {
             });
         }
     });
+}
+
+#[test]
+fn rust_log_controls_the_log_of_basic_over_tcp() {
+    let run_with = |filter: &str| {
+        let output = example("basic_over_tcp").env("RUST_LOG", filter).output().expect("the program can be started");
+        (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
+    };
+    for (filter, has_info, has_debug) in [
+        ("", true, false),
+        ("debug", true, true),
+        ("off,basic_over_tcp=debug", true, true),
+        ("warn", false, false),
+        ("off", false, false),
+    ] {
+        let (succeeded, log) = run_with(filter);
+        assert!(succeeded && !log.contains('\x1b'), "RUST_LOG={filter}:\n{log}");
+        let has_message = log.lines().any(|line| line.contains("node{id=n") && line.contains("phase=elect ballot=b"));
+        assert_eq!((has_message, log.contains(" DEBUG ")), (has_info, has_debug), "RUST_LOG={filter}:\n{log}");
+        assert!(filter != "off" || !log.contains("node{"), "{log}");
+    }
+    for filter in ["degub", "basic_over_tcp=loud"] {
+        let (succeeded, log) = run_with(filter);
+        assert!(!succeeded && log.contains(&format!("error: invalid RUST_LOG {filter:?}")), "{log}");
+    }
 }
 
 #[test]
@@ -49,18 +74,21 @@ fn a_program_with_one_role_depends_on_three_crates() {
     assert_eq!(names, BTreeSet::from(["import_one_role", "paxos-acceptor", "paxos-messages", "paxos-process"]));
 }
 
-/// The output of the example `name`.
+/// The command that runs the example `name`.
 ///
 /// Usually, `cargo test` has just built this example, and the finished program runs. `cargo run` would build half of
 /// the workspace again, because the examples alone need fewer features. So `cargo run` is used only if a source file
 /// has changed since the build, for example because only these tests were built.
-fn output_of(name: &str) -> String {
+fn example(name: &str) -> Command {
     let tests = current_exe().expect("this test is a file");
     let built = tests.parent().expect("target/…/deps").with_file_name("examples").join(format!("{name}{EXE_SUFFIX}"));
-    if is_new(&built) {
-        return run(&mut Command::new(built));
+    let mut command = Command::new(&built);
+    if !is_new(&built) {
+        command = Command::new(env!("CARGO"));
+        command.args(["run", "--quiet", "--package", "examples", "--example", name]);
     }
-    cargo(&["run", "--quiet", "--package", "examples", "--example", name])
+    command.env_remove("RUST_LOG");
+    command
 }
 
 /// The output of cargo. Cargo holds no lock while it runs tests, so a test can start cargo again.

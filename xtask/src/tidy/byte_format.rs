@@ -4,9 +4,13 @@ use super::Failure;
 use super::workspace::TextFile;
 
 /// Two other places must contain the name: the table of versions in the workspace's `Cargo.toml`, and this rule itself.
+/// One example also shows how to use bincode directly. It shares no files or connections with the real nodes.
 pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
-    let exempt =
-        |path: &str| path == "Cargo.toml" || path.starts_with("crates/paxos-codec/") || path.starts_with("xtask/");
+    let exempt = |path: &str| {
+        ["Cargo.toml", "examples/Cargo.toml", "examples/basic_over_tcp.rs"].contains(&path)
+            || path.starts_with("crates/paxos-codec/")
+            || path.starts_with("xtask/")
+    };
     files
         .iter()
         .filter(|file| (file.is_rust() || file.name() == "Cargo.toml") && !exempt(&file.path))

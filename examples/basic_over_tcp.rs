@@ -1,0 +1,398 @@
+//! Runs three Basic Paxos nodes over loopback TCP, with tokio, serde, bincode and tracing.
+//!
+//! ```text
+//! cargo run --example basic_over_tcp
+//! RUST_LOG=debug cargo run --example basic_over_tcp
+//! ```
+//!
+//! `Replica` is a proposer, an acceptor and a learner, composed as in `basic_from_roles.rs`. It does no I/O. This file
+//! is its *driver*: it supplies the network, the disk and the timer, following the contract in `paxos-process`. The log
+//! on stderr shows each message with its phase and ballot (`b2.1` is round 2 of node `n1`) and differs from run to run.
+//! Expect warnings after the restart: replies on n2's old connections are lost, and its retry timer makes up for them.
+//!
+//! The nodes trust their network: they don't authenticate peers, limit connections or close idle ones. `paxos-node` is
+//! a complete driver.
+
+use std::io::{self, ErrorKind, IsTerminal, Read, Seek, Write};
+use std::{collections::BTreeMap, env, fmt, fs::File, net, path::Path, process, sync::Arc, time::Duration};
+
+use paxos_basic::Replica;
+use paxos_messages::single::{Effects, Event, Message, Output, Record, Request, Timer};
+use paxos_process::{NodeId, NodeSet, Outgoing, Past, Process, TimerOp};
+use paxos_quorums::Quorums;
+use rand::{TryRng, rngs::SysRng};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc::{self, Receiver, Sender};
+use tokio::task::{JoinHandle, JoinSet, spawn_blocking};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tracing::{Instrument, debug, error_span, info, level_filters::LevelFilter, warn};
+use tracing_subscriber::{filter::Targets, prelude::*};
+
+const MEMBERS: NodeSet = NodeSet::first(3);
+const QUEUE_LENGTH: usize = 64;
+const SEND_TIMEOUT: Duration = Duration::from_secs(1);
+const FIRST_BACKOFF: Duration = Duration::from_millis(100);
+const MAX_BACKOFF: Duration = Duration::from_secs(10);
+
+/// What the nodes agree on. If you use a larger type, every message that carries it must fit in `MAX_PAYLOAD`.
+pub(crate) type Value = char;
+/// A queue of encoded frames for each peer.
+pub(crate) type Outboxes = BTreeMap<NodeId, Sender<Vec<u8>>>;
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> io::Result<()> {
+    start_tracing().unwrap_or_else(|error| exit(error));
+    let directory = tempfile::tempdir()?;
+    // The listeners stay open, so that no other program can take a node's port while it restarts.
+    let (mut listeners, mut addresses) = (BTreeMap::new(), BTreeMap::new());
+    for id in MEMBERS.iter() {
+        listeners.insert(id, net::TcpListener::bind("127.0.0.1:0")?);
+        addresses.insert(id, listeners[&id].local_addr()?);
+    }
+    let start = |id| Handle::start(id, directory.path(), &listeners[&id], &addresses);
+    let (mut n1, mut n2, mut n3) = (start(NodeId(1))?, start(NodeId(2))?, start(NodeId(3))?);
+
+    println!("n1 proposes A and n2 proposes B at the same time. Either value can win.");
+    let (chosen, at_n2) = tokio::try_join!(n1.ask(Request::Propose('A')), n2.ask(Request::Propose('B')))?;
+    let at_n3 = n3.ask(Request::Learn).await?; // a `Learn` message can be lost, so n3 asks instead of waiting
+    assert_eq!([at_n2, at_n3], [chosen; 2]);
+    println!("All three nodes have learned the same value.");
+
+    println!("n2 restarts from its file, which holds its promises and votes but not the result. It proposes C.");
+    n2.stop().await?;
+    let mut n2 = start(NodeId(2))?;
+    assert_eq!(n2.ask(Request::Propose('C')).await?, chosen);
+    println!("n2 learns the first value again: a chosen value never changes.");
+
+    tokio::try_join!(n1.stop(), n2.stop(), n3.stop())?;
+    directory.close()
+}
+
+fn exit(error: impl fmt::Display) -> ! {
+    eprintln!("error: {error}");
+    process::exit(1)
+}
+
+fn start_tracing() -> io::Result<()> {
+    let wanted = env::var_os("RUST_LOG").unwrap_or_default().to_string_lossy().into_owned();
+    let mut filter = Targets::new().with_default(LevelFilter::INFO);
+    // `Targets::from_str` would take a misspelt level for the name of a target and silently log nothing.
+    for part in wanted.split(',').map(str::trim).filter(|part| !part.is_empty()) {
+        let help = |_| invalid(format!("invalid RUST_LOG {wanted:?}: use LEVEL or TARGET=LEVEL, such as debug or off"));
+        filter = match part.split_once('=') {
+            Some((target, level)) => filter.with_target(target, level.parse::<LevelFilter>().map_err(help)?),
+            None => filter.with_default(part.parse::<LevelFilter>().map_err(help)?),
+        };
+    }
+    let colours = io::stderr().is_terminal() && env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
+    let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_ansi(colours).with_target(false);
+    tracing_subscriber::registry().with(log).with(filter).try_init().map_err(io::Error::other)
+}
+
+/// The application's side of a running node.
+pub(crate) struct Handle {
+    requests: Sender<Request<Value>>,
+    outputs: mpsc::UnboundedReceiver<Output<Value>>,
+    task: JoinHandle<()>,
+}
+
+impl Handle {
+    /// Recovers a node from its file, blocking on the disk, and spawns its tasks.
+    pub(crate) fn start(
+        id: NodeId,
+        directory: &Path,
+        listener: &net::TcpListener,
+        addresses: &BTreeMap<NodeId, net::SocketAddr>,
+    ) -> io::Result<Self> {
+        let _span = error_span!("node", %id).entered(); // at the highest level, so that warnings also name their node
+        let (mut network, mut outboxes) = (JoinSet::new(), Outboxes::new());
+        let (to_inbox, inbox) = mpsc::channel(QUEUE_LENGTH);
+        let listener = listener.try_clone()?;
+        listener.set_nonblocking(true)?;
+        network.spawn(listen(TcpListener::from_std(listener)?, to_inbox).in_current_span());
+        // A node is also its own peer, so its own vote waits for the disk like any other.
+        for (&peer, &address) in addresses {
+            let (outbox, frames) = mpsc::channel(QUEUE_LENGTH);
+            network.spawn(write_to_peer(address, frames).in_current_span());
+            outboxes.insert(peer, outbox);
+        }
+        let (log, records) = Log::open(directory, id)?;
+        let node = Node::new(id, log, records, outboxes);
+        let (requests, from_application) = mpsc::channel(QUEUE_LENGTH);
+        let (to_application, outputs) = mpsc::unbounded_channel();
+        let task = async move {
+            // After a failed write or sync, the replica may hold a promise that the disk doesn't. It must not go on.
+            node.run(inbox, from_application, to_application)
+                .await
+                .unwrap_or_else(|error| exit(format!("{id}: {error}")));
+            network.shutdown().await;
+        };
+        Ok(Self { requests, outputs, task: tokio::spawn(task.in_current_span()) })
+    }
+
+    /// Submits a request and waits for the chosen value. `Request::Learn` fails if nothing is chosen yet.
+    pub(crate) async fn ask(&mut self, request: Request<Value>) -> io::Result<Value> {
+        self.requests.send(request).await.map_err(io::Error::other)?;
+        match self.outputs.recv().await.ok_or(ErrorKind::BrokenPipe)? {
+            Output::Learned(value) => Ok(value),
+            nothing @ Output::NothingChosen { .. } => Err(io::Error::other(nothing.to_string())),
+        }
+    }
+
+    /// Stops the node between two steps. It saves nothing on the way out, so it loses the same state as in a crash.
+    pub(crate) async fn stop(self) -> io::Result<()> {
+        drop(self.requests);
+        Ok(self.task.await?)
+    }
+}
+
+/// What one node sends to another.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Envelope {
+    pub(crate) from: NodeId,
+    /// What the sender knows the receiver to have stored. It exposes a receiver whose file was lost or is an old copy.
+    pub(crate) your_past: Past,
+    pub(crate) message: Message<Value>,
+}
+
+pub(crate) struct Node {
+    replica: Replica<Value>,
+    log: Log,
+    outboxes: Outboxes,
+    /// What each peer's messages prove it to have stored.
+    pasts: BTreeMap<NodeId, Past>,
+    retry_at: Option<Instant>,
+    backoff: Duration,
+}
+
+impl Node {
+    pub(crate) fn new(id: NodeId, log: Log, records: Vec<Record<Value>>, outboxes: Outboxes) -> Self {
+        info!(records = records.len(), "starting");
+        let mut replica = Replica::new(id, Quorums::majority(MEMBERS).expect("three nodes have majorities"));
+        records.into_iter().for_each(|record| replica.replay(record));
+        let pasts = MEMBERS.iter().map(|peer| (peer, Past::NONE)).collect();
+        Self { replica, log, outboxes, pasts, retry_at: None, backoff: FIRST_BACKOFF }
+    }
+
+    /// Handles one event at a time, until the application closes `requests`.
+    async fn run(
+        mut self,
+        mut inbox: Receiver<Envelope>,
+        mut requests: Receiver<Request<Value>>,
+        outputs: mpsc::UnboundedSender<Output<Value>>,
+    ) -> io::Result<()> {
+        let mut event = Event::Start;
+        loop {
+            for output in self.step(event).await? {
+                info!("{output}");
+                let _ = outputs.send(output); // fails only if the application is stopping this node
+            }
+            event = tokio::select! {
+                Some(envelope) = inbox.recv() => self.receive(envelope)?,
+                request = requests.recv() => match request {
+                    Some(request) => Event::Request(request),
+                    None => return Ok(()),
+                },
+                () = sleep_until(self.retry_at.unwrap_or_else(Instant::now)), if self.retry_at.is_some() => {
+                    info!("no decision yet, retrying with a higher ballot");
+                    self.retry_at = None;
+                    self.backoff = MAX_BACKOFF.min(self.backoff * 2); // a slow disk needs more time for a ballot
+                    Event::Timeout(Timer::Retry)
+                }
+            };
+        }
+    }
+
+    pub(crate) fn receive(&mut self, Envelope { from, your_past, message }: Envelope) -> io::Result<Event<Value>> {
+        use Message::{Accept, Accepted, Learn, Prepare, Promise, Refused};
+        let ballot = match message {
+            Prepare { ballot } | Promise { ballot, .. } | Refused { ballot, .. } => Some(ballot),
+            Accept { ballot, .. } | Accepted { ballot, .. } => Some(ballot),
+            Learn { .. } => None,
+        };
+        let phase = message.phase().name();
+        info!(%from, %phase, ballot = ballot.map(tracing::field::display), "received {message}");
+        if let Some(missing) = self.replica.past(self.replica.id()).lacks(your_past) {
+            return Err(invalid(format!("this node has lost data: {from} knows of {missing}")));
+        }
+        self.pasts.entry(from).and_modify(|past| *past = past.merge(Replica::past_in(&message)));
+        Ok(Event::Receive { from, message })
+    }
+
+    /// Passes one event to the roles and carries out the effects. The order is what makes Paxos safe across crashes.
+    pub(crate) async fn step(&mut self, event: Event<Value>) -> io::Result<Vec<Output<Value>>> {
+        let mut out = Effects::new();
+        self.replica.step(event, &mut out);
+        self.send(out.sends)?;
+        // Every step syncs its own records, so after this line all records so far are durable.
+        self.log.append_and_sync(&out.records).await?;
+        self.send(out.sends_after_sync)?;
+        for operation in out.timers {
+            // The delay is random, so that two proposers don't keep interrupting each other.
+            let fraction = f64::from(SysRng.try_next_u32().map_err(io::Error::other)?) / f64::from(u32::MAX);
+            self.retry_at = match operation {
+                TimerOp::Set(Timer::Retry) => Some(Instant::now() + self.backoff.mul_f64(1.0 + fraction)),
+                TimerOp::Cancel(Timer::Retry) => None,
+            };
+        }
+        Ok(out.outputs)
+    }
+
+    /// Never waits: if a peer's queue is full, the message is dropped. Paxos tolerates loss, and the proposer retries.
+    fn send(&self, messages: Vec<Outgoing<Message<Value>>>) -> io::Result<()> {
+        for Outgoing { to, message } in messages {
+            for peer in to.iter() {
+                let your_past = self.pasts[&peer].merge(self.replica.past(peer));
+                let frame = encode(&Envelope { from: self.replica.id(), your_past, message: message.clone() })?;
+                match self.outboxes[&peer].try_send(frame) {
+                    Ok(()) => debug!(to = %peer, "sending {message}"),
+                    Err(error) => warn!(to = %peer, %error, "dropped {message}"),
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Each peer has its own task and queue, so a dead or slow peer delays only its own messages.
+async fn write_to_peer(address: net::SocketAddr, mut frames: Receiver<Vec<u8>>) {
+    let mut connection = None;
+    while let Some(frame) = frames.recv().await {
+        // The stream is put back only after a complete write, so no frame ever follows half a frame.
+        let write = async {
+            let mut stream = match connection.take() {
+                Some(stream) => stream,
+                None => TcpStream::connect(address).await?,
+            };
+            stream.set_nodelay(true)?;
+            stream.write_all(&frame).await?;
+            io::Result::Ok(stream)
+        };
+        match timeout(SEND_TIMEOUT, write).await.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+            Ok(stream) => connection = Some(stream),
+            Err(error) => warn!(%address, %error, "lost a message, will reconnect for the next one"),
+        }
+    }
+}
+
+async fn listen(listener: TcpListener, inbox: Sender<Envelope>) {
+    let mut readers = JoinSet::new();
+    loop {
+        match listener.accept().await {
+            Ok((stream, address)) => {
+                let reader = read_from_peer(stream, inbox.clone());
+                let report = move |error: io::Error| match error.kind() {
+                    ErrorKind::InvalidData => warn!(%address, %error, "dropping the connection"),
+                    _ => debug!(%address, %error, "connection closed"),
+                };
+                readers.spawn(async move { reader.await.unwrap_or_else(report) }.in_current_span());
+            }
+            Err(error) => {
+                warn!(%error, "cannot accept a connection");
+                sleep(FIRST_BACKOFF).await; // the process may be out of file descriptors
+            }
+        }
+        while readers.try_join_next().is_some() {} // frees the readers that have ended
+    }
+}
+
+async fn read_from_peer(mut stream: TcpStream, inbox: Sender<Envelope>) -> io::Result<()> {
+    loop {
+        let mut header = [0; HEADER];
+        stream.read_exact(&mut header).await?;
+        let mut payload = vec![0; payload_length(&header)?];
+        stream.read_exact(&mut payload).await?;
+        let envelope: Envelope = decode(&header, &payload)?;
+        if !MEMBERS.contains(envelope.from) {
+            return Err(invalid(format!("{} is not a member", envelope.from)));
+        }
+        inbox.send(envelope).await.map_err(io::Error::other)?;
+    }
+}
+
+/// A node's append-only file of records, one frame each.
+pub(crate) struct Log(pub(crate) Arc<File>);
+
+impl Log {
+    /// Opens or creates the node's file in an existing directory and returns its records. Blocks on the disk.
+    ///
+    /// A crash during an append can leave an incomplete last frame. It was never synced, so no message depends on it,
+    /// and it is cut off. A wrong checksum is an error even in the last frame, because that may be a synced promise.
+    pub(crate) fn open(directory: &Path, id: NodeId) -> io::Result<(Self, Vec<Record<Value>>)> {
+        let path = directory.join(format!("{id}.log"));
+        let mut file = File::options().read(true).write(true).create(true).truncate(false).open(&path)?;
+        let (mut bytes, mut records, mut end) = (Vec::new(), Vec::new(), 0);
+        file.read_to_end(&mut bytes)?;
+        while let Some((header, rest)) = bytes[end..].split_first_chunk() {
+            let damaged = |error| invalid(format!("{} is damaged at byte {end}: {error}", path.display()));
+            let Some(payload) = rest.get(..payload_length(header).map_err(damaged)?) else { break };
+            records.push(decode(header, payload).map_err(damaged)?);
+            end += HEADER + payload.len();
+        }
+        file.set_len(end as u64)?;
+        file.seek(io::SeekFrom::End(0))?;
+        // The previous run may have crashed between a write and its sync, and replies will now rely on that record.
+        file.sync_all()?;
+        // A new file survives a power cut only once its directory is synced. `File::open` can do this only on Unix.
+        if cfg!(unix) {
+            File::open(directory)?.sync_all()?;
+        }
+        Ok((Self(Arc::new(file)), records))
+    }
+
+    pub(crate) async fn append_and_sync(&mut self, records: &[Record<Value>]) -> io::Result<()> {
+        for record in records {
+            let (file, frame) = (Arc::clone(&self.0), encode(record)?);
+            // On a tokio worker thread, `fsync` would stall the other tasks.
+            spawn_blocking(move || (&*file).write_all(&frame).and_then(|()| file.sync_all())).await??;
+            debug!("synced {record}");
+        }
+        Ok(())
+    }
+}
+
+/// A frame starts with three little-endian `u32`s: the payload's length, the length's checksum and the payload's
+/// checksum. Without its own checksum, a damaged length could point past the end of the file and pass for a torn write.
+pub(crate) const HEADER: usize = 12;
+pub(crate) const MAX_PAYLOAD: usize = 1024;
+
+/// The limit stops a length *inside* a payload, such as that of a `String`, from causing a huge allocation.
+fn format() -> impl bincode::config::Config {
+    bincode::config::standard().with_fixed_int_encoding().with_limit::<MAX_PAYLOAD>()
+}
+
+pub(crate) fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
+    let payload = bincode::serde::encode_to_vec(value, format()).map_err(invalid)?;
+    if payload.len() > MAX_PAYLOAD {
+        return Err(invalid(format!("a payload of {} bytes is too long", payload.len())));
+    }
+    let length = (payload.len() as u32).to_le_bytes();
+    Ok([&length[..], &checksum(&length), &checksum(&payload), &payload].concat())
+}
+
+/// Checks the length before the caller allocates memory for it.
+pub(crate) fn payload_length(header: &[u8; HEADER]) -> io::Result<usize> {
+    let length = u32::from_le_bytes([header[0], header[1], header[2], header[3]]) as usize;
+    if header[4..8] != checksum(&header[..4]) || length > MAX_PAYLOAD {
+        return Err(invalid("invalid frame length"));
+    }
+    Ok(length)
+}
+
+pub(crate) fn decode<T: DeserializeOwned>(header: &[u8; HEADER], payload: &[u8]) -> io::Result<T> {
+    if header[8..] != checksum(payload) {
+        return Err(invalid("wrong checksum"));
+    }
+    let (value, used) = bincode::serde::decode_from_slice(payload, format()).map_err(invalid)?;
+    if used == payload.len() { Ok(value) } else { Err(invalid("extra bytes after the value")) }
+}
+
+pub(crate) fn checksum(bytes: &[u8]) -> [u8; 4] {
+    crc32fast::hash(bytes).to_le_bytes()
+}
+
+fn invalid(error: impl fmt::Display) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, error.to_string())
+}
