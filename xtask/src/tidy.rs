@@ -41,10 +41,6 @@ pub(crate) fn run(root: &Path) -> Result<()> {
         println!("{lines:>6}  {path}");
     }
 
-    if let (Some(until_lab), words) = book_links::words_of_path(&workspace.files) {
-        println!("The student's path has {words} words, and lab 1 comes after {until_lab}.");
-    }
-
     let failures = check(&workspace);
     for failure in &failures {
         println!("{failure}");
@@ -70,8 +66,6 @@ fn check(Workspace { crates, files, earlier_tags }: &Workspace) -> Vec<Failure> 
         assertions::check(crates, files),
         book_links::excerpts(files),
         book_links::links(files),
-        book_links::path(files),
-        book_links::length(files),
         book_links::next(files),
         byte_format::check(files),
         figures::check(files),

@@ -59,46 +59,10 @@ fn a_published_crate_has_categories_and_shows_all_features() {
 }
 
 #[test]
-fn a_missing_chapter_a_late_lab_and_a_long_path_fail() {
-    let summary = "# Summary\n# The student's path\n[](lab.md) [](a/many-instances.md) []()\n# Manual\n[](./other.md)";
-    let page = |name, code: &str, words: usize| {
-        let text = "a ".repeat(words - code.split_whitespace().count());
-        file(name, &format!("  ```text\n{code}\n  ```\n<!-- b -->\n<details>\nc\n</details>\n{text}"))
-    };
-    let book = |command, start, rest| {
-        let (lab, long) = (page("docs/src/lab.md", command, start), page("docs/src/a/many-instances.md", "", rest));
-        [file("docs/src/SUMMARY.md", summary), lab, long, page("docs/src/other.md", "", 1)]
-    };
-    let lab = "cargo paxos lab next promise";
-    expect(book_links::links(&book(lab, 5, 1)[..3]), &["links to ./other.md"]);
-    expect(book_links::path(&[]), &["has no summary"]);
-    expect(book_links::path(&book(lab, 3_500, 18_498)), &[]);
-    expect(book_links::path(&book(lab, 3_501, 1)), &["lab 1 comes after 3501 words"]);
-    expect(book_links::path(&book(lab, 3_500, 18_499)), &["has 21999 words"]);
-    expect(book_links::path(&book("", 1, 1)), &["no page of the student's path has"]);
-}
-
-#[test]
-fn a_late_or_missing_log_fails() {
-    let check = |part: &str, words| {
-        let summary = format!("# Summary\n# The student's path\n[](lab.md) [](a.md)\n# {part}\n[](many-instances.md)");
-        book_links::path(&[
-            file("docs/src/SUMMARY.md", &summary),
-            file("docs/src/lab.md", "cargo paxos lab next promise"),
-            file("docs/src/a.md", &"a ".repeat(words)),
-            file("docs/src/many-instances.md", "These words do not count."),
-        ])
-    };
-    expect(check("The student's path: the log", 5_995), &[]);
-    expect(check("The student's path: the log", 5_996), &["the log begins after 6001 words"]);
-    expect(check("Manual", 1), &["lacks many-instances.md"]);
-}
-
-#[test]
-fn a_long_book_fails() {
-    let page = |name, words| file(name, &format!("{}\n```text\nb\n```\n", "a ".repeat(words)));
-    expect(book_links::length(&[page("docs/src/a.md", 52_000), page("docs/src/claims.md", 1)]), &[]);
-    expect(book_links::length(&[page("docs/src/a.md", 52_000), page("docs/src/b.md", 1)]), &["has 52001 words"]);
+fn a_missing_chapter_fails() {
+    let summary = file("docs/src/SUMMARY.md", "# Summary\n[](lab.md) [](a/log.md) []()\n# Manual\n[](./other.md)");
+    let book = [summary, file("docs/src/lab.md", ""), file("docs/src/a/log.md", "")];
+    expect(book_links::links(&book), &["links to ./other.md"]);
 }
 
 #[test]

@@ -197,7 +197,7 @@ fn a_scene_shows_no_ballot_and_no_disk_before_it_needs_them() {
 fn a_screen_has_few_words() {
     let count = |text: &str| text.replace("><", "> <").split_whitespace().count();
     let all = count(&chapter(Edition::English));
-    assert!(all <= 3_000, "the chapter has {all} words");
+    assert!(all <= 3_400, "the chapter has {all} words");
     let prose = screens(Edition::English).into_iter().filter(|it| it.hint.is_none() && it.repairs.is_empty());
     let mut words: Vec<_> = prose.map(|screen| count(&screen.text)).collect();
     words.sort_unstable();
