@@ -4,8 +4,8 @@
 
 use std::{hash::Hash, path::Path};
 
-use paxos_instances::{Decision, Options, Replica};
-use paxos_messages::multi::Entry;
+use paxos_instances::{Decision, Message, Options, Replica};
+use paxos_messages::{Slot, multi::Entry};
 use paxos_sim::{World, golden};
 
 fn replay<D: Decision<Entry<String>> + Eq + Hash>(folder: &str) -> usize {
@@ -21,4 +21,12 @@ fn replay<D: Decision<Entry<String>> + Eq + Hash>(folder: &str) -> usize {
 fn scripts_give_their_stored_results() {
     let count = [replay::<paxos_basic::Replica<_>>("basic"), replay::<paxos_fast::Replica<_>>("fast")];
     assert!(7 <= count[0] && 2 <= count[1], "scripts are missing: {count:?}");
+}
+
+/// Scripts select a message by this text.
+#[test]
+fn a_fetch_names_a_snapshot_only_if_the_node_has_part_of_one() {
+    let text = |bytes| Message::<char>::Fetch { from: Slot(2), partial: Some((Slot(9), bytes)) }.to_string();
+    assert_eq!(text(0), "Fetch from s2, has the value of s9");
+    assert_eq!(text(5), "Fetch from s2, has 5 bytes of the snapshot to s9");
 }

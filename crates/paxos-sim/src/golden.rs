@@ -2,13 +2,16 @@
 
 use std::{env, fs, path::Path};
 
-use crate::{Header, Script, Scriptable, World, script::short_spelling};
+use crate::{
+    Header, Script, Scriptable, World,
+    script::{short_spelling, snapshot_spelling},
+};
 
 /// Replays every script in a folder, and returns their number. `fresh` creates the world for the header of each script.
 /// A script must give the same lines as when it was written, and must violate no invariant except the one that it
 /// expects. Use this in the tests of a protocol. If `UPDATE_GOLDEN` is set in the environment, the scripts are written
 /// again instead: then check the difference. A script that has `chosen s3` for `chosen below s3` in all its messages also
-/// passes.
+/// passes, as does one that has `has 0 bytes of the snapshot to s2` for `has the value of s2` in every `Fetch`.
 ///
 /// # Panics
 ///
@@ -26,9 +29,17 @@ pub fn golden<P: Scriptable>(folder: impl AsRef<Path>, fresh: impl Fn(&Header) -
         assert_eq!(violated, Vec::from_iter(script.header.expect), "{name}");
         if env::var_os("UPDATE_GOLDEN").is_some() {
             fs::write(path, told.text).expect("a script can be written");
-        } else if told.text.split_inclusive('\n').map(short_spelling).collect::<String>() != text {
+        } else if !is_respelling(&text, &told.text) {
             assert_eq!(told.text, text, "{name}: to update the script, set UPDATE_GOLDEN=1");
         }
     }
     scripts.len()
+}
+
+/// Whether `stored` is the text `replayed` with one or both of the other spellings that saved scripts contain.
+fn is_respelling(stored: &str, replayed: &str) -> bool {
+    let respell =
+        |text: &str, spelling: fn(&str) -> String| text.split_inclusive('\n').map(spelling).collect::<String>();
+    let short = respell(replayed, short_spelling);
+    stored == short || stored == respell(replayed, snapshot_spelling) || stored == respell(&short, snapshot_spelling)
 }

@@ -50,7 +50,7 @@
 //! - `stabilize`: sync and deliver until nothing more happens
 //!
 //! In a message of a log, `chosen below s3` means that s0, s1 and s2 are chosen. The short spelling `chosen s3` selects the
-//! same message.
+//! same message. Likewise, `has 0 bytes of the snapshot to s2` selects a `Fetch` that `has the value of s2`.
 
 mod parse;
 mod replay;
@@ -181,6 +181,17 @@ impl Links {
 pub(crate) fn short_spelling(line: &str) -> String {
     line.rsplit_once(", chosen below s")
         .map_or_else(|| line.to_owned(), |(start, end)| format!("{start}, chosen s{end}"))
+}
+
+/// A line with the other spelling of a `Fetch` that `has the value of s2`: `has 0 bytes of the snapshot to s2`. Scripts
+/// that users have saved contain it.
+pub(crate) fn snapshot_spelling(line: &str) -> String {
+    match line.rsplit_once(", has the value of s") {
+        Some((start, end)) if start.contains("Fetch from s") => {
+            format!("{start}, has 0 bytes of the snapshot to s{end}")
+        }
+        _ => line.to_owned(),
+    }
 }
 
 /// Why a script cannot be read or replayed. The line is 0 if the error concerns the whole script.

@@ -38,9 +38,7 @@ pub fn until_synced(disk: &[Record]) -> &'static str {
 pub(crate) fn shown(text: &str) -> String {
     let parts = text.split(", ").filter(|part| !["chosen below s0", "everywhere s0"].contains(part));
     let text = parts.collect::<Vec<_>>().join(", ").replace(", everywhere s", ", everywhere below s");
-    // With 0 bytes, this field of a `Fetch` is about no snapshot. Scripts contain the text, so it changes only here.
     text.replace(", learned s", ", learned below s")
-        .replace(", has 0 bytes of the snapshot to s", ", has the value of s")
 }
 
 /// The effects that the page shows as text. Of a long list, only violations and outputs are left, if it has some.

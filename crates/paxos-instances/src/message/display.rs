@@ -13,6 +13,7 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
             Self::Heard { question, upto, .. } => write!(f, "Heard {question} to {upto}"),
             Self::Learned { upto } => write!(f, "Learned to {upto}"),
             Self::Fetch { from, partial: None } => write!(f, "Fetch from {from}"),
+            Self::Fetch { from, partial: Some((slot, 0)) } => write!(f, "Fetch from {from}, has the value of {slot}"),
             Self::Fetch { from, partial: Some((upto, bytes)) } => {
                 write!(f, "Fetch from {from}, has {bytes} bytes of the snapshot to {upto}")
             }

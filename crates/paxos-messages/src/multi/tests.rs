@@ -12,6 +12,12 @@ fn a_request_names_the_part_of_a_snapshot_that_the_node_has() {
 }
 
 #[test]
+fn a_fetch_with_zero_bytes_names_a_value_and_no_snapshot() {
+    let fetch = Message::<char>::Fetch { from: Slot(2), partial: Some((Slot(9), 0)) };
+    assert_eq!(fetch.to_string(), "Fetch from s2, has the value of s9");
+}
+
+#[test]
 fn requests_can_be_parsed_from_their_text() {
     let compact = Request::Compact { upto: Slot(3), state: b"a b".as_slice().into() };
     for request in [Request::Propose('a'), Request::Read(7), compact, Request::Campaign, Request::Transfer(NodeId(2))] {

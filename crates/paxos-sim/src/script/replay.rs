@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use paxos_process::{NodeId, NodeSet};
 
-use super::{Command, Header, Line, Links, Order, Script, ScriptError, Which, short_spelling};
+use super::{Command, Header, Line, Links, Order, Script, ScriptError, Which, short_spelling, snapshot_spelling};
 use crate::{Choice, ChoiceOf, Happening, Invariant, Scriptable, Step, Watch, World};
 
 /// The result of replaying a script.
@@ -258,11 +258,13 @@ pub(super) fn find<P: Scriptable>(which: &Which, world: &World<P>) -> Result<usi
     }
 }
 
-/// The position of the message with this text, in either spelling. A message with exactly this text is preferred to one that
+/// The position of the message with this text, in any spelling. A message with exactly this text is preferred to one that
 /// only begins with it.
 pub(super) fn select(text: &str, messages: &[String]) -> Option<usize> {
     let first = |fits: &dyn Fn(&str) -> bool| {
-        messages.iter().position(|message| fits(message) || fits(&short_spelling(message)))
+        messages
+            .iter()
+            .position(|message| fits(message) || fits(&short_spelling(message)) || fits(&snapshot_spelling(message)))
     };
     first(&|message| message == text).or_else(|| first(&|message| message.starts_with(text)))
 }

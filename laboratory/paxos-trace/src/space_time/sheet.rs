@@ -191,8 +191,6 @@ impl Sheet {
     /// Writes text into this row, on the `left` or on the right of a column, and goes to the next row. The text changes sides
     /// if it needs fewer lines there.
     fn say(&mut self, class: &str, column: usize, left: bool, text: &str) {
-        // With 0 bytes, this field of a `Fetch` is about no snapshot. Stored scripts need the message's own text.
-        let text = &text.replace(", has 0 bytes of the snapshot to s", ", has the value of s");
         let lines_on = |left| {
             let room = if left { column } else { self.width() - column }.saturating_sub(GAP);
             // Bold letters are wider.

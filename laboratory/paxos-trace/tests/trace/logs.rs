@@ -1,4 +1,4 @@
-//! Runs of logs: what their drawings show, and the two spellings of their messages.
+//! Runs of logs: what their drawings show, and the spellings of their messages.
 
 use std::fs;
 
@@ -99,4 +99,38 @@ fn scripts_and_runs_with_the_short_spelling_give_the_same_world() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("short.script"), short(&long.text)).unwrap();
     assert_eq!(golden(folder.path(), multi), 1);
+}
+
+/// A script in which n3 has the value of s1 and fetches s0. It ends with `command`, while the `Fetch` is in flight.
+fn fetching(command: &str) -> Script {
+    let hole = "request n1 propose a\ndrop n1 n3 Accept\nrequest n1 propose b\nstabilize\n";
+    let heartbeat = "fire n1 Heartbeat\ndeliver n1 n3 Heartbeat\n";
+    Script::parse(&format!("protocol multi\n{ELECTED}{hole}{heartbeat}{command}\n")).unwrap()
+}
+
+#[test]
+fn a_saved_command_selects_a_fetch_by_zero_bytes_of_a_snapshot() {
+    for verb in ["deliver", "duplicate", "drop"] {
+        let world_after = |has: &str| {
+            let script = fetching(&format!("{verb} n3 n1 Fetch from s0, has {has}"));
+            script.replay(multi(&script.header), &mut ()).map(|replayed| replayed.world)
+        };
+        let expected = world_after("the value of s1").unwrap();
+        assert!(world_after("0 bytes of the snapshot to s1").unwrap() == expected, "{verb}");
+        assert!(world_after("0 bytes").unwrap() == expected, "{verb}: the start of the text is enough");
+        assert!(world_after("0 bytes of the snapshot to s2").is_err(), "{verb}: the slot must match");
+    }
+}
+
+#[test]
+fn a_golden_script_may_show_a_fetch_with_zero_bytes_of_a_snapshot() {
+    let script = fetching("stabilize");
+    let replayed = script.replay(multi(&script.header), &mut ()).unwrap().text;
+    let saved = replayed.replace("has the value of s1", "has 0 bytes of the snapshot to s1");
+    assert_ne!(saved, replayed);
+
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("long.script"), &saved).unwrap();
+    fs::write(folder.path().join("short.script"), saved.replace("chosen below s", "chosen s")).unwrap();
+    assert_eq!(golden(folder.path(), multi), 2);
 }
