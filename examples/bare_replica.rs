@@ -104,7 +104,10 @@ fn main() -> Result<()> {
     let mut nodes = NodeSet::first(3).iter().map(|id| Node::start(id, folder.path())).collect::<Result<Vec<_>>>()?;
     for step in 0..300_u64 {
         match step {
-            60 => drop(nodes.pop()), // n3 crashes
+            60 => {
+                println!("n3 crashes");
+                nodes.pop();
+            }
             200 => nodes.push(Node::start(NodeId(3), folder.path())?),
             _ => {}
         }

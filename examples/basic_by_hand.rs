@@ -1,7 +1,7 @@
 //! Basic Paxos, message by message. There are three replicas, and the program decides which message arrives next.
 //!
 //! ```text
-//! cargo run -p examples --example basic_by_hand
+//! cargo run --example basic_by_hand
 //! ```
 //!
 //! Look for the four phases: elect, propose, decide, learn. Also look for the moment when `blue` is *chosen*: two of

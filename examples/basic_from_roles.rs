@@ -1,7 +1,7 @@
 //! Composes Basic Paxos from a proposer, an acceptor and a learner.
 //!
 //! ```text
-//! cargo run -p examples --example basic_from_roles
+//! cargo run --example basic_from_roles
 //! ```
 //!
 //! The roles contain all rules of Paxos. A node only passes each event to the right role, and `run` carries out the

@@ -2,7 +2,7 @@
 //! value.
 //!
 //! ```text
-//! cargo run -p examples --example cas_register
+//! cargo run --example cas_register
 //! ```
 //!
 //! The first change at n1 takes two round trips: one finds the old value, and one writes the new value. With its vote,

@@ -2,7 +2,7 @@
 //! leader ends it.
 //!
 //! ```text
-//! cargo run -p examples --example client_lease
+//! cargo run --example client_lease
 //! ```
 //!
 //! Time is not part of a replicated state, because it differs between the nodes. So only the leader measures it, and its
@@ -17,12 +17,17 @@
 
 use std::time::Duration;
 
-use examples::Cluster;
+use examples::{Cluster, show_store_output};
+use paxos_codec::decode;
 use paxos_kv::{
-    Ask, Batch, Custom, NodePart, Operation, Options, PartEffects, Request, Service, SessionId, StateMachine, Timer,
+    Ask, Batch, Custom, Found, NodePart, Operation, Options, Outcome, Output, PartEffects, Reply, Request, Service,
+    SessionId, StateMachine, Timer,
     process::{Effects, Event, Process},
 };
-use paxos_messages::{Ballot, multi::Timer as LogTimer};
+use paxos_messages::{
+    Ballot, Vote,
+    multi::{Entry, Message, Timer as LogTimer},
+};
 use paxos_multi::Replica;
 use paxos_sim::Invariant;
 use serde::{Deserialize, Serialize};
@@ -164,12 +169,14 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let options = Options { batch_commands: 1, ..Options::default() };
         Service::of(Replica::shipped(id, quorums), options)
     })?;
+    cluster.show_message = show_message;
+    cluster.show_output = show_output;
     // The leader proposes commands that no client has requested.
     cluster.invariants.retain(|invariant| *invariant != Invariant::Validity);
     let [election, heartbeat] = [LogTimer::Election, LogTimer::Heartbeat].map(Timer::Log);
     let tick = Timer::Own(TICK);
 
-    println!("n1 leads, and ann takes the lock. bob waits at n3 until she does not have it.");
+    println!("n1 leads, and ann takes the lock (request 1). bob waits at n3 until she loses it (request 2).");
     cluster.fire(1, election).settle();
     cluster.ask(1, Request::client(0, Ask::Execute(paxos_kv::Command::Open { nonce: 7 }))).settle();
     cluster.ask(1, command(1, "ann")?).settle();
@@ -180,26 +187,28 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.node(3).clone().step(Event::Request(wait(8)?), &mut effects);
     assert!(effects.timers.is_empty() && effects.outputs.is_empty());
 
-    println!("\nTime passes. ann renews her lease.");
+    println!("\nTime passes. ann renews her lease (request 3).");
     cluster.fire(1, tick).fire(1, tick);
     cluster.ask(1, renew(3)?).settle();
-    println!("\nMore time passes, so the leader decides to end the lease. ann renews it too late, and n3 answers bob.");
-    cluster.fire(1, tick).fire(1, tick).fire(1, tick).ask(1, renew(7)?).settle();
+    println!(
+        "\nMore time passes, so the leader ends the lease. ann renews it too late (request 4), and n3 answers bob."
+    );
+    cluster.fire(1, tick).fire(1, tick).fire(1, tick).ask(1, renew(4)?).settle();
     cluster.fire(1, heartbeat).settle();
     assert_eq!(holder(&cluster, 3), None);
 
-    println!("\nann takes the lock again, and is silent again. Before the leader ends the lease, it is cut off.");
-    cluster.ask(1, command(4, "ann")?).settle();
-    cluster.fire(1, tick).fire(1, tick).ask(1, command(5, "bob")?);
+    println!("\nann takes the lock again (request 5) and goes silent. The leader is cut off as it ends the lease.");
+    cluster.ask(1, command(5, "ann")?).settle();
+    cluster.fire(1, tick).fire(1, tick).ask(1, command(6, "bob")?);
     cluster.fire(1, tick);
-    println!("Only n1 itself has voted for the end of the lease, in the second slot after ann's command.");
+    println!("Only n1 itself has voted for a Take by bob in s5, and for the End of ann's lease in s6.");
     cluster.isolate(1);
 
     // ANCHOR: late
-    println!("\nn2 leads. It writes its ballot to the log, and ann renews her lease.");
+    println!("\nn2 leads. It writes its ballot to the log, and ann renews her lease (request 7).");
     cluster.fire(3, election).settle();
     cluster.fire(2, election).settle();
-    cluster.ask(2, renew(6)?).settle();
+    cluster.ask(2, renew(7)?).settle();
 
     println!("\nn1 is back, and n2 crashes. n3 leads. It finds the vote of n1, and must propose this value again.");
     cluster.heal();
@@ -236,4 +245,47 @@ fn query(query: Query) -> Result<paxos_kv::Query, paxos_kv::Failure> {
 
 fn holder(cluster: &Cluster<Node>, node: u8) -> Option<String> {
     cluster.node(node).machine().state().machine().holder.clone()
+}
+
+// The log carries commands and answers as opaque bytes. The remaining functions decode them, only to print them.
+
+fn show_message(message: &Message<Batch>) -> String {
+    match message {
+        Message::Accept { value, .. }
+        | Message::Learn { value, .. }
+        | Message::Promise { accepted: Some(Vote { value, .. }), .. } => {
+            message.to_string().replace(&value.to_string(), &show_entry(value))
+        }
+        _ => message.to_string(),
+    }
+}
+
+fn show_output(output: &Output) -> String {
+    match output {
+        Output::Applied { slot, entry } => format!("{slot} is {}", show_entry(entry)),
+        Output::Answer {
+            token,
+            reply: Reply::Found(Found::Value(Some(answer))) | Reply::Done(Outcome::Found(Found::Value(Some(answer)))),
+        } => match decode::<Option<String>>(answer.as_slice()).expect("an answer of the lock") {
+            Some(name) => format!("replies to request {token}: {name} has the lease"),
+            None => format!("replies to request {token}: no lease"),
+        },
+        _ => show_store_output(output),
+    }
+}
+
+fn show_entry(entry: &Entry<Batch>) -> String {
+    // In this example, each batch contains one command.
+    let Entry::Command(batch) = entry else { return entry.to_string() };
+    let Some(Ok(paxos_kv::Command::Do { operation: Operation::Custom { command }, .. })) = batch.commands().next()
+    else {
+        return entry.to_string();
+    };
+    // A hash of the state machine's name precedes the command.
+    let (_, command): (u64, Command) = decode(command).expect("a command of the lock");
+    match command {
+        Command::Take { name } => format!("Take({name})"),
+        Command::Lead { ballot } => format!("Lead({ballot})"),
+        Command::End { lease, ballot } => format!("End(lease {lease}, {ballot})"),
+    }
 }

@@ -1,7 +1,7 @@
 //! Shows why promises and votes must wait for the disk.
 //!
 //! ```text
-//! cargo run -p examples --example crash_before_sync
+//! cargo run --example crash_before_sync
 //! ```
 //!
 //! The example runs two replicas:

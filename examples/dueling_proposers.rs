@@ -2,7 +2,7 @@
 //! waits for a random time, and a value is chosen.
 //!
 //! ```text
-//! cargo run -p examples --example dueling_proposers
+//! cargo run --example dueling_proposers
 //! ```
 //!
 //! Look for the pattern: each proposer is elected, but the other one is elected before the `Accept` arrives. This is a

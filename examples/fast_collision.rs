@@ -2,7 +2,7 @@
 //! counts as one delay.
 //!
 //! ```text
-//! cargo run -p examples --example fast_collision
+//! cargo run --example fast_collision
 //! ```
 //!
 //! 1. Only n2 proposes a value. It asks for votes at once, and knows the result when it has them, after two delays.

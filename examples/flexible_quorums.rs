@@ -1,7 +1,7 @@
 //! Five nodes, of which two can choose a value: the advantages and the cost.
 //!
 //! ```text
-//! cargo run -p examples --example flexible_quorums
+//! cargo run --example flexible_quorums
 //! ```
 //!
 //! Every quorum that elects must share a node with every quorum that chooses. So if two of five nodes can choose, an
@@ -56,21 +56,24 @@ fn who_may_be_away(quorums: Quorums) -> String {
     cluster.ask(1, Request::Campaign).settle();
 
     // ANCHOR: away
+    println!("n3, n4 and n5 become unreachable, and n1 proposes blue.");
     (3..=5).for_each(|node| cluster.isolate(node));
     cluster.ask(1, Request::Propose("blue")).settle();
     let chosen = cluster.node(1).learner().chosen(Slot(0)) == Some(&Entry::Command("blue"));
 
+    println!("The links work again, and the other nodes catch up.");
     cluster.heal();
     for _ in 0..2 {
         cluster.fire(1, Timer::Heartbeat).settle(); // the leader repeats the lost messages
     }
+    println!("n1 and n2 crash, and n3 asks the remaining nodes to elect it.");
     (1..=2).for_each(|node| cluster.crash(node));
     cluster.ask(3, Request::Campaign).settle();
     let elected = cluster.node(3).serves();
     // ANCHOR_END: away
 
     if !elected {
-        println!("n2 restarts. Now four nodes are running.");
+        println!("Three nodes are too few for an election. n2 restarts, and n3 tries again.");
         cluster.restart(2);
         cluster.ask(3, Request::Campaign).settle();
     }

@@ -2,7 +2,7 @@
 //! snapshot, because the slots have been deleted.
 //!
 //! ```text
-//! cargo run -p examples --example lagging_node
+//! cargo run --example lagging_node
 //! ```
 //!
 //! Look at the reason why n3 asks. The heartbeat reports how far the log is chosen, and n3 has not learned all of these
@@ -50,7 +50,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     }
     cluster.fire(1, Timer::Heartbeat).settle();
     for node in [1, 2] {
-        let state = b"red green blue cyan pink gold"[..].into();
+        let state = b"six colours up to gold"[..].into(); // the log treats the application's state as opaque bytes
         cluster.ask(node, Request::Compact { upto: Slot(6), state });
         let first = cluster.node(node).learner().first();
         println!("    n{node} keeps the slots from {first} on");

@@ -2,7 +2,7 @@
 //! clients.
 //!
 //! ```text
-//! cargo run -p examples --example leader_crash
+//! cargo run --example leader_crash
 //! ```
 //!
 //! Look at three slots:

@@ -1,7 +1,7 @@
 //! Composes Multi-Paxos from the proposer, the acceptor and the learner of a log, and replaces a leader.
 //!
 //! ```text
-//! cargo run -p examples --example multi_from_roles
+//! cargo run --example multi_from_roles
 //! ```
 //!
 //! Read `basic_from_roles.rs` first. The node of a log has two more duties: it sends heartbeats while it leads, and it

@@ -2,7 +2,7 @@
 //! its promises and votes on disk, and the safety of Paxos depends on this.
 //!
 //! ```text
-//! cargo run -p examples --example one_acceptor
+//! cargo run --example one_acceptor
 //! ```
 //!
 //! Look for three things:

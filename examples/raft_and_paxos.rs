@@ -1,7 +1,7 @@
 //! The same events in Multi-Paxos and in Raft: which node can become the leader?
 //!
 //! ```text
-//! cargo run -p examples --example raft_and_paxos
+//! cargo run --example raft_and_paxos
 //! ```
 //!
 //! n1 and n2 have chosen b, and n1 stops. n3 has never received b, and starts an election.

@@ -2,7 +2,7 @@
 //! once.
 //!
 //! ```text
-//! cargo run -p examples --example replicated_kv
+//! cargo run --example replicated_kv
 //! ```
 //!
 //! Look at the append. The client sends it to n1, and a quorum votes for it, so it is chosen. But n1 crashes before it
@@ -12,7 +12,7 @@
 //!
 //! To see the command executed twice, use `append(1)` when the client sends it again. A new number means a new command.
 
-use examples::Cluster;
+use examples::{Cluster, show_store_output};
 use paxos_kv::{Ask, Batch, Command, Operation, Options, Query, Request, Service, SessionId};
 use paxos_messages::multi::Timer;
 use paxos_multi::Replica;
@@ -23,6 +23,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     // Each batch contains one command, so each command has a slot of its own.
     let options = Options { batch_commands: 1, ..Options::default() };
     let mut cluster = Cluster::<Store>::new(|id, quorums| Service::new(Replica::shipped(id, quorums), options))?;
+    cluster.show_output = show_store_output;
     println!("n1 is elected. A client opens a session. This changes the state, so it is a command in the log.");
     cluster.fire(1, Timer::Election).settle();
     cluster.ask(1, Request::client(1, Ask::Execute(Command::Open { nonce: 7 }))).settle();

@@ -1,7 +1,7 @@
 //! A replicated log: three nodes, one leader and five commands, in the same order on every node.
 //!
 //! ```text
-//! cargo run -p examples --example replicated_log
+//! cargo run --example replicated_log
 //! ```
 //!
 //! Look at three things:

@@ -2,7 +2,7 @@
 //! receive one.
 //!
 //! ```text
-//! cargo run -p examples --example stale_read
+//! cargo run --example stale_read
 //! ```
 //!
 //! Look at n1 after it is cut off. It believes that it leads, and its state contains `red`, but the chosen value is
@@ -13,7 +13,7 @@
 //! To see a read that is answered, send it before n1 is cut off. It needs one round of heartbeats, and no slot of the
 //! log.
 
-use examples::Cluster;
+use examples::{Cluster, show_store_output};
 use paxos_kv::{Ask, Batch, Command, Found, Operation, Options, Query, Request, Service, SessionId};
 use paxos_messages::multi::Timer;
 use paxos_multi::Replica;
@@ -23,6 +23,7 @@ type Store = Service<Replica<Batch>>;
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let options = Options { batch_commands: 1, ..Options::default() };
     let mut cluster = Cluster::<Store>::new(|id, quorums| Service::new(Replica::shipped(id, quorums), options))?;
+    cluster.show_output = show_store_output;
     println!("n1 leads, and the color is red.");
     cluster.fire(1, Timer::Election).settle();
     cluster.ask(1, Request::client(1, Ask::Execute(Command::Open { nonce: 7 }))).settle();
@@ -35,12 +36,12 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.ask(2, Request::client(3, Ask::Execute(put(1, "blue")))).settle();
 
     // ANCHOR: read
-    println!("\nA client reads at n1, which believes that it leads. n1 asks the other nodes, but none answers.");
+    println!("\nA client reads at n1 (request 4), which believes that it leads. n1 asks the others, but none answers.");
     assert!(cluster.node(1).status().leads);
     cluster.ask(1, Request::client(4, Ask::Read(color()))).settle();
     assert_eq!(cluster.node(1).status().reads, 1, "the read waits");
 
-    println!("\nAnother client accepts an old value, and requests this explicitly.");
+    println!("\nAnother client accepts an old value, and says so explicitly (request 5).");
     cluster.ask(1, Request::client(5, Ask::ReadStale(color())));
     assert_eq!(cluster.node(1).machine().read(&color()), Ok(value("red")));
 
@@ -52,7 +53,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     assert_eq!(cluster.node(1).status().reads, 0, "the read was refused");
     // ANCHOR_END: read
 
-    println!("\nThe first client asks n2. n3 confirms that n2 leads, and n2 answers.");
+    println!("\nThe first client asks n2 (request 6). n3 confirms that n2 leads, and n2 answers.");
     cluster.ask(2, Request::client(6, Ask::Read(color()))).settle();
     assert_eq!(cluster.node(2).machine().read(&color()), Ok(value("blue")));
     println!("\nOnly the client that accepted an old value has received red.");

@@ -1,7 +1,7 @@
 //! Two nodes believe at the same time that they are the leader. This does no harm.
 //!
 //! ```text
-//! cargo run -p examples --example two_leaders
+//! cargo run --example two_leaders
 //! ```
 //!
 //! Look at the middle of the run. n1 is cut off and does not know that n2 was elected, so both believe that they lead.

@@ -9,8 +9,8 @@
 //! crash.
 //!
 //! ```text
-//! cargo run -p examples --example article_sketch         # draws how the sketch chooses two values, lists all repairs
-//! cargo run -p examples --example article_sketch -- 4    # draws what still fails after four repairs
+//! cargo run --example article_sketch         # draws how the sketch chooses two values, lists all repairs
+//! cargo run --example article_sketch -- 4    # draws what still fails after four repairs
 //! ```
 //!
 //! Look at the shortest run in which two values are chosen. The article's sketch needs only 4 choices for this. After

@@ -2,7 +2,7 @@
 //! `README.md` in this folder leads through this program.
 //!
 //! ```text
-//! cargo run -p examples --example roles_apart
+//! cargo run --example roles_apart
 //! ```
 
 use std::collections::BTreeMap;
@@ -156,6 +156,7 @@ impl Process for Node {
 
 fn main() {
     let mut network = Network::new(ALL, Node::new, 1);
+    println!("n1, n2 and n3 are acceptors, n4 and n5 are proposers, and n6 and n7 are read replicas.");
     println!("n5 is down, so n4 is elected. Both replicas store the command, and then the acceptors forget it.");
     network.crash(NodeId(5));
     assert_eq!(order(&mut network, NodeId(4), 10), 0);

@@ -1,10 +1,11 @@
 //! Short programs that run the protocols step by step. Each example is a file in this package, beside `Cargo.toml`. Run
-//! one with `cargo run -p examples --example NAME`. `README.md` lists them in the order of reading.
+//! one with `cargo run --example NAME`. `README.md` lists them in the order of reading.
 //!
 //! The examples of logs and registers use [`Cluster`], a simulated cluster that prints what happens in it. `roles_apart`
 //! uses [`Network`], which has a clock.
 
 mod network;
+mod store;
 
 use std::hash::Hash;
 
@@ -13,7 +14,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{QuorumError, Quorums};
 use paxos_sim::{Choice, ChoiceOf, Disk, Happening, Invariant, Loopback, Packet, Setting, World};
 
-pub use self::network::Network;
+pub use self::{network::Network, store::show_store_output};
 
 // ANCHOR: cluster
 /// A simulated cluster: some nodes and the network between them. The example decides what happens next, and the cluster
@@ -31,6 +32,10 @@ pub struct Cluster<P: Observed> {
     pub travelled: usize,
     /// What is checked after each step. By default, these are all invariants.
     pub invariants: Vec<Invariant>,
+    /// How a message is printed. The default is its `Display` text.
+    pub show_message: fn(&P::Message) -> String,
+    /// How an output is printed. The default is its `Display` text.
+    pub show_output: fn(&P::Output) -> String,
 }
 // ANCHOR_END: cluster
 
@@ -55,7 +60,14 @@ where
     pub fn of(quorums: Quorums, make: impl Fn(NodeId, Quorums) -> P) -> Self {
         let setting = Setting { disk: Disk::AtOnce, loopback: Loopback::AtOnce, quorums };
         let world = World::new(setting, |id| make(id, quorums));
-        Self { world, quiet: BACKGROUND.to_vec(), travelled: 0, invariants: Invariant::ALL.to_vec() }
+        Self {
+            world,
+            quiet: BACKGROUND.to_vec(),
+            travelled: 0,
+            invariants: Invariant::ALL.to_vec(),
+            show_message: ToString::to_string,
+            show_output: ToString::to_string,
+        }
     }
 
     /// The state of a node.
@@ -66,8 +78,10 @@ where
 
     /// Executes one choice, prints its effects, and checks all invariants.
     pub fn apply(&mut self, choice: &ChoiceOf<P>) {
-        let Self { world, quiet, travelled, .. } = self;
-        world.apply(choice, &mut |happening: Happening<'_, P>| tell::<P>(&happening, quiet, travelled));
+        let Self { world, quiet, travelled, show_message, show_output, .. } = self;
+        world.apply(choice, &mut |happening: Happening<'_, P>| {
+            tell(&happening, quiet, travelled, *show_message, *show_output)
+        });
         assert_eq!(self.world.violated(&self.invariants), None, "no invariant fails in any run");
     }
 
@@ -96,8 +110,10 @@ where
 
     /// Delivers messages until no more can arrive.
     pub fn settle(&mut self) {
-        let Self { world, quiet, travelled, .. } = self;
-        world.stabilize(&mut |happening: Happening<'_, P>| tell::<P>(&happening, quiet, travelled));
+        let Self { world, quiet, travelled, show_message, show_output, .. } = self;
+        world.stabilize(&mut |happening: Happening<'_, P>| {
+            tell(&happening, quiet, travelled, *show_message, *show_output)
+        });
         assert_eq!(self.world.violated(&self.invariants), None, "no invariant fails in any run");
     }
 
@@ -148,20 +164,25 @@ where
     }
 }
 
-fn tell<P>(happening: &Happening<'_, P>, quiet: &[&str], travelled: &mut usize)
-where
-    P: Observed<Message: std::fmt::Display, Output: std::fmt::Display>,
-{
+fn tell<P: Observed>(
+    happening: &Happening<'_, P>,
+    quiet: &[&str],
+    travelled: &mut usize,
+    show_message: fn(&P::Message) -> String,
+    show_output: fn(&P::Output) -> String,
+) {
     match happening {
         Happening::Delivered(Packet { from, to, message }) if from != to => {
             *travelled += 1;
-            let text = message.to_string();
+            let text = show_message(message);
             if !quiet.iter().any(|word| text.starts_with(word)) {
                 println!("    {:<8} {from} → {to}  {text}", P::phase(message).name());
             }
         }
-        Happening::Dropped(Packet { from, to, message }) => println!("    {:<8} {from} → {to}  {message}", "lost"),
-        Happening::Told(id, output) => println!("    {:<8} {id} {output}", "output"),
+        Happening::Dropped(Packet { from, to, message }) => {
+            println!("    {:<8} {from} → {to}  {}", "lost", show_message(message))
+        }
+        Happening::Told(id, output) => println!("    {:<8} {id} {}", "output", show_output(output)),
         Happening::Crashed(id, _) => println!("    {:<8} {id}", "crash"),
         Happening::Restarted(id, _) => println!("    {:<8} {id}, with the records on its disk", "restart"),
         _ => {}
