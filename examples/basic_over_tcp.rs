@@ -10,15 +10,16 @@
 //! on stderr shows each message with its phase and ballot (`b2.1` is round 2 of node `n1`) and differs from run to run.
 //! Expect warnings after the restart: replies on n2's old connections are lost, and its retry timer makes up for them.
 //!
-//! The nodes trust their network: they don't authenticate peers, limit connections or close idle ones. `paxos-node` is
-//! a complete driver.
+//! Never restart a node whose file is lost or is an old copy: it would break its promises, and this driver doesn't
+//! detect that (rule 8 of the contract). The nodes also trust their network, so they don't authenticate peers, limit
+//! connections or close idle ones. `paxos-node` is a complete driver.
 
 use std::io::{self, ErrorKind, IsTerminal, Read, Seek, Write};
 use std::{collections::BTreeMap, env, fmt, fs::File, net, path::Path, process, sync::Arc, time::Duration};
 
 use paxos_basic::Replica;
 use paxos_messages::single::{Effects, Event, Message, Output, Record, Request, Timer};
-use paxos_process::{NodeId, NodeSet, Outgoing, Past, Process, TimerOp};
+use paxos_process::{NodeId, NodeSet, Outgoing, Process, TimerOp};
 use paxos_quorums::Quorums;
 use rand::{TryRng, rngs::SysRng};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -124,9 +125,9 @@ impl Handle {
         let (to_application, outputs) = mpsc::unbounded_channel();
         let task = async move {
             // After a failed write or sync, the replica may hold a promise that the disk doesn't. It must not go on.
-            node.run(inbox, from_application, to_application)
-                .await
-                .unwrap_or_else(|error| exit(format!("{id}: {error}")));
+            if let Err(error) = node.run(inbox, from_application, to_application).await {
+                exit(format!("{id}: {error}"));
+            }
             network.shutdown().await;
         };
         Ok(Self { requests, outputs, task: tokio::spawn(task.in_current_span()) })
@@ -152,8 +153,6 @@ impl Handle {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Envelope {
     pub(crate) from: NodeId,
-    /// What the sender knows the receiver to have stored. It exposes a receiver whose file was lost or is an old copy.
-    pub(crate) your_past: Past,
     pub(crate) message: Message<Value>,
 }
 
@@ -161,8 +160,6 @@ pub(crate) struct Node {
     replica: Replica<Value>,
     log: Log,
     outboxes: Outboxes,
-    /// What each peer's messages prove it to have stored.
-    pasts: BTreeMap<NodeId, Past>,
     retry_at: Option<Instant>,
     backoff: Duration,
 }
@@ -172,8 +169,7 @@ impl Node {
         info!(records = records.len(), "starting");
         let mut replica = Replica::new(id, Quorums::majority(MEMBERS).expect("three nodes have majorities"));
         records.into_iter().for_each(|record| replica.replay(record));
-        let pasts = MEMBERS.iter().map(|peer| (peer, Past::NONE)).collect();
-        Self { replica, log, outboxes, pasts, retry_at: None, backoff: FIRST_BACKOFF }
+        Self { replica, log, outboxes, retry_at: None, backoff: FIRST_BACKOFF }
     }
 
     /// Handles one event at a time, until the application closes `requests`.
@@ -190,7 +186,10 @@ impl Node {
                 let _ = outputs.send(output); // fails only if the application is stopping this node
             }
             event = tokio::select! {
-                Some(envelope) = inbox.recv() => self.receive(envelope)?,
+                Some(Envelope { from, message }) = inbox.recv() => {
+                    trace_received(from, &message);
+                    Event::Receive { from, message }
+                }
                 request = requests.recv() => match request {
                     Some(request) => Event::Request(request),
                     None => return Ok(()),
@@ -203,22 +202,6 @@ impl Node {
                 }
             };
         }
-    }
-
-    pub(crate) fn receive(&mut self, Envelope { from, your_past, message }: Envelope) -> io::Result<Event<Value>> {
-        use Message::{Accept, Accepted, Learn, Prepare, Promise, Refused};
-        let ballot = match message {
-            Prepare { ballot } | Promise { ballot, .. } | Refused { ballot, .. } => Some(ballot),
-            Accept { ballot, .. } | Accepted { ballot, .. } => Some(ballot),
-            Learn { .. } => None,
-        };
-        let phase = message.phase().name();
-        info!(%from, %phase, ballot = ballot.map(tracing::field::display), "received {message}");
-        if let Some(missing) = self.replica.past(self.replica.id()).lacks(your_past) {
-            return Err(invalid(format!("this node has lost data: {from} knows of {missing}")));
-        }
-        self.pasts.entry(from).and_modify(|past| *past = past.merge(Replica::past_in(&message)));
-        Ok(Event::Receive { from, message })
     }
 
     /// Passes one event to the roles and carries out the effects. The order is what makes Paxos safe across crashes.
@@ -243,10 +226,9 @@ impl Node {
     /// Never waits: if a peer's queue is full, the message is dropped. Paxos tolerates loss, and the proposer retries.
     fn send(&self, messages: Vec<Outgoing<Message<Value>>>) -> io::Result<()> {
         for Outgoing { to, message } in messages {
+            let frame = encode(&Envelope { from: self.replica.id(), message: message.clone() })?;
             for peer in to.iter() {
-                let your_past = self.pasts[&peer].merge(self.replica.past(peer));
-                let frame = encode(&Envelope { from: self.replica.id(), your_past, message: message.clone() })?;
-                match self.outboxes[&peer].try_send(frame) {
+                match self.outboxes[&peer].try_send(frame.clone()) {
                     Ok(()) => debug!(to = %peer, "sending {message}"),
                     Err(error) => warn!(to = %peer, %error, "dropped {message}"),
                 }
@@ -254,6 +236,16 @@ impl Node {
         }
         Ok(())
     }
+}
+
+fn trace_received(from: NodeId, message: &Message<Value>) {
+    use Message::{Accept, Accepted, Learn, Prepare, Promise, Refused};
+    let ballot = match message {
+        Prepare { ballot } | Promise { ballot, .. } | Refused { ballot, .. } => Some(ballot),
+        Accept { ballot, .. } | Accepted { ballot, .. } => Some(ballot),
+        Learn { .. } => None,
+    };
+    info!(%from, phase = %message.phase().name(), ballot = ballot.map(tracing::field::display), "received {message}");
 }
 
 /// Each peer has its own task and queue, so a dead or slow peer delays only its own messages.
@@ -318,14 +310,18 @@ pub(crate) struct Log(pub(crate) Arc<File>);
 impl Log {
     /// Opens or creates the node's file in an existing directory and returns its records. Blocks on the disk.
     ///
-    /// A crash during an append can leave an incomplete last frame. It was never synced, so no message depends on it,
-    /// and it is cut off. A wrong checksum is an error even in the last frame, because that may be a synced promise.
+    /// A crash during an append can leave an incomplete last frame, or zeros in its place. It was never synced, so no
+    /// message depends on it, and it is cut off. A wrong checksum is an error even in the last frame, because that may
+    /// be a synced promise.
     pub(crate) fn open(directory: &Path, id: NodeId) -> io::Result<(Self, Vec<Record<Value>>)> {
         let path = directory.join(format!("{id}.log"));
         let mut file = File::options().read(true).write(true).create(true).truncate(false).open(&path)?;
         let (mut bytes, mut records, mut end) = (Vec::new(), Vec::new(), 0);
         file.read_to_end(&mut bytes)?;
         while let Some((header, rest)) = bytes[end..].split_first_chunk() {
+            if bytes[end..].iter().all(|byte| *byte == 0) {
+                break;
+            }
             let damaged = |error| invalid(format!("{} is damaged at byte {end}: {error}", path.display()));
             let Some(payload) = rest.get(..payload_length(header).map_err(damaged)?) else { break };
             records.push(decode(header, payload).map_err(damaged)?);

@@ -11,7 +11,7 @@ use paxos_messages::{
     Ballot, Phase, Vote,
     single::{Event, Message, Record, Request, Timer},
 };
-use paxos_process::{NodeId, Past};
+use paxos_process::NodeId;
 use tempfile::{TempDir, tempdir};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -40,6 +40,16 @@ async fn a_torn_record_is_cut_off_and_later_records_are_readable() {
         drop(log);
         assert_eq!(Log::open(directory.path(), N1).unwrap().1, found, "cut at {cut}");
     }
+}
+
+#[test]
+fn zeros_in_place_of_the_last_record_are_cut_off() {
+    let directory = tempdir().unwrap();
+    let path = directory.path().join("n1.log");
+    let intact = records().map(|record| encode(&record).unwrap()).concat();
+    fs::write(&path, [&intact[..], &[0; 30]].concat()).unwrap();
+    assert_eq!(Log::open(directory.path(), N1).unwrap().1, records());
+    assert_eq!(fs::read(&path).unwrap(), intact);
 }
 
 #[test]
@@ -103,23 +113,6 @@ async fn nothing_is_sent_with(file: fs::File) {
 }
 
 #[tokio::test]
-async fn a_node_that_lost_its_file_stops() {
-    let (directory, empty) = (tempdir().unwrap(), tempdir().unwrap());
-    let (mut node, mut sent) = restart(directory.path());
-    let promise = Message::Promise { ballot: ballot(5), accepted: None };
-    // Both nodes have promised, and n1 reminds n2 of its promise in the next message.
-    node.step(Event::Receive { from: N2, message: prepare(5) }).await.unwrap();
-    node.receive(Envelope { from: N2, your_past: Past::NONE, message: promise.clone() }).unwrap();
-    node.step(Event::Receive { from: N2, message: prepare(5) }).await.unwrap();
-    sent.try_recv().unwrap();
-    assert_eq!(open_frame(&sent.try_recv().unwrap()).your_past.lacks(promise.past()), None);
-
-    let reminder = || Envelope { from: N2, your_past: promise.past(), message: prepare(6) };
-    assert!(restart(directory.path()).0.receive(reminder()).is_ok());
-    assert!(restart(empty.path()).0.receive(reminder()).is_err());
-}
-
-#[tokio::test]
 async fn a_full_queue_does_not_block_the_node() {
     let directory = tempdir().unwrap();
     let (mut node, _never_read) = restart(directory.path());
@@ -133,7 +126,7 @@ async fn a_full_queue_does_not_block_the_node() {
 async fn a_bad_frame_closes_only_its_own_connection() {
     let cluster = Cluster::bind();
     let (mut n1, n2) = (cluster.start(N1), cluster.start(N2)); // n3 never answers
-    let envelope = |from| encode(&Envelope { from, your_past: Past::NONE, message: prepare(1) }).unwrap();
+    let envelope = |from| encode(&Envelope { from, message: prepare(1) }).unwrap();
     let mut flipped = envelope(N3);
     flipped[HEADER] ^= 1;
     let long = [&envelope(N3)[HEADER..], &[0]].concat();
