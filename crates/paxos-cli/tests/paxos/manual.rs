@@ -70,7 +70,7 @@ fn a_wrong_page_fails() {
         "`paxos backup FILE --chek`",
         "`cargo test -p paxos-wal --test missing`",
         "`cargo test -p paxos-wal no_such_name`",
-        "`cargo run -p examples --example missing`",
+        "`cargo run --example missing`",
     ];
     let failures = follow("wrong", &wrong.join("\n\n"), shell::copy_checkout().path());
     assert_eq!(failures.len(), wrong.len(), "{failures:#?}");
