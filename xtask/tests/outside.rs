@@ -33,7 +33,7 @@ fn others_can_import_these_crates() {
     let git = format!("git = \"file://{}\", rev = \"{}\"", repository.display(), commit.trim());
     let from_git = Outside { folder: place.path().join("git"), repository: &repository, source: git, options: &[] };
     from_git.create_programs();
-    for name in ["role", "client"] {
+    for name in ["role", "front", "client"] {
         run(&mut from_git.cargo(name, "check"));
     }
     run(from_git.cargo("seats", "clippy").args(["--all-targets", "--", "-D", "warnings"]));
@@ -83,11 +83,15 @@ struct Outside<'a> {
 impl Outside<'_> {
     fn create_programs(&self) {
         let read = |path: &str| fs::read_to_string(self.repository.join(path)).unwrap();
-        let (readme, page) = (read("README.md"), read("docs/src/own-state-machine.md"));
+        let (readme, page) = (read("crates/README.md"), read("docs/src/own-state-machine.md"));
 
         // One role.
         let role = read("examples/import_one_role/src/main.rs");
-        self.create("role", block(&read("crates/README.md"), "paxos-acceptor ="), &[("src/main.rs", &role)]);
+        self.create("role", block(&readme, "paxos-acceptor ="), &[("src/main.rs", &role)]);
+
+        // The program on the front page.
+        let front = read("README.md");
+        self.create("front", block(&front, "paxos-acceptor ="), &[("src/main.rs", block(&front, "fn main"))]);
 
         // A state machine on whole nodes, with the test that runs a cluster.
         let (dependencies, _) = block(&page, "paxos-server =").split_once("[dev-dependencies]").unwrap();
@@ -108,7 +112,7 @@ impl Outside<'_> {
             write(&self.folder.join("seats").join(file), &read(&format!("examples/seats/{file}")));
         }
 
-        // The client of the README, and a node for it: the first example of `paxos-server`.
+        // The store's client, and a node for it to talk to: the first example of `paxos-server`.
         let client = block(&readme, "async fn main");
         self.create("client", block(&readme, "paxos-kv ="), &[("src/main.rs", client)]);
         let server = documentation(&self.repository.join("crates/paxos-server"));
@@ -117,6 +121,7 @@ impl Outside<'_> {
 
     fn run_programs(&self) {
         run(&mut self.cargo("role", "run"));
+        run(&mut self.cargo("front", "run"));
         run(self.cargo("bank", "test").args(["--test", "cluster"]));
         run(&mut self.cargo("jobs", "build"));
         run(self.cargo("seats", "test").args(["--test", "life"]));

@@ -36,3 +36,9 @@ fn the_workflows_use_the_rust_version_of_the_workspace() {
         assert!(!versions.is_empty() && versions.iter().all(is_right), "{text}");
     }
 }
+
+#[test]
+fn the_readme_gives_the_rust_version_of_the_workspace() {
+    let words = concat!("Rust ", env!("CARGO_PKG_RUST_VERSION"), " or newer");
+    assert!(include_str!("../../README.md").contains(words), "README.md must say \"{words}\"");
+}
