@@ -13,13 +13,16 @@
 //! One thread runs all nodes, without a network, a disk or timers. So a time is the sum of the steps of all nodes, and not
 //! a latency. Work that waits for a timer is missing: a thrifty leader never informs the nodes that it did not ask.
 //!
+//! The rows `multi`, `thrifty`, `flexible-only` and `flexible-thrifty` are all Multi-Paxos. A thrifty leader sends each
+//! proposal to just one quorum, and the flexible quorums need two votes in phase 2, which with three nodes is a majority.
+//!
 //! **To add a variant**, add a line to `decisions`, and one to `commands`. Criterion draws the lines of a group in one chart.
 
 mod cluster;
 mod first;
 mod writes;
 
-use std::time::Duration;
+use std::{env, time::Duration};
 
 use criterion::{BenchmarkGroup, Criterion, Throughput, criterion_group, criterion_main, measurement::WallTime};
 use paxos_instances::{OfBasic, OfFast};
@@ -38,7 +41,8 @@ fn decisions(criterion: &mut Criterion) {
         decide(&mut group, "basic", majority, paxos_basic::Replica::new, first::single());
         decide(&mut group, "multi", majority, multi, first::log());
         decide(&mut group, "thrifty", majority, thrifty, first::log());
-        decide(&mut group, "flexible", flexible, thrifty, first::log());
+        decide(&mut group, "flexible-only", flexible, multi, first::log());
+        decide(&mut group, flexible_thrifty(), flexible, thrifty, first::log());
         decide(&mut group, "fast", fast, paxos_fast::Replica::new, first::single());
         decide(&mut group, "raft", majority, raft, first::log());
         decide(&mut group, "cas", majority, first::Register::new, first::register());
@@ -56,13 +60,24 @@ fn commands(criterion: &mut Criterion) {
         writes.measure("basic", majority, |id, quorums| store(OfBasic::new(id, quorums, Options::default())));
         writes.measure("multi", majority, |id, quorums| store(multi(id, quorums)));
         writes.measure("thrifty", majority, |id, quorums| store(thrifty(id, quorums)));
-        writes.measure("flexible", flexible, |id, quorums| store(thrifty(id, quorums)));
+        writes.measure("flexible-only", flexible, |id, quorums| store(multi(id, quorums)));
+        writes.measure(flexible_thrifty(), flexible, |id, quorums| store(thrifty(id, quorums)));
         writes.measure("fast", fast, |id, quorums| store(OfFast::new(id, quorums, Options::default())));
         writes.measure("raft", majority, |id, quorums| store(raft(id, quorums)));
         writes.measure("cas", majority, Registers::new);
         writes.measure("epaxos", majority, egalitarian);
         group.finish();
     }
+}
+
+/// The name of the row with flexible quorums and a thrifty leader.
+///
+/// Scripts also select this row as `flexible`. Most such filters match the longer name too, but an anchored one would
+/// silently select nothing, so it gets the short name. No other row may take that name, because saved baselines use it.
+fn flexible_thrifty() -> &'static str {
+    let is_anchored = env::args().any(|argument| argument == "--exact" || argument.contains('$'));
+    let has_long_name = env::args().any(|argument| argument.contains("flexible-"));
+    if is_anchored && !has_long_name { "flexible" } else { "flexible-thrifty" }
 }
 
 /// The quorums of most variants, those of Fast Paxos, and those of Flexible Paxos with two votes for a value.

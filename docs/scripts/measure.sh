@@ -100,11 +100,12 @@ measure-simulator() {
 }
 
 measure-protocols() {
-    CRITERION_HOME=$work/criterion cargo bench --quiet -p benches --bench decision -- --noplot '3 nodes' >&2
-    echo '| µs | first decision | a write | a write among 64 |'
+    CRITERION_HOME=$work/criterion cargo bench --quiet -p benches --bench decision -- --noplot >&2
+    echo '| µs | 3 nodes: first decision | a write | a write among 64 | 5 nodes: first decision | a write | a write among 64 |'
     for result in "$work"/criterion/*/*/new; do jq -sc add "$result/benchmark.json" "$result/estimates.json"; done |
         jq -rs "$statistics"'group_by(.function_id)[] | (map({(.group_id): (.median.point_estimate / 1000 | short)}) | add) as $time
-            | "| \(.[0].function_id) | \($time["decision, 3 nodes"]) | \($time["command, 3 nodes"]) | \($time["command, 3 nodes, 64 together"]) |"'
+            | [(3, 5) as $n | $time["decision, \($n) nodes", "command, \($n) nodes", "command, \($n) nodes, 64 together"]] as $cells
+            | "| \(.[0].function_id) | \($cells | join(" | ")) |"'
 }
 
 measure-libraries() {
