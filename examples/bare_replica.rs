@@ -4,7 +4,7 @@
 use std::{collections::HashMap, error::Error, path::Path, time::Duration};
 
 // ANCHOR: use
-use paxos_codec::{decode, decode_long, encode, encode_long};
+use paxos_codec::{MAX_PAYLOAD, decode, decode_long, encode, encode_long, encoded_len};
 use paxos_multi::{
     Driver, Io, Replica,
     messages::multi::{Entry, Message, Output, Record, Request},
@@ -60,6 +60,19 @@ impl Node {
     }
     // ANCHOR_END: start
 
+    // ANCHOR: propose
+    /// The limit of `paxos-codec`, less headroom for the message or record around the command.
+    const MAX_COMMAND: usize = MAX_PAYLOAD - 128;
+
+    fn propose(&mut self, command: Put) -> Result<()> {
+        if encoded_len(&command)? > Self::MAX_COMMAND {
+            return Err(format!("a command may have at most {} bytes", Self::MAX_COMMAND).into());
+        }
+        self.driver.request(Request::Propose(command));
+        Ok(())
+    }
+    // ANCHOR_END: propose
+
     // ANCHOR: tick
     fn tick(&mut self, now: Duration) -> Result<()> {
         let id = self.driver.process().id();
@@ -114,7 +127,12 @@ fn main() -> Result<()> {
         for position in 0..nodes.len() {
             let node = &mut nodes[position];
             if node.driver.process().serves() && step < 150 {
-                node.driver.request(Request::Propose((format!("key {}", step % 7), step)));
+                node.propose((format!("key {}", step % 7), step))?;
+                if step == 50 {
+                    // This command can be encoded on its own, but a `Promise` that reports it cannot.
+                    let error = node.propose(("k".repeat(MAX_PAYLOAD - 64), step)).expect_err("it is too large");
+                    println!("{} rejects a large command: {error}", node.driver.process().id());
+                }
             }
             node.tick(Duration::from_millis(10 * step))?;
             let from = node.driver.process().id();

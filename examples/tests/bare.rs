@@ -1,18 +1,22 @@
 //! The recipes of `docs/src/bare-replica.md` that its example does not show, with lost messages and crashes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 use examples::Network;
 use paxos_multi::{
     Options, Tunable, Tuning,
     members::{Change, Changeable, Commands, Goal, Objection},
     messages::{
-        Slot,
-        multi::{Entry, Output, Request, Timer},
+        Ballot, Slot, Vote,
+        multi::{Entry, Message, Output, Proposals, Record, Request, Timer, Until},
     },
     process::{NodeId, NodeSet, Process},
     quorums::Quorums,
 };
+use paxos_raft::{Position, Term};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
@@ -50,6 +54,81 @@ fn a_change_is_a_command_with_serde() {
         let (command, mut bytes) = (Command::Members(text.parse().unwrap()), Vec::new());
         paxos_codec::encode(&command, &mut bytes).unwrap();
         assert_eq!(paxos_codec::decode::<Command>(&bytes).unwrap(), command);
+    }
+}
+
+/// The headroom that the page recommends for each command.
+const HEADROOM: usize = 128;
+
+/// The encoded length of a message or record. The tests use `()` as the command, which takes no bytes, so this is the
+/// overhead. Numbers have a fixed width, so their values don't matter.
+fn overhead(value: &impl Serialize) -> usize {
+    paxos_codec::encoded_len(value).unwrap()
+}
+
+#[test]
+fn the_page_states_the_overhead_around_one_command() {
+    let ballot = Ballot { round: 1, node: NodeId(1) };
+    let slot = Slot(0);
+    let term = Term(1);
+    let value = || Entry::Command(());
+    let vote = || Vote { ballot, value: value() };
+    let promise = |until| Message::Promise { ballot, from: slot, until, chosen: slot, accepted: Some(vote()) };
+
+    let accept = overhead(&Message::Accept { ballot, slot, value: value(), chosen: slot });
+    let promises = [Until::Next(slot), Until::Ask(slot), Until::End].map(|until| overhead(&promise(until)));
+    let promise = promises.into_iter().max().unwrap();
+    let append = overhead(&paxos_raft::Message::AppendEntries {
+        term,
+        before: Position::ORIGIN,
+        entry: Some((term, value())),
+        chosen: slot,
+        everywhere: slot,
+        round: 0,
+    });
+    let others = [
+        overhead(&Message::Learn { slot, value: value() }),
+        overhead(&Record::Accepted(slot, vote())),
+        overhead(&Record::Learned(slot, value())),
+        overhead(&paxos_raft::Record::Appended(slot, term, value())),
+    ];
+    assert!(others.iter().all(|other| *other < accept), "{others:?}");
+    assert!(accept < promise && promise.max(append) <= HEADROOM);
+
+    let page = include_str!("../../docs/src/bare-replica.md").replace('\n', " ");
+    for statement in [
+        format!("an `Accept` adds {accept} bytes"),
+        format!("a `Promise` up to {promise}, and Raft's `AppendEntries` {append}."),
+        format!("Leave {HEADROOM} bytes of headroom"),
+        format!("= MAX_PAYLOAD - {HEADROOM};"),
+        format!("which is {} by default", Options::default().window),
+    ] {
+        assert!(page.contains(&statement), "the page should say: {statement}");
+    }
+}
+
+#[test]
+fn the_headroom_of_each_command_covers_joined_messages_and_records() {
+    let ballot = Ballot { round: 1, node: NodeId(1) };
+    let slot = Slot(0);
+    let term = Term(1);
+    for commands in 1..=usize::try_from(Options::default().window).unwrap() {
+        let proposals = Proposals::new(slot, ballot, vec![Entry::Command(()); commands]).unwrap();
+        let entries = Arc::new(vec![(term, Entry::Command(())); commands]);
+        let overheads = [
+            overhead(&Message::AcceptAll { proposals: proposals.clone(), chosen: slot }),
+            overhead(&Record::AcceptedAll(proposals)),
+            overhead(&paxos_raft::Message::AppendAll {
+                term,
+                before: Position::ORIGIN,
+                entries: Arc::clone(&entries),
+                chosen: slot,
+                everywhere: slot,
+                round: 0,
+            }),
+            overhead(&paxos_raft::Record::AppendedAll(slot, entries)),
+        ];
+        assert!(overheads.iter().all(|bytes| *bytes <= commands * HEADROOM), "{commands} commands: {overheads:?}");
     }
 }
 
