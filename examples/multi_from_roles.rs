@@ -4,8 +4,9 @@
 //! cargo run --example multi_from_roles
 //! ```
 //!
-//! Read `basic_from_roles.rs` first. The node of a log has two more duties: it sends heartbeats while it leads, and it
-//! fetches the values that it has missed. Here `main` starts the elections. A real node has a failure detector for this.
+//! Read `basic_from_roles.rs` first. A Multi-Paxos node has three more jobs: it sends heartbeats while it leads,
+//! fetches the values that it has missed, and campaigns when its election timer fires. The driver in this file has no
+//! clock, so `main` triggers the heartbeats and elections by hand.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -96,9 +97,34 @@ impl Node {
         self.acceptor.forget_below(self.learner.learned());
 
         match event {
-            Event::Timeout(Timer::Heartbeat) => self.lead(out),
-            Event::Receive { from, message: Message::Heartbeat { .. } } => {
-                self.learner.fetch_again(NodeSet::only(from), out); // does nothing unless values are missing
+            Event::Start => {
+                out.set_timer(Timer::Election);
+                out.set_timer(Timer::Heartbeat);
+            }
+            Event::Timeout(Timer::Election) => {
+                if self.proposer.leads().is_none() {
+                    self.proposer.step(Event::Request(Request::Campaign), out);
+                }
+                out.set_timer(Timer::Election);
+            }
+            Event::Timeout(Timer::Heartbeat) => {
+                self.proposer.ask_again(out); // during an election, requests the pages that are still missing
+                self.lead(out);
+                out.set_timer(Timer::Heartbeat);
+            }
+            Event::Receive { from, message: Message::Heartbeat { ballot, .. } } => {
+                if self.proposer.opened() < Some(ballot) {
+                    self.proposer.stop(); // otherwise a candidate that has lost would keep asking for pages
+                }
+                self.learner.fetch(NodeSet::only(from), out); // does nothing unless values are missing
+                out.set_timer(Timer::Election);
+            }
+            // An election can take many round trips, and a new ballot would start again from the first page. So the
+            // next election waits while this node's election, or another node's, is still transferring pages.
+            Event::Receive { message: Message::Prepare { ballot, .. } | Message::Promise { ballot, .. }, .. }
+                if self.acceptor.promised() == Some(ballot) =>
+            {
+                out.set_timer(Timer::Election);
             }
             // After `forget_below`, the acceptor does not vote in a learned slot. So the leader gets the value instead.
             Event::Receive { from, message: Message::Accept { slot, .. } } => {
@@ -120,7 +146,7 @@ impl Node {
 
         // After `forget_below`, a promise only reports that a slot is chosen. A new leader stalls until it has the value.
         self.learner.note_chosen_below(self.proposer.known_chosen());
-        self.learner.fetch_again(followers, out);
+        self.learner.fetch(followers, out);
 
         // The only node with the value may have failed. Then the others still have their votes, and an election finds them.
         let is_stalled = chosen < self.proposer.known_chosen() && chosen == self.learned_before;

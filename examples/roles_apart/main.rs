@@ -34,7 +34,7 @@ pub(crate) enum Node {
 pub(crate) struct Leader {
     proposer: Proposer<Command>,
     learner: Learner<Command>,
-    /// For each other learner, the first slot that it has not reported to be on its disk.
+    /// For each replica, the first slot that it has not reported to be on its disk.
     synced: BTreeMap<NodeId, Slot>,
 }
 
@@ -67,7 +67,7 @@ fn learn(learner: &mut Learner<Command>, event: &Event<Command>, out: &mut Effec
     match *event {
         Event::Start => learner.tell(out),
         Event::Receive { from, message: Message::Heartbeat { ballot, round, .. } } => {
-            learner.fetch_again(NodeSet::only(from), out); // does nothing unless values are missing
+            learner.fetch(NodeSet::only(from), out); // does nothing unless values are missing
             let report = Message::Alive { ballot, round, learned: learner.learned() };
             out.send_after_sync(NodeSet::only(from), report); // the acceptors will rely on it
         }
@@ -92,12 +92,26 @@ impl Leader {
                 out.set_timer(Timer::Election);
             }
             Event::Timeout(Timer::Heartbeat) => {
+                self.proposer.ask_again(out); // during an election, requests the pages that are still missing
                 self.lead(out);
                 out.set_timer(Timer::Heartbeat);
             }
             // The other proposer leads, so the next election can wait.
             Event::Receive { message: Message::Heartbeat { ballot, .. }, .. } => {
                 self.proposer.heard_of(Some(ballot));
+                if self.proposer.opened() < Some(ballot) {
+                    self.proposer.stop(); // otherwise a candidate that has lost would keep asking for pages
+                }
+                out.set_timer(Timer::Election);
+            }
+            // An election can take many round trips, and a new ballot would start again from the first page. So while
+            // pages arrive, both this proposer and the other one postpone their next election.
+            Event::Receive { message: Message::Promise { ballot, .. }, .. } if self.proposer.is_electing() => {
+                let alive = Message::Alive { ballot, round: 0, learned: self.learner.learned() };
+                out.send(PROPOSERS.without(ballot.node), alive);
+                out.set_timer(Timer::Election);
+            }
+            Event::Receive { from, message: Message::Alive { .. } } if PROPOSERS.contains(from) => {
                 out.set_timer(Timer::Election);
             }
             Event::Receive { from, message: Message::Alive { learned, .. } } => {
@@ -115,7 +129,13 @@ impl Leader {
         out.send(ALL.without(ballot.node), Message::Heartbeat { ballot, round: 0, chosen, everywhere });
 
         // An acceptor does not vote in a slot that it has forgotten. So a leader that is behind needs the replicas.
-        self.learner.fetch_again(REPLICAS, out);
+        self.learner.fetch(REPLICAS, out);
+
+        // A leader normally backs off when it retransmits, which is too slow for a backlog on a lossy network. While it
+        // spares a node, it retransmits overdue proposals at every heartbeat. The spared proposer fetches the values.
+        if !self.proposer.has_room() {
+            self.proposer.spare(PROPOSERS.without(ballot.node));
+        }
     }
 }
 

@@ -4,7 +4,7 @@
 #[expect(dead_code, reason = "only the nodes are tested here")]
 mod example;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, env};
 
 use example::{ACCEPTORS, ALL, Node, PROPOSERS, REPLICAS};
 use examples::Network;
@@ -34,6 +34,79 @@ fn values_are_lost_if_acceptors_forget_all_that_is_chosen() {
 #[test]
 fn values_are_lost_if_learners_report_before_their_sync() {
     assert!((0..SEEDS).any(|seed| !survives(|id| Tested::new(id, Some(Mistake::ReportsBeforeSync)), seed)));
+}
+
+/// How the proposers come to be behind. In each case, n4 leads and n5 is down while the backlog is chosen.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Outage {
+    /// n5 replaces n4. Both replicas ran, so the acceptors have forgotten their votes and n5 must fetch the values.
+    Failover,
+    /// n5 replaces n4. The replica n7 was down, so the acceptors have kept their votes.
+    ReplicaWasDown,
+    /// n5 replaces n4, and an acceptor fails too. Both replicas were down, so the votes are the only copies.
+    OnlyVotesRemain,
+    /// Every machine restarts. Both proposers are behind, and they compete.
+    PowerCut,
+}
+
+/// `PAXOS_FULL=1 cargo test -p examples --test apart behind -- --nocapture` prints the recovery times.
+#[test]
+fn a_proposer_that_is_behind_recovers_in_time_proportional_to_the_backlog() {
+    let is_full = env::var_os("PAXOS_FULL").is_some();
+    let (backlogs, seeds): (&[u64], _) = if is_full { (&[10, 200, 1_000, 5_000], 3) } else { (&[300], 2) };
+    let mut late = Vec::new();
+    for outage in [Outage::Failover, Outage::ReplicaWasDown, Outage::OnlyVotesRemain, Outage::PowerCut] {
+        for loss in [0.0, 0.2] {
+            for &backlog in backlogs {
+                let times: Vec<_> = (0..seeds).map(|seed| recovery_time(outage, backlog, loss, seed)).collect();
+                println!("{outage:?}, loss {loss}, {backlog} commands: {times:?} ms");
+                if times.contains(&None) {
+                    late.push((outage, loss, backlog));
+                }
+            }
+        }
+    }
+    assert!(late.is_empty(), "no recovery in time: {late:?}");
+}
+
+/// The milliseconds until both replicas deliver a new command, or `None` after 5 s plus 60 ms per missed command.
+fn recovery_time(outage: Outage, backlog: u64, loss: f64, seed: u64) -> Option<u64> {
+    let [n3, n4, n5, n6, n7] = [3, 4, 5, 6, 7].map(NodeId);
+    let (mut network, mut judge) = (Network::new(ALL, Node::new, seed), Judge::default());
+    network.crash(n5);
+    match outage {
+        Outage::Failover | Outage::PowerCut => {}
+        Outage::ReplicaWasDown => network.crash(n7),
+        Outage::OnlyVotesRemain => REPLICAS.iter().for_each(|replica| network.crash(replica)),
+    }
+    judge.see(network.run(1_000));
+    for command in 0..backlog {
+        network.request(n4, Request::Propose(command));
+        judge.see(network.run(10));
+    }
+    judge.see(network.run(500));
+    assert_eq!(judge.next[&n4], Slot(backlog), "the whole backlog is chosen");
+
+    if outage == Outage::PowerCut {
+        ALL.iter().for_each(|node| network.crash(node));
+        judge.next.clear();
+        network.run(100); // a heartbeat still in flight would let the acceptors forget the votes that they restore
+    }
+    ALL.iter().for_each(|node| network.start(node));
+    if outage != Outage::PowerCut {
+        network.crash(n4);
+    }
+    if outage == Outage::OnlyVotesRemain {
+        network.crash(n3);
+    }
+    network.loss = loss;
+    (100..=5_000 + 60 * backlog).step_by(100).find(|_| {
+        if !judge.log.range(Slot(backlog)..).any(|(_, value)| *value == Entry::Command(LAST)) {
+            PROPOSERS.iter().for_each(|proposer| network.request(proposer, Request::Propose(LAST)));
+        }
+        judge.see(network.run(100));
+        judge.has_delivered(n6, LAST) && judge.has_delivered(n7, LAST)
+    })
 }
 
 /// Runs with lost and repeated messages, crashes and checkpoints. Then one acceptor, one proposer and one replica stay down.
@@ -100,7 +173,7 @@ impl Judge {
 
     fn has_delivered(&self, node: NodeId, command: u64) -> bool {
         let end = self.next.get(&node).copied().unwrap_or(Slot(0));
-        self.log.range(..end).any(|(_, value)| *value == Entry::Command(command))
+        self.log.range(..end).rev().any(|(_, value)| *value == Entry::Command(command))
     }
 }
 

@@ -4,11 +4,15 @@
 #[expect(dead_code, reason = "only the node is tested here")]
 mod example;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, env};
 
 use example::Node;
-use paxos_messages::multi::{Effects, Entry, Event, Output, Refusal, Request, Timer};
-use paxos_process::{NodeId, Outgoing};
+use examples::Network;
+use paxos_messages::{
+    Slot,
+    multi::{Effects, Entry, Event, Message, Output, Record, Refusal, Request, Timer},
+};
+use paxos_process::{NodeId, NodeSet, Outgoing, Process};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -115,4 +119,113 @@ fn a_leader_is_elected_again_if_the_only_node_with_a_value_stops() {
     let delivered: Vec<_> = cluster.nodes.values().map(|(_, log)| log.len()).collect();
     assert_eq!(delivered, [1, 0, 0]);
     assert!(recovers(cluster));
+}
+
+/// What the followers miss while n1 leads.
+#[derive(Clone, Copy, Debug)]
+enum Missed {
+    /// n2 and n3 each miss one early proposal, and every `Learn`. They vote but cannot learn, so their acceptors keep
+    /// all votes and the next election needs many pages.
+    OneSlotEach,
+    /// n3 misses every proposal and every `Learn`. n2 forgets its votes, so n3 must fetch all values.
+    Everything,
+}
+
+/// A node whose link from n1 loses some messages.
+struct Lagging {
+    id: NodeId,
+    node: Node,
+    missed: Missed,
+}
+
+impl Lagging {
+    fn new(id: NodeId, missed: Missed) -> Self {
+        Self { id, node: Node::new(id), missed }
+    }
+}
+
+impl Process for Lagging {
+    type Message = Message<Colour>;
+    type Record = Record<Colour>;
+    type Timer = Timer;
+    type Request = Request<Colour>;
+    type Output = Output<Colour>;
+
+    fn step(&mut self, event: Event<Colour>, out: &mut Effects<Colour>) {
+        let is_lost = match &event {
+            Event::Receive { from: NodeId(1), message: Message::Learn { .. } } => true,
+            Event::Receive { from: NodeId(1), message: Message::Accept { slot, .. } } => match self.missed {
+                Missed::OneSlotEach => matches!((self.id, *slot), (NodeId(2), Slot(0)) | (NodeId(3), Slot(1))),
+                Missed::Everything => self.id == NodeId(3),
+            },
+            _ => false,
+        };
+        if !is_lost {
+            self.node.step(event, out);
+        }
+    }
+
+    fn replay(&mut self, _: Record<Colour>) {
+        unreachable!("no node restarts with records");
+    }
+
+    fn checkpoint(&self) -> Vec<Record<Colour>> {
+        unreachable!("no node takes a checkpoint");
+    }
+}
+
+/// `PAXOS_FULL=1 cargo test -p examples --test roles behind -- --nocapture` prints the recovery times.
+#[test]
+fn nodes_that_are_behind_recover_in_time_proportional_to_the_backlog() {
+    let is_full = env::var_os("PAXOS_FULL").is_some();
+    let (backlogs, seeds): (&[u64], _) = if is_full { (&[10, 200, 1_000, 5_000], 3) } else { (&[300], 2) };
+    let mut late = Vec::new();
+    for missed in [Missed::OneSlotEach, Missed::Everything] {
+        for loss in [0.0, 0.2] {
+            for &backlog in backlogs {
+                let times: Vec<_> = (0..seeds).map(|seed| recovery_time(missed, backlog, loss, seed)).collect();
+                println!("{missed:?}, loss {loss}, {backlog} commands: {times:?} ms");
+                if times.contains(&None) {
+                    late.push((missed, loss, backlog));
+                }
+            }
+        }
+    }
+    assert!(late.is_empty(), "no recovery in time: {late:?}");
+}
+
+/// The milliseconds from the crash of the leader n1 until both other nodes deliver a new command, or `None` after 5 s
+/// plus 60 ms per missed command.
+fn recovery_time(missed: Missed, backlog: u64, loss: f64, seed: u64) -> Option<u64> {
+    let (n1, all) = (NodeId(1), NodeSet::first(3));
+    let mut network = match missed {
+        Missed::OneSlotEach => Network::new(all, |id| Lagging::new(id, Missed::OneSlotEach), seed),
+        Missed::Everything => Network::new(all, |id| Lagging::new(id, Missed::Everything), seed),
+    };
+    network.request(n1, Request::Campaign);
+    let mut outputs = network.run(500);
+    for _ in 0..backlog {
+        network.request(n1, Request::Propose("red"));
+        outputs.extend(network.run(20));
+    }
+    outputs.extend(network.run(500));
+    let chosen = outputs.iter().filter(|(node, output)| *node == n1 && matches!(output, Output::Chosen { .. }));
+    assert_eq!(chosen.count() as u64, backlog, "the whole backlog is chosen");
+
+    network.crash(n1);
+    network.loss = loss;
+    let mut waiting = all.without(n1);
+    (100..=5_000 + 60 * backlog).step_by(100).find(|_| {
+        if waiting == all.without(n1) {
+            waiting.iter().for_each(|node| network.request(node, Request::Propose("last")));
+        }
+        for (node, output) in network.run(100) {
+            let Output::Chosen { slot, value } = output else { continue };
+            assert_eq!(value == Entry::Command("red"), slot < Slot(backlog), "{node} delivers {value:?} in {slot}");
+            if value == Entry::Command("last") {
+                waiting = waiting.without(node);
+            }
+        }
+        waiting.is_empty()
+    })
 }
