@@ -26,6 +26,13 @@
 //! If the disk is lost, do not start a new acceptor with the old node ID: it would not know its promises. A log has a
 //! recovery rule for this case: see [`multi::Acceptor::without_memory`]. For one decision, there is no such rule.
 //!
+//! # The set of acceptors is fixed
+//!
+//! With bare roles, every node must use the same quorums for the life of the log or decision, across all restarts.
+//! Nothing on disk records them, so nothing detects a change. Don't replace a lost acceptor with one that has a new ID,
+//! even if you stop every node first: n1 and n3 may have chosen a value that the new quorum of n2 and n8 has never
+//! seen, and that quorum then chooses a second one. Use `paxos-multi` for membership changes.
+//!
 //! # Messages for one decision
 //!
 //! | message received | condition | answer |
@@ -72,7 +79,7 @@
 //! - It handles the effects and the restart as above, and never loses its disk.
 //! - It passes on only messages that were sent, with their true senders, and sends no promise or vote itself.
 //! - It calls `accept` and `accept_all` only with proposals that were sent.
-//! - All nodes have the same quorums, and different IDs.
+//! - All nodes have different IDs and the same quorums, which [never change](#the-set-of-acceptors-is-fixed).
 //!
 //! Even a wrong call of [`forget_below`](multi::Acceptor::forget_below) cannot break this, although it can lose a chosen
 //! value. `checkpoint` and the recovery from a lost disk are not proved for a log. `prove basic` covers the acceptor of

@@ -108,9 +108,10 @@ impl<V: Value> Acceptor<V> {
     ///
     /// **The leader must then get these values from the learners**, or the log stalls:
     ///
-    /// - A new leader passes `Proposer::known_chosen` to `Learner::note_chosen_below`, and calls `Learner::fetch_again` at
-    ///   regular intervals, for all nodes that may have the values. If no value arrives for several intervals, it requests
-    ///   `Campaign` again: these nodes may be down, and other acceptors may still have their votes.
+    /// - A new leader passes `Proposer::known_chosen` to `Learner::note_chosen_below`, and calls `Learner::fetch` or
+    ///   `Learner::fetch_again` at regular intervals, for all nodes that may have the values. If no value arrives for
+    ///   several intervals, it requests `Campaign` again: these nodes may be down, and other acceptors may still have
+    ///   their votes.
     /// - The acceptor no longer answers an `Accept` for these slots. So answer it with a `Learn`.
     ///
     /// If acceptors forget only what certain learners have reported to a leader, one duty is enough instead: the leader passes

@@ -34,6 +34,27 @@
 //! [`known_chosen`](multi::Proposer::known_chosen), because it does not advance while the proposer leads.
 //! `examples/multi_from_roles.rs` shows a whole node.
 //!
+//! # Long elections
+//!
+//! A Multi-Paxos acceptor reports eight votes per round trip, so a proposer that has fallen behind can need far longer
+//! than an election timeout to collect its promises. A new ballot discards the pages received so far. If your node
+//! campaigns on a fixed timer, it may therefore never be elected. **Don't time out an election that is making
+//! progress:**
+//!
+//! - Restart the election timer whenever a `Promise` arrives during an election.
+//! - Have the other proposers restart their timers too, or they will interrupt each other. A proposer that shares its
+//!   node with an acceptor sees its rival's `Prepare` messages, as in `examples/multi_from_roles.rs`. One on its own
+//!   machine must be told, as in `examples/roles_apart`.
+//! - Call [`ask_again`](multi::Proposer::ask_again) at every `Heartbeat` timeout. Nothing else requests a lost page
+//!   again.
+//!
+//! # The set of acceptors is fixed
+//!
+//! With bare roles, every node must use the same quorums for the life of the log or decision, across all restarts.
+//! Nothing on disk records them, so nothing detects a change. Replacing an acceptor with one that has a new ID can
+//! silently choose two values in one slot, even if you stop every node first.
+//! [`set_voters`](multi::Proposer::set_voters) alone doesn't make it safe. Use `paxos-multi` for membership changes.
+//!
 //! # After a restart
 //!
 //! Create a new proposer, and call `replay` for each record on disk, in order. The proposer then knows its highest
@@ -78,7 +99,7 @@
 //!
 //! - It handles the effects and the restart as above, and never loses its disk.
 //! - It passes on only messages that were sent, with their true senders, and sends no `Prepare` or `Accept` itself.
-//! - All nodes have the same quorums, and different IDs.
+//! - All nodes have different IDs and the same quorums, which [never change](#the-set-of-acceptors-is-fixed).
 //!
 //! The proof also shows that each proposal below a mark of its ballot is chosen. Learners rely on this, and it needs
 //! three more duties:

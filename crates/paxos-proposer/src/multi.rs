@@ -31,22 +31,23 @@ use self::{election::Election, lead::Lead, voters::Voters};
 ///
 /// # The methods that a node needs
 ///
-/// Besides `step`, `replay` and `checkpoint` of [`Process`], a node needs four methods:
+/// Besides `step`, `replay` and `checkpoint` of [`Process`], a node needs six methods:
 ///
 /// - [`new`](Self::new) creates the proposer.
 /// - [`learned`](Self::learned) passes on what the learner has learned. Call it after each step.
 /// - [`leads`](Self::leads) says whether the node must send [heartbeats](crate#heartbeats).
 /// - [`known_chosen`](Self::known_chosen) says up to which slot a new leader must fetch values.
+/// - [`is_electing`](Self::is_electing) and [`ask_again`](Self::ask_again) let a [long election](crate#long-elections)
+///   finish.
 ///
 /// `examples/multi_from_roles.rs` shows a whole node. If some learners are on nodes without an acceptor, also call
 /// [`with_learners`](Self::with_learners).
 ///
 /// # The other methods
 ///
-/// They are for the extensions in `paxos-multi`, and for tools.
+/// They are optional. Most serve the extensions in `paxos-multi`, or tools.
 ///
-/// - **Elections by a failure detector**: [`open`](Self::open), [`ask_again`](Self::ask_again),
-///   [`heard_of`](Self::heard_of), [`stop`](Self::stop), [`is_electing`](Self::is_electing).
+/// - **Elections by a failure detector**: [`open`](Self::open), [`heard_of`](Self::heard_of), [`stop`](Self::stop).
 /// - **Batches and speed**: [`has_room`](Self::has_room), [`propose_all`](Self::propose_all),
 ///   [`learned_own`](Self::learned_own), [`again`](Self::again).
 /// - **Reads**: [`serves_from`](Self::serves_from).
@@ -160,7 +161,7 @@ impl<V: Value> Proposer<V> {
     // ANCHOR_END: open
 
     /// During an election: sends `Prepare` again to each acceptor whose answer is incomplete, from its first missing
-    /// slot on.
+    /// slot on. Otherwise it does nothing. Call it at regular intervals, because pages can be lost.
     pub fn ask_again(&self, out: &mut Effects<V>) {
         let (Stage::Electing(election), Some(ballot)) = (&self.stage, self.opened) else { return };
         for acceptor in self.voters.quorums.members().iter() {
