@@ -119,7 +119,7 @@ fn accept(ballot: Ballot) -> Message<String> {
 }
 
 fn accept_all(ballot: Ballot) -> Message<String> {
-    let proposals = Proposals::new(Slot(0), ballot, ["a", "b"].map(command).into_iter()).unwrap();
+    let proposals = Proposals::new(Slot(0), ballot, ["a", "b"].map(command)).unwrap();
     Message::AcceptAll { proposals, chosen: Slot(0) }
 }
 
