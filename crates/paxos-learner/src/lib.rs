@@ -124,13 +124,20 @@
 //!
 //! `cargo xtask prove learner` in the repository proves from this source that the learner of a log delivers the slots in
 //! order and without gaps. It delivers, sends and restores only a proposal that has a quorum of votes, or a mark, in its
-//! ballot. By the proof of the other two roles, such a value is chosen. This holds in any node that has these duties:
+//! ballot. By the proof of the other two roles, such a value is chosen. This holds in any node that follows this
+//! contract:
 //!
 //! - It reports only proposals, votes and marks that were sent, and each vote with its true sender. The vote of its own
 //!   acceptor counts only after the sync.
-//! - It passes to `learn_chosen` only what a learner has delivered or sent, and sends no `Learn` itself.
+//! - It passes to `learn_chosen` only what a learner has delivered or sent.
+//! - If it sends a `Learn` itself, the value is the one that [`chosen`](multi::Learner::chosen) returns for that slot.
+//!   `Acceptor::forget_below` explains when a node needs to send one.
 //! - It replays only records that a learner or an acceptor has written, and then calls `tell`.
-//! - All nodes have the same quorums.
+//! - All nodes have the same quorums, and keep them across restarts.
+//!
+//! **With bare roles, the set of acceptors is fixed for the life of the log.** Replacing an acceptor can choose two
+//! values in one slot, even if every node restarts with the new set, because a new quorum may miss all the votes of an
+//! old one. If you need membership changes, use `paxos-multi`, which supports them.
 //!
 //! Snapshots, `checkpoint`, `set_voters` and the record `Settled` are not proved. `prove basic` covers the learner of one
 //! decision, but only inside `paxos-basic`.

@@ -1,7 +1,8 @@
 //! Any node that has a learner of a log. Only the prover reads this file, and `any` gives any values.
 //!
-//! The nodes send any proposals, votes and marks, but only learners send `Learn`. No node has a snapshot. A node can forget
-//! everything at any time, and replay any records of any learner, in any order.
+//! The nodes send any proposals, votes and marks. A `Learn` that a node sends itself carries the value that
+//! `Learner::chosen` returns for its slot. No node has a snapshot. A node can forget everything at any time, and replay
+//! any records of any learner, in any order.
 
 #[derive(Clone)]
 struct Replica<V> {
@@ -43,6 +44,12 @@ impl<V: Value> Replica<V> {
             any(|to: NodeSet, message: Message<V>| {
                 if !matches!(message, Message::Learn { .. }) {
                     out.send(to, message);
+                }
+            });
+        } else if either() {
+            any(|to: NodeSet, slot: Slot| {
+                if let Some(value) = self.learner.chosen(slot) {
+                    out.send(to, Message::Learn { slot, value: value.clone() });
                 }
             });
         } else if either() {
