@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use self::notation::Notation;
-use crate::trusted::cluster::{Aim, Case};
+use crate::trusted::cluster::{Aim, Case, Story};
 use crate::trusted::induction::{Critic, Goal, name_of};
 use crate::trusted::machine::EffectKind;
 use crate::trusted::program::{Program, Role, Texts};
@@ -104,7 +104,7 @@ impl Explainer<'_> {
         let mut text = match (case.before.as_ref().and_then(|it| it.during.as_ref()), &story.event, story.action) {
             (Some(function), ..) => format!("Then {me} continues at the loop in `{function}`:\n"),
             (None, Some(record), Action::Replay) => format!("Then {me} replays {}:\n", notation.value(record)?),
-            (None, Some(event), _) => format!("Then {me} {}:\n", notation.event(event)?),
+            (None, Some(event), _) => format!("Then {me} {}:\n", self.step(notation, story, event)?),
             (None, None, Action::Call(_)) => format!("Then {me} runs these lines:\n"),
             (None, None, Action::Restart | Action::Forget) => format!("Then {me} crashes and restarts.\n"),
             (None, None, Action::Checkpoint) => format!("Then {me} replaces its records by a checkpoint:\n"),
@@ -128,6 +128,19 @@ impl Explainer<'_> {
             _ = writeln!(text, "{me} will crash before its disk has all of this.");
         }
         Ok(text)
+    }
+
+    /// What the node does in a step. The nodes of `claims/` use `Start` for everything that they do without an event.
+    fn step(&self, notation: &Notation, story: &Story, event: &Value) -> Outcome<String> {
+        let is_any_node = self.program.protocol.node().is_some_and(is_of_proof);
+        if !is_any_node || &*notation.variant(event)?.name != "Start" {
+            return notation.event(event);
+        }
+        match &story.role_call {
+            Some(call) if call.method.ends_with("::step") => notation.event(event),
+            Some(call) => notation.call(call),
+            None => Ok("acts on its own".into()),
+        }
     }
 
     /// The lines that have run, without those that only route an event or check a state. A long list also leaves out `replay`.

@@ -193,8 +193,16 @@ fn advice(stop: Stop) -> String {
         ),
         Stop::Missing { what, line } => format!(
             "{}the proof names {what}, which does not exist.\nNothing is proved, and nothing is refuted. If you have renamed it, \
-             also rename it in laboratory/paxos-proof.",
+             also rename it in laboratory/paxos-proof.\nIf you have moved a loop into another function, name that \
+             function in the attribute of the loop's invariant.",
             line.map(|line| format!("{line}: ")).unwrap_or_default()
+        ),
+        Stop::LoopWithoutInvariant(line) => format!(
+            "{line}: a loop that changes a local variable needs an invariant that lists the variable with `mut`.\n\
+             Nothing is proved, and nothing is refuted. If you have moved the loop here, change the attribute of its \
+             invariant in laboratory/paxos-proof/invariants to `#[in_loop({function})]` or \
+             `#[in_quiet_loop({function})]`. Otherwise, add an invariant there.",
+            function = line.function
         ),
         Stop::Solver(what) => {
             format!(

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use crate::finite::{Finite, Model};
+use crate::trusted::machine::RoleCall;
 use crate::trusted::machine::library::is_in;
 use crate::trusted::program::Statement;
 use crate::trusted::stop::{Outcome, unknown};
@@ -66,6 +67,15 @@ impl Notation {
         })
     }
 
+    pub(super) fn call(&self, call: &RoleCall) -> Outcome<String> {
+        let mut text = format!("calls `{}`", call.method);
+        for (index, argument) in call.arguments.iter().enumerate() {
+            text += if index == 0 { " with " } else { ", " };
+            text += &self.value(argument)?;
+        }
+        Ok(text)
+    }
+
     pub(super) fn value(&self, value: &Value) -> Outcome<String> {
         Ok(match value {
             Value::Term(term) => self.term(term),
@@ -113,7 +123,7 @@ impl Notation {
         self.finite.expand(term, &known).as_literal().expect("each atom has a value")
     }
 
-    fn variant<'a>(&self, value: &'a Value) -> Outcome<&'a Variant> {
+    pub(super) fn variant<'a>(&self, value: &'a Value) -> Outcome<&'a Variant> {
         match value {
             Value::Enum(_, variants) if let Some(variant) = variants.iter().find(|it| self.holds(&it.when)) => {
                 Ok(variant)

@@ -20,7 +20,7 @@ use std::mem;
 
 use self::shortcuts::Method;
 use super::machine::library::{Library, quorums};
-use super::machine::{Driver, Effect, Machine, Round, WORLD};
+use super::machine::{Driver, Effect, Machine, RoleCall, Round, WORLD};
 use super::path::{Path, explore};
 use super::program::{Program, Role, Statement};
 use super::protocol::Action;
@@ -63,6 +63,7 @@ pub(crate) struct Story {
     pub(crate) action: Action,
     /// For `Replay`, this is the record.
     pub(crate) event: Option<Value>,
+    pub(crate) role_call: Option<RoleCall>,
     pub(crate) lines: Vec<Line>,
     pub(crate) effects: Vec<Effect>,
 }
@@ -191,7 +192,11 @@ impl<'a> Cluster<'a> {
 
     fn add_case(&self, machine: &Machine<'_>, aim: Aim) {
         if machine.path.is_new() {
-            let story = Story { lines: machine.lines.clone(), ..self.story.borrow().clone() };
+            let story = Story {
+                role_call: machine.role_call.clone(),
+                lines: machine.lines.clone(),
+                ..self.story.borrow().clone()
+            };
             let before = self.before.borrow().clone();
             self.cases.borrow_mut().push(Case { before, facts: machine.path.facts().to_vec(), aim, story });
         }
@@ -233,7 +238,7 @@ impl Driver for Cluster<'_> {
 
 impl Story {
     const fn of(action: Action) -> Self {
-        Self { action, event: None, lines: Vec::new(), effects: Vec::new() }
+        Self { action, event: None, role_call: None, lines: Vec::new(), effects: Vec::new() }
     }
 }
 

@@ -38,6 +38,8 @@ pub(crate) struct Machine<'a> {
     pub(crate) effects: Vec<Effect>,
     /// The statements and arms that have run, for a counterexample.
     pub(crate) lines: Vec<Line>,
+    /// The method of a role that a node of `claims/` has called, for a counterexample.
+    pub(crate) role_call: Option<RoleCall>,
     /// The rules of the library that have run, for the comparison with compiled code.
     pub(crate) rules: BTreeSet<&'static str>,
     returned: Value,
@@ -49,6 +51,14 @@ pub(crate) struct Machine<'a> {
 
 /// The state of the cluster.
 pub(crate) const WORLD: Place = Place { cell: 0, steps: Vec::new() };
+
+#[derive(Clone)]
+pub(crate) struct RoleCall {
+    /// In the form `Owner::method`.
+    pub(crate) method: String,
+    /// Only the arguments that are data, so no closure and no `Effects`.
+    pub(crate) arguments: Vec<Value>,
+}
 
 #[derive(Clone)]
 pub(crate) struct Effect {
@@ -124,6 +134,7 @@ impl<'a> Machine<'a> {
             writes: Vec::new(),
             effects: Vec::new(),
             lines: Vec::new(),
+            role_call: None,
             rules: BTreeSet::new(),
             returned: Value::unit(),
             is_pure: false,

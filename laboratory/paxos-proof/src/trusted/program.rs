@@ -38,7 +38,7 @@ pub(crate) struct Function {
     /// Unknown Rust is an error only when the function is called.
     pub(crate) code: Outcome<Rc<Code>>,
     /// Whether an importer can call it, and so make or change a state, or cause effects.
-    is_entrance: bool,
+    pub(crate) is_entrance: bool,
     /// Whether the node has called it. A call by a role does not count, because the role may have checked the arguments.
     is_called: Cell<bool>,
     /// All names in its source.

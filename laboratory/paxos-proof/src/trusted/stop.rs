@@ -12,6 +12,8 @@ pub(crate) enum Stop {
     Unknown { what: String, line: Option<Line> },
     /// The proof names something that the source does not have.
     Missing { what: String, line: Option<Line> },
+    /// The loop at this line changes a local variable, and no invariant allows that.
+    LoopWithoutInvariant(Line),
     /// z3 is missing, has ended or has reported an error.
     Solver(String),
     /// The source has executed `return`.

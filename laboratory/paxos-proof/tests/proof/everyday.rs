@@ -105,6 +105,43 @@ fn a_name_that_no_longer_exists_is_refused() {
     }
 }
 
+#[needs("z3")]
+#[test]
+fn a_loop_that_has_moved_points_to_its_attribute() {
+    let confirm_all = "self.cut(upto); self.confirm_all(upto); } fn confirm_all(&mut self, upto: Slot) {";
+    for (protocol, edits, words) in [
+        ("roles", &[LOOP_IN_A_HELPER], "`#[in_quiet_loop(values_of)]`"),
+        ("learner", &[(OPEN, "self.cut(upto);", confirm_all)], "a loop in `confirm`, which does not exist"),
+    ] {
+        let report = with(protocol, edits);
+        let text = report.text();
+        assert!(report.code() == 2 && text.contains(words) && text.contains("If you have moved"), "{text}");
+        assert!(!text.contains("src/trusted"), "{text}");
+    }
+}
+
+#[needs("z3")]
+#[test]
+#[ignore = "long"]
+fn a_loop_that_has_moved_is_proved_once_its_attribute_follows() {
+    let attribute = (
+        "laboratory/paxos-proof/invariants/roles.rs",
+        "#[in_quiet_loop(outcome)]\nfn ValuesSoFar",
+        "#[in_quiet_loop(values_of)]\nfn ValuesSoFar",
+    );
+    let report = with("roles", &[LOOP_IN_A_HELPER, attribute]);
+    assert_eq!(report.code(), 0, "{}", report.text());
+}
+
+/// Splits `outcome` before its second loop.
+const LOOP_IN_A_HELPER: (&str, &str, &str) = (
+    ELECTION,
+    "let mut values = Slots::new();",
+    "let (values, first) = Self::values_of(highest, first); (values, first) }
+    fn values_of(highest: Slots<&Vote<Entry<V>>>, first: Slot) -> (Slots<Entry<V>>, Slot) {
+        let mut values = Slots::new();",
+);
+
 const SMALL: &str = "crates/paxos-small/src/replica.rs";
 const MESSAGES: &str = "crates/paxos-messages/src/multi.rs";
 const ACCEPTORS: &str = "crates/paxos-acceptor/src/multi.rs";

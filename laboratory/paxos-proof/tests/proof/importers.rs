@@ -50,16 +50,36 @@ fn the_output_names_each_public_function_that_the_node_never_calls() {
     assert!(report.text().contains("calls of Acceptor::blank, Acceptor::has_voted,"), "{}", report.text());
 }
 
-fn fails_at(protocol: &str, invariant: &'static str, edits: &[(&'static str, &'static str, &'static str)]) {
+#[needs("z3")]
+#[test]
+fn a_counterexample_names_the_method_that_the_node_calls() {
+    let edit = (ACCEPTOR, "self.from = self.from.max(slot);", "self.from = slot; self.promised = None;");
+    let text = fails_at("roles", "MemoryIsOnDisk", &[edit]);
+    assert!(text.contains(" calls `Acceptor::forget_below` with s") && !text.contains("starts"), "{text}");
+}
+
+/// The node may send what `Learner::chosen` returns for a slot, but only as the value of that slot.
+#[needs("z3")]
+#[test]
+fn the_proof_checks_a_learn_that_the_node_sends_itself() {
+    let edit = (LEARNER_NODE, "self.learner.chosen(slot)", "self.learner.chosen(slot.next())");
+    let text = fails_at("learner", "OnlyConfirmedIsLearned", &[edit]);
+    assert!(text.contains(" acts on its own:") && text.contains(" sends Learn "), "{text}");
+}
+
+/// Returns the counterexample.
+fn fails_at(protocol: &str, invariant: &'static str, edits: &[(&'static str, &'static str, &'static str)]) -> String {
     let edits = edits.iter().map(|&(file, old, new)| Edit { file, old, new }).collect();
     let report = prove(&Task { protocol: protocol.into(), edits, first: Some(invariant), ..Task::default() });
     let is_refuted =
         matches!(&report, Report::NotProved { name, text } if name == invariant && !text.contains("no counterexample"));
     assert!(is_refuted, "{}", report.text());
+    report.text().to_owned()
 }
 
 const ACCEPTOR: &str = "crates/paxos-acceptor/src/multi.rs";
 const JOINED: &str = "crates/paxos-acceptor/src/multi/joined.rs";
 const VOTERS: &str = "crates/paxos-proposer/src/multi/voters.rs";
 const LOG: &str = "crates/paxos-learner/src/multi/log.rs";
+const LEARNER_NODE: &str = "laboratory/paxos-proof/claims/learner_node.rs";
 const PEERS: &str = "crates/paxos-learner/src/multi/peers.rs";

@@ -28,7 +28,7 @@ impl Cluster<'_> {
         }
         self.check(machine, Some(&line.function))?;
         if !machine.cells[1..].starts_with(&variables) {
-            return unknown("a loop that changes a local variable");
+            return Err(Stop::LoopWithoutInvariant(line.clone()));
         }
         self.note_changes(machine, line, &world)?;
         Err(Stop::End)

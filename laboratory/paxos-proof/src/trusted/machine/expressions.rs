@@ -2,10 +2,11 @@
 
 use std::rc::Rc;
 
-use super::Machine;
 use super::library::{self, Call};
 use super::variables::variable;
+use super::{Machine, RoleCall};
 use crate::trusted::program::Form;
+use crate::trusted::protocol::is_of_proof;
 use crate::trusted::stop::{Line, Outcome, Stop, missing, unknown};
 use crate::trusted::syntax::{Comparison, Expr, Item, Kind, Name, Statement};
 use crate::trusted::term::{Sort, Term};
@@ -223,8 +224,14 @@ impl Machine<'_> {
             return unknown("an argument that changes the receiver");
         }
         let type_name = value.type_name();
-        if let Some(function) = self.program.function(&format!("{type_name}::{name}")) {
+        let method = format!("{type_name}::{name}");
+        if let Some(function) = self.program.function(&method) {
             self.program.note_call(function, &receiver.line);
+            // The model of the disk calls `replay` during the step that writes a record, but the node does not.
+            if function.is_entrance && is_of_proof(receiver.line.file) && &*receiver.line.function != "replay" {
+                let arguments = arguments.iter().filter_map(|argument| self.copy(argument).ok()).collect();
+                self.role_call = Some(RoleCall { method, arguments });
+            }
             return self.call_method(&place, name, arguments);
         }
         if &**name == "clone" && arguments.is_empty() {

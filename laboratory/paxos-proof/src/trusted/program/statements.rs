@@ -66,6 +66,10 @@ impl Program {
         if functions.is_empty() {
             return missing(format!("the function `{name}`"));
         }
+        let is_loop = |word: &String| ["for", "for_each", "loop", "while"].contains(&word.as_str());
+        if statement.role != Role::Contract && !functions.iter().any(|(_, it)| it.words.iter().any(is_loop)) {
+            return missing(format!("a loop in `{name}`"));
+        }
         for parameter in statement.code.parameters.iter().filter(|_| statement.is_of_loop()) {
             let variable = parameter.name().trim_start_matches("old__").split("__").next().unwrap_or_default();
             if variable != "done" && !functions.iter().any(|(_, it)| it.words.iter().any(|word| word == variable)) {
