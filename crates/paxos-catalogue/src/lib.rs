@@ -375,11 +375,12 @@ mod tests {
 
     #[test]
     fn a_header_records_each_switch_of_a_real_node() {
-        let protocol = Protocol::Raft.world();
-        let mut header = paxos_run::Header::<()>::new(protocol, 3).unwrap();
-        header.options.extend(options_for(protocol, Tuning::SHIPPED));
-        assert_eq!(tuning(&header), Tuning::SHIPPED);
-        assert_eq!(Options::of(&header), Ok(Options::default()));
+        for (protocol, unused) in [(Protocol::Raft.world(), "asks_again"), ("kv", "early_answers")] {
+            let mut header = paxos_run::Header::<()>::new(protocol, 3).unwrap();
+            header.options.extend(options_for(protocol, Tuning::SHIPPED));
+            assert!(tuning(&header).names().eq(Tuning::SHIPPED.names().filter(|name| *name != unused)), "{protocol}");
+            assert_eq!(Options::of(&header), Ok(Options::default()));
+        }
     }
 
     /// Returns the kind of a protocol without a store.

@@ -16,6 +16,7 @@ use paxos_process::NodeId;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Handover {
     is_on: bool,
+    backs_off: bool,
     rounds: BTreeMap<NodeId, Round>,
     /// For each node that has failed to take over, the number of election timeouts in which it is not asked again.
     rests: BTreeMap<NodeId, u8>,
@@ -43,7 +44,21 @@ impl Handover {
     /// Creates a handover without a request. If `is_on` is false, the leader does not wait for its successor.
     #[must_use]
     pub const fn new(is_on: bool) -> Self {
-        Self { is_on, rounds: BTreeMap::new(), rests: BTreeMap::new() }
+        Self { is_on, backs_off: false, rounds: BTreeMap::new(), rests: BTreeMap::new() }
+    }
+
+    /// Sets [`Tuning::backs_off`](paxos_messages::Tuning::backs_off). Without it,
+    /// [`on_step_down_for`](Self::on_step_down_for) and [`on_new_leader`](Self::on_new_leader) do nothing.
+    #[must_use]
+    pub const fn backing_off(mut self, backs_off: bool) -> Self {
+        self.backs_off = backs_off;
+        self
+    }
+
+    /// The value given to [`backing_off`](Self::backing_off).
+    #[must_use]
+    pub const fn backs_off(&self) -> bool {
+        self.backs_off
     }
 
     /// Whether the leader waits for its successor.
@@ -95,7 +110,23 @@ impl Handover {
         }
     }
 
-    /// Drops all requests, for example because the node no longer leads.
+    /// The leader steps down so that `successor` can take over. Nothing will report a failure, so the transfer counts
+    /// as [failed](Self::fail) until this node follows `successor`.
+    pub fn on_step_down_for(&mut self, successor: NodeId) {
+        if self.backs_off {
+            self.fail(successor);
+        }
+    }
+
+    /// This node now follows `leader`, which has thus shown that it can take over.
+    pub fn on_new_leader(&mut self, leader: NodeId) {
+        if self.backs_off {
+            self.rests.remove(&leader);
+        }
+    }
+
+    /// Drops all requests, for example because the node no longer leads. A backoff survives into the node's next term:
+    /// a failed transfer often causes an election, and each winner would otherwise try the same successor at once.
     pub fn cancel(&mut self) {
         self.rounds.clear();
     }

@@ -331,6 +331,9 @@ pub enum Request<V> {
     /// A `shipped` replica goes on serving until the other node has caught up, and drops the request within two election timeouts. So
     /// repeat it until [`Output::Follows`]. Without [`catch_up_first`](crate::Tuning::catch_up_first), clients wait while the other
     /// node catches up: name a node that is not far behind, and do not repeat the request.
+    ///
+    /// After a failed transfer, a `shipped` replica ignores requests for the same node until it has led for 16 more
+    /// election timeouts, or has followed that node: see [`backs_off`](crate::Tuning::backs_off).
     Transfer(NodeId),
 }
 // ANCHOR_END: request

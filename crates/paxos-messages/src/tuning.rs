@@ -20,6 +20,11 @@ pub struct Tuning {
     pub shrinking: bool,
     /// After a request for a transfer, a leader goes on serving until its successor has caught up.
     pub catch_up_first: bool,
+    /// A leader that stepped down for a successor that never took over ignores transfers to that node for a while
+    /// when it leads again. This needs `catch_up_first`.
+    pub backs_off: bool,
+    /// A Multi-Paxos candidate asks again for the lost pages of a long promise, instead of starting a new election.
+    pub asks_again: bool,
 }
 
 impl Tuning {
@@ -31,6 +36,8 @@ impl Tuning {
         measured: false,
         shrinking: false,
         catch_up_first: false,
+        backs_off: false,
+        asks_again: false,
     };
 
     /// What a real node turns on. A later version can add to it.
@@ -41,6 +48,8 @@ impl Tuning {
         measured: true,
         shrinking: true,
         catch_up_first: true,
+        backs_off: true,
+        asks_again: true,
     };
 
     /// Turns on the switches with these [names](Self::names). Ignores other names.
@@ -58,8 +67,9 @@ impl Tuning {
         self.switches().map(|(name, is_on)| is_on.then_some(name)).into_iter().flatten()
     }
 
-    const fn switches(&mut self) -> [(&'static str, &mut bool); 6] {
-        let Self { receipts, early_answers, short_waits, measured, shrinking, catch_up_first } = self;
+    const fn switches(&mut self) -> [(&'static str, &mut bool); 8] {
+        let Self { receipts, early_answers, short_waits, measured, shrinking, catch_up_first, backs_off, asks_again } =
+            self;
         [
             ("receipts", receipts),
             ("early_answers", early_answers),
@@ -67,6 +77,8 @@ impl Tuning {
             ("measured", measured),
             ("shrinking", shrinking),
             ("catch_up_first", catch_up_first),
+            ("backs_off", backs_off),
+            ("asks_again", asks_again),
         ]
     }
 }

@@ -67,6 +67,9 @@ impl<V: Value> Replica<V> {
 
     /// The leader sends a heartbeat, and repeats the proposals and requests that may have been lost.
     pub(crate) fn on_heartbeat_timeout(&mut self, out: &mut Effects<V>) {
+        if self.asks_again() && self.proposer.leads().is_none() {
+            return self.keep_long_election_alive(out);
+        }
         if self.abstains() && self.proposer.leads().is_none() {
             return self.keep_election_open(out);
         }
@@ -123,6 +126,7 @@ impl<V: Value> Replica<V> {
         }
         let is_new = self.detector.heard(from, out);
         if is_new {
+            self.handover.on_new_leader(from);
             out.emit(Output::Follows { leader: Some(from) });
         }
         self.learn(out, |learner, out| learner.receive(from, message, out));
@@ -219,6 +223,7 @@ impl<V: Value> Replica<V> {
     fn hand_over(&mut self, node: NodeId, out: &mut Effects<V>) {
         if self.may_hand_over(node) {
             out.send(NodeSet::only(node), Message::Campaign);
+            self.handover.on_step_down_for(node);
             self.step_down(out);
         }
     }

@@ -38,6 +38,7 @@
 //! | `tuning.rs` | which of them a real node turns on: [`Tuning`] |
 //! | `reads.rs`, `replica/leases.rs` | reads that take no slot, [`Replica::with_overlapping_reads`], and reads without messages: [`Replica::leased`] |
 //! | `joined.rs` | one message and one record for commands that arrive together |
+//! | `replica/long_election.rs` | an election survives lost pages of a long promise: [`Tuning::asks_again`] |
 //! | `replica/near.rs` | which nodes can become the leader at request: [`Replica::measured`] |
 //! | `replica/repeats.rs` | no copies of values that still wait for a full link: [`Replica::with_receipts`] |
 //! | `replica/thrifty.rs` | proposals to a quorum instead of all nodes: [`Replica::thrifty`] |

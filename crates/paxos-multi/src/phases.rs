@@ -18,7 +18,7 @@
 use paxos_learner::multi::Learner;
 use paxos_messages::{
     Ballot, Slot,
-    multi::{Effects, Entry, Event, Message, Output, Refusal, Request, Timer, Until},
+    multi::{Effects, Entry, Event, Message, Output, Refusal, Request},
 };
 use paxos_process::{NodeId, NodeSet, Process, Value};
 
@@ -50,6 +50,7 @@ impl<V: Value> Replica<V> {
     /// no particular node is needed.
     pub(crate) fn open_ballot(&mut self, above: Option<Ballot>, needed: NodeSet, out: &mut Effects<V>) {
         self.progress = ProgressTracker::new();
+        self.long_election.reset();
         self.proposer.heard_of(above);
         self.proposer.open(needed, out);
     }
@@ -73,7 +74,7 @@ impl<V: Value> Replica<V> {
     /// slot, it sends `Accept` with the reported value of the highest ballot, because this value may be chosen. It fills
     /// the gaps between these slots with no-ops.
     pub(crate) fn on_promise(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
-        let Message::Promise { ballot, until, chosen, .. } = message else { return };
+        let Message::Promise { ballot, from: slot, until, chosen, .. } = message else { return };
         if self.proposer.opened() == Some(ballot) {
             self.progress.learned(from, chosen);
         }
@@ -83,14 +84,15 @@ impl<V: Value> Replica<V> {
             self.begin_to_lead(ballot, out);
         }
         // A long promise has several pages. A new election would request all of them again, so this one gets more time.
-        if matches!(until, Until::Ask(_)) && self.proposer.is_electing() {
-            out.set_timer(Timer::Election);
+        if self.proposer.is_electing() {
+            self.extend_election(from, ballot, slot, until, out);
         }
     }
 
     /// This node has just been elected. Its first heartbeat makes the other nodes follow it.
     fn begin_to_lead(&mut self, ballot: Ballot, out: &mut Effects<V>) {
         self.notify_elected(ballot);
+        self.long_election.reset();
         self.detector.elected(out);
         // A promise reports no votes for the slots that its sender has learned, so the leader fetches these values.
         self.learner.note_chosen_below(self.proposer.known_chosen());

@@ -3,6 +3,7 @@
 // The extensions that have fields in a node.
 pub(crate) mod change;
 pub(crate) mod leases;
+pub(crate) mod long_election;
 pub(crate) mod near;
 pub(crate) mod recovery;
 pub(crate) mod repeats;
@@ -58,6 +59,8 @@ pub struct Replica<V> {
     pub(crate) near: near::Near,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) handover: Handover,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) long_election: long_election::LongElection,
 }
 
 impl<V: Value> Replica<V> {
@@ -88,6 +91,7 @@ impl<V: Value> Replica<V> {
             unanswered: leases::Unanswered::NONE,
             in_flight: repeats::InFlight::NONE,
             handover: Handover::new(false),
+            long_election: long_election::LongElection::new(false),
         }
     }
 

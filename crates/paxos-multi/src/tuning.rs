@@ -5,12 +5,16 @@ use paxos_messages::{Tunable, Tuning};
 use paxos_process::{NodeId, Value};
 use paxos_quorums::Quorums;
 
-use crate::{Options, Replica, replica::near::Near};
+use crate::{
+    Options, Replica,
+    replica::{long_election::LongElection, near::Near},
+};
 
 impl<V: Value> Tunable for Replica<V> {
     fn tuned(mut self, tuning: Tuning) -> Self {
         self.near = if tuning.measured { Near::Measured } else { Near::Guessed };
-        self.handover = Handover::new(tuning.catch_up_first);
+        self.handover = Handover::new(tuning.catch_up_first).backing_off(tuning.backs_off);
+        self.long_election = LongElection::new(tuning.asks_again);
         self.with_receipts(tuning.receipts).with_overlapping_reads(tuning.short_waits)
     }
 }
@@ -31,6 +35,8 @@ impl<V: Value> Replica<V> {
         tuning.short_waits = self.has_overlapping_reads();
         tuning.measured = self.near == Near::Measured;
         tuning.catch_up_first = self.handover.is_on();
+        tuning.backs_off = self.handover.backs_off();
+        tuning.asks_again = self.long_election.is_on();
         tuning
     }
 }

@@ -72,6 +72,7 @@ macro_rules! test_log {
             a_successor_that_fails_costs_at_most_one_election
             a_request_to_hand_over_ends_after_two_timeouts_or_with_the_lead
             repeated_requests_cause_no_series_of_pauses
+            a_backoff_ends_when_the_successor_has_led
             a_successor_that_falls_behind_costs_at_most_one_election
             the_replay_of_a_checkpoint_before_the_append_names_its_cause
         );
@@ -401,18 +402,53 @@ fn a_request_to_hand_over_ends_after_two_timeouts_or_with_the_lead<P: Log>() {
     }
 }
 
-/// n3 answers, but never hears that it should take over. A leader tries again after 16 election timeouts.
+/// n3 answers, but never hears that it should take over. Each leader tries once, which costs one election, and then
+/// backs off for 16 election timeouts. Which node wins these elections depends on the starting time.
 fn repeated_requests_cause_no_series_of_pauses<P: Log>() {
-    let mut cluster = Cluster::<P>::new(With::default());
-    cluster.to_n3.loses = &["Campaign", "TimeoutNow"];
-    let (pause, _) = cluster.load(1, 3_000, |cluster, _| cluster.node(N1).request(Request::Transfer(N3)));
-    assert!(pause <= ELECTION, "{pause} ms");
-    cluster.to_n3.loses = &[];
-    cluster.load(10, 5_000, |cluster, _| {
+    let ask_all = |cluster: &mut Cluster<P>, _| {
         cluster.running.values_mut().for_each(|node| node.request(Request::Transfer(N3)));
-    });
-    cluster.node(N3).request(Request::Read(7));
-    assert!(cluster.run(10).contains(&(N3, Output::Readable(7))), "n3 leads");
+    };
+    for leases in [false, true] {
+        for start in (0..12).map(|turn| 137 * turn) {
+            let mut cluster = Cluster::<P>::new(With { leases, ..With::default() });
+            cluster.run(start);
+            cluster.to_n3.loses = &["Campaign", "TimeoutNow"];
+            let (pause, leaders) = cluster.load(5, 3_000, ask_all);
+            let attempts = if leaders.contains(&N2) { 2 } else { 1 };
+            // With leases, a voter may make a candidate wait for the shortest election timeout.
+            let election = if leases { ELECTION + 200 } else { ELECTION };
+            assert!(pause <= attempts * election, "{pause} ms from {start} ms on, leases: {leases}, {leaders:?}");
+            cluster.to_n3.loses = &[];
+            cluster.run(16 * ELECTION);
+            cluster.load(10, 2 * ELECTION, ask_all);
+            cluster.node(N3).request(Request::Read(7));
+            assert!(cluster.run(10).contains(&(N3, Output::Readable(7))), "n3 leads: {start} ms, leases: {leases}");
+        }
+    }
+}
+
+/// A backoff outlasts the term in which the transfer failed, but ends as soon as the successor has led.
+fn a_backoff_ends_when_the_successor_has_led<P: Log>() {
+    let mut cluster = Cluster::<P>::new(With::default());
+    let elect = |cluster: &mut Cluster<P>, id| {
+        cluster.node(id).request(Request::Campaign);
+        assert_eq!(leaders(&cluster.run(20)), [id]);
+    };
+    // n3 can't win an election while it gets no answers.
+    cluster.to_n3.loses = &["Campaign", "TimeoutNow", "Willing"];
+    cluster.node(N1).request(Request::Transfer(N3));
+    cluster.run(2 * ELECTION);
+    cluster.to_n3.loses = &[];
+    cluster.node(N2).request(Request::Campaign);
+    cluster.run(20);
+    elect(&mut cluster, N1);
+    cluster.node(N1).request(Request::Transfer(N3));
+    assert_eq!(leaders(&cluster.run(ELECTION)), []);
+
+    elect(&mut cluster, N3);
+    elect(&mut cluster, N1);
+    cluster.node(N1).request(Request::Transfer(N3));
+    assert_eq!(leaders(&cluster.run(20)), [N3]);
 }
 
 /// The link to n3 is slower than the client, so the lag of n3 is short only at first.

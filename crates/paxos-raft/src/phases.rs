@@ -107,6 +107,7 @@ impl<V: Value> Replica<V> {
         self.role = Role::Follower;
         self.notify_heartbeat();
         if self.detector.heard(leader, out) {
+            self.handover.on_new_leader(leader);
             out.emit(Output::Follows { leader: Some(leader) });
         }
     }

@@ -83,6 +83,7 @@ impl<V: Value> Replica<V> {
             leading.transferee.0 = Some(Transferee { asked: true, ..transferee });
             out.send(NodeSet::only(transferee.node), Message::TimeoutNow { term });
             if self.detector.is_leased() {
+                self.handover.on_step_down_for(transferee.node);
                 self.step_down(out); // a follower that still receives heartbeats does not vote for the target
             } else if self.handover.is_on() {
                 out.set_timer(Timer::Election); // a new command would make the log of the candidate too short

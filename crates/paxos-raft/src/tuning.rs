@@ -9,7 +9,7 @@ use crate::{Options, Replica};
 
 impl<V: Value> Tunable for Replica<V> {
     fn tuned(mut self, tuning: Tuning) -> Self {
-        self.handover = Handover::new(tuning.catch_up_first);
+        self.handover = Handover::new(tuning.catch_up_first).backing_off(tuning.backs_off);
         self.with_receipts(tuning.receipts)
             .with_early_answers(tuning.early_answers)
             .with_overlapping_reads(tuning.short_waits)

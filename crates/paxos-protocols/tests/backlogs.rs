@@ -1,0 +1,320 @@
+//! Work that takes many round trips must survive the timers that fire meanwhile: an election with many open slots,
+//! catching up, a snapshot transfer and the recovery of a lost disk. The round trip is 40 ms and a fifth of the
+//! messages are lost, unless a test says otherwise.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    convert::Infallible,
+    time::Duration,
+};
+
+use paxos_protocols::{
+    leader::{Driver, Io},
+    messages::{
+        Slot, Tunable, Tuning,
+        multi::{Entry, Output, PART, Request, Timer},
+    },
+    multi::{self, Options},
+    process::{NodeId, NodeSet, Process},
+    quorums::Quorums,
+    raft,
+};
+
+const N1: NodeId = NodeId(1);
+const N2: NodeId = NodeId(2);
+const N3: NodeId = NodeId(3);
+/// The time that a message takes, in milliseconds like all times here.
+const DELAY: u64 = 20;
+const SEEDS: u64 = 5;
+
+trait Log: Process<Timer = Timer, Request = Request<u64>, Output = Output<u64>> + Sized {
+    fn create(id: NodeId, window: u64) -> Self;
+}
+
+fn quorums() -> Quorums {
+    Quorums::majority(NodeSet::first(3)).unwrap()
+}
+
+impl Log for multi::Replica<u64> {
+    fn create(id: NodeId, window: u64) -> Self {
+        Self::new(id, quorums(), Options { window, ..Options::default() }).tuned(Tuning::SHIPPED)
+    }
+}
+
+impl Log for raft::Replica<u64> {
+    fn create(id: NodeId, window: u64) -> Self {
+        Self::new(id, quorums(), Options { window, ..Options::default() }).tuned(Tuning::SHIPPED)
+    }
+}
+
+impl Log for paxos_small::Replica<u64> {
+    fn create(id: NodeId, _: u64) -> Self {
+        Self::new(id, quorums())
+    }
+}
+
+struct Machine<P: Log> {
+    records: Vec<P::Record>,
+    outbox: Vec<(NodeId, P::Message)>,
+    /// The command that the node has delivered most recently, or `u64::MAX` after a snapshot.
+    delivered: u64,
+}
+
+impl<P: Log> Io<P> for Machine<P> {
+    type Error = Infallible;
+
+    fn send(&mut self, to: NodeId, message: &P::Message) {
+        self.outbox.push((to, message.clone()));
+    }
+
+    fn append(&mut self, record: &P::Record) -> Result<(), Infallible> {
+        self.records.push(record.clone());
+        Ok(())
+    }
+
+    fn sync(&mut self) -> Result<(), Infallible> {
+        Ok(())
+    }
+}
+
+/// The messages from one node to another, each with the time of its arrival.
+type Link<M> = VecDeque<(u64, M)>;
+
+struct Cluster<P: Log> {
+    now: u64,
+    window: u64,
+    running: BTreeMap<NodeId, Driver<P>>,
+    machines: BTreeMap<NodeId, Machine<P>>,
+    links: BTreeMap<(NodeId, NodeId), Link<P::Message>>,
+    loss_percent: u64,
+    random: u64,
+    /// The messages of n3 that contain this text never arrive.
+    loses: Option<&'static str>,
+    /// How long a message with a command occupies its link.
+    per_command: u64,
+}
+
+impl<P: Log> Cluster<P> {
+    /// n1 leads, and no message is lost yet.
+    fn new(window: u64, seed: u64) -> Self {
+        let machine = |id| (id, Machine { records: Vec::new(), outbox: Vec::new(), delivered: 0 });
+        let mut cluster = Self {
+            now: 0,
+            window,
+            running: BTreeMap::new(),
+            machines: [N1, N2, N3].map(machine).into(),
+            links: BTreeMap::new(),
+            loss_percent: 0,
+            random: seed,
+            loses: None,
+            per_command: 0,
+        };
+        [N1, N2, N3].into_iter().for_each(|id| cluster.start(id));
+        cluster.request(N1, Request::Campaign);
+        cluster.run(500 + 37 * seed);
+        cluster
+    }
+
+    fn start(&mut self, id: NodeId) {
+        let machine = self.machines.get_mut(&id).unwrap();
+        machine.delivered = 0;
+        self.running.insert(id, Driver::new(id, P::create(id, self.window), machine.records.clone()));
+    }
+
+    fn request(&mut self, id: NodeId, request: Request<u64>) {
+        self.running.get_mut(&id).expect("the node runs").request(request);
+    }
+
+    /// n1 proposes the commands from 1 to `count`.
+    fn propose(&mut self, count: u64) {
+        (1..=count).for_each(|command| self.request(N1, Request::Propose(command)));
+    }
+
+    /// n1 fails after n2 and n3 have voted for `count` commands, and before anyone knows that they are chosen.
+    fn leave_open(&mut self, count: u64) {
+        self.propose(count);
+        self.run(1);
+        self.running.remove(&N1);
+        self.run(DELAY);
+    }
+
+    fn run(&mut self, time: u64) {
+        for _ in 0..time {
+            self.now += 1;
+            for ((from, to), link) in &mut self.links {
+                while link.front().is_some_and(|(arrival, _)| *arrival <= self.now) {
+                    let (_, message) = link.pop_front().unwrap();
+                    self.running.entry(*to).and_modify(|node| node.receive(*from, message));
+                }
+            }
+            [N1, N2, N3].into_iter().for_each(|id| self.tick(id));
+        }
+    }
+
+    fn tick(&mut self, id: NodeId) {
+        let Some(node) = self.running.get_mut(&id) else { return };
+        let machine = self.machines.get_mut(&id).unwrap();
+        let Ok(outputs) = node.tick(Duration::from_millis(self.now), machine);
+        for output in outputs {
+            match output {
+                Output::Chosen { value: Entry::Command(command), .. } => machine.delivered = command,
+                Output::Installed { .. } => machine.delivered = u64::MAX,
+                _ => {}
+            }
+        }
+        for (to, message) in machine.outbox.drain(..) {
+            self.random = self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            if (self.random >> 33) % 100 < self.loss_percent {
+                continue;
+            }
+            if self.loses.is_some_and(|text| id == N3 && format!("{message:?}").contains(text)) {
+                continue;
+            }
+            let link = self.links.entry((id, to)).or_default();
+            let mut arrival = link.back().map_or(0, |(last, _)| *last).max(self.now + DELAY);
+            if 0 < self.per_command && format!("{message:?}").contains("Command") {
+                arrival += self.per_command;
+            }
+            link.push_back((arrival, message));
+        }
+    }
+
+    /// Panics unless `is_done` holds within `limit`.
+    fn await_within(&mut self, limit: u64, what: &str, is_done: impl Fn(&Self) -> bool) {
+        let start = self.now;
+        while !is_done(self) {
+            assert!(self.now - start < limit, "{what}: not done after {limit} ms");
+            self.run(1);
+        }
+        println!("{what}: {} ms", self.now - start);
+    }
+}
+
+/// Time for a few failed elections, and one round trip for each slot or snapshot part.
+const fn limit(items: u64) -> u64 {
+    10_000 + 2 * DELAY * items
+}
+
+fn has_leader(cluster: &Cluster<multi::Replica<u64>>) -> bool {
+    cluster.running.values().any(|node| node.process().leads().is_some())
+}
+
+/// With every other seed, the two remaining nodes restart too.
+fn completes_open_slots<P: Log>(count: u64) {
+    for seed in 0..SEEDS {
+        let mut cluster = Cluster::<P>::new(count, seed);
+        cluster.leave_open(count);
+        if seed % 2 == 1 {
+            [N2, N3].into_iter().for_each(|id| cluster.start(id));
+        }
+        cluster.loss_percent = 20;
+        let what = format!("{count} open slots, seed {seed}");
+        cluster.await_within(limit(count), &what, |cluster| cluster.machines[&N2].delivered == count);
+    }
+}
+
+/// n3 has missed everything, and runs for leader as soon as it is back. n1 has failed, so n3 is part of each quorum.
+/// Nothing is lost, but the transfer outlasts several election timeouts.
+fn catches_up<P: Log>(has_snapshot: bool) {
+    let (count, parts) = (5_000, 500);
+    for seed in 0..SEEDS {
+        let mut cluster = Cluster::<P>::new(count, seed);
+        cluster.running.remove(&N3);
+        cluster.propose(count);
+        cluster.run(500);
+        if has_snapshot {
+            // The log keeps the slots of the last two snapshots.
+            for upto in [count - 2, count - 1, count].map(Slot) {
+                cluster.request(N2, Request::Compact { upto, state: vec![0; parts * PART].into() });
+            }
+        }
+        cluster.running.remove(&N1);
+        cluster.start(N3);
+        cluster.request(N3, Request::Campaign);
+        let (items, what) = if has_snapshot { (parts as u64, "snapshot") } else { (count, "log") };
+        let what = format!("{what}, seed {seed}");
+        cluster.await_within(limit(items), &what, |cluster| count <= cluster.machines[&N3].delivered);
+    }
+}
+
+#[test]
+fn multi_paxos_completes_a_full_default_window() {
+    completes_open_slots::<multi::Replica<u64>>(Options::default().window);
+}
+
+#[test]
+fn multi_paxos_elects_a_leader_with_many_open_slots() {
+    let count = 1_000;
+    for seed in 0..SEEDS {
+        let mut cluster = Cluster::new(count, seed);
+        cluster.leave_open(count);
+        cluster.loss_percent = 20;
+        cluster.await_within(limit(count), &format!("election, seed {seed}"), has_leader);
+    }
+}
+
+#[test]
+fn raft_completes_many_open_slots() {
+    completes_open_slots::<raft::Replica<u64>>(5_000);
+}
+
+#[test]
+fn paxos_small_completes_many_open_slots() {
+    completes_open_slots::<paxos_small::Replica<u64>>(5_000);
+}
+
+#[test]
+fn multi_paxos_catches_up() {
+    catches_up::<multi::Replica<u64>>(false);
+    catches_up::<multi::Replica<u64>>(true);
+}
+
+#[test]
+fn raft_catches_up() {
+    catches_up::<raft::Replica<u64>>(false);
+    catches_up::<raft::Replica<u64>>(true);
+}
+
+#[test]
+fn paxos_small_catches_up() {
+    catches_up::<paxos_small::Replica<u64>>(false);
+}
+
+/// Nothing is lost here, but each vote takes longer than a heartbeat interval to cross its link.
+#[test]
+fn a_candidate_does_not_flood_a_slow_link() {
+    let (count, per_command) = (64, 100);
+    for seed in 0..SEEDS {
+        let mut cluster = Cluster::<multi::Replica<u64>>::new(count, seed);
+        cluster.leave_open(count);
+        cluster.per_command = per_command;
+        cluster.await_within(10_000 + 2 * count * per_command, &format!("slow link, seed {seed}"), has_leader);
+    }
+}
+
+/// One of n3's votes never reaches n2, so only n3 can be elected.
+#[test]
+fn an_election_that_cannot_finish_makes_way_for_another() {
+    let mut cluster = Cluster::<multi::Replica<u64>>::new(64, 0);
+    cluster.leave_open(64);
+    cluster.loses = Some("from: Slot(20), until");
+    cluster.request(N2, Request::Campaign);
+    cluster.await_within(60_000, "stalled election", |cluster| cluster.machines[&N3].delivered == 64);
+}
+
+/// n1 loses its disk while its commands are open.
+#[test]
+fn multi_paxos_recovers_a_lost_disk_with_many_open_slots() {
+    let count = 64;
+    for seed in 0..SEEDS {
+        let mut cluster = Cluster::<multi::Replica<u64>>::new(count, seed);
+        cluster.leave_open(count);
+        let options = Options { window: count, ..Options::default() };
+        let empty = multi::Replica::without_memory(N1, quorums(), options, 7).tuned(Tuning::SHIPPED);
+        cluster.running.insert(N1, Driver::new(N1, empty, []));
+        cluster.loss_percent = 20;
+        let votes_again =
+            |cluster: &Cluster<multi::Replica<u64>>| !cluster.running[&N1].process().acceptor().is_recovering();
+        cluster.await_within(limit(count), &format!("lost disk, seed {seed}"), votes_again);
+    }
+}
