@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use paxos_multi::{Options, Replica, members::Commands, process::NodeSet, quorums::Quorums};
+use paxos_multi::{Options, Replica, Tunable, Tuning, members::Commands, process::NodeSet, quorums::Quorums};
 use paxos_sim::{Header, World, golden};
 
 #[test]
@@ -18,7 +18,8 @@ fn scripts_give_their_stored_results() {
         let first = option("members").and_then(|count| Quorums::majority(NodeSet::first(count as u8)).ok());
         let replica = |id| Replica::<String>::new(id, first.unwrap_or(header.quorums), options);
         let replica = |id| replica(id).thrifty(thrifty).leased(leases).changeable(Commands::text());
-        World::new(header.setting(), replica)
+        let tuning = Tuning::named(&header.options.keys().map(String::as_str).collect::<Vec<_>>());
+        World::new(header.setting(), |id| replica(id).tuned(tuning))
     };
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
     let count = ["scripts", "rare"].map(|folder| golden(tests.join(folder), fresh));
