@@ -44,8 +44,8 @@
 //! | `Accept b v` | b ≥ promised | `Accepted`, after the sync |
 //! | | b < promised | `Refused`, at once |
 //!
-//! In one ballot, an acceptor votes only for the first value that it receives. It does not answer an `Accept` with
-//! another value in the same ballot.
+//! Both a promise and a vote raise `promised` to b. In one ballot, an acceptor votes only for the first value that it
+//! receives. It does not answer an `Accept` with another value in the same ballot.
 //!
 //! # Messages for a log
 //!

@@ -11,6 +11,10 @@
 //! | decide | Each acceptor votes and answers `Accepted`, or it answers `Refused`. | acceptors |
 //! | learn | After a quorum of votes in one ballot, the learner sends `Learn` to the other learners. | learners |
 //!
+//! No ballot is used twice, and only promises for the current ballot count. An acceptor refuses ballots below its
+//! promise, and a vote is also a promise. The safe value is that of the reported vote with the highest ballot, or the
+//! proposer's own if no vote is reported.
+//!
 //! # How to use it
 //!
 //! [`Replica`] is one node: a proposer, an acceptor and a learner. It is a [`Process`](paxos_process::Process), so

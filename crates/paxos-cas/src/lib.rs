@@ -7,7 +7,7 @@
 //!
 //! | phase | what happens | role |
 //! |---|---|---|
-//! | elect | `Prepare` to all; each answers `Promise` with its last vote, or `Refused` | proposer, acceptors |
+//! | elect | `Prepare` to all; each answers `Promise` with its highest vote, or `Refused` | proposer, acceptors |
 //! | propose | with a quorum of promises: `Accept` with the *changed* value of the highest vote | proposer |
 //! | decide | each votes and answers `Accepted`, or `Refused` | acceptors |
 //! | learn | with a quorum of votes, the change is made | proposer |

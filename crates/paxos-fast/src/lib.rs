@@ -14,8 +14,8 @@
 //! | decide | acceptors vote for the first value; proposer and coordinator get the votes | the proposer gets them |
 //! | learn | proposer and coordinator each need a *fast* quorum: 3 of 3, 4 of 5, 6 of 7 | a majority is enough |
 //!
-//! The safe value is selected from *all* reported votes in the highest ballot. In Basic Paxos, one of these votes is
-//! enough.
+//! The safe value is selected from *all* reported votes in the highest ballot: a value must be kept if its voters and
+//! the acceptors that have not answered form a fast quorum. In Basic Paxos, one of these votes is enough.
 //!
 //! If two nodes propose different values at the same time, it is possible that neither gets a fast quorum. This is a
 //! *collision*. The coordinator, by default the member with the lowest number, sees it in the votes. It uses the next

@@ -84,8 +84,9 @@
 //!
 //! # Heartbeats
 //!
-//! A follower receives no votes, so it learns that a value is chosen only from the next `Accept` or `Heartbeat`. No role
-//! sends `Heartbeat`: **the leader's node must send it** at regular intervals. Its field `chosen` is
+//! A follower receives no votes, so it learns that a value is chosen only from the next `Accept` or `Heartbeat`. That
+//! message confirms only proposals of its own ballot; other values must be fetched. No role sends `Heartbeat`: **the
+//! leader's node must send it** at regular intervals. Its field `chosen` is
 //! [`learned`](multi::Learner::learned) of the leader's learner. `examples/multi_from_roles.rs` shows a whole node.
 //!
 //! ```

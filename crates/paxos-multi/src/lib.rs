@@ -12,7 +12,11 @@
 //! | decide | for each slot | The acceptors vote, and answer `Accepted`. |
 //! | learn | no extra message | The next `Accept` or `Heartbeat` reports up to which slot the log is chosen. |
 //!
-//! So with a stable leader, each slot costs 2(N-1) messages and one disk sync on each node. The nodes sync at the same
+//! The rules of Basic Paxos hold in each slot, so a new leader first proposes the reported value with the highest ballot
+//! there. A follower learns from its own vote only if that vote is in the ballot of the leader that reports the slot as
+//! chosen.
+//!
+//! With a stable leader, each slot costs 2(N-1) messages and one disk sync on each node. The nodes sync at the same
 //! time. Commands that arrive together share these messages and this sync, if the driver calls `step_all`.
 //!
 //! # How to use it

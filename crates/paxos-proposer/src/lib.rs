@@ -116,8 +116,8 @@
 //! The proposer implements these rules of Lamport's *Paxos Made Simple* (2001), in our words:
 //!
 //! - §2.2, phase 1a: select a number, and send a prepare request with it to at least a quorum of acceptors.
-//! - §2.2, phase 2a: when a quorum has promised, send an accept request. Its value is the value of the proposal with
-//!   the highest number among the answers. If the answers report no proposal, any value may be used.
+//! - §2.2, phase 2a: when a quorum has promised this number, send an accept request. Its value is that of the reported
+//!   proposal with the highest number. If the answers report no proposal, any value may be used.
 //! - §2.3: to find out whether a value has been chosen, issue a proposal. Here this is
 //!   [`Request::Learn`](paxos_messages::single::Request::Learn), which only proposes a value that it finds.
 //! - §2.4: two proposers can interrupt each other again and again, each with a higher ballot. This only delays the

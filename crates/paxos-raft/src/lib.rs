@@ -28,7 +28,7 @@
 //! - **Vote** (`on_request_vote`): vote for only one candidate in a term, and only if its log is at least as up-to-date as
 //!   the log of this node. Write the vote to disk before sending it.
 //! - **Commit** (`count`): commit entries when a quorum has stored them and the last of them is from the current
-//!   term.
+//!   term. A follower commits only entries that it knows to match the leader's.
 //! - **Start an election** (`on_election_timeout`): start when no heartbeats arrive. Ask the other nodes first whether they
 //!   receive heartbeats, so that the election does not replace a leader that works.
 //!
