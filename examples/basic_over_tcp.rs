@@ -8,7 +8,6 @@
 //! `Replica` is a proposer, an acceptor and a learner, composed as in `basic_from_roles.rs`. It does no I/O. This file
 //! is its *driver*: it supplies the network, the disk and the timer, following the contract in `paxos-process`. The log
 //! on stderr shows each message with its phase and ballot (`b2.1` is round 2 of node `n1`) and differs from run to run.
-//! Expect warnings after the restart: replies on n2's old connections are lost, and its retry timer makes up for them.
 //!
 //! Never restart a node whose file is lost or is an old copy: it would break its promises, and this driver doesn't
 //! detect that (rule 8 of the contract). The nodes also trust their network, so they don't authenticate peers, limit
@@ -62,6 +61,7 @@ async fn main() -> io::Result<()> {
     println!("All three nodes have learned the same value.");
 
     println!("n2 restarts from its file, which holds its promises and votes but not the result. It proposes C.");
+    println!("Replies on its old connections are lost, so the log may show warnings until its retry timer fires.");
     n2.stop().await?;
     let mut n2 = start(NodeId(2))?;
     assert_eq!(n2.ask(Request::Propose('C')).await?, chosen);
