@@ -21,6 +21,17 @@ impl Store {
         self.page(request, usize::MAX, &mut 0)
     }
 
+    /// Reads a whole range if it is short, which means about 8 MiB, counting 256 bytes more for each key. Otherwise,
+    /// returns `None`. The response shares its keys and values with the store, so a failed attempt costs little.
+    ///
+    /// # Errors
+    ///
+    /// If the store does not have the revision.
+    pub fn short_range(&self, request: &RangeRequest) -> Result<Option<RangeResponse>, Error> {
+        let response = self.page(request, SHORT_RANGE, &mut 0)?;
+        Ok(response.next.is_empty().then_some(response))
+    }
+
     /// The first page of a range, of the usual size.
     pub(crate) fn first_page(&self, request: &RangeRequest) -> Result<RangeResponse, Error> {
         self.page(request, PAGE, &mut 0)
@@ -173,3 +184,5 @@ impl RangeRequest {
 
 /// The size of a page in bytes. Each key that is visited counts, so a page takes a few milliseconds at most.
 pub(crate) const PAGE: usize = 2 << 20;
+/// The size in bytes up to which [`Store::short_range`] reads a range.
+const SHORT_RANGE: usize = 4 * PAGE;

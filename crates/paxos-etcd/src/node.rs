@@ -241,13 +241,16 @@ impl Node {
     }
 
     /// Like [`range`](Self::range), with the message of a client. The process answers with the first page. The further ones come
-    /// from a copy of the store, which no later compaction changes.
+    /// from a copy of the store, which no later compaction changes. Only long ranges queue behind each other.
     pub(crate) async fn pass_range(&self, message: Bytes) -> Result<RangeResponse, Status> {
         let mut response: RangeResponse = self.pass(Kind::Range, &message).await?;
         if response.next.is_empty() {
             return Ok(response);
         }
         let request: RangeRequest = read(message)?;
+        if let Some(whole) = self.short_range(&request).await? {
+            return Ok(whole);
+        }
         let _place = self.shared.long_ranges.acquire().await;
         let store = self.copy_of_store().await?;
         // A compaction can have come between the first page and the copy. Unless the client has named a revision, the newer one
@@ -260,6 +263,13 @@ impl Node {
         }
         request.finish(&mut response);
         Ok(response)
+    }
+
+    /// Reads a range of a few pages in one step, so its copy of the store lives only for a moment. Returns `None` for a
+    /// longer range.
+    async fn short_range(&self, request: &RangeRequest) -> Result<Option<RangeResponse>, Status> {
+        let _place = self.shared.short_ranges.acquire().await;
+        self.copy_of_store().await?.short_range(request).map_err(status)
     }
 
     /// The copy shares its memory with the store.

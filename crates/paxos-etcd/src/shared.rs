@@ -49,6 +49,8 @@ pub(crate) struct Shared {
     pub(crate) paging: Mutex<()>,
     /// A place for each long range that has a copy of the store.
     pub(crate) long_ranges: Semaphore,
+    /// A place for each range that is waiting for a copy of the store to find out whether it is short.
+    pub(crate) short_ranges: Semaphore,
     /// A place for each backup that is being sent.
     pub(crate) backups: Semaphore,
     /// Whether the node stops. A call keeps a receiver while it has something to take back.
@@ -74,6 +76,7 @@ impl Shared {
             unready,
             paging,
             long_ranges: Semaphore::new(LONG_RANGES),
+            short_ranges: Semaphore::new(SHORT_RANGES),
             backups: Semaphore::new(BACKUPS),
             stopping,
             candidates,
@@ -128,3 +131,5 @@ impl Shared {
 const BACKUPS: usize = 4;
 /// The same for long ranges. Further ones wait.
 const LONG_RANGES: usize = 16;
+/// The ranges that try the short path at a time. Further ones wait, but never for a long range to finish.
+const SHORT_RANGES: usize = 4;

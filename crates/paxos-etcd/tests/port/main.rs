@@ -1,9 +1,10 @@
 //! The port for clients, on one real node: bursts, too many connections, probes and TLS. The modules have failed calls,
-//! backups, the size of the store, starts and stops.
+//! backups, long ranges, the size of the store, starts and stops.
 #![cfg(unix)]
 
 mod backups;
 mod failures;
+mod ranges;
 mod space;
 mod stages;
 
