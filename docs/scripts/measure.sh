@@ -5,9 +5,10 @@
 #     docs/scripts/measure.sh store fail-over    only these
 #
 # It needs jq and openssl, etcd for the section of that name, and etcd and strace for slow-disks.
-# PAXOS can name a program `paxos` that is already built.
+# The section memory needs 16 GiB of memory. PAXOS can name a program `paxos` that is already built, and ETCD the
+# server of etcd.
 set -euo pipefail
-sections=(builds store fail-over etcd slow-disks simulator protocols libraries)
+sections=(builds store fail-over etcd memory slow-disks simulator protocols libraries)
 rounds=${ROUNDS:-5}
 # For jq. Runs on a shared machine differ by a tenth or more, so a figure has two digits, and its range.
 statistics='def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;
@@ -52,9 +53,16 @@ measure-fail-over() {
 }
 
 measure-etcd() {
-    etcd --version | sed -n 1p
+    "${ETCD:-etcd}" --version | sed -n 1p
     cargo bench --quiet --profile release -p paxos-etcd --bench beside_etcd -- --rounds "$rounds" "$@" \
-        --program "$(realpath "$(program)")"
+        --etcd "$(realpath "$(command -v "${ETCD:-etcd}")")" --program "$(realpath "$(program)")"
+}
+
+measure-memory() {
+    for row in '--store 16' '--store 16 --lists 16' '--store 480 --lists 16' '--store 480 --value 256 --lists 16'; do
+        echo "$row"
+        cargo bench --quiet --profile release -p paxos-etcd --bench memory -- $row --program "$(realpath "$(program)")"
+    done
 }
 
 measure-slow-disks() {
@@ -159,7 +167,7 @@ echo "$(nproc) cores of$(grep -m1 'model name' /proc/cpuinfo | cut -d: -f2), $(f
     "$(df --output=fstype "$work" | tail -n 1), $(uname -sr), $(rustc --version), commit $(git rev-parse --short HEAD)"
 for section; do
     echo -e "\n## $section (load average $(cut -d' ' -f1 /proc/loadavg))\n"
-    if [[ -z ${PAXOS:-} && $section =~ store|fail-over|etcd|slow-disks|simulator ]]; then cargo build --quiet --release -p paxos-cli; fi
+    if [[ -z ${PAXOS:-} && $section =~ store|fail-over|etcd|memory|slow-disks|simulator ]]; then cargo build --quiet --release -p paxos-cli; fi
     work_before=$(pulse) before=$(head -n 1 /proc/stat)
     "measure-$section"
     # A virtual machine can look idle while its host serves other guests.

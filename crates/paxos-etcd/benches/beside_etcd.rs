@@ -1,21 +1,24 @@
 //! Measures three nodes of this program and three of etcd in turns, with the same client. Each turn has new nodes.
 
+mod nodes;
+
 use std::{
     fs,
     net::SocketAddr,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use clap::Parser;
-use h2::client::SendRequest;
-use paxos_coordination::api::{Done, Empty, PutRequest, RangeRequest, RangeResponse, StatusResponse};
+use paxos_coordination::api::{Done, PutRequest, RangeRequest};
 use paxos_node::free_addresses;
 use paxos_process::NodeSet;
-use prost::{Message, bytes::Bytes};
-use tokio::{net::TcpStream, runtime::Builder, task::JoinSet, time};
+use prost::bytes::Bytes;
+use tokio::{runtime::Builder, task::JoinSet, time};
+
+use crate::nodes::{Client, Node, leader, node_command};
 
 /// Compares the speed of paxos-etcd with that of etcd, on this machine
 #[derive(Parser)]
@@ -92,7 +95,7 @@ fn turn(program: &Path, is_etcd: bool, slow_syncs: Option<u16>) -> Result<Vec<(S
                  http://{client} --listen-peer-urls http://{peer} --initial-advertise-peer-urls http://{peer}"
             )
         } else {
-            let subcommand = if has_other_commands(program) { "etcd node" } else { "node" };
+            let subcommand = node_command(program);
             format!("{subcommand} --new-cluster --id {id} --peers {all} --data n{id} --key key --clients {client}")
         };
         let mut node = command(program.canonicalize().as_deref().unwrap_or(program), slow_syncs);
@@ -105,11 +108,6 @@ fn turn(program: &Path, is_etcd: bool, slow_syncs: Option<u16>) -> Result<Vec<(S
     runtime.block_on(async { time::timeout(Duration::from_secs(600), measure(clients, slow_syncs.is_some())).await })?
 }
 
-/// Whether this is the whole program `paxos`, in which `node` starts the key-value store.
-fn has_other_commands(program: &Path) -> bool {
-    Command::new(program).args(["etcd", "--help"]).output().is_ok_and(|help| help.status.success())
-}
-
 /// With `-D`, strace does not become the parent of the program, so killing the child ends both.
 fn command(program: &Path, slow_syncs: Option<u16>) -> Command {
     let Some(milliseconds) = slow_syncs else { return Command::new(program) };
@@ -119,27 +117,14 @@ fn command(program: &Path, slow_syncs: Option<u16>) -> Command {
     strace
 }
 
-/// A process that is killed when it is dropped.
-struct Node(Child);
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.0.kill().and_then(|()| self.0.wait());
-    }
-}
-
 async fn measure(addresses: &[SocketAddr], has_slow_syncs: bool) -> Result<Vec<(String, f64)>> {
     let (mut all, mut rows) = (Vec::new(), Vec::new());
     for address in addresses.iter().cycle().take(CONNECTIONS) {
         all.push(Client::when_ready(*address).await?);
     }
     work(&all, 500, true, |number, _| number < KEYS).await?;
-    let mut leader = None;
-    for (index, client) in all[..3].iter().enumerate() {
-        let status: StatusResponse = client.call("Maintenance/Status", Empty {}).await?;
-        leader = leader.or(status.header.filter(|header| header.member_id == status.leader).map(|_| index));
-    }
-    all.rotate_left(leader.context("no node leads")?);
+    let leader = leader(&all[..3]).await?;
+    all.rotate_left(leader);
     if has_slow_syncs {
         return latencies(&all).await;
     }
@@ -209,47 +194,6 @@ async fn list(client: &Client) -> Result<f64> {
         request.revision = page.header.context("a page has no header")?.revision;
     }
     Ok(KEYS as f64 / start.elapsed().as_secs_f64())
-}
-
-#[derive(Clone)]
-struct Client(SendRequest<Bytes>);
-
-impl Client {
-    async fn when_ready(address: SocketAddr) -> Result<Self> {
-        for _ in 0..300 {
-            if let Ok(socket) = TcpStream::connect(address).await {
-                socket.set_nodelay(true)?;
-                let mut http = h2::client::Builder::new();
-                http.initial_window_size(1 << 20).initial_connection_window_size(1 << 24);
-                let (client, driver) = http.handshake(socket).await.map(|(sender, driver)| (Self(sender), driver))?;
-                tokio::spawn(driver);
-                if client.range(RangeRequest { key: "key".into(), ..Default::default() }).await.is_ok() {
-                    return Ok(client);
-                }
-            }
-            time::sleep(Duration::from_millis(100)).await;
-        }
-        bail!("the node at {address} does not answer")
-    }
-
-    async fn range(&self, request: RangeRequest) -> Result<RangeResponse> {
-        self.call("KV/Range", request).await
-    }
-
-    async fn call<T: Message + Default>(&self, path: &str, request: impl Message) -> Result<T> {
-        let head = http::Request::post(format!("http://localhost/etcdserverpb.{path}"));
-        let head = head.header("content-type", "application/grpc").header("te", "trailers").body(())?;
-        let (response, mut sender) = self.0.clone().ready().await?.send_request(head, false)?;
-        let request = request.encode_to_vec();
-        sender.send_data([&[0][..], &u32::try_from(request.len())?.to_be_bytes(), &request].concat().into(), true)?;
-        let ((head, mut body), mut bytes) = (response.await?.into_parts(), Vec::new());
-        while let Some(data) = body.data().await.transpose()? {
-            body.flow_control().release_capacity(data.len())?;
-            bytes.extend_from_slice(&data);
-        }
-        ensure!(5 <= bytes.len(), "{path} has failed: {:?}", head.headers);
-        Ok(T::decode(Bytes::from(bytes).slice(5..))?)
-    }
 }
 
 const KEYS: usize = 100_000;
