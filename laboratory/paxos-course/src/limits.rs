@@ -81,21 +81,21 @@ impl End {
     }
 }
 
-/// The command for a program whose processor time is limited, on Unix. Without `unsafe`, only a shell can set this limit for
-/// another process alone.
-pub(super) fn with_little_time(program: &Path) -> Command {
-    with_time(program, PROCESSOR)
-}
-
-fn with_time(program: &Path, time: Duration) -> Command {
+/// A command that runs `program` with at most [`MEMORY`] and, if given, a limit on its CPU time. Only Unix has these
+/// limits.
+///
+/// The limits must apply to the child alone, because this process may already use more address space than `MEMORY`.
+/// Without `unsafe`, that takes a shell. If the machine's hard limit is lower, `ulimit` fails and that limit stays.
+pub(super) fn limited(program: &Path, cpu_time: Option<Duration>) -> Command {
     if !cfg!(unix) {
         return Command::new(program);
     }
+    let mut script = format!("ulimit -c 0; ulimit -S -v {} 2>/dev/null; ", MEMORY / 1024);
+    if let Some(time) = cpu_time {
+        script += &format!("ulimit -S -t {} 2>/dev/null; ", time.as_secs());
+    }
     let mut shell = Command::new("/bin/sh");
-    shell
-        .arg("-c")
-        .arg(format!("ulimit -c 0; ulimit -S -t {} 2>/dev/null; exec \"$0\" \"$@\"", time.as_secs()))
-        .arg(program);
+    shell.arg("-c").arg(script + r#"exec "$0" "$@""#).arg(program);
     shell
 }
 
@@ -156,26 +156,6 @@ pub(super) fn read(output: Option<impl Read + Send + 'static>) -> Reader {
     Reader { kept, thread }
 }
 
-/// Starts a program whose memory is limited. The limit is that of this process for a moment, because a program inherits
-/// it.
-#[cfg(unix)]
-pub(super) fn with_little_memory<T>(start: impl FnOnce() -> T) -> T {
-    use nix::sys::resource::{Resource, getrlimit, setrlimit};
-
-    let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_AS) else { return start() };
-    let limited = setrlimit(Resource::RLIMIT_AS, MEMORY.min(hard), hard);
-    let started = start();
-    if limited.is_ok() {
-        _ = setrlimit(Resource::RLIMIT_AS, soft, hard);
-    }
-    started
-}
-
-#[cfg(not(unix))]
-pub(super) fn with_little_memory<T>(start: impl FnOnce() -> T) -> T {
-    start()
-}
-
 /// The memory of a program that judges an answer, in bytes.
 pub(super) const MEMORY: u64 = 2 << 30;
 /// The processor time of such a program.
@@ -198,7 +178,7 @@ mod tests {
     fn each_end_has_its_cause() {
         let end = |script: &str, limit| {
             let mut child =
-                with_time(Path::new("sh"), Duration::from_secs(1)).args(["-c", script]).spawn().expect("a shell");
+                limited(Path::new("sh"), Some(Duration::from_secs(1))).args(["-c", script]).spawn().expect("a shell");
             End::of(wait(&mut child, limit, &AtomicBool::new(false)).expect("the shell ends"))
         };
         let long = Duration::from_secs(600);
@@ -206,6 +186,18 @@ mod tests {
         assert_eq!(end("while :; do :; done", long), End::OutOfTime);
         assert_eq!(end("kill -KILL $$", long), End::ByMachine);
         assert_eq!(end("exec sleep 600", Duration::ZERO), End::TooLate);
+    }
+
+    #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: a limit on the address space")]
+    fn the_child_always_has_the_memory_limit_and_a_cpu_limit_only_on_request() {
+        let limits = |mut shell: Command| {
+            let output = shell.args(["-c", "ulimit -S -v; ulimit -S -t"]).output().expect("a shell");
+            String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect::<Vec<_>>()
+        };
+        let inherited = limits(Command::new("sh"));
+        assert_eq!(limits(limited(Path::new("sh"), None)), ["2097152", &inherited[1]]);
+        assert_eq!(limits(limited(Path::new("sh"), Some(PROCESSOR))), ["2097152", "120"]);
     }
 
     #[test]

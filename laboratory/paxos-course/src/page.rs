@@ -8,7 +8,7 @@ use std::{
     fs,
     io::{BufRead as _, BufReader, Write as _},
     path::PathBuf,
-    process::{Child, ChildStdin, Command, Stdio},
+    process::{Child, ChildStdin, Stdio},
     sync::{
         Mutex, PoisonError,
         mpsc::{Receiver, RecvTimeoutError, channel},
@@ -29,7 +29,7 @@ use super::{
     capital,
     course::Course,
     folder::Folder,
-    limits::{begin_group, end_group, with_little_memory},
+    limits::{begin_group, end_group, limited},
     verdict::{PAGE, Part, Program, Verdict, build, judge_once, secret},
 };
 
@@ -124,10 +124,10 @@ struct Running {
 
 impl Running {
     fn start(Player { program, script, .. }: &Player) -> std::io::Result<Self> {
-        let mut command = Command::new(program);
+        let mut command = limited(program, None);
         command.arg("--page").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         begin_group(&mut command);
-        let mut child = with_little_memory(|| command.spawn())?;
+        let mut child = command.spawn()?;
         let (mut input, output) = child.stdin.take().zip(child.stdout.take()).expect("both are pipes");
         let ((send, answers), secret) = (channel(), secret());
         write!(input, "{secret}\n{}\n", script.replace('\n', "\u{1f}"))?;

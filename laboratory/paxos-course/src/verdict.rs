@@ -18,9 +18,7 @@ use anyhow::{Context as _, bail};
 use paxos_quick::output::on_stderr;
 
 pub(super) use self::build::build;
-use super::limits::{
-    End, MEMORY, PROCESSOR, Reader, begin_group, last_lines, read, wait, with_little_memory, with_little_time,
-};
+use super::limits::{End, MEMORY, PROCESSOR, Reader, begin_group, last_lines, limited, read, wait};
 
 /// A program with the code of a student.
 #[derive(Clone, Debug)]
@@ -185,7 +183,7 @@ fn judge_stages(mut judge: impl FnMut(usize, bool) -> anyhow::Result<Verdict>) -
 
 /// Runs the program in the file `built`, and reads its verdict.
 fn run(program: &Program, built: &Path, arguments: &[&str]) -> anyhow::Result<Verdict> {
-    let mut command = with_little_time(built);
+    let mut command = limited(built, Some(PROCESSOR));
     command.arg("--report").args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     // These variables set the size of stacks, and what a panic prints.
     for name in env::vars_os().filter_map(|(name, _)| name.into_string().ok()).filter(|name| name.starts_with("RUST_"))
@@ -195,7 +193,7 @@ fn run(program: &Program, built: &Path, arguments: &[&str]) -> anyhow::Result<Ve
     if program.is_graded {
         begin_group(&mut command);
     }
-    let mut child = with_little_memory(|| command.spawn()).context("cannot start the judge")?;
+    let mut child = command.spawn().context("cannot start the judge")?;
     let secret = secret();
     // The program can have ended already. Then it has no verdict.
     _ = writeln!(child.stdin.take().expect("it is a pipe"), "{secret}");

@@ -5,7 +5,7 @@ use std::{
     io::{self, Write as _},
     net::SocketAddr,
     path::{Path, PathBuf},
-    process::{ChildStdin, Command, Stdio},
+    process::{ChildStdin, Stdio},
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering::Relaxed},
@@ -21,7 +21,7 @@ use paxos_server::cluster::ChildProcess;
 
 use super::history::Mistake;
 use crate::{
-    limits::{Reader, read, with_little_memory},
+    limits::{Reader, limited, read},
     verdict::{secret, without_report},
 };
 
@@ -57,9 +57,9 @@ impl Nodes {
 
     /// Starts a node with what is on its disk. Returns its process ID and its address.
     pub(super) fn start(&self, node: NodeId) -> anyhow::Result<(u32, SocketAddr)> {
-        let mut command = Command::new(&self.program);
+        let mut command = limited(&self.program, None);
         command.current_dir(&self.place).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
-        let mut process = with_little_memory(|| ChildProcess::spawn(&mut command))?;
+        let mut process = ChildProcess::spawn(&mut command)?;
         let (id, mut input, errors) = (process.id(), process.take_stdin(), read(Some(process.take_output())));
         let addresses: Vec<String> = self.addresses.values().map(SocketAddr::to_string).collect();
         writeln!(input, "{} {} {}", self.name, node.0, addresses.join(" ")).context("cannot start a node")?;
