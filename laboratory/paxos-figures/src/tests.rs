@@ -50,7 +50,7 @@ fn each_figure_is_drawn_from_its_run() {
 #[test]
 fn the_path_shows_each_figure_with_a_link_to_its_whole_trace() {
     let summary = read("docs/src/SUMMARY.md");
-    let parts = summary.split("\n# ").filter(|part| part.starts_with("The student's path"));
+    let parts = summary.split("\n# ").filter(|part| part.starts_with("Learning Paxos"));
     let links = parts.flat_map(|part| part.split("](").skip(1));
     let pages: String = links.map(|link| read(&format!("docs/src/{}", &link[..link.find(')').unwrap()]))).collect();
     let mut rest = pages.replace("\r\n", "\n");

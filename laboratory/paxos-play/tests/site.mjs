@@ -92,6 +92,17 @@ test("the book has the chapter of each lesson", () => {
   assert.deepEqual(LESSONS.filter(({ page }) => !fileAt(`${PATH}${page}.html`)), []);
 });
 
+test("the first page is the introduction, and leads through the essay's chapter to the essay", () => visit("", async (page) => {
+  await page.until(`document.querySelector("main h1")?.textContent === "Introduction"`);
+  // The sidebar links to every chapter, so look only in the text of the page.
+  const chapter = `document.querySelector("main a[href='invent-paxos.html']")`;
+  await page.until(`document.readyState === "complete" && Boolean(${chapter})`);
+  await page.leave(`${chapter}.click()`);
+  await page.until(`location.pathname === "${PATH}invent-paxos.html"`);
+  await follow(page, "docs/invent.html");
+  await page.until(`document.getElementById("title")?.textContent === "How can machines agree?"`);
+}));
+
 test("the first page leads to the essay, and the essay to the next chapter", () => visit("", async (page) => {
   await follow(page, "docs/invent.html");
   await page.until(`document.getElementById("title")?.textContent === "How can machines agree?"`);
