@@ -1,4 +1,4 @@
-# The machines for the page "Three machines", and the checks after its sections. `machines.rs` appends the commands of the page,
+# The machines for three-machines.md, and the checks after its sections. `machines.rs` appends the commands of the page,
 # and runs the whole script in new namespaces, with the variables PLACE (an empty directory), PAGE, PROGRAM and STAND_INS.
 set -euo pipefail
 trap 'tail -n 30 "$PLACE"/*/lib/journal >&2' EXIT
@@ -53,21 +53,21 @@ no_alarm() {
     for n in $running; do grep -x START=--expect-data "$PLACE/10.0.0.$n/etc/paxos/start.env"; done
 }
 
-# The commands of the section "Restore" must fail. With an argument, such a command of ssh fails on the last machine.
+# The commands of the section on restoring must fail. With an argument, such a command of ssh fails on the last machine.
 restore_fails() {
     local broken=${1:-}
     if (
         ssh() { [[ -z $broken || $* != *10.0.0.4*"$broken"* ]] && command ssh "$@"; }
-        eval "$(sed -n '/^## Restore/,$p' "$PAGE" | sed -n '/^```sh/,/^```$/{/^```/!p}')"
+        eval "$(sed -n '/^## Restoring from a backup/,$p' "$PAGE" | sed -n '/^```sh/,/^```$/{/^```/!p}')"
     ); then exit 1; fi
 }
 
 after() {
     case $1 in
-        Start)
+        'Starting the cluster')
             no_alarm
             if env -i "$PROGRAM" kv get colour --to "$PAXOS_TO" --name shop --deadline 1s; then exit 1; fi ;;
-        Monitor)
+        'Monitoring and alerts')
             eventually has_the_metrics_of_the_page
             before_update=$(processes)
             (for ((count = 1; ; count++)); do
@@ -76,7 +76,7 @@ after() {
                 sleep 0.05
             done) &
             writer=$! ;;
-        Update)
+        'Rolling upgrades')
             touch updated
             wait $writer
             if processes | grep -Fx "$before_update"; then exit 1; fi
@@ -86,10 +86,10 @@ after() {
             running="1 2"
             eventually shows 'paxos_failures_tolerated 0'
             machine 4 ;;
-        'Replace a machine')
+        'Replacing a machine')
             running="1 2 4"
             no_alarm ;;
-        'Back up')
+        'Taking backups')
             # Only with the vote of the new machine can this write succeed.
             ssh 10.0.0.1 systemctl stop paxos
             paxos kv put --deadline 60s colour red
@@ -106,7 +106,7 @@ after() {
             # Two new nodes run, and the next attempt must keep their write.
             for n in 1 2; do ready 10.0.0.$n; done
             paxos kv put --deadline 60s --name shop-2 size large ;;
-        Restore)
+        'Restoring from a backup')
             no_alarm
             [ "$(value colour) $(value count) $(value size)" = "blue $(cat written) large" ]
             for n in $running; do ssh "10.0.0.$n" test -s /var/lib/paxos/data/wal; done

@@ -1,4 +1,4 @@
-//! Runs the commands of the page "Three machines". `tests/machines` creates the machines, and has the checks.
+//! Runs the commands of `three-machines.md`. `tests/machines` creates the machines and contains the checks.
 
 use paxos_testbed::needs;
 use std::{fs, process::Command};
@@ -9,7 +9,7 @@ use crate::support::run;
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: namespaces")]
 fn the_page_works_with_certificates_and_multi_paxos() {
-    follow("multi", "A key");
+    follow("multi", "Shared key");
 }
 
 #[needs("namespaces", "ip", "curl", "openssl", "nsenter", "setpriv", "systemd-analyze")]
@@ -25,7 +25,7 @@ fn follow(protocol: &str, skipped: &str) {
     let mut definitions = String::new();
     for section in fs::read_to_string(PAGE).unwrap().split("\n##") {
         let title = section.lines().next().unwrap().trim_start_matches(['#', ' ']);
-        if title == "Replace a machine" {
+        if title == "Replacing a machine" {
             script += &definitions; // as in a later shell
         }
         if title != skipped {
