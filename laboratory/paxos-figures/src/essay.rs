@@ -5,6 +5,7 @@
 //!
 //! 1. `design.rs` has the rules and the wrong repairs, and `cluster.rs` three nodes that follow them.
 //! 2. `decision.rs` makes a task of such nodes. `one_node.rs`, `pairs.rs` and `log.rs` have the other tasks.
+//!    `ladder.rs` draws why the highest ballot wins, and `takeover.rs` a log that changes its leader.
 //! 3. `runs.rs` names the task or the moves behind each picture, and `tree.rs` plays them.
 //! 4. `picture.rs` has the shapes, and `words.rs` reads the table.
 //! 5. `text.rs` divides the chapter into screens, and `page.rs` joins all this with the files in `essay/`. `still.rs`
@@ -14,9 +15,11 @@ mod cluster;
 mod design;
 
 mod decision;
+mod ladder;
 mod log;
 mod one_node;
 mod pairs;
+mod takeover;
 
 mod runs;
 mod tree;

@@ -3,6 +3,8 @@
 //! A move is a whole exchange: a message, and its reply. A proposer is its own first voter. With all seven rules, a test
 //! compares each move with the replicas of `paxos-basic`.
 
+use std::cmp::Reverse;
+
 use paxos_messages::Ballot;
 use paxos_process::{NodeId, NodeSet};
 
@@ -99,11 +101,17 @@ pub(super) enum Refusal {
     Promised(Ballot),
     Voted(Colour),
     Locked(NodeId),
+    /// The proposer does not hold the lock.
+    NotHolder,
+    /// The node does not reply at all.
+    Silent,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Node {
     pub(super) is_down: bool,
+    /// It has restarted, and its pause is not over.
+    is_silent: bool,
     pub(super) promise: Option<Ballot>,
     pub(super) vote: Option<Vote>,
     pub(super) learned: Option<Colour>,
@@ -184,7 +192,8 @@ impl Cluster {
             }
             Move::Restart(id) => {
                 let disk @ (promise, vote) = self.node(id).disk;
-                *self.node_mut(id) = Node { promise, vote, disk, ..Node::default() };
+                let is_silent = self.design.makes(Mistake::Pause);
+                *self.node_mut(id) = Node { is_silent, promise, vote, disk, ..Node::default() };
                 events.push(Event::Restarted(id));
             }
             Move::Timeout(id) => self.time_out(id, &mut events),
@@ -208,7 +217,7 @@ impl Cluster {
         match reply {
             Ok(report) => {
                 self.promise(to, ballot);
-                self.node_mut(to).lock = self.design.makes(Mistake::Lock).then_some(from);
+                self.node_mut(to).lock = self.design.has_locks().then_some(from);
                 self.propose(from, ballot, report, votes_now, events);
             }
             Err(refusal) => self.give_up(from, refusal),
@@ -223,8 +232,11 @@ impl Cluster {
             votes.max_by_key(|vote| vote.ballot)
         } else if self.design.makes(Mistake::Lowest) {
             votes.min_by_key(|vote| vote.ballot)
+        } else if self.design.makes(Mistake::MostFrequent) {
+            let all = votes.clone();
+            votes.min_by_key(|vote| Reverse(all.clone().filter(|other| other.value == vote.value).count()))
         } else {
-            votes.next() // two reports have no most frequent value, unless they are equal
+            votes.next()
         };
         let vote = Vote { ballot, value: taken.map_or(Colour::of(id), |vote| vote.value) };
         let has_voted = votes_now && self.vote(id, id, vote).is_ok();
@@ -257,6 +269,7 @@ impl Cluster {
     /// Rule 4: whether `to` refuses a question or a proposal of `from`.
     fn check(&self, from: NodeId, to: NodeId, ballot: Ballot) -> Result<(), Refusal> {
         match *self.node(to) {
+            Node { is_silent: true, .. } => Err(Refusal::Silent),
             Node { promise: Some(promise), .. } if ballot < promise => Err(Refusal::Promised(promise)),
             Node { lock: Some(holder), .. } if holder != from => Err(Refusal::Locked(holder)),
             _ => Ok(()),
@@ -273,6 +286,9 @@ impl Cluster {
     fn vote(&mut self, from: NodeId, to: NodeId, vote: Vote) -> Result<(), Refusal> {
         self.check(from, to, vote.ballot)?;
         let (design, node) = (self.design, self.node(to));
+        if design.makes(Mistake::HolderLock) && from != to && node.lock != Some(from) {
+            return Err(Refusal::NotHolder);
+        }
         let is_final = !design.has(Rule::VoteAgain) || design.makes(Mistake::RefuseIfLearned) && node.learned.is_some();
         if let Some(cast) = node.vote.filter(|_| is_final) {
             return Err(Refusal::Voted(cast.value));
@@ -332,6 +348,7 @@ impl Cluster {
         match self.design.mistake {
             Some(Mistake::SkipSilent) => self.learn(id, Colour::of(id), events),
             Some(Mistake::BlueWinsTies) => self.learn(id, Colour::Blue, events),
+            Some(Mistake::Pause) => self.node_mut(id).is_silent = false,
             _ => self.node_mut(id).lock = None,
         }
     }

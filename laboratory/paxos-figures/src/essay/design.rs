@@ -30,8 +30,11 @@ pub(super) enum Mistake {
     OneProposer,
     /// A node that was asked serves no other proposer until it has voted. A timeout also ends this.
     Lock,
+    /// The same, and the node votes only for the holder of its lock.
+    HolderLock,
     /// The second half of rule 5 is missing.
     VoteIsNoPromise,
+    /// A proposer takes the value with the most reports, and in a tie the first.
     MostFrequent,
     Lowest,
     /// After a restart, a node answers nothing until a timeout.
@@ -69,6 +72,10 @@ impl Design {
 
     pub(super) fn makes(self, mistake: Mistake) -> bool {
         self.mistake == Some(mistake)
+    }
+
+    pub(super) fn has_locks(self) -> bool {
+        self.makes(Mistake::Lock) || self.makes(Mistake::HolderLock)
     }
 
     pub(super) fn has_votes(self) -> bool {

@@ -7,7 +7,8 @@ use super::{
     cluster::{Colour, N1, N2, N3},
     decision::servers,
     picture::{
-        BACK, BAND, CARDS, NAME, OUT, ROW, Shapes, around, arrow, boxed, card, gap, time_lines, words as label, x,
+        BACK, BAND, CARDS, NAME, OUT, ROW, Shapes, around, arrow, boxed, card, gap, rectangle, time_lines,
+        words as label, x,
     },
     tree::{Play, Step, Verdict},
     words::{Spoken as _, Words, say},
@@ -86,6 +87,37 @@ impl Play for OneNode {
             None => say!(words, "about-no-answer", node),
         }
     }
+}
+
+/// The title picture: two machines disagree, the message between them is lost, and the third machine has crashed.
+pub(super) fn opening(words: &Words) -> Shapes {
+    let machine = |x: i32, y: i32, class: &str| {
+        html! {
+            @for y in [y, y + 20, y + 40] {
+                (rectangle(around(x, y, 72, 17), class))
+                path class="link" d={ "M" (x - 27) " " (y + 8) "h4m4 0h4m18 0h24" } {}
+            }
+        }
+    };
+    let middle = WIDTH / 2;
+    let shapes = html! {
+        @for column in [N1, N3] {
+            @let (x, value) = (x(column), Colour::of(column));
+            path class={ "box " (colour(value.name())) } d={ "M" (x - 40) " 10h80q8 0 8 8v24q0 8 -8 8h-32l-8 10l-8 -10h-32q-8 0 -8 -8v-24q0 -8 8 -8z" } {}
+            (label(x, 36, &format!("loud {}", colour(value.name())), &say!(words, "label-claim", value)))
+            (machine(x, 68, "node"))
+        }
+        (label(middle, 56, "huge", "?"))
+        g class="arrow first" {
+            path class="waiting" d={ "M" (x(N1) + 40) " 96H" (middle - 14) } {}
+            path class="envelope" d={ "M" (middle - 14) " 87h28v18h-28zl14 11l14 -11" } {}
+            path class="lost-tip" d={ "M" (middle + 22) " 90l12 12m0 -12l-12 12" } {}
+        }
+        (label(middle, 122, "bad", &say!(words, "label-lost")))
+        (machine(middle, 146, "node down"))
+        (label(middle, 220, "bad", &say!(words, "label-crashed")))
+    };
+    Shapes { svg: shapes.into_string(), height: 232 }
 }
 
 /// The problem, before there is a node: two clients, and two servers that both wait, or that both act as the primary.

@@ -7,20 +7,31 @@ use super::{
     },
     decision::{Decision, Goal, Links},
     design::{Design, Mistake, RULES, Rule},
+    ladder::{Stage, ladder},
     log::{self, Log},
-    one_node::{OneNode, problem},
+    one_node::{OneNode, opening, problem},
     pairs::Pairs,
+    takeover::{self, Takeover},
     tree::Run,
     words::{Words, say},
 };
 
 /// The runs of the picture with this name. Only the playground has several: with all rules, and without each.
 pub(super) fn runs(name: &str, words: &Words) -> Option<Vec<Run>> {
+    if let Some((moves, decisive, given)) = takeover::script(name) {
+        return Some(vec![Run { given, ..Run::script(&Takeover::new(), moves, decisive, words) }]);
+    }
     let run = match name {
+        "opening" => Run::still(opening(words), say!(words, "about-opening")),
         "two-primaries" => Run::still(problem(true, words), say!(words, "about-two-primaries")),
         "who-decides" => Run::still(problem(false, words), say!(words, "about-two-clients")),
         "1" => Run::task(&OneNode::default(), &[], &[N2], words),
         "majorities" => Run::task(&Pairs::default(), &[], &[[N1, N2], [N2, N3]], words),
+        "witness" => ladder(Stage::Witness, words),
+        "witness-reports" => ladder(Stage::Report, words),
+        "highest-report" => ladder(Stage::Highest, words),
+        "next-ballot" => ladder(Stage::NextBallot, words),
+        "all-ballots" => ladder(Stage::AllBallots, words),
         "election" => Run::script(&Log::without_leader(), &[log::Move::Elect], 1, words),
         "first-write" => Run::script(&Log::without_leader(), &[log::Move::Elect, log::Move::WriteFirst], 2, words),
         "9" => Run::task(&Log::new(words), &[], &[], words),
@@ -82,7 +93,6 @@ pub(super) fn playground(off: Option<Rule>) -> Decision {
 pub(super) fn script(name: &str) -> Option<(Decision, &'static [Move], usize)> {
     use {Links::*, Mistake::*, Rule::*};
     let (design, links, moves, decisive): (_, _, &[Move], _) = match name {
-        "opening" => (Design::up_to(VoteAgain), Working, &[Crash(N2), Propose(N1), Arrive(N1, N3)], 0),
         "proposal" => (Design::up_to(Majority), Working, &[Propose(N1)], 0),
         "chosen" => (Design::up_to(Majority), Working, &[Propose(N1), BLUE], 0),
         "report" => (Design::up_to(AskFirst), Broken, &[ASK_1, BLUE, ASK_3], 3),
@@ -91,7 +101,7 @@ pub(super) fn script(name: &str) -> Option<(Decision, &'static [Move], usize)> {
         "promise" => (Design::up_to(OwnBallot), Broken, &[ASK_3, ASK_1], 2),
         "forgotten-promise" => (Design::up_to(Highest), Broken, &[ASK_1, ASK_3, Restart(N2), BLUE], 4),
         "survives" => (Design::PAXOS, Named, &[ASK_1, BLUE, Crash(N1), ASK_3, GREEN], 4),
-        "leader" => (Design::PAXOS, Named, &[ASK_1, BLUE], 0),
+        "leader" | "phases" => (Design::PAXOS, Named, &[ASK_1, BLUE], 0),
         "ending" => (Design::PAXOS, Named, &[Crash(N1), ASK_3, GREEN], 0),
         "wait-for-all" => (Design::COPIES.with(WaitForAll), Working, &[Crash(N2), Propose(N1), Arrive(N1, N3)], 3),
         "skip-silent" => {
@@ -109,19 +119,20 @@ pub(super) fn script(name: &str) -> Option<(Decision, &'static [Move], usize)> {
         "one-proposer" => (Design::up_to(VoteAgain).with(OneProposer), Broken, &[Crash(N1), Timeout(N3)], 2),
         "retry" => (Design::PAXOS, Named, &[ASK_1, ASK_3, BLUE, ASK_1, GREEN, ASK_3, BLUE], 7),
         "lock" => (Design::up_to(AskFirst).with(Lock), Broken, &[ASK_1, Crash(N1), ASK_3], 3),
-        "lock-timeout" => (Design::up_to(AskFirst).with(Lock), Broken, &[ASK_1, Timeout(N2), ASK_3, GREEN, BLUE], 5),
+        "lock-timeout" => (Design::up_to(AskFirst).with(Lock), Broken, SLOW_HOLDER, 5),
+        "holder-lock" => (Design::up_to(AskFirst).with(HolderLock), Broken, SLOW_HOLDER, 5),
         "shared-ballot" => (Design::up_to(Promise), Broken, BOTH_ASK, 2),
         "never-asked" => (Design::PAXOS.with(VoteIsNoPromise), Working, NEVER_ASKED, 3),
         "rule-5" => (Design::PAXOS, Working, &[AskWithoutVote(N1, N3), Ask(N3, N1), GREEN, BLUE], 4),
         "most-frequent" => (Design::up_to(OwnBallot).with(MostFrequent), Broken, THREE_ATTEMPTS, 5),
         "lowest" => (Design::up_to(OwnBallot).with(Lowest), Broken, THREE_ATTEMPTS, 5),
-        "witness" => (Design::up_to(Highest), Broken, &[ASK_1, ASK_3, GREEN, ASK_1], 4),
         "two-ballots" => (Design::up_to(Highest), Working, &[ASK_1, ASK_3, Ask(N2, N1)], 3),
         "same-ballot" => {
             (Design::up_to(Highest), Working, &[ASK_1, ASK_3, Ask(N2, N1), Ask(N3, N1), Arrive(N3, N1)], 4)
         }
         "pause" => {
-            (Design::up_to(Highest).with(Pause), Broken, &[ASK_1, BLUE, Restart(N2), Timeout(N2), ASK_3, GREEN], 5)
+            let moves = &[ASK_1, BLUE, Restart(N2), ASK_3, Timeout(N2), ASK_3, GREEN];
+            (Design::up_to(Highest).with(Pause), Broken, moves, 6)
         }
         "write-after" => (Design::up_to(Highest).with(WriteAfterSending), Broken, FORGETS, 3),
         _ => return None,
@@ -147,6 +158,7 @@ const GREEN: Move = Arrive(N3, N2);
 
 const DEADLOCK: &[Move] = &[Propose(N1), Propose(N3), Crash(N2)];
 const BOTH_ASK: &[Move] = &[ASK_1, ASK_3, BLUE, GREEN];
+const SLOW_HOLDER: &[Move] = &[ASK_1, Timeout(N2), ASK_3, GREEN, BLUE];
 const THREE_ATTEMPTS: &[Move] = &[ASK_1, ASK_3, GREEN, BLUE, ASK_1, BLUE];
 const NEVER_ASKED: &[Move] = &[AskWithoutVote(N1, N3), Ask(N3, N1), GREEN];
 const FORGETS: &[Move] = &[ASK_1, BLUE, Restart(N2), ASK_3, GREEN];

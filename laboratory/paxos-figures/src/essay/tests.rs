@@ -16,6 +16,7 @@ use super::{
     files,
     page::IDS,
     runs::{playground, runs, script, task},
+    takeover::{self, Takeover},
     text::{Screen, scenes},
     tree::{Play, State, Verdict},
 };
@@ -36,6 +37,14 @@ fn screens(edition: Edition) -> Vec<Screen> {
 fn after(mut play: Decision, moves: &[Move]) -> Decision {
     moves.iter().for_each(|chosen| _ = play.apply(*chosen));
     play
+}
+
+fn taken_over(name: &str) -> Takeover {
+    let (mut log, words) = (Takeover::new(), Edition::English.words());
+    for chosen in takeover::script(name).unwrap().0 {
+        log.make(*chosen, &words);
+    }
+    log
 }
 
 /// All states that the reader can reach.
@@ -85,13 +94,61 @@ fn each_design_breaks_and_its_repair_holds_in_all_orders_of_the_attack() {
 fn each_wrong_repair_is_played_until_it_does_harm() {
     let choices: Vec<_> = screens(Edition::English).into_iter().filter(|screen| !screen.repairs.is_empty()).collect();
     for figure in choices.iter().flat_map(|choice| &choice.repairs).filter_map(|(_, result)| result.figure.as_ref()) {
+        if takeover::script(&figure.name).is_some() {
+            assert_eq!(taken_over(&figure.name).lost(), Some("x"), "{}", figure.name);
+            continue;
+        }
         let (play, moves, _) = script(&figure.name).unwrap();
         let end = after(play, moves);
         assert!(end.harm().is_some() || end.is_duel(), "{}", figure.name);
     }
     let right = |choice: &Screen| choice.repairs.iter().position(|(_, result)| result.figure.is_none()).unwrap();
-    assert_eq!(choices.len(), 7);
+    assert_eq!(choices.len(), 8);
     assert_eq!(choices.iter().map(right).collect::<BTreeSet<_>>().len(), 3, "the right repair has each position");
+}
+
+#[test]
+fn a_lock_that_admits_only_its_holder_survives_the_attack_on_the_timed_lock() {
+    let (timed, attack, _) = script("lock-timeout").unwrap();
+    let (strict, moves, _) = script("holder-lock").unwrap();
+    assert_eq!(moves, attack);
+    assert_eq!(after(timed, attack).harm(), Some(Harm::TwoValues));
+    assert_eq!(after(strict, attack).harm(), None);
+}
+
+#[test]
+fn a_pause_hides_the_empty_memory_only_until_it_ends() {
+    let [_, n2, n3] = NODES;
+    let (play, moves, _) = script("pause").unwrap();
+    let restart = moves.iter().position(|it| *it == Move::Restart(n2)).unwrap();
+    let paused = after(play, &moves[..=restart]);
+    let proposal = |moves: &[Move]| after(paused.clone(), moves).cluster.node(n3).proposal.map(|it| it.vote.value);
+    assert_eq!(proposal(&[Move::Ask(n3, n2)]), None);
+    assert_eq!(proposal(&[Move::Timeout(n2), Move::Ask(n3, n2)]), Some(Colour::Green));
+}
+
+#[test]
+fn the_real_log_is_taken_over_as_the_essay_shows() {
+    let mut board = paxos_play::board("protocol multi\nnodes 3\ndisk at-once\nloopback at-once").unwrap();
+    let script = "request n1 campaign; stabilize; request n1 propose w; stabilize; fire n1 Heartbeat; stabilize; \
+        cut n1 n3; request n1 propose x; stabilize; crash n1; \
+        request n3 campaign; stabilize; request n3 propose y; stabilize";
+    for command in script.split("; ") {
+        board.apply(command).unwrap_or_else(|why| panic!("{command}: {why}"));
+    }
+    let slots = board.view().table.unwrap().columns;
+    let learned: Vec<_> = slots.iter().filter_map(|slot| slot.cells[2].learned.as_deref()).collect();
+    assert_eq!(learned, ["w", "x", "y"]);
+    assert_eq!(taken_over("taken-over").chosen.concat(), learned);
+}
+
+#[test]
+fn each_step_of_the_argument_for_the_highest_ballot_has_its_own_picture() {
+    let words = Edition::English.words();
+    let screens = screens(Edition::English);
+    let steps = screens.iter().skip_while(|it| !it.text.contains("Why is that always safe?")).take(5);
+    let picture = |screen: &Screen| Some(runs(&screen.figure.as_ref()?.name, &words)?[0].end().present.svg.clone());
+    assert_eq!(steps.filter_map(picture).collect::<BTreeSet<_>>().len(), 5);
 }
 
 #[test]

@@ -5,6 +5,7 @@
 //! | block | meaning |
 //! |---|---|
 //! | a quotation or a list | more text |
+//! | the paragraph after a list | more text, so that a card keeps its last line |
 //! | a picture | the run that the screen shows: `runs.rs` has their names |
 //! | `<details>` in one line | a hint. The screen is a task, and its picture shows a solution |
 //! | `<details>` around other blocks | a repair that the reader can choose. A wrong one has a picture, and is played |
@@ -12,6 +13,12 @@
 //! A link is shown only on the site, because it would not work in a file that is sent alone.
 
 use pulldown_cmark::{Parser, html::push_html};
+
+use super::{
+    cluster::Colour,
+    words::{Spoken as _, Words},
+};
+use crate::canvas::colour;
 
 #[derive(Debug, Default)]
 pub(super) struct Scene {
@@ -52,6 +59,8 @@ pub(super) fn scenes(chapter: &str) -> Result<Vec<Scene>, String> {
         } else if ["<details>", "![", "> ", "1. "].iter().any(|start| block.starts_with(start)) {
             screens.last_mut().ok_or_else(|| format!("a paragraph must come before {block:?}"))?.add(block)?;
             is_in_repair = block.ends_with("</summary>");
+        } else if let Some(card) = screens.last_mut().filter(|screen| screen.text.ends_with("</ol>")) {
+            card.text += &html(block);
         } else {
             screens.push(Screen { text: html(block), ..Screen::default() });
         }
@@ -89,6 +98,18 @@ impl Screen {
             Ok(())
         }
     }
+}
+
+/// Prints the names of the two values in the colours that they have in the pictures. `html` must not have these names
+/// inside a tag.
+pub(super) fn coloured(html: &str, words: &Words) -> String {
+    let mut html = html.to_owned();
+    for value in [Colour::Blue, Colour::Green] {
+        let name = value.spoken(words);
+        html = html.replace(&format!("<code>{name}</code>"), &name);
+        html = html.replace(&name, &format!("<b class='value {}'>{name}</b>", colour(value.name())));
+    }
+    html
 }
 
 fn is_only_for_the_book(block: &str) -> bool {

@@ -8,7 +8,7 @@ use crate::{
     canvas::{HARM, WIDTH, colour},
     essay::{
         cluster::{Cluster, Colour, N1, N2, N3, NODES, Vote},
-        design::{Design, Mistake},
+        design::Design,
         picture::{BESIDE, CARDS, NAME, ROW, Shapes, around, boxed, card, inwards, time_lines, words as label, x},
         words::{Words, say},
     },
@@ -16,7 +16,7 @@ use crate::{
 
 pub(super) fn present(play: &Decision, words: &Words) -> Shapes {
     let (cluster, design) = (&play.cluster, play.cluster.design);
-    let has_third_row = design.has_ballots() || design.makes(Mistake::Lock);
+    let has_third_row = design.has_ballots() || design.has_locks();
     let height = NAME + (1 + i32::from(design.has_votes()) + i32::from(has_third_row)) * ROW + 2;
     let top = CARDS + height + 24;
     let has_servers = !design.has_votes();
@@ -52,7 +52,7 @@ fn rows(cluster: &Cluster, id: NodeId, words: &Words) -> Vec<(String, String)> {
         (Some(ballot), _) => add("open", say!(words, "label-promised", ballot)),
         (_, Some(node)) => add("open", say!(words, "label-locked-for", node)),
         _ if design.has_ballots() => add("empty", say!(words, "label-no-promise")),
-        _ if design.makes(Mistake::Lock) => add("empty", say!(words, "label-no-lock")),
+        _ if design.has_locks() => add("empty", say!(words, "label-no-lock")),
         _ => {}
     }
     if design.has_votes() {

@@ -9,7 +9,7 @@ use crate::{
     canvas::colour,
     essay::{
         cluster::{Event, Move, N2, NODES, Refusal, Vote},
-        design::{Design, Mistake, Rule},
+        design::{Design, Rule},
         picture::{BACK, BAND, BESIDE, OUT, Shapes, around, arrow, boxed, gap, inwards, time_lines, words, x},
         words::{Spoken as _, say},
     },
@@ -61,7 +61,7 @@ impl Turn<'_> {
         let (question, answer) = match self.after.links {
             Links::Named => ("label-prepare", Some("label-promise")),
             _ if design.has(Rule::Promise) => ("label-will-you-promise", Some("label-promised")),
-            _ if design.makes(Mistake::Lock) => ("label-have-you-voted", Some("label-locked")),
+            _ if design.has_locks() => ("label-have-you-voted", Some("label-locked")),
             _ => ("label-have-you-voted", None),
         };
         let above = answer.map(|key| say!(words, key, ballot)).unwrap_or_default();
@@ -72,6 +72,8 @@ impl Turn<'_> {
                 @let class = report.map_or("", |vote| colour(vote.value.name()));
                 @let y = if answer.is_some() { BACK + 13 } else { BACK - 4 };
                 g class={ "arrow back " (class) } { (self::words(gap(from, to) + 4 * inwards(from), y, "small", &cards::vote(design, report, words))) }
+            } @else if reply == Err(Refusal::Silent) {
+                g class="late" { (self::words(gap(from, to), BACK, "bad small", &say!(words, "label-no-answer"))) }
             } @else {
                 (arrow(to, from, BACK, "back refused", &say!(words, "label-refused")))
             }

@@ -51,6 +51,8 @@ impl Turn<'_> {
                 Refusal::Promised(ballot) => say!(words, "refuses-promised", from, to, ballot),
                 Refusal::Voted(value) => say!(words, "refuses-voted", to, value),
                 Refusal::Locked(node) => say!(words, "refuses-locked", to, node),
+                Refusal::NotHolder => say!(words, "refuses-not-holder", from, to),
+                Refusal::Silent => say!(words, "stays-silent", from, to),
             },
             Event::Asked { from, to, ballot, reply: Ok(report) } => return self.reply(from, to, ballot, report),
             Event::Proposed { node, vote, reports } => return self.proposal(node, vote.value, reports),
@@ -84,7 +86,7 @@ impl Turn<'_> {
                     Some(Mistake::SkipSilent) => "skips-silent",
                     Some(Mistake::BlueWinsTies) => "sees-tie",
                     Some(Mistake::OneProposer) => "may-not-propose",
-                    Some(Mistake::Lock) => "lock-ends",
+                    Some(Mistake::Lock | Mistake::HolderLock) => "lock-ends",
                     Some(Mistake::Pause) => "pause-ends",
                     _ => "still-waits",
                 };
@@ -97,7 +99,7 @@ impl Turn<'_> {
     fn reply(&self, from: NodeId, to: NodeId, ballot: Ballot, report: Option<Vote>) -> Vec<String> {
         let (words, design) = (self.words, self.before.design);
         let promise = design.has(Rule::Promise).then(|| say!(words, "promises", to, ballot));
-        let lock = design.makes(Mistake::Lock).then(|| say!(words, "locks", from, to));
+        let lock = design.has_locks().then(|| say!(words, "locks", from, to));
         let report = match report {
             Some(Vote { ballot, value }) if design.has_ballots() => say!(words, "reports-in", to, value, ballot),
             Some(Vote { value, .. }) => say!(words, "reports", to, value),
