@@ -1,7 +1,7 @@
 // The clock of the page. It lets time pass, and asks the program for the commands that are due. The program decides what
 // happens when: see `clock.rs` in `paxos-board`.
 
-import { get } from "./dom.js";
+import { get, onResize, prefersStill } from "./dom.js";
 import { move } from "./motion.js";
 import { timeOf } from "./run.js";
 import { slide, timeline } from "./timeline.js";
@@ -49,7 +49,7 @@ export class Clock {
       this.due = 0;
       page.changed();
     });
-    new ResizeObserver(() => this.paint()).observe(get("ring"));
+    onResize("ring", () => this.paint());
   }
 
   /** @returns {Timing} */
@@ -104,7 +104,7 @@ export class Clock {
     get("waits").hidden = !isBusy;
     if (isBusy || this.isPressed) return;
     this.passed += passed;
-    if (this.passed >= STEP || !matchMedia("(prefers-reduced-motion: reduce)").matches) {
+    if (this.passed >= STEP || !prefersStill()) {
       this.now = Math.min(this.now + this.passed / SLOWER * 1000 / Number(input("speed").value), Math.max(this.now, end));
       this.passed = 0;
       this.paint();

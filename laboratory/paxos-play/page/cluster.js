@@ -2,7 +2,7 @@
 
 import { hasReceiver, link, network, selection } from "./buttons.js";
 import { client } from "./client.js";
-import { fill, get } from "./dom.js";
+import { fill, get, onResize } from "./dom.js";
 import { ground } from "./ground.js";
 import { ring } from "./ring.js";
 import { slots } from "./slots.js";
@@ -29,7 +29,7 @@ export class Cluster {
     this.painted = painted;
     /** @type {Hands} */
     this.hands = { ...owner, next: null, selected: null, select: (what, event) => this.select(what, event) };
-    new ResizeObserver(() => this.redraw()).observe(get("ring"));
+    onResize("ring", () => this.redraw());
     addEventListener("keydown", (event) => event.key === "Escape" && !document.querySelector("dialog[open]") && this.select(null));
     get("ring").addEventListener("click", (event) => event.target === event.currentTarget && this.select(null));
   }

@@ -38,9 +38,30 @@ export function get(id) {
   return element;
 }
 
-/** A click is lost if the text of its button is replaced before the release. @param {string} id @param {string} text */
-export function label(id, text) {
-  if (get(id).textContent !== text) get(id).textContent = text;
+/** The text last written into each element. The element itself can't tell, because a browser may have translated it.
+ * @type {Map<string, string>} */
+const written = new Map();
+
+/** Writes a text, or the `children` that show it, unless the element already has it. Replacing a button's text between
+ * press and release loses the click, and a screen reader announces every replacement.
+ * @param {string} id @param {string} text @param {Child[]} [children] */
+export function label(id, text, children = [text]) {
+  if (written.get(id) === text) return;
+  written.set(id, text);
+  get(id).replaceChildren(...present(children.filter((child) => child !== "")));
+}
+
+/** The text that `label` last wrote into an element. @param {string} id */
+export const labelOf = (id) => written.get(id) ?? "";
+
+/** Whether the student has asked for less motion. */
+export const prefersStill = () => Boolean(window.matchMedia?.("(prefers-reduced-motion: reduce)").matches);
+
+/** Calls `resized` when an element changes its size or, in a browser that can't report that, when the window does.
+ * @param {string} id @param {() => void} resized */
+export function onResize(id, resized) {
+  if (typeof ResizeObserver === "function") new ResizeObserver(resized).observe(get(id));
+  else addEventListener("resize", resized);
 }
 
 /** The list that the browser has stored under this key, if it can. @param {string} key @returns {string[]} */

@@ -38,7 +38,7 @@ export function draw(paper, { view, at }, open, go) {
   names.setAttribute("height", "28");
   names.append(...[sheet, ...now.querySelectorAll('text[y="20"]')].flatMap((part) => part?.cloneNode(true) ?? []));
   become(heads, names);
-  const [broken] = view.invariants.toSorted((one, other) => (other.broken_by ?? 0) - (one.broken_by ?? 0));
+  const [broken] = [...view.invariants].sort((one, other) => (other.broken_by ?? 0) - (one.broken_by ?? 0));
   for (const position of new Set(broken?.facts.map((fact) => fact.at))) {
     const top = view.ends[position - 2] ?? 0;
     const size = { x: 0, y: top, width: "100%", height: Math.max(view.ends[position - 1] - top, 4), class: "moment" };

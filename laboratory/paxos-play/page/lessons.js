@@ -9,11 +9,12 @@ import { CLOCK_LESSONS } from "./trials.js";
 /** @import { Answer, Time, Timing, View } from "./run.js" */
 /**
  * - `page` is the page of the book that explains the rule, and `lab` is the lab in which a student writes it.
+ * - `storedAs` is the name under which browsers remember the finished lesson, if that differs from its title.
  * - `topic` is its heading in the list of lessons, if its protocol does not say enough.
  * - `rule` says what has happened, and which rule has caused it. It must be true in every run that reaches the goal.
  * - `needs` names what the page shows beside the picture and the table: the panel `client`, the explanation of each step
  *   (`steps`), the button `finish`, and the buttons of the commands that contain one of its words.
- * @typedef {{ needs: string, title: string, topic?: string, page: string, lab?: string, goal: string, hint: string, script: string, rule: string }} Common
+ * @typedef {{ needs: string, title: string, storedAs?: string, topic?: string, page: string, lab?: string, goal: string, hint: string, script: string, rule: string }} Common
  * @typedef {Task | Quiz | Trial} Lesson
  */
 /** In a task, the student takes the steps.
@@ -67,7 +68,8 @@ const proposing = (value) => `deliver n1 n5 Promise\ndeliver n5 n1 Accept b1.5 $
 /** The book names the lessons by their places in this list. @type {Lesson[]} */
 export const LESSONS = [
   {
-    title: "A value is chosen",
+    title: "The first proposal",
+    storedAs: "A value is chosen",
     needs: "steps propose deliver",
     page: "five-steps",
     goal: "Get a value chosen.",
@@ -294,13 +296,13 @@ export const scriptOf = (quiz, { mutant, script = quiz.script, steps }) => `${mu
 const FINISHED = "paxos-lessons";
 
 /** Remembers a finished lesson. @param {Lesson} lesson */
-export const finish = ({ title }) => remember(FINISHED, [...new Set([...recall(FINISHED), title])]);
+export const finish = ({ title, storedAs = title }) => remember(FINISHED, [...new Set([...recall(FINISHED), storedAs])]);
 
 /** Opens the dialog with the lessons. @param {HTMLDialogElement} dialog @param {(lesson: Lesson) => void} choose */
 export function lessons(dialog, choose) {
   const done = recall(FINISHED);
   const item = (/** @type {Lesson} */ lesson) => {
-    const isDone = done.includes(lesson.title);
+    const isDone = done.includes(lesson.storedAs ?? lesson.title);
     const open = () => {
       dialog.close();
       choose(lesson);

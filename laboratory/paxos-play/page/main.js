@@ -3,7 +3,7 @@
 import { inAddress } from "./address.js";
 import { Clock } from "./clock.js";
 import { Cluster } from "./cluster.js";
-import { el, fill, get, label } from "./dom.js";
+import { el, fill, get, label, labelOf } from "./dom.js";
 import { draw } from "./drawing.js";
 import { ask, askWhetherChosen, comment } from "./guide.js";
 import { LESSONS, QUICK, lessons, linked } from "./lessons.js";
@@ -47,7 +47,7 @@ let playing;
 let faults = { crash: "", restart: "" };
 /** What the page can offer. @type {import("./start.js").Start} */
 const start = await run.program.ask("start").catch((error) => {
-  get("hint").textContent = error.message;
+  label("hint", error.message);
   throw error;
 });
 /** Whether the nodes have the rule of a student, as with `cargo paxos lab play`. Then there are no lessons and no mutants. */
@@ -59,7 +59,8 @@ const guessed = () => (guess.about === run.answer ? guess.isRight : null);
 
 /** Shows a message in place of what the last step did. @param {string} message */
 function tell(message) {
-  get("problem").textContent = message;
+  label("problem", ""); // a screen reader also announces a repeated message
+  label("problem", message);
 }
 
 /** A clock that runs goes on after the command. @param {string} command */
@@ -153,7 +154,7 @@ function showAll(answer) {
   get("where").textContent = `${at} of ${commands.length}`;
   const possible = { back: at > 0, next: next !== null, play: next !== null, finish: is_pending || at < commands.length };
   for (const [id, isPossible] of Object.entries(possible)) get(id).setAttribute("aria-disabled", String(!isPossible));
-  get("next").textContent = next?.text ?? "Next step";
+  label("next", next?.text ?? "Next step");
   for (const id of ["reasons", "hint", "effects"]) get(id).setAttribute("aria-live", playing === undefined ? "polite" : "off");
   fill(get("comment"), comment(answer));
   fill(get("effects"), effects(answer));
@@ -170,7 +171,7 @@ function showAll(answer) {
 /** One step can have many reasons. The last ones say how it has ended. @param {string[]} reasons */
 function showReasons(reasons) {
   const [earlier, last] = [reasons.slice(0, -MOST_REASONS), reasons.slice(-MOST_REASONS)].map((some) => some.map((reason) => el("li", {}, reason)));
-  if (get("reasons").textContent !== reasons.slice(-MOST_REASONS).join("")) fill(get("reasons"), last);
+  label("reasons", reasons.slice(-MOST_REASONS).join(""), last);
   fill(get("earlier"), earlier.length > 0 && el("details", {}, el("summary", {}, `${earlier.length} earlier in this step`), el("ul", {}, earlier)));
 }
 
@@ -206,7 +207,7 @@ function effects({ view, at, commands }) {
   const most = 4;
   const isBroken = (/** @type {string} */ effect) => Number(effect.startsWith("violates"));
   const all = view.summary.length > 0 ? view.summary : view.effects;
-  const lines = all.toSorted((one, other) => isBroken(other) - isBroken(one)).slice(0, most).map((effect) => {
+  const lines = [...all].sort((one, other) => isBroken(other) - isBroken(one)).slice(0, most).map((effect) => {
     const [kind, text] = effect.split(/\s+(.*)/s);
     return el("li", { class: kind }, isBroken(effect) ? `✗ ${text} is broken` : text);
   });
@@ -347,7 +348,7 @@ else await run.follow(wanted, history.state?.lesson ?? first);
 if (run.lesson === LIVING) clock.start(); // after a reload
 // A damaged link shows its problem, and an empty board.
 if (!run.answer) {
-  const problem = get("problem").textContent ?? "";
+  const problem = labelOf("problem");
   await run.open(start.script || QUICK, { isLink: true });
   tell(problem);
 }

@@ -2,7 +2,7 @@
 // one pile, so that the picture has room for any number of them.
 
 import { hasReceiver, isNext, link, state, words } from "./buttons.js";
-import { el, fill, get, shape } from "./dom.js";
+import { el, fill, get, prefersStill, shape } from "./dom.js";
 import { cutLinks, ground } from "./ground.js";
 import { envelopes, layout, letterSize } from "./places.js";
 
@@ -46,7 +46,7 @@ export function ring(view, hands, voters, isForward) {
   fill(parent,
     shape("svg", { "aria-hidden": "true" }, ...cut.map((it) => arrow(it, "cut")), ...tops.map((top) => arrow(wayOf(link(top)), `${top.phase} ${weight(top)}`))),
     cut.map((it) => el("span", { class: "cut", style: at(it(0.5)), "aria-hidden": "true" }, "✕")), nodes, buttons);
-  const mayMove = !matchMedia("(prefers-reduced-motion: reduce)").matches;
+  const mayMove = typeof parent.animate === "function" && !prefersStill();
   const sides = view.sides.map((side) => side.nodes.join()).join(" ");
   // The nodes move to their sides, so that a student can follow them.
   if (mayMove && sides !== last.sides && boxes.length === last.boxes.length) {

@@ -52,7 +52,7 @@ export class Splitter {
     label("cut", this.isCut || view.client === null ? "Heal the network" : "Cut off the leader");
     get("cut").setAttribute("aria-disabled", String(!this.isCut && !leader));
     if (before !== this.names.join()) {
-      fill(this.list, el("option", { value: "", disabled: true }, "Split…"), splits(this.names).map((text) => el("option", {}, text)));
+      fill(this.list, el("option", { value: "", disabled: true }, "Split…"), splits(this.names).map((text) => el("option", { value: text }, text)));
     }
     const now = view.sides.length === 2 ? named(view.sides[0].nodes, view.sides[1].nodes) : "";
     if (this.list.value !== now) this.list.value = now;
@@ -92,7 +92,7 @@ export class Splitter {
 }
 
 /** The smaller side comes first. @param {string[]} one @param {string[]} other */
-const named = (one, other) => [one, other].toSorted((a, b) => a.length - b.length).map((side) => side.join(" ")).join(" | ");
+const named = (one, other) => [one, other].sort((a, b) => a.length - b.length).map((side) => side.join(" ")).join(" | ");
 
 /** All splits into two sides, the most even ones first. @param {string[]} names */
 function splits([first, ...rest]) {
@@ -100,5 +100,5 @@ function splits([first, ...rest]) {
     const beside = rest.filter((_, index) => (bits >> index) % 2 === 1);
     return named([first, ...beside], rest.filter((name) => !beside.includes(name)));
   });
-  return all.toSorted((one, other) => other.indexOf("|") - one.indexOf("|") || one.localeCompare(other));
+  return all.sort((one, other) => other.indexOf("|") - one.indexOf("|") || one.localeCompare(other));
 }

@@ -1,6 +1,6 @@
 // Shows a lesson: its goal, what is still missing, and what the student picks.
 
-import { el, fill, get } from "./dom.js";
+import { el, fill, get, label } from "./dom.js";
 import { ask } from "./guide.js";
 import { LESSONS, commandsOf, finish, scriptOf } from "./lessons.js";
 import { isInBook } from "./program.js";
@@ -231,7 +231,7 @@ function say(text, after, result = "") {
   const lines = [text].flat().filter((line) => line !== "");
   get("lesson").dataset.result = result;
   // A screen reader announces a change of this element, but not a new element.
-  if (get("goal").textContent !== lines.join(" ")) fill(get("goal"), lines.flatMap((line, index) => [index > 0 && " ", el("span", {}, line)]));
+  label("goal", lines.join(" "), lines.flatMap((line, index) => [index > 0 && " ", el("span", {}, line)]));
   fill(get("after"), after);
 }
 

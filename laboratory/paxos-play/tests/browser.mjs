@@ -73,10 +73,36 @@ function controlFrames() {
   };
 }
 
+/** Runs in the page. Imitates a private window or an old browser, which refuses or lacks each optional feature. */
+export function withoutFeatures() {
+  const refuse = () => { throw new DOMException("refused", "SecurityError"); };
+  for (const name of ["localStorage", "sessionStorage"]) Object.defineProperty(globalThis, name, { get: refuse });
+  Object.assign(History.prototype, { pushState: refuse, replaceState: refuse });
+  for (const name of ["matchMedia", "ResizeObserver"]) delete globalThis[name];
+  for (const name of ["animate", "ariaCurrent", "ariaPressed"]) delete Element.prototype[name];
+  delete Array.prototype.toSorted;
+}
+
+/** Runs in the page. Defines `translate()`, which replaces each new text with an element, as a browser's translation does. */
+export function translator() {
+  globalThis.translate = () => {
+    for (const parent of document.body.querySelectorAll(":not(font, script, style, svg *)")) {
+      for (const text of [...parent.childNodes].filter((it) => it instanceof Text && it.data.trim())) {
+        text.replaceWith(Object.assign(document.createElement("font"), { textContent: `«${text.data}»` }));
+      }
+    }
+  };
+}
+
+/** A style sheet or page as a browser without recent CSS reads it. @param {string} source */
+export const withoutRecentCss = (source) => source.replace(/\b(light-dark|color-mix|oklch|has)\(/g, "unknown(").replace(/(\d)svh\b/g, "$1unknown");
+
 /** Opens `url` in a window of its own, which shares no storage with others. It has this width and height in pixels.
  * @param {ReturnType<typeof start>} browser
- * @param {string} url @param {{ width?: number, height?: number, dark?: boolean, still?: boolean, hasFrames?: boolean }} [screen] */
-export async function open({ send, listeners }, url, { width = 1280, height = 1200, dark = false, still = false, hasFrames = false } = {}) {
+ * @param {string} url @param {{ width?: number, height?: number, dark?: boolean, still?: boolean, hasFrames?: boolean,
+ *   first?: () => void, hasScripts?: boolean }} [screen]  `first` runs before the scripts of each page. */
+export async function open({ send, listeners }, url, screen = {}) {
+  const { width = 1280, height = 1200, dark = false, still = false, hasFrames = false, first, hasScripts = true } = screen;
   /** Errors in the page. @type {string[]} */
   const errors = [];
   const { browserContextId } = await send("Target.createBrowserContext");
@@ -93,7 +119,11 @@ export async function open({ send, listeners }, url, { width = 1280, height = 12
   await page("Emulation.setEmulatedMedia", { features: [
     { name: "prefers-color-scheme", value: dark ? "dark" : "light" }, { name: "prefers-reduced-motion", value: still ? "reduce" : "no-preference" },
   ] });
-  if (hasFrames) await page("Page.enable").then(() => page("Page.addScriptToEvaluateOnNewDocument", { source: `(${controlFrames})()` }));
+  await page("Page.enable");
+  for (const script of [hasFrames && controlFrames, first].filter(Boolean)) {
+    await page("Page.addScriptToEvaluateOnNewDocument", { source: `(${script})()` });
+  }
+  if (!hasScripts) await page("Emulation.setScriptExecutionDisabled", { value: true });
   await page("Page.navigate", { url });
 
   /** The value of an expression in the page. @param {string} expression */

@@ -13,7 +13,7 @@ import { pathToFileURL } from "node:url";
 import { inAddress } from "../page/address.js";
 import { LESSONS, commandsOf, scriptOf } from "../page/lessons.js";
 import { CLUSTERS } from "../page/living.js";
-import { open, start } from "./browser.mjs";
+import { open, start, translator, withoutFeatures, withoutRecentCss } from "./browser.mjs";
 
 const browser = start();
 /** @type {import("node:child_process").ChildProcess} */
@@ -519,8 +519,8 @@ test("each lesson shows the buttons that its solution needs", () => {
 
 testPage("only a right answer about this moment reaches a goal", hash(HEAD), async (page) => {
   await page.click("Lessons");
-  await page.click("A value is chosen");
-  await page.until(`${goal}.startsWith("A value is chosen") && ${isAt(0)}`); // the run before the lesson is at step 0 too
+  await page.click("The first proposal");
+  await page.until(`${goal}.startsWith("The first proposal") && ${isAt(0)}`); // the run before the lesson is at step 0 too
   await page.click("Ask n1 to propose blue");
   await page.until(isAt(1));
   await page.click("Finish");
@@ -977,6 +977,43 @@ testPage("the lessons about failure detection measure what the student has predi
   const sentences = await page.value(`[...document.querySelectorAll("#goal span")].map((it) => it.textContent.split(". ").length)`);
   assert.deepEqual(sentences, [1, 2, 1], "the verdict has three short lines");
   await screenshot(page, "lesson-17");
+});
+
+testPage("in a translation, the running clock leaves the text of its buttons alone", "", async (page) => {
+  await passUntil(page, learned("A1:x"));
+  await page.value(`translate(); globalThis.pressed = document.querySelector("#run font")`);
+  await passUntil(page, learned("A2:y"));
+  assert.ok(await page.value("pressed.isConnected"), "a click on “Pause” would be lost");
+  await page.value("pressed.click()");
+  await page.until(`document.getElementById("run").textContent === "Run the clock"`);
+}, { hasFrames: true, first: translator });
+
+testPage("a lesson and the clock need no optional feature of the browser", "", async (page) => {
+  await passUntil(page, learned("A1:x"));
+  await page.click("Start lesson 1");
+  await page.until(isAt(0));
+  await page.click("Ask n1 to propose blue");
+  await page.until(isAt(1));
+}, { hasFrames: true, first: withoutFeatures });
+
+for (const dark of [false, true]) {
+  testPage(`without recent CSS, the ${dark ? "dark" : "light"} page keeps its colours and its layout`, hash(`${HEAD}request n1 propose blue\nstabilize\n`, 2), async (page) => {
+    const LOOK = `["body", "#lessons", "#next", "#cut"].map((it) => getComputedStyle(document.querySelector(it)))
+      .map((it) => [it.color, it.backgroundColor, it.border, it.display])`;
+    await page.until(learned("blue"));
+    const before = await page.value(LOOK);
+    await page.value(`document.styleSheets[0].disabled = true; document.adoptedStyleSheets = [new CSSStyleSheet()];
+      document.adoptedStyleSheets[0].replaceSync(${JSON.stringify(withoutRecentCss(readFileSync("page/style.css", "utf8")))})`);
+    assert.deepEqual(await page.value(LOOK), before);
+    assert.notEqual(await page.value(`getComputedStyle(document.querySelector("#slots .learned")).backgroundColor`), "rgba(0, 0, 0, 0)");
+    assert.ok(await page.value(`document.getElementById("ring").clientHeight > 200`));
+  }, { dark });
+}
+
+testPage("lesson 1 stays finished for a student who finished it under its earlier title", FIRST, async (page) => {
+  await page.value(`localStorage.setItem("paxos-lessons", '["A value is chosen"]')`);
+  await page.click("Lessons");
+  await page.click("The first proposal, done");
 });
 
 // Pixels depend on the fonts of the machine. So the test compares the texts and the style from which the frames were made.
