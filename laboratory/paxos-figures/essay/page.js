@@ -13,6 +13,22 @@
 
 const element = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id));
 
+/** Replaces the content of an element. @param {string} id @param {Element[]} children */
+function fill(id, children) {
+  element(id).textContent = "";
+  element(id).append(...children);
+}
+
+/** Uses a browser feature that the essay can do without. Previews and private windows refuse history and storage.
+ * @template T @param {() => T} use @returns {T | undefined} */
+function optional(use) {
+  try {
+    return use();
+  } catch {
+    return undefined;
+  }
+}
+
 /** @type {{ width: number, labels: Record<string, string>, scenes: { id: string, title: string, screens: Screen[] }[], parts: any[] }} */
 const { width, labels, scenes, parts } = JSON.parse(element("essay").textContent ?? "");
 
@@ -62,25 +78,76 @@ function progress(of = screen()) {
   return known;
 }
 
-/** The run in which the reader makes moves on this screen, or watches a wrong repair. @returns {Run | undefined} */
-function openRun() {
-  const [{ hint, runs, repairs }, { picked }] = [screen(), progress()];
+/** The run in which the reader makes moves on a screen, or watches a wrong repair. @returns {Run | undefined} */
+function openRun({ hint, runs, repairs } = screen(), picked = progress().picked) {
   if (hint) return runs[picked ?? 0];
   return picked === null ? undefined : repairs[picked].result.runs[0];
 }
+
+/** The address of the current scene. It is absolute, because a preview may give the page a `<base>`. */
+const address = () => `${location.href.split("#")[0]}#${scenes[scene].id}`;
 
 /** @param {number} next */
 function enter(next) {
   [scene, position] = [next, 0];
   progresses.delete(screen());
-  if (location.hash !== `#${scenes[scene].id}`) history.pushState(null, "", `#${scenes[scene].id}`);
+  if (location.href !== address()) optional(() => history.pushState(null, "", address()));
+}
+
+/** Starts a scene afresh. @param {number} next */
+function restart(next) {
+  scenes[next].screens.forEach((it) => progresses.delete(it));
+  enter(next);
 }
 
 function followAddress() {
-  const found = scenes.findIndex(({ id }) => location.hash === `#${id}`);
-  if (found < 0) history.replaceState(null, "", `#${scenes[0].id}`);
-  scenes[Math.max(found, 0)].screens.forEach((it) => progresses.delete(it));
-  enter(Math.max(found, 0));
+  scene = Math.max(scenes.findIndex(({ id }) => location.hash === `#${id}`), 0);
+  if (location.href !== address()) optional(() => history.replaceState(null, "", address()));
+  restart(scene);
+}
+
+// The tab stores the reader's place for a reload, and the browser stores it for the next visit.
+
+/** A screen, and the progress on each screen of its scene. @typedef {{ scene: number, position: number, progresses: Progress[] }} Place */
+
+const PLACE_KEY = `invent-paxos-${labels.language}`;
+/** Where the last visit ended, if the title screen offers to resume there. @type {Place | undefined} */
+let lastVisit;
+
+function storePlace() {
+  const { id, screens } = scenes[scene];
+  const stored = screens.map((it) => ({ ...progress(it), done: [...progress(it).done] }));
+  const text = JSON.stringify({ id, position, stored });
+  optional(() => sessionStorage.setItem(PLACE_KEY, text));
+  if (scene + position > 0) optional(() => localStorage.setItem(PLACE_KEY, text));
+}
+
+/** The stored place, unless it doesn't fit: another version of the essay may have written it.
+ * @param {Storage} storage @returns {Place | undefined} */
+function storedPlace(storage) {
+  const { id, position, stored } = JSON.parse(storage.getItem(PLACE_KEY) ?? "{}");
+  const scene = scenes.findIndex((it) => it.id === id);
+  if (scene < 0) return undefined;
+  const { screens } = scenes[scene];
+  if (!Number.isInteger(position) || !screens[position] || stored?.length !== screens.length) return undefined;
+  if (!screens.every((it, at) => optional(() => isPossible(it, stored[at])))) return undefined;
+  return { scene, position, progresses: screens.map((_, at) => ({ ...stored[at], done: new Set(stored[at].done) })) };
+}
+
+/** Whether a reader can make this progress. It throws if a move doesn't exist. @param {Screen} of @param {Progress} progress */
+function isPossible(of, { path, picked }) {
+  const options = of.hint ? of.runs : of.repairs;
+  if (!Array.isArray(path) || (picked !== null && !(Number.isInteger(picked) && options[picked]))) return false;
+  const run = openRun(of, picked);
+  return !run || play(run, path).made.length >= run.given + (of.hint ? 0 : 1);
+}
+
+/** @param {Place} place */
+function returnTo(place) {
+  enter(place.scene);
+  position = place.position;
+  scenes[scene].screens.forEach((it, at) => progresses.set(it, place.progresses[at]));
+  lastVisit = undefined;
 }
 
 function forward() {
@@ -123,17 +190,21 @@ function showMe() {
 
 // What the screen shows.
 
-/** @typedef {{ name: string, action: () => void, kind?: string, target?: string }} Control */
+/** `name` is only for the reader, whose browser may translate it. The script recognises a control by its `key`.
+ * @typedef {{ name: string, key?: string, action: () => void, kind?: string, target?: string }} Control */
 /** @typedef {{ html: string, moves: Control[], controls: Control[] }} View */
 
 const box = (/** @type {string} */ kind, /** @type {string} */ html) => `<div class="${kind}">${html}</div>`;
-const next = (action = forward) => ({ name: labels.next, action, kind: "primary" });
-const SHOW_ME = { name: labels["show-me"], action: showMe };
+const labelled = (/** @type {string} */ key, /** @type {() => void} */ action) => ({ name: labels[key], key, action });
+const next = (action = forward) => ({ ...labelled("next", action), kind: "primary" });
+const SHOW_ME = labelled("show-me", showMe);
 
 /** @returns {View} */
 function prose() {
   const isLast = scene + 1 === scenes.length && position + 1 === scenes[scene].screens.length;
-  return { html: screen().text, moves: [], controls: isLast ? [] : [next()] };
+  const place = scene + position === 0 ? lastVisit : undefined;
+  const moves = place ? [{ name: `${labels.resume} ${scenes[place.scene].title}`, kind: "resume", action: () => returnTo(place) }] : [];
+  return { html: screen().text, moves, controls: isLast ? [] : [next()] };
 }
 
 /** @param {Run} run @returns {View} */
@@ -142,7 +213,7 @@ function task(run) {
   const { made, state } = play(run, path);
   const story = run.given < path.length ? `<p>${extra === "rewound" ? `${labels.rewound} ` : ""}${made[made.length - 1].story}</p>` : "";
   const hint = box("hint", screen().hint ?? "");
-  const again = { name: labels["try-again"], action: () => { path.splice(run.given); } };
+  const again = labelled("try-again", () => { path.splice(run.given); });
   const onward = isPlayground() ? [{ ...next(), kind: "" }] : [];
   if (state.won) {
     if (picked) done.add(picked);
@@ -151,11 +222,15 @@ function task(run) {
     return { html: story + box("won", `<strong>✓</strong> ${state.won}`), moves: [], controls: unseen < 0 ? [again, next()] : more };
   }
   if (state.moves.length === 0) return { html: `${story}<p>${labels.missed}</p>${hint}`, moves: [], controls: [{ ...again, kind: "primary" }, SHOW_ME, ...onward] };
-  const moves = state.moves.map(({ button, band, target }, move) =>
-    ({ name: button, action: () => { path.push(move); }, kind: band.includes("box bad") ? "fault" : "move", target }));
   const goal = picked ? `${labels["rule-is-off"]} <s>${rule(picked)}</s>` : isPlayground() && story ? labels["all-rules"] : screen().text;
-  const controls = [{ name: labels.hint, action: () => { extra = "hint"; } }, SHOW_ME, ...onward];
-  return { html: story + (extra === "hint" && !picked ? "" : box("task", goal)) + (extra === "hint" ? hint : ""), moves, controls };
+  const controls = [labelled("hint", () => { extra = "hint"; }), SHOW_ME, ...onward];
+  return { html: story + (extra === "hint" && !picked ? "" : box("task", goal)) + (extra === "hint" ? hint : ""), moves: controlsOf(state, path), controls };
+}
+
+/** A control for each move, which adds it to `path`. @param {State} state @param {number[]} path @returns {Control[]} */
+function controlsOf(state, path) {
+  return state.moves.map(({ button, band, target }, move) =>
+    ({ name: button, action: () => { path.push(move); }, kind: band.includes("box bad") ? "fault" : "move", target }));
 }
 
 /** The words of a rule, from the card of all rules. @param {number} number */
@@ -191,18 +266,74 @@ function shown() {
   const run = openRun();
   if (run) return { run, path: progress().path };
   if (screen().text.includes("<ol>")) return undefined;
-  const last = screens.slice(0, position + 1).findLast((it) => it.runs.length > 0);
+  const last = screens.slice(0, position + 1).filter((it) => it.runs.length > 0).pop();
   if (!last) return screens.flatMap((it) => it.runs).map((first) => ({ run: first, path: [] }))[0];
   const isOwn = last.hint && play(last.runs[0], progress(last).path).state.won;
   return { run: last.runs[0], path: isOwn ? progress(last).path : last.runs[0].path, caption: last.hint ? "" : last.caption };
 }
 
-/** @param {boolean} isAfterMove */
-function drawPicture(isAfterMove) {
+/** What stays fixed while the reader makes the moves of one run, so that the nodes stay in place: the scale of the picture, and the
+ * height reserved for the buttons below it. @type {{ screen?: Screen, run?: Run, scale?: number, buttons?: number }} */
+let layout = {};
+
+/** Reserves room for the most buttons that the task needs, as far as the window allows. @param {Control[]} moves */
+function reserveRoom(moves) {
+  const [actions, run] = [element("actions"), openRun()];
+  const heightWith = (/** @type {Control[]} */ controls) => {
+    fill("moves", controls.map(button));
+    return actions.offsetHeight;
+  };
+  actions.style.minHeight = "";
+  if (!run || !screen().hint) return;
+  if (layout.buttons === undefined) {
+    const states = run.path.map((_, made) => play(run, run.path.slice(0, made)).state).slice(run.given);
+    layout.buttons = Math.max(0, ...states.map((state) => heightWith(controlsOf(state, []))));
+  }
+  layout.buttons = Math.max(layout.buttons, heightWith(moves));
+  actions.style.minHeight = `${layout.buttons}px`;
+  const overflow = Math.max(0, document.documentElement.scrollHeight - innerHeight);
+  actions.style.minHeight = `${Math.max(0, layout.buttons - overflow)}px`;
+}
+
+/** The space above and below the drawing. */
+const MARGIN = 4;
+
+/** The height of the picture at the end of a run. @param {Run} run */
+function finalHeight(run) {
+  const { made, state } = play(run, run.path);
+  return made.reduce((sum, { height }) => sum + height, state.height + 2 * MARGIN);
+}
+
+/** Makes the picture as large as the frame allows for the whole run. A run that would become too small to read scrolls.
+ * @param {Run} run @param {number} height */
+function sizePicture(run, height) {
+  const [picture, frame] = [element("picture"), element("frame")];
+  // The opening has no moves, so its drawings need no room at their sides.
+  const drawn = scene === 0 && picture instanceof SVGSVGElement ? picture.getBBox() : undefined;
+  const left = drawn ? Math.max(0, Math.min(drawn.x, width - drawn.x - drawn.width) - 2 * MARGIN) : 0;
+  const visible = width - 2 * left;
+  const room = element("figure").clientHeight - element("caption").offsetHeight - 2 * frame.clientTop;
+  const tallest = Math.max(...(isPlayground() ? screen().runs : [run]).map(finalHeight));
+  const rem = parseFloat(getComputedStyle(document.documentElement).fontSize);
+  const largest = Math.min(frame.clientWidth, 30 * rem) / visible;
+  // While the reader plays, the labels grow with the page's text. A finished run may shrink further, to show more of it.
+  const smallest = openRun() ? rem / 16 : 1;
+  layout.scale = layout.scale || Math.min(largest, Math.max(smallest, room / tallest));
+  picture.setAttribute("viewBox", `${left} ${-MARGIN} ${visible} ${height}`);
+  picture.style.width = `${visible * layout.scale}px`;
+  picture.style.height = `${height * layout.scale}px`;
+  frame.style.setProperty("--drawing", `${Math.ceil(height * layout.scale) + 2 * frame.clientTop}px`);
+}
+
+/** @param {boolean} isAfterMove @param {Control[]} moves */
+function drawPicture(isAfterMove, moves) {
   const [picture, frame, what] = [element("picture"), element("frame"), shown()];
   element("figure").hidden = !what;
   element("figure").parentElement?.classList.toggle("wide", !what);
-  if (!what) return picture.replaceChildren();
+  if (layout.screen !== screen() || layout.run !== what?.run) layout = { screen: screen(), run: what?.run };
+  element("caption").textContent = what?.caption ?? "";
+  reserveRoom(moves);
+  if (!what) return fill("picture", []);
   const { made, state } = play(what.run, what.path);
   let [groups, top] = ["", 0];
   made.forEach(({ band, height }, at) => {
@@ -210,12 +341,9 @@ function drawPicture(isAfterMove) {
     groups += `<g transform="translate(0 ${top})" class="${isAfterMove && at + 1 === made.length ? "new" : ""}">${mark}${band}</g>`;
     top += height;
   });
-  const height = top + state.height + 4;
-  picture.setAttribute("viewBox", `0 -4 ${width} ${height}`);
-  picture.style.minHeight = `${height * Math.min(1, frame.clientWidth / width)}px`; // a long run shrinks as long as it can be read
   picture.setAttribute("aria-label", state.about);
   picture.innerHTML = `${groups}<g transform="translate(0 ${top})">${state.present}</g>`;
-  element("caption").textContent = what.caption ?? "";
+  sizePicture(what.run, top + state.height + 2 * MARGIN);
 
   // The frame shows the end of the run. But a finished run keeps its decisive move in view.
   frame.scrollTop = frame.scrollHeight;
@@ -224,9 +352,9 @@ function drawPicture(isAfterMove) {
 }
 
 /** @param {Control} control */
-function button({ name, action, kind = "", target = "" }) {
+function button({ name, key = "", action, kind = "", target = "" }) {
   const control = Object.assign(document.createElement("button"), { textContent: name, className: kind });
-  control.dataset.target = target;
+  Object.assign(control.dataset, { key, target });
   control.addEventListener("click", () => {
     const [hadFocus, before, moves] = [control === document.activeElement, screen(), progress().path.length];
     extra = null;
@@ -235,7 +363,7 @@ function button({ name, action, kind = "", target = "" }) {
     if (before !== screen() || !target) scrollTo(0, 0);
     // The keyboard stays at the same control, or else goes to the most likely one.
     const controls = [...element("actions").querySelectorAll("button")];
-    const same = controls.find((it) => it.textContent === name && !kind);
+    const same = controls.find((it) => key && it.dataset.key === key && !kind);
     const likely = controls.find((it) => it.className === "primary") ?? controls.find((it) => it.className) ?? controls[0];
     if (hadFocus) (same ?? likely)?.focus({ preventScroll: true });
   });
@@ -244,10 +372,12 @@ function button({ name, action, kind = "", target = "" }) {
 
 function drawSwitches() {
   const { picked, done } = progress();
-  element("switches").replaceChildren(...screen().runs.slice(1).map((_, at) => {
-    const number = at + 1;
-    const control = button({ name: `${done.has(number) ? "✓" : number} ${labels[`rule-${number}`]}`, action: () => pick(number === picked ? null : number) });
-    return Object.assign(control, { ariaPressed: String(number === picked), title: rule(number) });
+  fill("switches", screen().runs.slice(1).map((_, at) => {
+    const [number, key] = [at + 1, `rule-${at + 1}`];
+    const name = `${done.has(number) ? "✓" : number} ${labels[key]}`;
+    const control = button({ name, key, action: () => pick(number === picked ? null : number) });
+    control.setAttribute("aria-pressed", String(number === picked));
+    return Object.assign(control, { title: rule(number) });
   }));
 }
 
@@ -267,11 +397,17 @@ function offerShapes() {
 }
 
 function draw(isAfterMove = false) {
-  const { title } = scenes[scene];
+  const { id, title } = scenes[scene];
   document.title = scene ? `${labels.title}: ${title}` : labels.title;
   document.body.classList.toggle("opening", scene + position === 0);
-  if (element("title").textContent !== title) element("title").textContent = title;
-  [...element("scenes").children].forEach((link, at) => { link.ariaCurrent = at === scene ? "step" : null; });
+  document.body.classList.toggle("still", scene === 0);
+  // A screen reader announces the title whenever it is written.
+  if (element("title").dataset.scene !== id) element("title").textContent = title;
+  element("title").dataset.scene = id;
+  [...element("scenes").children].forEach((link, at) => {
+    if (at === scene) link.setAttribute("aria-current", "step");
+    else link.removeAttribute("aria-current");
+  });
 
   const run = openRun();
   const { html, moves, controls } = screen().repairs.length > 0 ? choice() : run ? task(run) : prose();
@@ -281,16 +417,27 @@ function draw(isAfterMove = false) {
     if (isOnSite) link.href = chapter.replace(".md", ".html");
   }
   drawSwitches();
-  element("moves").replaceChildren(...moves.map(button));
-  element("controls").replaceChildren(...[...(scene + position ? [{ name: labels.back, action: back }] : []), ...controls].map(button));
-  drawPicture(isAfterMove);
+  fill("moves", moves.map(button));
+  fill("controls", [...(scene + position ? [labelled("back", back)] : []), ...controls].map(button));
+  drawPicture(isAfterMove, moves);
   offerShapes();
-  if (!element("edition").hidden) element("edition").setAttribute("href", `${element("edition").dataset.file}#${scenes[scene].id}`);
+  storePlace();
+  if (!element("edition").hidden) element("edition").setAttribute("href", `${element("edition").dataset.file}#${id}`);
 }
 
-element("scenes").replaceChildren(...scenes.map(({ id, title }, at) => {
+fill("scenes", scenes.map(({ id, title }, at) => {
   const sign = at === 0 ? "⌂" : at + 1 === scenes.length ? "✓" : id.match(/^\d+/)?.[0] ?? "★";
-  return Object.assign(document.createElement("a"), { href: `#${id}`, textContent: sign, title, ariaLabel: title });
+  const link = Object.assign(document.createElement("a"), { href: `#${id}`, textContent: sign, title });
+  link.setAttribute("aria-label", title);
+  // In a preview, following the link would replace the essay with the page around it.
+  link.addEventListener("click", (event) => {
+    if (event.altKey || event.ctrlKey || event.metaKey || event.shiftKey) return;
+    event.preventDefault();
+    extra = null;
+    restart(at);
+    draw();
+  });
+  return link;
 }));
 
 addEventListener("hashchange", () => {
@@ -302,8 +449,10 @@ addEventListener("hashchange", () => {
 // A phone changes its height whenever its address bar hides. A new drawing would then take the focus from the reader.
 let drawnFor = innerWidth;
 addEventListener("resize", () => {
-  if (drawnFor !== innerWidth) draw();
+  if (drawnFor === innerWidth) return;
   drawnFor = innerWidth;
+  layout = {};
+  draw();
 });
 
 // A presenter's remote sends Page Down and Page Up. In the picture, and while the page can scroll, these keys scroll.
@@ -311,7 +460,7 @@ addEventListener("keydown", (event) => {
   if (event.altKey || event.ctrlKey || event.metaKey || event.target === element("frame")) return;
   if (event.key === "PageUp" && 0 < scrollY) return;
   if (event.key === "PageDown" && scrollY + innerHeight + 1 < document.documentElement.scrollHeight) return;
-  const named = (/** @type {string} */ key) => [...element("controls").children].find((it) => it.textContent === labels[key]);
+  const named = (/** @type {string} */ key) => element("controls").querySelector(`[data-key="${key}"]`);
   let control;
   if (["ArrowRight", "PageDown"].includes(event.key)) control = named("next") ?? named("show-me");
   if (["ArrowLeft", "PageUp"].includes(event.key)) control = named("back");
@@ -330,5 +479,13 @@ if (location.protocol === "file:" && /\/docs\/[^/]*$/.test(location.pathname)) {
   });
 }
 
+// Read the place first: a reload keeps the address, whereas opening the file again has none.
+const reloaded = optional(() => storedPlace(sessionStorage));
+const isReload = reloaded && location.hash === `#${scenes[reloaded.scene].id}`;
 followAddress();
+if (isReload) returnTo(reloaded);
+if (scene + position === 0) lastVisit = optional(() => storedPlace(localStorage));
+
+element("preview").remove();
+element("stage").hidden = false;
 draw();

@@ -1,13 +1,13 @@
 // Tests of the essay "Invent Paxos" in a browser: `cargo xtask page` runs them. With SCREENSHOTS=FOLDER, they save its screens.
 
 import assert from "node:assert/strict";
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-import { open, start } from "./browser.mjs";
+import { open, start, translator, withoutFeatures, withoutRecentCss } from "./browser.mjs";
 
 // The file stands alone, as after a download.
 const folder = mkdtempSync(join(tmpdir(), "paxos-essay-"));
@@ -24,7 +24,7 @@ after(async () => {
 async function read(address, screen, steps) {
   const page = await open(browser, `${pathToFileURL(folder).href}/${address}`, screen);
   try {
-    await page.until(`Boolean(document.getElementById("text")?.textContent)`);
+    await page.until(`document.readyState === "complete" && location.protocol === "file:"`);
     await steps(page);
     assert.deepEqual(page.errors, []);
     assert.deepEqual(await page.value(`performance.getEntriesByType("resource").map((it) => it.name)`), []);
@@ -91,7 +91,7 @@ for (const [file, sizes] of Object.entries({ "invent.html": WINDOWS, "invent.zh.
       }
       assert.deepEqual(seen.filter((it) => it.problems.length > 0), []);
       assert.equal(await page.value("location.hash"), "#what-you-have-invented");
-      assert.equal(seen.filter((it) => it.isWon).length, 26, "19 tasks and 7 choices");
+      assert.equal(seen.filter((it) => it.isWon).length, 27, "19 tasks and 8 choices");
       assert.equal(await page.value("document.getAnimations().length"), 0, "with reduced motion, nothing moves");
       assert.equal(await page.value(`getComputedStyle(document.documentElement).color`), width < 400 ? "rgb(230, 233, 237)" : "rgb(27, 31, 36)");
     }));
@@ -169,6 +169,112 @@ test("the released link of each scene opens it, and an unknown one opens the tit
   await page.until(`${TITLE} === "9. A log"`);
 }));
 
+const PHONE = { width: 390, height: 844, still: true };
+const RIGHT = `document.body.dispatchEvent(new KeyboardEvent("keydown", { key: "ArrowRight", bubbles: true }))`;
+const LAST_SCENE = `document.querySelector("#scenes :last-child").hasAttribute("aria-current")`;
+
+for (const file of ["invent.html", "invent.zh.html"]) {
+  const source = readFileSync(docs(file), "utf8");
+  const { labels, scenes } = JSON.parse(source.split(`id="essay">`)[1].split("</script>")[0]);
+  /** Writes a changed copy, and returns its name. @param {string} name @param {string} html */
+  const copy = (name, html) => {
+    writeFileSync(join(folder, `${name}-${file}`), html);
+    return `${name}-${file}`;
+  };
+
+  const stripped = copy("stripped", source.replace(/<script.*?<\/script>/gs, ""));
+  for (const [how, address, hasScripts] of [["disabled", file, false], ["stripped", stripped, true]]) {
+    test(`with scripts ${how}, ${file} shows its opening and how to continue`, () => read(address, { ...PHONE, hasScripts }, async (page) => {
+      const shown = await page.value("document.body.innerText");
+      for (const { text } of [...scenes[0].screens, { text: labels["no-script"] }]) assert.ok(shown.includes(text.replace(/<.*?>/g, "")), text);
+      assert.equal(await page.value(`[...document.querySelectorAll("svg")].filter((it) => it.checkVisibility()).length`), scenes[0].screens.length);
+    }));
+  }
+
+  test(`${file} works in a preview frame`, () => read(copy("frame", `<base href="file:///course/"><iframe width="900" height="700"></iframe>`), {}, async (page) => {
+    const inFrame = (/** @type {string} */ expression) => `(({ document }) => ${expression})(frames[0])`;
+    await page.value(`new Promise((onload) => Object.assign(document.querySelector("iframe"), { onload, srcdoc: ${JSON.stringify(source)} }))`);
+    await page.value(inFrame(`document.querySelector("#scenes :nth-child(4)").click()`));
+    assert.equal(await page.value(inFrame(TITLE)), scenes[3].title);
+    await page.value(inFrame(`(${walk})(() => [], 300)`));
+    assert.ok(await page.value(inFrame(LAST_SCENE)));
+  }));
+
+  test(`${file} needs no history and no storage`, () => read(file, { first: withoutFeatures }, async (page) => {
+    await page.value(`(${walk})(() => [], 300)`);
+    assert.ok(await page.value(LAST_SCENE));
+  }));
+
+  test(`${file} keeps its colours without recent CSS`, async () => {
+    const COLOURS = `["html", "#frame", "button"].map((it) => getComputedStyle(document.querySelector(it))).map((it) => [it.color, it.backgroundColor, it.border])`;
+    for (const dark of [false, true]) {
+      const seen = [];
+      for (const address of [file, copy("old", withoutRecentCss(source))]) await read(address, { dark }, async (page) => void seen.push(await page.value(COLOURS)));
+      assert.deepEqual(seen[1], seen[0]);
+    }
+  });
+
+  test(`the keys and the focus work in a translation of ${file}`, () => read(`${file}#2-copies`, { first: translator }, async (page) => {
+    const seen = [];
+    for (const key of ["ArrowRight", "ArrowRight", "ArrowLeft"]) {
+      await page.value("translate()");
+      await page.press(key);
+      seen.push(await page.value(TEXT));
+    }
+    assert.notEqual(seen[1], seen[0]);
+    assert.equal(seen[2], seen[0]);
+    assert.equal(await page.value("document.activeElement.textContent"), labels.back);
+    assert.match(await page.value(TITLE), /^«/, "a title that stays is not written again");
+  }));
+
+  test(`a reload of ${file} keeps the screen, and a later visit offers to resume`, () => read(`${file}#5-ask-first`, PHONE, async (page) => {
+    const SCREEN = `[${TITLE}, ${TEXT}, ${PICTURE}, ${BUTTONS}, location.hash]`;
+    for (let press = 0; press < 3; press += 1) await page.value(RIGHT);
+    const before = await page.value(SCREEN);
+    await page.leave("location.reload()");
+    assert.deepEqual(await page.value(SCREEN), before);
+    for (let visit = 0; visit < 2; visit += 1) await page.leave(`sessionStorage.clear(); location.href = "${file}"`);
+    assert.equal(await page.value(TITLE), scenes[0].title);
+    await page.click(`${labels.resume} ${before[0]}`);
+    assert.deepEqual(await page.value(SCREEN), before);
+  }));
+}
+
+test("a stored place that doesn't fit the essay is ignored", () => read("invent.html#2-copies", {}, async (page) => {
+  const start = await page.value(TEXT);
+  await page.value(RIGHT);
+  const [[key, stored]] = await page.value("Object.entries(sessionStorage)");
+  const changes = [[/"position":1/, `"position":99`], [/"path":\[\]/g, `"path":[99]`], [/"picked":null/g, `"picked":99`], [/}$/, ""]];
+  for (const [pattern, replacement] of changes) {
+    await page.leave(`sessionStorage.setItem("${key}", ${JSON.stringify(stored.replace(pattern, replacement))}); location.reload()`);
+    assert.equal(await page.value(TEXT), start);
+  }
+}));
+
+for (const screen of [PHONE, { width: 1280, height: 720, still: true }]) {
+  test(`the nodes stay in place during a task, at ${screen.width} × ${screen.height} pixels`, () => read("invent.html", screen, async (page) => {
+    const look = () => ({
+      // The key makes a move, except in the playground, where it leads on.
+      isOpen: ["Hint", "Next"].map((name) => [...document.querySelectorAll("button")].some((it) => it.textContent === name)).join() === "true,false",
+      node: document.querySelector("#picture > g:last-child .name")?.getBoundingClientRect().toJSON(),
+    });
+    const seen = (await page.value(`(${walk})(${look}, 300)`)).map(({ text, problems }) => ({ text, ...problems }));
+    const moves = seen.slice(1).map((after, at) => [seen[at], after]).filter(([before]) => before.isOpen && before.node);
+    assert.ok(moves.length > 50);
+    const jumps = moves.filter(([{ node }, after]) => Math.hypot(after.node.x - node.x, after.node.y - node.y) > 2);
+    assert.deepEqual(jumps.map(([before, after]) => `${after.node.y - before.node.y}: ${after.text}`), []);
+  }));
+}
+
+test("on a phone, each drawing fills its frame", () => read("invent.html", PHONE, async (page) => {
+  const look = () => {
+    const [frame, picture] = ["frame", "picture"].map((id) => document.getElementById(id));
+    const drawn = picture.getBoundingClientRect().height;
+    return frame.clientHeight - drawn > 2 ? [`${drawn} of ${frame.clientHeight} pixels`] : [];
+  };
+  assert.deepEqual((await page.value(`(${walk})(${look}, 300)`)).filter((it) => it.problems.length > 0), []);
+}));
+
 test("in a clone, each edition links to the same scene of the other, and to no Markdown", async () => {
   const page = await open(browser, `${docs("invent.html").href}#4-vote-again`, { width: 1200, height: 630, still: true });
   try {
@@ -186,7 +292,7 @@ test("in a clone, each edition links to the same scene of the other, and to no M
     assert.deepEqual(page.errors, []);
     if (process.env.UPDATE_GOLDEN) {
       await page.value(`location.hash = "start"`);
-      await page.until(`document.body.className === "opening"`);
+      await page.until(`document.body.classList.contains("opening")`);
       const { data } = await page.send("Page.captureScreenshot");
       writeFileSync(docs("src/figures/invent/preview.png"), data, "base64");
     }

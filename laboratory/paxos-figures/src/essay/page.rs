@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 
 use super::{
     picture::STYLE,
-    text::{Figure, Scene, Screen},
+    still::still,
+    text::{Figure, Scene, Screen, coloured},
     tree::{Run, State, Verdict},
     words::{Words, say},
 };
@@ -22,6 +23,8 @@ type Player<'a> = dyn FnMut(&Figure) -> Result<Vec<Run>, String> + 'a;
 pub(super) struct Page<'a> {
     words: &'a Words,
     scenes: Vec<Value>,
+    /// The first scene as plain HTML, for viewers that run no scripts.
+    opening: String,
     /// All sentences, shapes, moves and states. Many orders of moves lead to equal parts, and each is stored once.
     parts: Vec<String>,
     positions: HashMap<String, usize>,
@@ -29,7 +32,7 @@ pub(super) struct Page<'a> {
 
 impl<'a> Page<'a> {
     pub(super) fn new(words: &'a Words) -> Self {
-        Self { words, scenes: Vec::new(), parts: Vec::new(), positions: HashMap::new() }
+        Self { words, scenes: Vec::new(), opening: String::new(), parts: Vec::new(), positions: HashMap::new() }
     }
 
     pub(super) fn add_scene(&mut self, scene: &Scene, play: &mut Player<'_>) -> Result<(), String> {
@@ -50,14 +53,15 @@ impl<'a> Page<'a> {
         let data = format!(r#"{{"width":{WIDTH},"labels":{},"scenes":[{scenes}],"parts":[{parts}]}}"#, json!(labels));
 
         // The colours are those of `paxos play`.
-        let (colours, _) =
-            include_str!("../../../paxos-play/page/style.css").split_once("\n}\n").expect("a first block");
-        let style = format!("{colours}\n}}\n{STYLE}{}", include_str!("../../essay/page.css"));
+        let shared = include_str!("../../../paxos-play/page/style.css");
+        let (colours, _) = shared.split_once("/* The essay shares").expect("a comment ends the colours");
+        let style = format!("{colours}{STYLE}{}", include_str!("../../essay/page.css"));
         let mut page = include_str!("../../essay/page.html").replace("{other}", other);
         for (name, label) in &labels {
             page = page.replace(&format!("{{{name}}}"), &html! { (label) }.into_string());
         }
         page.replace("/* STYLE */", &style)
+            .replace("<!-- OPENING -->", &self.opening)
             .replace("/* SCRIPT */", include_str!("../../essay/page.js"))
             // The text of a script must not contain the end of its element.
             .replace("/* DATA */", &data.replace("</script", "<\\/script"))
@@ -65,8 +69,15 @@ impl<'a> Page<'a> {
 
     /// A screen, as `page.js` describes it.
     fn screen(&mut self, screen: &Screen, play: &mut Player<'_>) -> Result<Value, String> {
+        let played = screen.figure.as_ref().map_or(Ok(Vec::new()), &mut *play)?;
+        let caption = screen.figure.as_ref().map_or("", |figure| &figure.caption);
+        let text = coloured(&screen.text, self.words);
+        if self.scenes.is_empty() {
+            self.opening += &text;
+            self.opening.extend(played.last().map(|run| still(caption, run)));
+        }
         let mut runs = Vec::new();
-        for Run { start, path, given, decisive } in screen.figure.as_ref().map_or(Ok(Vec::new()), &mut *play)? {
+        for Run { start, path, given, decisive } in played {
             let start = self.state(&start, &mut HashMap::new());
             runs.push(json!({ "start": start, "path": path, "given": given, "decisive": decisive }));
         }
@@ -74,8 +85,8 @@ impl<'a> Page<'a> {
         for (label, result) in &screen.repairs {
             repairs.push(json!({ "label": label, "result": self.screen(result, play)? }));
         }
-        let caption = screen.figure.as_ref().map_or("", |figure| &figure.caption);
-        Ok(json!({ "text": screen.text, "hint": screen.hint, "caption": caption, "runs": runs, "repairs": repairs }))
+        let hint = screen.hint.as_ref().map(|hint| coloured(hint, self.words));
+        Ok(json!({ "text": text, "hint": hint, "caption": caption, "runs": runs, "repairs": repairs }))
     }
 
     /// Stores a state and all later ones, and returns its position. `known` has the positions of the states of this run.
@@ -85,8 +96,9 @@ impl<'a> Page<'a> {
         }
         let mut next = Vec::new();
         for (step, after) in &state.next {
+            let story = coloured(&step.story, self.words);
             let [button, story, band, target] =
-                [&step.button, &step.story, &step.band.svg, &step.target].map(|text| self.text(text));
+                [&step.button, &story, &step.band.svg, &step.target].map(|text| self.text(text));
             next.push(self.add(&json!([button, story, band, step.band.height, target])));
             next.push(self.state(after, known));
         }
