@@ -53,13 +53,13 @@ function foundByAnother({ commands, at, view }) {
   if (!done.includes("request n1 propose blue")) return "n1 has not been asked to propose blue.";
   const hasVote = view.nodes.slice(1).some(({ accepted }) => accepted.some((vote) => /^(s\d+: )?blue /.test(vote)));
   if (!done.includes("crash n1")) return hasVote ? "Another node has voted for blue. Now crash n1." : "No other node has voted for blue.";
-  if (done.some((command) => /^request n[2-9] propose blue$/.test(command))) return "Another node was asked for blue. Go back, and ask it for another value.";
+  if (done.some((command) => /^request n[2-9] propose blue$/.test(command))) return "You asked another node to propose blue. Go back and give it a different value.";
   const learned = view.nodes.slice(1).flatMap((node) => node.learned).map((value) => value.replace(/^s\d+: /, "")).filter((value) => value !== "no-op");
   const isLost = !hasVote && !view.messages.some(({ text }) => text.startsWith("Accept") && text.includes("blue"));
-  if (learned.length === 0) return isLost ? "No other node can vote for blue any more. Go back, and let one vote before n1 crashes." : "No other node has learned a value.";
-  if (!learned.includes("blue")) return `${learned[0]} is chosen. Go back, and let another node vote for blue before n1 crashes.`;
+  if (learned.length === 0) return isLost ? "No other node can vote for blue any more. Go back and let one vote before n1 crashes." : "No other node has learned a value.";
+  if (!learned.includes("blue")) return `${learned[0]} is chosen. Go back and let another node vote for blue before n1 crashes.`;
   const isAgain = view.chosen?.some(({ value, ballot }) => value === "blue" && !ballot.endsWith(".1"));
-  return isAgain ? null : "blue was chosen in the ballot of n1. No other node has proposed it again.";
+  return isAgain ? null : "blue was chosen in n1's ballot, but no other node has proposed it again.";
 }
 
 /** n5 gets its last promise, and a majority votes for its proposal. @param {string} value */
@@ -73,7 +73,7 @@ export const LESSONS = [
     needs: "steps propose deliver",
     page: "five-steps",
     goal: "Get a value chosen.",
-    hint: "A proposer needs promises from a majority, and then votes from a majority. Two of three nodes are a majority, and the proposer is one of them.",
+    hint: "A proposer first collects promises from a majority, and then votes from a majority. Two of the three nodes form a majority, and the proposer can count itself.",
     script: QUICK,
     solution: `# n1 asks all nodes for promises, also itself.
 request n1 propose blue
@@ -83,15 +83,15 @@ deliver n2 n1 Promise
 # n1 has already voted for blue. Watch what the vote of n2 changes.
 deliver n1 n2 Accept`,
     isAsked: true,
-    missing: (answer) => (chosen(answer).length > 0 ? null : "A majority has not voted for one value yet."),
-    rule: "A majority has voted for the same value in the same ballot. This alone makes the value chosen, even if no node has counted the votes yet.",
+    missing: (answer) => (chosen(answer).length > 0 ? null : "No value has a majority of the votes in one ballot yet."),
+    rule: "A majority has voted for the same value in the same ballot. From that moment the value is chosen, even if no node has counted the votes yet.",
   },
   {
     title: "The proposer crashes",
     needs: "steps propose deliver crash",
     page: "keep-the-value",
-    goal: "n1 proposes blue and crashes. Ask another node for another value, and see which value it learns. It must be blue.",
-    hint: "Another node must have voted for blue before n1 crashes. The next proposer finds this vote in a promise.",
+    goal: "Let n1 propose blue and crash. Then have another node propose a different value. It must end up learning blue.",
+    hint: "Let another node vote for blue before n1 crashes. That node's promise will report the vote to the next proposer.",
     script: QUICK,
     solution: `request n1 propose blue
 deliver n1 n2 Prepare
@@ -107,14 +107,14 @@ deliver n2 n3 Promise
 deliver n3 n2 Accept
 deliver n2 n3 Accepted`,
     missing: foundByAnother,
-    rule: "The next proposer found a vote for blue in a promise, and proposed blue instead of its own value. It must do so, because blue may already be chosen.",
+    rule: "A promise reported a vote for blue, so the next proposer proposed blue instead of its own value. It had to, because blue might already have been chosen.",
   },
   {
     title: "The highest ballot",
     needs: "steps",
     page: "keep-the-value",
-    goal: "A client asks n5 for green. The promises of n1, n3 and n5 report the votes in the table. The newest vote is that of n5.",
-    hint: "Each proposer before n5 had to follow the same rule. What does the vote for red say about blue?",
+    goal: "A client asks n5 to propose green. Promises from n1, n3 and n5 report the votes in the table. n5's is the most recent.",
+    hint: "Every earlier proposer had to follow the same rule as n5. What does the vote for red tell you about blue?",
     // The right value is not the most frequent one or the newest one, and it is reported neither first nor last.
     script: `${QUICK.replace("nodes 3", "nodes 5")}
 request n1 propose blue
@@ -139,20 +139,20 @@ deliver n5 n1 Prepare
     questions: [{
       text: "Which value must n5 propose?",
       picks: [
-        ["blue", { mutant: "M3d", steps: proposing("blue"), outcome: twoChosen, why: "blue had more reports and the newest vote, but the lower ballot." }],
+        ["blue", { mutant: "M3d", steps: proposing("blue"), outcome: twoChosen, why: "blue was reported more often and had the most recent vote, but its ballot was lower." }],
         ["red", null],
         ["green", { mutant: "M3b", steps: proposing("green"), outcome: twoChosen, why: "A proposer may use its own value only if no promise reports a vote." }],
       ],
     }],
     right: { steps: proposing("red") },
-    rule: "n5 proposed red, because b1.2 is higher than b1.1. The proposer of b1.2 followed the same rule, so no other value can be chosen in a lower ballot.",
+    rule: "n5 proposed red, because ballot b1.2 is higher than b1.1. The proposer of b1.2 followed the same rule, so no value other than red can be chosen in a lower ballot.",
   },
   {
     title: "Two proposers block each other",
     needs: "steps propose deliver Retry",
     page: "two-proposers",
-    goal: "Let n1 and n2 block each other: nodes refuse to vote in three ballots, and no value is chosen.",
-    hint: "When n1 has its promises, let n3 promise a higher ballot to n2. Only then deliver the Accept of n1 to n3. The Retry timer of n1 begins its next ballot.",
+    goal: "Make n1 and n2 block each other, so that votes are refused in three ballots and no value is chosen.",
+    hint: "Once n1 has its promises, let n3 promise a higher ballot to n2. Only then deliver n1's Accept to n3. Fire n1's Retry timer to start its next ballot.",
     script: QUICK,
     solution: `request n1 propose blue
 deliver n1 n3 Prepare b1.1
@@ -173,19 +173,19 @@ deliver n2 n3 Prepare b2.2
 deliver n1 n3 Accept b2.1`,
     missing: (answer) => {
       const { refused } = answer.view;
-      if (chosen(answer).length > 0) return "A value is chosen. Go back, and let a node promise a higher ballot before it votes.";
+      if (chosen(answer).length > 0) return "A value has been chosen. Go back and let a node promise a higher ballot before it votes.";
       const proposers = new Set(refused.map((ballot) => ballot.split(".")[1]));
       if (refused.length < 3) return `Votes were refused in ${refused.length} of 3 ballots.`;
       return proposers.size > 1 ? null : "Only one proposer was refused. The other one must be refused too.";
     },
-    rule: "Before a proposer got its votes, a node had promised a higher ballot, so it refused to vote. Paxos stays safe, but without a pause or a leader it may never choose a value.",
+    rule: "Each time, a node refused to vote because it had already promised a higher ballot. If this goes on, it is a livelock: Paxos stays safe, but without a backoff or a leader it may never choose a value.",
   },
   {
     title: "A crash before the sync",
     needs: "steps propose deliver sync crash restart",
     page: "promises-on-disk",
-    goal: "Here, you decide when a disk syncs. Let n2 write a promise, and lose it in a crash.",
-    hint: "A record is safe only after the disk has synced. Sync the disk of n1, so that it sends its messages, but not that of n2.",
+    goal: "Here you decide when disks sync. Let n2 write a promise and lose it in a crash.",
+    hint: "A record is durable only after the disk has synced (fsync). Sync n1's disk so that n1 sends its messages, but don't sync n2's.",
     script: "protocol basic\nnodes 3\nloopback at-once\n",
     solution: `request n1 propose blue
 # n1 sends its first message only after this.
@@ -195,17 +195,17 @@ deliver n1 n2 Prepare
 crash n2`,
     missing: ({ view: { effects, nodes: [, n2] } }) => {
       if (effects.some((effect) => /n2 forgets [1-9]/.test(effect))) return null;
-      if (!n2.up) return "n2 is down. Go back, and let it write a promise before it crashes.";
-      return n2.disk.some(({ synced }) => !synced) ? "n2 has written a record, but its disk has not synced. Now crash n2." : "n2 has written nothing that a crash can destroy.";
+      if (!n2.up) return "n2 is down. Go back and let it write a promise before it crashes.";
+      return n2.disk.some(({ synced }) => !synced) ? "n2 has written a record, but its disk has not synced. Now crash n2." : "n2 has no unsynced record to lose in a crash.";
     },
-    rule: "n2 has lost a record, but no other node relies on it. A node sends a promise or a vote only after the sync, so it still knows after a restart what it has sent.",
+    rule: "n2 lost a record, but no other node relies on it. A node sends a promise or a vote only after syncing it to disk, so after a restart it remembers every one that it has sent.",
   },
   {
     title: "Break a wrong acceptor",
     needs: "steps propose deliver sync crash restart",
     page: "crash-and-disk",
-    goal: "Here, an acceptor answers before its answer is on the disk. Get two different values chosen in at most 12 steps.",
-    hint: "A node promises n2 to ignore the lower ballot of n1. Then a crash destroys the promise, but n2 still relies on it.",
+    goal: "These acceptors reply before syncing their state to disk. Get two different values chosen in at most 12 steps.",
+    hint: "Let a node promise n2 that it will ignore n1's lower ballot. Then crash that node, so that it forgets the promise while n2 still relies on it.",
     script: "protocol basic\nnodes 3\nloopback at-once\nmutant M1\n",
     solution: `request n1 propose a
 request n2 propose b
@@ -224,17 +224,17 @@ restart n3
 # n3 does not know its promise, so it votes in the lower ballot.
 deliver n1 n3 Accept b1.1 a`,
     missing: (answer) => {
-      if (answer.at > 12) return `This run has ${answer.at} steps, of at most 12.`;
-      return chosen(answer).length > 1 ? null : "Two different values are not chosen yet.";
+      if (answer.at > 12) return `This run has taken ${answer.at} steps, but the limit is 12.`;
+      return chosen(answer).length > 1 ? null : "Two different values have not been chosen yet.";
     },
-    rule: "A node had sent an answer that was not on its disk, and a crash destroyed it. Another node still relied on this answer, so two different values were chosen.",
+    rule: "A node replied before its state was on disk, and then lost that state in a crash. Another node still relied on the reply, so two different values were chosen.",
   },
   {
     title: "A new leader finishes old work",
     needs: "steps propose deliver campaign crash finish",
     page: "holes",
-    goal: "Now the nodes choose a log. The leader n1 proposes blue and crashes. Make another node lead, and let it learn blue.",
-    hint: "One vote of another node for blue is enough. The new leader finds it in the promises, and proposes the value again.",
+    goal: "The nodes now replicate a log. Let the leader n1 propose blue and crash. Elect another node and let it learn blue.",
+    hint: "It is enough for one other node to vote for blue. The new leader finds that vote in the promises and proposes the value again.",
     script: "protocol multi\nnodes 3\ndisk at-once\nloopback at-once\n",
     solution: `request n1 campaign
 # n1 is elected once, for all slots of the log.
@@ -248,14 +248,14 @@ deliver n2 n3 Prepare
 deliver n3 n2 Promise
 stabilize`,
     missing: foundByAnother,
-    rule: "The new leader found a vote for blue in the promises, and proposed it again in its own ballot. It does this for every slot with a reported vote, because the value may already be chosen.",
+    rule: "The new leader found a vote for blue in the promises and proposed blue again in its own ballot. It does this for every slot with a reported vote, because the value may already have been chosen.",
   },
   {
     title: "A collision in Fast Paxos",
     needs: "steps propose deliver Retry finish",
     page: "fast",
-    goal: "In Fast Paxos, every node proposes directly. Let two proposals collide, and get one of them chosen in a later ballot.",
-    hint: "Four nodes need three votes in the fast ballot. Two votes for each value are a collision. Then let the protocol finish.",
+    goal: "In Fast Paxos, any node can propose directly. Make two proposals collide, then get one chosen in a later ballot.",
+    hint: "With four nodes, a value needs three votes in the fast ballot. Give each value two votes to cause a collision, and then let the protocol finish.",
     script: "protocol fast\nnodes 4\nquorums fast\ndisk at-once\nloopback at-once\n",
     solution: `request n1 propose blue
 request n4 propose red
@@ -271,12 +271,12 @@ deliver n2 n1 Accepted b0.1
 deliver n3 n1 Accepted b0.1`,
     missing: ({ view }) => {
       const fast = new Set(view.nodes.flatMap(({ disk }) => disk.map(({ text }) => text).filter((text) => text.startsWith("Accepted b0.0 "))));
-      if (view.chosen?.some(({ ballot }) => ballot === "b0.0")) return "A value is chosen in the fast ballot b0.0. Go back, and let each value get two votes.";
+      if (view.chosen?.some(({ ballot }) => ballot === "b0.0")) return "A value was chosen in the fast ballot b0.0. Go back and let each value get two votes.";
       if (fast.size === 0) return "No node has voted in the fast ballot b0.0.";
       if (fast.size < 2) return "All votes in the fast ballot b0.0 are for the same value.";
       return view.nodes.some(({ learned }) => learned.length > 0) ? null : "No node has learned a value.";
     },
-    rule: "Two values got votes in the fast ballot, and neither got enough. So a node took one of the reported values, and proposed it in a higher ballot, where only one value is proposed.",
+    rule: "Two values received votes in the fast ballot, and neither reached a quorum. To recover, a node picked one of the reported values and proposed it in a higher ballot, which allows only one proposal.",
   },
   ...LOG_LESSONS,
   ...CLOCK_LESSONS,
@@ -312,7 +312,7 @@ export function lessons(dialog, choose) {
   };
   const topic = (/** @type {Lesson} */ lesson) => {
     if (lesson.topic) return lesson.topic;
-    return /^protocol (basic|fast)/.test(lesson.script) ? "One decision" : "A log";
+    return /^protocol (basic|fast)/.test(lesson.script) ? "Single-decree Paxos" : "Replicated logs";
   };
   const group = (/** @type {string} */ name) => [el("h3", {}, name), el("ol", { class: "lessons" }, LESSONS.filter((lesson) => topic(lesson) === name).map(item))];
   fill(dialog, el("h2", { id: "dialog-title" }, `Lessons: ${done.length} of ${LESSONS.length} done`),

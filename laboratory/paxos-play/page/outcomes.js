@@ -5,7 +5,7 @@
 /** @param {string[]} words */
 const list = (words) => new Intl.ListFormat("en-GB").format(words);
 /** @param {string | null} value */
-const named = (value) => (value?.startsWith("members ") ? "the change" : value);
+const named = (value) => (value?.startsWith("members ") ? "the membership change" : value);
 /** @param {View} view */
 const columns = (view) => view.table?.columns ?? [];
 /** @param {View} view @param {string} invariant */
@@ -35,7 +35,7 @@ export function twoQuorums({ view }, groups) {
       .filter(({ disk }) => disk.some(({ text }) => text.startsWith("Accepted ") && text.endsWith(` ${slot} ${value}`))).map(({ name }) => name))
       .map(counted).filter((quorum) => quorum.length > 0);
     if (other && !one.some((node) => other.includes(node))) {
-      return `In ${slot}, ${list(one)} chose ${named(values[0])}, but ${list(other)} chose ${named(values[1])}: two quorums without a common node.`;
+      return `In ${slot}, ${list(one)} chose ${named(values[0])}, but ${list(other)} chose ${named(values[1])}: the two quorums don't intersect.`;
     }
   }
   return null;
@@ -46,7 +46,7 @@ export function stuck({ view, is_pending: isPending }) {
   const leader = view.nodes.findIndex(({ up, leads }) => up && leads !== null);
   const [hole, ...later] = columns(view).map(({ slot, cells }) => ({ slot, ...cells[leader] })).filter((cell) => !cell.is_delivered);
   const waiting = later.flatMap(({ learned }) => learned ?? []).filter((value) => value !== "no-op");
-  return isPending || waiting.length === 0 ? null : `${list(waiting)} are chosen, but wait behind ${hole.slot}, which the leader never fills.`;
+  return isPending || waiting.length === 0 ? null : `${list(waiting)} are chosen but can't be executed, because the leader never fills ${hole.slot}.`;
 }
 
 /** @param {Answer} answer */
@@ -54,7 +54,7 @@ export function textsDiffer({ view }) {
   const [one, other] = view.nodes.filter(({ up }) => up);
   // A node that is only behind has executed fewer slots, and has the beginning of the other text.
   const last = (/** @type {typeof one} */ node) => columns(view).findLastIndex(({ cells }) => cells[view.nodes.indexOf(node)].is_delivered);
-  return last(one) === last(other) && one.text !== other.text ? `After the same slot, ${one.name} has the text “${one.text}”, but ${other.name} has “${other.text}”.` : null;
+  return last(one) === last(other) && one.text !== other.text ? `After executing up to the same slot, ${one.name} has the text “${one.text}”, but ${other.name} has “${other.text}”.` : null;
 }
 
 /** The first node has learned another value in a slot than a node of the other side. @param {Answer} answer */
@@ -71,7 +71,7 @@ export function sidesDiffer({ view }) {
 export function answeredLate({ view }) {
   const last = view.client?.calls.at(-1);
   const first = view.client?.calls.find(({ what, answer }) => what === last?.what && answer === null);
-  return first && last?.answer ? `${first.node} never answered ${last.what}, and ${last.node} answered it after the healing, with “${last.answer}”.` : null;
+  return first && last?.answer ? `${first.node} never replied to ${last.what}. After the partition healed, ${last.node} replied with “${last.answer}”.` : null;
 }
 
 /** @param {Answer} answer */
@@ -83,13 +83,13 @@ export function executedTwice({ view }) {
 /** @param {Answer} answer */
 export function oldValue({ view }) {
   const [read, write] = [true, false].map((isRead) => view.client?.calls.findLast((call) => call.is_read === isRead));
-  return read && write && breaks(view, "FreshReads") ? `${read.node} returned the old text “${read.answer}”, after ${write.node} had answered a write with “${write.answer}”.` : null;
+  return read && write && breaks(view, "FreshReads") ? `${read.node} returned the stale text “${read.answer}” after ${write.node} had replied to a write with “${write.answer}”.` : null;
 }
 
 /** @param {Answer} answer */
 export function readRefused({ view }) {
   const read = view.client?.calls.findLast((call) => call.is_read);
-  return read?.failure ? `${read.node} has refused the read.` : null;
+  return read?.failure ? `${read.node} has rejected the read.` : null;
 }
 
 /** All nodes that are up have the same text. @param {Answer} answer */
@@ -99,7 +99,7 @@ export function sameText({ view }) {
 }
 
 /** @param {Answer} answer */
-export const cost = ({ view }) => view.cost && `“${view.nodes[0].text}” took ${view.cost.messages} messages and ${view.cost.syncs} disk syncs.`;
+export const cost = ({ view }) => view.cost && `Replicating “${view.nodes[0].text}” took ${view.cost.messages} messages and ${view.cost.syncs} disk syncs.`;
 
 /** The first leader has just refused a command. @param {Answer} answer */
 export function windowFull({ view }) {

@@ -18,7 +18,7 @@ const THREE_ELECTIONS = {
   steps: ["y", "z"].map((letter) => `request n1 campaign\nstabilize\nrequest n1 propose ${letter}\nstabilize`).join("\n"),
   outcome: cost,
   isSafe: true,
-  why: "Each election cost a round trip, and its promises reported nothing new.",
+  why: "Each election cost an extra round trip, and the promises reported nothing new.",
 };
 
 /** @type {Quiz} */
@@ -27,12 +27,12 @@ const ONE_ELECTION = {
   needs: "",
   page: "stable-leader",
   lab: "slots",
-  goal: "n1 leads, and x is chosen in s0. Get y and z chosen with few messages.",
-  hint: "Look at what a Prepare contains. Which part of it depends on the command?",
+  goal: "n1 is the leader, and x is chosen in slot s0. Get y and z chosen with few messages.",
+  hint: "Look at what a Prepare contains. Does any part of it depend on the command?",
   script: `${led("n1")}\nrequest n1 propose x\nstabilize\n`,
   questions: [{ text: "What must n1 send for each of them?", picks: [["Prepare, then Accept", THREE_ELECTIONS], ["only Accept", null]] }],
   right: { steps: "request n1 propose y\nstabilize\nrequest n1 propose z\nstabilize", outcome: cost },
-  rule: "A Prepare contains no command, and covers all later slots. So one election is enough, and a command takes one round trip instead of two.",
+  rule: "A Prepare doesn't contain a command, and it covers all later slots. One election is therefore enough, and each command takes one round trip instead of two.",
   others: [["Compare with three elections", THREE_ELECTIONS]],
 };
 
@@ -48,8 +48,8 @@ const UNUSED_SLOTS = {
   needs: "",
   page: "one-prepare",
   lab: "slots",
-  goal: "n3 promised b1.2 to n2 when only s0 and s1 were used. n1 has missed this election.",
-  hint: "The promise of n3 reported no vote in s2. What does n2 conclude from this?",
+  goal: "n3 promised b1.2 to n2 when only s0 and s1 were in use. n1 missed that election.",
+  hint: "n3's promise didn't report a vote in s2. What does n2 conclude from that?",
   script: `${led("n1")}
 request n1 propose u
 request n1 propose v
@@ -60,14 +60,14 @@ request n1 propose x
 drop n1 n2 Accept
 `,
   questions: [{
-    text: "n1 proposes x in s2, in b1.1. What must n3 do?",
+    text: "n1 proposes x for s2 in b1.1. What must n3 do?",
     picks: [
       ["refuse", null],
-      ["vote for x", { mutant: "slots-used", steps: LATE_ACCEPT, outcome: twoChosen, why: "n2 relied on the report that n3 has no vote in s2." }],
+      ["vote for x", { mutant: "slots-used", steps: LATE_ACCEPT, outcome: twoChosen, why: "n2 relied on n3's report that it had not voted in s2." }],
     ],
   }],
   right: { steps: `${LATE_ACCEPT}\n${settle("n2")}`, outcome: sameText },
-  rule: "n3 refused x. A leader may propose any command in a slot without a reported vote, so the promise must hold there too.",
+  rule: "n3 refused x. A leader may propose any command in a slot where no vote was reported, so the promise must cover unused slots too.",
 };
 
 const TAKE_OVER = `deliver n2 n3 Promise
@@ -78,7 +78,7 @@ ${settle("n3")}`;
 
 /** @param {string} slot @param {string} pick @param {Way["outcome"]} outcome @param {string} why @returns {[string, Way]} */
 const fills = (slot, pick, outcome, why) => [pick, { mutant: `pick-${slot}-${pick}`, steps: TAKE_OVER, outcome, why }];
-const HALF_A_QUORUM = "One reported vote and the unseen vote of n1 were a majority.";
+const HALF_A_QUORUM = "The reported vote and n1's vote, which you couldn't see, already formed a majority.";
 const IN_ORDER = "Nodes execute the slots in order.";
 
 /** @type {Quiz} */
@@ -87,8 +87,8 @@ const FILL_THE_LOG = {
   needs: "",
   page: "holes",
   lab: "takeover",
-  goal: "You are the new leader n3. The promises of n2 and n3 report the votes in the table. n1 is down.",
-  hint: "Take each slot alone. With which votes of n1 would a value already be chosen there?",
+  goal: "You are n3, the new leader. Promises from n2 and n3 report the votes in the table. n1 is down.",
+  hint: "Consider each slot separately. Depending on how n1 voted, could a value already have been chosen there?",
   // Each value that may be chosen is chosen, so that each unsafe pick does harm. The refused y is for the pick "a new command".
   script: `${led("n2")}
 request n2 propose u
@@ -124,18 +124,18 @@ deliver n3 n2 Prepare
     {
       text: "What do you propose in s2?",
       picks: [
-        ["x, moved from s3", { mutant: "takeover-moves", steps: TAKE_OVER, outcome: twoChosen, why: "A value that may be chosen must stay in its slot." }],
-        ["a new command", { mutant: "pick-s2-y", steps: TAKE_OVER, outcome: sameText, isSafe: true, why: "Any value is allowed in s2. But what if no client has a command?" }],
+        ["x, moved from s3", { mutant: "takeover-moves", steps: TAKE_OVER, outcome: twoChosen, why: "A value that may already have been chosen must stay in its slot." }],
+        ["a new command", { mutant: "pick-s2-y", steps: TAKE_OVER, outcome: sameText, isSafe: true, why: "Any value is allowed in s2. But what if no client has a command to send?" }],
         ["no-op", null], fills("s2", "nothing", stuck, IN_ORDER),
       ],
     },
     {
       text: "What do you propose in s3?",
-      picks: [["x", null], fills("s3", "no-op", twoChosen, HALF_A_QUORUM), fills("s3", "nothing", twoChosen, "n3 took s3 for a free slot, and used it for its next command.")],
+      picks: [["x", null], fills("s3", "no-op", twoChosen, HALF_A_QUORUM), fills("s3", "nothing", twoChosen, "n3 treated s3 as a free slot and used it for its next command.")],
     },
   ],
   right: { steps: TAKE_OVER, outcome: sameText },
-  rule: "In each slot, the highest ballot counts. The no-op is safe, because a majority has promised without a vote in s2, so no lower ballot can choose k. It is needed, because x waits behind s2.",
+  rule: "In each slot, the vote with the highest ballot wins. The no-op is safe because a majority promised without reporting a vote in s2, so no lower ballot can choose n1's value k. It is needed because x can't be executed until s2 is filled.",
 };
 
 const MARK = "deliver n2 n1 Heartbeat";
@@ -146,8 +146,8 @@ const MY_VOTE = {
   needs: "",
   page: "catching-up",
   lab: "deliver",
-  goal: "You are n1, and have restarted. The heartbeat of the leader n2 in b1.2 says “chosen below s2”.",
-  hint: "The heartbeat names no value. Which of your votes can n2 have counted?",
+  goal: "You are n1 and have restarted. A heartbeat from n2, the leader in b1.2, says “chosen below s2”.",
+  hint: "The heartbeat says that the slots below s2 are chosen, but not what their values are. Which of your votes could n2 have counted?",
   script: `${led("n1")}
 request n1 propose x
 drop n1 n2 Accept
@@ -171,12 +171,12 @@ deliver n3 n2 Alive
     text: "What may you execute when it arrives?",
     picks: [
       ["x and z", { mutant: "deliver-old-vote", steps: MARK, outcome: textsDiffer, why: "The vote for x is from an earlier ballot, and x was never chosen." }],
-      ["only z", { mutant: "deliver-hole", steps: MARK, outcome: textsDiffer, why: "z is chosen, but the command of s0 comes first." }],
+      ["only z", { mutant: "deliver-hole", steps: MARK, outcome: textsDiffer, why: "z is chosen, but the command in s0 must be executed first." }],
       ["nothing", null],
     ],
   }],
   right: { steps: `${MARK}\n# n1 has learned z, and asks for the value of s0.\ndeliver n1 n2 Alive\ndeliver n2 n1 Learn\nstabilize`, outcome: sameText },
-  rule: "Below s2, a vote in the leader's ballot is the chosen value, but an older vote may have lost. So n1 fetched s0, and z waited for it.",
+  rule: "Below s2, a vote cast in the leader's ballot is for the chosen value, but an older vote may be for a value that lost. n1 therefore fetched the value of s0 before executing z.",
 };
 
 /** @param {string} command */
@@ -188,8 +188,8 @@ const SENT_TWICE = {
   needs: "client",
   page: "exactly-once",
   lab: "once",
-  goal: "You are client A, and want to append one x. You have sent A1:x, your command 1, but n1 has crashed without an answer.",
-  hint: "You cannot know whether your command is chosen. How can a node tell a second attempt from a second command?",
+  goal: "You are client A and want to append x once. You sent A1:x, your command number 1, but n1 crashed without replying.",
+  hint: "You can't know whether your command was chosen. How can a node tell a retry from a new command?",
   script: `${led("n1")}
 request n1 propose A1:x
 deliver n1 n2 Accept
@@ -201,19 +201,19 @@ crash n1
   questions: [
     {
       text: "What do you send to the next leader?",
-      picks: [["A1:x", null], ["A2:x", { steps: sendAgain("A2:x"), outcome: executedTwice, why: "A1:x was already chosen, and a new number is a new command." }]],
+      picks: [["A1:x", null], ["A2:x", { steps: sendAgain("A2:x"), outcome: executedTwice, why: "A1:x was already chosen, and a new sequence number makes it a new command." }]],
     },
     {
-      text: "A1:x may then be chosen in two slots. Which nodes must remember the numbers that they execute?",
+      text: "A1:x may then be chosen in two slots. Which nodes must track the sequence numbers they execute?",
       picks: [
-        ["none", { mutant: "once-no-table", steps: sendAgain("A1:x"), outcome: executedTwice, why: "Paxos chooses one value for each slot, and does not compare slots." }],
-        ["the leader", { mutant: "once-leader", steps: sendAgain("A1:x"), outcome: textsDiffer, why: "The follower did not recognise the copy." }],
+        ["none", { mutant: "once-no-table", steps: sendAgain("A1:x"), outcome: executedTwice, why: "Paxos chooses one value for each slot. It doesn't detect duplicates across slots." }],
+        ["the leader", { mutant: "once-leader", steps: sendAgain("A1:x"), outcome: textsDiffer, why: "The follower didn't recognise the duplicate." }],
         ["all", null],
       ],
     },
   ],
   right: { steps: sendAgain("A1:x"), outcome: sameText },
-  rule: "A1:x is in two slots, and was executed once. Each node keeps the last number and answer of each client, so all nodes skip the same copies.",
+  rule: "A1:x was chosen in two slots but executed only once. Every node stores each client's latest sequence number and reply, so all nodes skip the same duplicates.",
 };
 
 const REPLACED = `# n2 and n3 elect n2, and choose a write. No message of n2 reaches n1.
@@ -223,7 +223,7 @@ ${vote("n2", "n3", "b1.2 s1")}
 # The write is answered. Only now does a client ask n1 for the text.`;
 
 /** @type {Way} */
-const AT_ONCE = { mutant: "read-at-once", steps: `${REPLACED}\nrequest n1 read 1`, outcome: oldValue, why: "A leader does not notice at once that it is replaced." };
+const AT_ONCE = { mutant: "read-at-once", steps: `${REPLACED}\nrequest n1 read 1`, outcome: oldValue, why: "A leader doesn't notice immediately that it has been replaced." };
 
 /** @type {Quiz} */
 const OLD_LEADER = {
@@ -231,26 +231,26 @@ const OLD_LEADER = {
   needs: "client",
   page: "reads",
   lab: "read",
-  goal: "n1 leads, and has executed every command. A read must contain each write that was answered before the read began.",
-  hint: "What can n2 and n3 do while no message reaches n1?",
+  goal: "The leader n1 has executed every command. A read must reflect every write that completed before it started.",
+  hint: "What could n2 and n3 do while n1 is cut off from them?",
   script: `${led("n1")}\nrequest n1 propose A1:x\n${settle("n1")}\n`,
   questions: [
-    { text: "When may n1 answer a read?", picks: [["at once", AT_ONCE], ["after it has asked a majority", null]] },
+    { text: "When may n1 serve a read?", picks: [["at once", AT_ONCE], ["after it has asked a majority", null]] },
     {
-      text: "n3 confirms that n1 leads, in a late answer for an earlier read. Does it count for a new read?",
+      text: "n3's late reply for an earlier read confirms that n1 leads. Does it count for a new read?",
       picks: [
         ["it counts", {
           mutant: "read-earlier",
           steps: `request n1 read 1\n# The answer of n3 is slow.\ndeliver n1 n3 Question\n${REPLACED}\nrequest n1 read 2\ndeliver n3 n1 Confirm`,
           outcome: oldValue,
-          why: "n3 had sent its confirmation before the election.",
+          why: "n3 sent that confirmation before n2 was elected.",
         }],
         ["it does not count", null],
       ],
     },
   ],
   right: { steps: `${REPLACED}\nrequest n1 read 1\ndeliver n1 n3 Question\ndeliver n3 n1 Refused`, outcome: readRefused },
-  rule: "n1 asked after the read began. Each majority contains a node that has elected n2, and refuses to confirm. So n1 could not return its old text.",
+  rule: "n1 asked for confirmation after the read started. Every majority includes a node that elected n2 and therefore refuses to confirm, so n1 could not return its stale text.",
   others: [["Let n1 answer at once", AT_ONCE]],
 };
 
@@ -279,7 +279,7 @@ const tooEarly = (slot, mutant) => ({
     ...(slot === 0 ? [] : [CATCH_UP + "\ndeliver n2 n1 Learn".repeat(slot)]),
   ].join("\n"),
   outcome: oldAgainstNew,
-  why: "The change was only proposed, and n2 never saw it.",
+  why: "The membership change had only been proposed, and n2 never saw it.",
 });
 
 const TWO_IN_FLIGHT = "request n1 propose x\nrequest n1 propose y";
@@ -298,7 +298,7 @@ ${elect("n4", "n5")}
 request n4 propose z
 ${vote("n4", "n5", "b1.4 s2")}`,
   outcome: oldAgainstNew,
-  why: "n1 used s2 before it had learned s0.",
+  why: "n1 proposed in s2 before it had learned the value of s0.",
 };
 
 const WAITING = { steps: "request n1 propose x", outcome: windowFull, isSafe: true };
@@ -309,8 +309,8 @@ const WHO_VOTES = {
   needs: "",
   page: "members",
   lab: "members",
-  goal: "n1, n2 and n3 are the voters, and α is 2. In s0, n1 has just proposed to replace them with n4, n5 and n6.",
-  hint: "A change that is chosen in a slot takes effect α slots later. Does n1 know what is chosen in s0?",
+  goal: "n1, n2 and n3 are the voters, and α is 2. In s0, n1 has just proposed replacing them with n4, n5 and n6.",
+  hint: "A membership change takes effect α slots after the slot in which it is chosen. Does n1 know yet what is chosen in s0?",
   script: `${withWindow(2)}request n1 propose members 1: n4 n5 n6, window 2\n`,
   questions: [
     { text: "Who votes in s0?", picks: [[OLD, null], [NEW, tooEarly(0, "pick-s0-new-voters")]] },
@@ -318,7 +318,7 @@ const WHO_VOTES = {
       text: "Who votes in s1?",
       picks: [
         [OLD, null], [NEW, tooEarly(1, "pick-s1-new-voters")],
-        [UNKNOWN, { ...WAITING, mutant: "members-waits", why: "This is as slow as α = 1. With α = 2, no value in s0 changes the voters of s1." }],
+        [UNKNOWN, { ...WAITING, mutant: "members-waits", why: "But waiting is as slow as using α = 1. With α = 2, the value in s0 can't change who votes in s1." }],
       ],
     },
     { text: "Who votes in s2?", picks: [[OLD, TOO_BOLD], [NEW, tooEarly(2, "members-proposed")], [UNKNOWN, null]] },
@@ -326,14 +326,14 @@ const WHO_VOTES = {
   right: {
     steps: `${TWO_IN_FLIGHT}\n# n1 has refused y. It knows the voters of s2 only when it has learned s0.\n${vote("n1", "n2", "b1.1 s0")}\nrequest n1 propose y\n${settle("n1")}`,
   },
-  rule: "s0 decides who votes in s2, so n1 waited for it. Until then, α = 2 slots could be in flight.",
+  rule: "The value in s0 determines who votes in s2, so n1 waited until it had learned that value. In the meantime, up to α = 2 slots could be in flight.",
   others: [
     ["What if n1 does not wait?", TOO_BOLD],
     ["What if α is 1?", {
       ...WAITING,
       script: withWindow(1),
       steps: TWO_IN_FLIGHT,
-      why: "With α = 1, another leader could choose a change in any open slot. So each slot waits a round trip for the one before it.",
+      why: "Another leader could get a membership change chosen in any open slot. With α = 1, each slot must therefore wait a round trip for the previous one.",
     }],
   ],
 };

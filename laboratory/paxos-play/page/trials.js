@@ -28,14 +28,14 @@ const OUTAGE = {
   title: "How long is the service down?",
   topic: "Failure detection",
   page: "fail-over",
-  goal: "The leader n1 has just crashed, and no node knows it. Set the timeout and the delay, and predict.",
-  hint: "A node notices a crash only because heartbeats stop. Then it needs a round trip for its probe, one for its ballot, and one for a command.",
+  goal: "The leader n1 has just crashed, but no node knows yet. Set the timeout and delay, then predict.",
+  hint: "A node can only detect the crash because the heartbeats stop. It then needs one round trip for its probe, which asks whether the others have lost the leader too, one for the election and one for a command.",
   script: CRASHED,
   needs: "",
   speed: "1000",
   predictions: [
     {
-      text: "How long will the client get no answer?",
+      text: "How long will the client go unanswered?",
       picks: (timing) => {
         const [least, most] = limits(timing);
         return [`less than ${least} ms`, `${least} to ${most} ms`, `more than ${most} ms`];
@@ -54,11 +54,11 @@ const OUTAGE = {
   end: (time) => time.outages[0]?.ended ?? 3000,
   outcome: (time) => {
     const all = parts(time);
-    return all ? `The service was down for ${sum(all)} ms: ${all[0]} ms until a timer ran out, ${all[1]} ms for the election, and ${all[2]} ms for the next command.`
-      : "The service is still down, because no election had enough time.";
+    return all ? `The service was down for ${sum(all)} ms: ${all[0]} ms until a timer expired, ${all[1]} ms for the election, and ${all[2]} ms for the next command.`
+      : "The service is still down, because no election had time to complete.";
   },
-  lacks: (time) => (sum(parts(time) ?? [Infinity]) <= limits(time.timing)[1] && time.elections <= 2 ? null : "Elections have failed. Try a timeout that is longer than two round trips."),
-  rule: "A crashed node sends nothing, so the others must wait for a timeout. The rest of an outage is a few round trips.",
+  lacks: (time) => (sum(parts(time) ?? [Infinity]) <= limits(time.timing)[1] && time.elections <= 2 ? null : "Some elections failed. Try a timeout that is longer than two round trips."),
+  rule: "A crashed node sends nothing, so the others must wait for a timeout to detect the failure. The rest of the failover takes a few round trips.",
 };
 
 const LENGTH = 2000;
@@ -68,27 +68,27 @@ const TOO_SHORT = {
   title: "A timeout shorter than a round trip",
   topic: "Failure detection",
   page: "fail-over",
-  goal: "The leader n1 has just crashed. Make the shortest timeout less than a round trip, such as 100 ms with a delay of 60 ms, and predict.",
-  hint: "A candidate waits a round trip for the answers to its probe, and another one for its promises. What does it do if its timer runs out first?",
+  goal: "The leader n1 has just crashed. Set the minimum timeout below one round trip, such as 100 ms with a 60 ms delay, then predict.",
+  hint: "A candidate waits one round trip for the replies to its probe, and another for the promises. What does it do if its timer expires first?",
   script: CRASHED,
   needs: "",
   speed: "300",
   predictions: [
-    { text: "How many elections will begin in two seconds?", picks: () => ["none", "one", "several"], result: (time) => Math.min(time.elections, 2) },
+    { text: "How many elections will start in two seconds?", picks: () => ["none", "one", "several"], result: (time) => Math.min(time.elections, 2) },
     { text: "Will two values be chosen in one slot?", picks: () => ["yes", "no"], result: (_, view) => Number(isSafe(view)) },
   ],
   end: () => LENGTH,
   outcome: ({ outages, elections, needless }, view) => {
     const down = sum([0, ...outages.map(({ since, ended }) => Math.max(Math.min(ended ?? LENGTH, LENGTH) - since, 0))]);
-    const begun = elections === 0 ? "No election began, because each answer to a probe came after the next timeout."
+    const begun = elections === 0 ? "No election began, because every reply to a probe arrived after the next timeout."
       : `${counted(elections, "election")} began, ${needless} of them needlessly.`;
     return `${begun} The service was down for ${down.toLocaleString("en")} of 2,000 ms${isSafe(view) ? ", but all invariants held" : ""}.`;
   },
   lacks: ({ timing: { timeout, delay }, needless }) => {
     if (needless > 1) return null;
-    return timeout >= 2 * delay ? `Now make the timeout shorter than the round trip of ${2 * delay} ms.` : "Now find settings that cause needless elections, such as 100 ms and 60 ms.";
+    return timeout >= 2 * delay ? `Now make the timeout shorter than the round trip of ${2 * delay} ms.` : "Now find settings that cause needless elections, such as a 100 ms timeout and a 60 ms delay.";
   },
-  rule: "A node cannot tell slow answers from a failure, so a short timeout costs time, but never safety.",
+  rule: "A node can't tell a slow reply from a failure, so a timeout that is too short hurts availability, but never safety.",
 };
 
 export const CLOCK_LESSONS = [OUTAGE, TOO_SHORT];

@@ -20,7 +20,7 @@ function costs({ cost, cost_until_chosen: chosen, cost_until_learned: learned },
   const row = (/** @type {string} */ name, /** @type {Cost | null} */ cost, none = "–") => el("tr", {}, el("th", { scope: "row" }, name),
     ...(cost === null ? [none, none, none] : [cost.messages, cost.delays, cost.syncs]).map((cell) => el("td", {}, String(cell))));
   return el("table", {},
-    el("caption", {}, "A message delay is the time that one message takes."),
+    el("caption", {}, "A message delay is the time that one message takes to arrive."),
     el("thead", {}, el("tr", {}, ["until", "messages", "delays", "syncs"].map((name) => el("th", { scope: "col" }, name)))),
     el("tbody", {}, isAnswered ? row("a value is chosen", chosen) : row("a value is chosen", null, "?"), row("a node learns it", learned), row("now", cost)));
 }
@@ -33,7 +33,7 @@ export function truth(view, isAnswered, go, find) {
     el("div", { class: "card" },
       el("h2", {}, broken.length === 0 ? "All invariants hold" : `${broken.length} of ${view.invariants.length} invariants broken`),
       broken.length === 0 && view.protocol === "lab"
-        && el("p", { class: "note" }, "They are about the log. A node can still execute a command twice, or never: compare its text with the calls of the client."),
+        && el("p", { class: "note" }, "These invariants cover only the log. A node can still execute a command twice or not at all, so compare its text with the client's requests."),
       el("ul", { class: "lights" }, broken.map((light) => invariant(light, go))),
       whole.length > 0 && el("details", { "data-key": "invariants" }, el("summary", {}, broken.length === 0 ? "What must always be true" : `The other ${whole.length} hold`),
         el("ul", { class: "lights" }, whole.map((light) => invariant(light, go)))),
