@@ -7,7 +7,7 @@ import { led, settle } from "./predictions.js";
 
 const CUTS = ["n1", "n2"].flatMap((one) => ["n3", "n4", "n5"].flatMap((other) => [`cut ${one} ${other}`, `cut ${other} ${one}`]));
 
-const WRITES = `# Each client asks the leader of its side.
+const WRITES = `# Each client sends a command to the leader on its own side.
 request n1 propose A2:y
 deliver n1 n2 Accept
 deliver n2 n1 Accepted
@@ -26,34 +26,34 @@ export const SPLIT = {
   topic: "A split network",
   needs: "client",
   page: "fail-over",
-  goal: "The network has split. n1 still believes that it leads, but n3, n4 and n5 have elected n3.",
-  hint: "n1 cannot tell a split from three crashes. What would n3, n4 and n5 do in each case?",
+  goal: "The network has split. n1 still thinks it is the leader, but n3, n4 and n5 have elected n3.",
+  hint: "n1 can't tell a network partition from the crash of three nodes. What would n3, n4 and n5 do in each case?",
   script: `${led("n1", "nodes 5")}\nrequest n1 propose A1:x\n${settle("n1")}\n${CUTS.join("\n")}\nrequest n3 campaign\nstabilize\n`,
   questions: [
     {
-      text: "Each leader gets a command. Whose votes does it need?",
+      text: "Each leader receives a command. Whose votes does it need?",
       picks: [
-        ["a majority of its side", { mutant: "pick-s1-own-side", steps: WRITES, outcome: sidesDiffer, why: "The majorities of two sides have no common node." }],
+        ["a majority of its side", { mutant: "pick-s1-own-side", steps: WRITES, outcome: sidesDiffer, why: "A majority of one side and a majority of the other have no node in common." }],
         ["a majority of all five", null],
       ],
     },
     {
-      text: "n3 has answered client B, and A still waits. May n1 answer a read?",
+      text: "n3 has replied to client B, but A is still waiting. May n1 serve a read?",
       scene: WRITES,
       picks: [
-        ["yes, a read changes nothing", { mutant: "read-at-once", steps: `${WRITES}\nrequest n1 read 1`, outcome: oldValue, why: "n1 cannot know what the other side has chosen." }],
+        ["yes, a read changes nothing", { mutant: "read-at-once", steps: `${WRITES}\nrequest n1 read 1`, outcome: oldValue, why: "n1 can't know what the other side has chosen." }],
         ["no", null],
       ],
     },
     {
-      text: "n1 and n2 have voted for A2:y in s1. What do they execute there after the healing?",
+      text: "n1 and n2 voted for A2:y in s1. What do they execute there once the network heals?",
       scene: WRITES,
       picks: [
-        ["A2:y, their vote", { mutant: "deliver-old-vote", steps: HEALING, outcome: sidesDiffer, why: "Two of five votes never chose A2:y." }],
+        ["A2:y, their vote", { mutant: "deliver-old-vote", steps: HEALING, outcome: sidesDiffer, why: "A2:y had only two of the five votes, so it was never chosen." }],
         ["B1:g", null],
       ],
     },
   ],
-  right: { steps: `${HEALING}\nstabilize\n# Client A still has no answer, so it asks the new leader.\nrequest n3 propose A2:y\ndeliver\ndeliver`, outcome: answeredLate },
-  rule: "Only one side can have a majority of all nodes, so only one side answers. The other one waits, and learns the log after the healing.",
+  right: { steps: `${HEALING}\nstabilize\n# Client A still has no reply, so it retries with the new leader.\nrequest n3 propose A2:y\ndeliver\ndeliver`, outcome: answeredLate },
+  rule: "At most one side can hold a majority of all nodes, and only that side serves clients. The other waits, and catches up once the partition heals.",
 };

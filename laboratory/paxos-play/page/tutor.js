@@ -163,7 +163,7 @@ export class Tutor {
       .map(([label, way]) => button(label, () => void this.follow(lesson, label, way))) : [];
     return [...others, ...(next ? [button(`Next lesson: ${next.title}`, () => this.learn(next), "primary")] : []),
       chapter(lesson),
-      ...(lab ? [leads("labs", `Write it in the labs: “${lab}”`, `Its lab: \`cargo paxos lab next ${lab}\`.`)] : [])];
+      ...(lab ? [leads("labs", `Implement it in the labs: “${lab}”`, `To implement it in the labs, run \`cargo paxos lab next ${lab}\`.`)] : [])];
   }
 
   /** Begins a lesson with its first question. @param {Lesson} lesson */
@@ -190,7 +190,7 @@ export class Tutor {
   /** @param {Task} task */
   async solve({ script, solution, title }) {
     await this.page.open(script + solution, { at: 0, lesson: title });
-    this.page.tell("One way is loaded. Take the next step, or press Play.");
+    this.page.tell("One possible solution is loaded. Step through it, or press Play.");
   }
 
   /** Plays the run in which the nodes do what the student has picked, from the position `at`.
@@ -219,9 +219,9 @@ const numbered = (quiz) => `Lesson ${LESSONS.indexOf(quiz) + 1}`;
 
 /** What the student still has to do. `null` if the goal is reached. @param {Task} task @param {Answer} answer @param {boolean | null} isRight */
 function missing({ isAsked, missing, script }, answer, isRight) {
-  if (answer.head !== script.trim()) return "This run has another beginning. Choose the lesson again.";
+  if (answer.head !== script.trim()) return "This run doesn't start from the lesson's setup. Select the lesson again.";
   if (isAsked && isRight === null) return "Answer the question when you think that a value is chosen.";
-  if (isAsked && !isRight) return "Your answer was not right. Take a step, or go back, and answer again.";
+  if (isAsked && !isRight) return "Your answer was not right. Step forwards or back, then answer again.";
   return missing(answer);
 }
 
