@@ -19,6 +19,7 @@ mod length;
 mod published;
 mod skipped;
 mod version;
+mod width;
 
 mod words;
 mod workspace;
@@ -36,7 +37,7 @@ use self::workspace::Workspace;
 pub(crate) fn run(root: &Path) -> Result<()> {
     let workspace = Workspace::read(root)?;
 
-    println!("The longest source files, in lines that are not tests:");
+    println!("The longest source files, not counting tests and comments:");
     for (lines, path) in length::longest(&workspace.files, 10) {
         println!("{lines:>6}  {path}");
     }
@@ -76,6 +77,7 @@ fn check(Workspace { crates, files, earlier_tags }: &Workspace) -> Vec<Failure> 
         skipped::early_returns(files),
         skipped::long_tests(files),
         version::check(crates, files, earlier_tags),
+        width::check(files),
     ]
     .concat()
 }

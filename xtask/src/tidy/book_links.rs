@@ -56,6 +56,6 @@ fn pages_of_path(files: &[TextFile]) -> impl Iterator<Item = &TextFile> {
     parts.flat_map(markdown::links).filter_map(|(page, _)| find(files, &resolve(SUMMARY, page)))
 }
 
-const PART_OF_PATH: &str = "The student's path";
+const PART_OF_PATH: &str = "Learning Paxos";
 
 const SUMMARY: &str = "docs/src/SUMMARY.md";

@@ -76,7 +76,7 @@ fn is_source(page: &TextFile) -> bool {
 const GIVEN: &str = "docs/given.txt";
 const UNITS: &str = "ns µs ms s seconds minutes percent times million states choices runs seeds";
 /// The pages that tests write.
-const GENERATED: [&str; 4] = ["mistakes.md", "claims.md", "expected.md", "settings.md"];
+pub(super) const GENERATED: [&str; 4] = ["mistakes.md", "claims.md", "expected.md", "settings.md"];
 
 /// After these words, a number is a name.
 const NAMES: &str = "§ section sections figure etcd tls kubernetes apache port sha";

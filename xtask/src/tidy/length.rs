@@ -1,4 +1,5 @@
-//! A reader reads a file from top to bottom in one sitting, so its length is limited. Tests may be longer.
+//! A source file should be readable in one sitting, so its length is limited. Tests don't count, and neither do
+//! comments, so that a good explanation never forces a split.
 
 use super::Failure;
 use super::workspace::TextFile;
@@ -7,7 +8,7 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for (lines, path) in longest(files, usize::MAX) {
         if LIMIT < lines {
-            let repair = format!("{lines} lines that are not tests, of at most {LIMIT}: split it by topic");
+            let repair = format!("{lines} lines without tests and comments, of at most {LIMIT}: split it by topic");
             failures.push(Failure::new(path, repair));
         }
     }
@@ -17,8 +18,8 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
 /// The longest source files and their lines, longest first.
 pub(crate) fn longest(files: &[TextFile], count: usize) -> Vec<(usize, &str)> {
     let sources = files.iter().filter(|file| file.is_rust() && !file.is_test());
-    let mut lengths: Vec<(usize, &str)> =
-        sources.map(|file| (lines_without_tests(&file.text).count(), file.path.as_str())).collect();
+    let length = |text| lines_without_tests(text).filter(|line| !line.trim_start().starts_with("//")).count();
+    let mut lengths: Vec<(usize, &str)> = sources.map(|file| (length(&file.text), file.path.as_str())).collect();
     lengths.sort_by(|a, b| b.cmp(a));
     lengths.truncate(count);
     lengths

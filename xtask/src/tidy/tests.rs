@@ -67,7 +67,7 @@ fn a_missing_chapter_fails() {
 
 #[test]
 fn only_the_path_leads_to_its_next_page() {
-    let parts = "# Summary\n# The student's path: 1\n[](a.md)\n# The student's path: 2\n[](b.md)\n# Manual\n[](c.md)";
+    let parts = "# Summary\n# Learning Paxos: 1\n[](a.md)\n# Learning Paxos: 2\n[](b.md)\n# Manual\n[](c.md)";
     let summary = || file("docs/src/SUMMARY.md", parts);
     let check = |a, c| {
         book_links::next(&[summary(), file("docs/src/a.md", a), file("docs/src/b.md", ""), file("docs/src/c.md", c)])
@@ -210,13 +210,29 @@ fn a_long_test_that_no_step_runs_fails() {
 }
 
 #[test]
-fn a_file_fails_one_line_above_its_limit_and_tests_do_not_count() {
+fn a_file_fails_one_line_above_its_limit_and_tests_and_comments_do_not_count() {
     let check = |path, begin, lines| length::check(&[file(path, &format!("{begin}{}", "fn a() {}\n".repeat(lines)))]);
     let (path, limit) = ("crates/paxos-sim/src/world.rs", 400);
     expect(check(path, "#[cfg(test)]\nmod tests {\n    fn a() {\n    }\n}\n", limit), &[]);
+    expect(check(path, "//! A file.\n    // A reason.\n", limit), &[]);
     expect(check(path, "#[cfg(test)]\nmod tests;\n", limit - 1), &[path]);
     expect(check(path, "#[cfg(test)]\nfn only_for_tests() {\n}\n", limit - 2), &[path]);
     expect(["src/single/tests.rs", "tests/scripts.rs", "book.md"].map(|path| check(path, "", 1000)).concat(), &[]);
+}
+
+#[test]
+fn comments_and_prose_are_wrapped_but_tables_code_and_generated_pages_are_not() {
+    let words = |columns: usize| format!("{} x", "é".repeat(columns - 2));
+    let check = |path, text: String| width::check(&[file(path, &text)]);
+    expect(check("a.md", words(120)), &[]);
+    expect(check("a.md", words(121)), &["at 120 columns"]);
+    expect(check("a.rs", format!("    /// {}", words(112))), &[]);
+    expect(check("a.rs", format!("    /// {}", words(113))), &["at 120 columns"]);
+    let long = words(130);
+    expect(check("a.md", format!("| {long}\n```\n{long}\n```\n{long} https://a.b")), &[]);
+    expect(check("a.md", format!("```\n```\n{long}")), &["at 120 columns"]);
+    expect(check("a.rs", format!("//! ```\n//! {long}\n//! ```\nlet a = \"{long}\";")), &[]);
+    expect(["docs/src/claims.md", "docs/src/invent-paxos.md"].map(|path| check(path, long.clone())).concat(), &[]);
 }
 
 #[test]
