@@ -7,8 +7,11 @@
 //! Read `basic_from_roles.rs` first. A Multi-Paxos node has three more jobs: it sends heartbeats while it leads,
 //! fetches the values that it has missed, and campaigns when its election timer fires. The driver in this file has no
 //! clock, so `main` triggers the heartbeats and elections by hand.
+//!
+//! A leader here never checks that a quorum still replies, as `paxos-multi` does. If it can send but not receive, its
+//! heartbeats keep the other nodes from replacing it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use paxos_acceptor::multi::Acceptor;
 use paxos_learner::multi::Learner;
@@ -70,6 +73,8 @@ pub(crate) struct Node {
     learned_before: Slot,
     /// For how many heartbeats this leader has waited for a value without getting one.
     waited: u32,
+    /// The sender and first slot of each `Prepare` and `Promise` received in the promised ballot.
+    pages: BTreeSet<(NodeId, Slot)>,
 }
 
 /// After this many heartbeats without a missing value, a leader starts another election.
@@ -81,10 +86,19 @@ impl Node {
         let (window, retain) = (8, 0); // the slots in progress at a time, and those that are kept after a snapshot
         let proposer = Proposer::new(id, quorums, window);
         let learner = Learner::new(quorums, retain);
-        Self { proposer, acceptor: Acceptor::new(), learner, learned_before: Slot(0), waited: 0 }
+        Self {
+            proposer,
+            acceptor: Acceptor::new(),
+            learner,
+            learned_before: Slot(0),
+            waited: 0,
+            pages: BTreeSet::new(),
+        }
     }
 
     pub(crate) fn step(&mut self, event: Event<Colour>, out: &mut Effects<Colour>) {
+        let promised_before = self.acceptor.promised();
+
         // Each role ignores the events that are not meant for it.
         self.proposer.step(event.clone(), out); // requests, the timer, Promise, Refused
         self.acceptor.step(event.clone(), out); // Prepare, Accept
@@ -96,8 +110,13 @@ impl Node {
         // Without this call, the acceptor would keep all its votes.
         self.acceptor.forget_below(self.learner.learned());
 
+        if self.acceptor.promised() != promised_before {
+            self.pages.clear();
+        }
+
         match event {
             Event::Start => {
+                self.learner.tell(out); // after a restart, delivers the replayed values to the application again
                 out.set_timer(Timer::Election);
                 out.set_timer(Timer::Heartbeat);
             }
@@ -120,11 +139,16 @@ impl Node {
                 out.set_timer(Timer::Election);
             }
             // An election can take many round trips, and a new ballot would start again from the first page. So the
-            // next election waits while this node's election, or another node's, is still transferring pages.
-            Event::Receive { message: Message::Prepare { ballot, .. } | Message::Promise { ballot, .. }, .. }
-                if self.acceptor.promised() == Some(ballot) =>
-            {
-                out.set_timer(Timer::Election);
+            // next election waits while this node's election, or another node's, reaches new pages. A first or
+            // retransmitted `Prepare` doesn't count, because its sender may be unable to receive the replies.
+            Event::Receive {
+                from,
+                message: Message::Prepare { ballot, from: slot } | Message::Promise { ballot, from: slot, .. },
+            } if self.acceptor.promised() == Some(ballot) => {
+                let is_first = self.pages.is_empty();
+                if self.pages.insert((from, slot)) && !is_first {
+                    out.set_timer(Timer::Election);
+                }
             }
             // After `forget_below`, the acceptor does not vote in a learned slot. So the leader gets the value instead.
             Event::Receive { from, message: Message::Accept { slot, .. } } => {

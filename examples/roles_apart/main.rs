@@ -5,7 +5,7 @@
 //! cargo run --example roles_apart
 //! ```
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use examples::Network;
 use paxos_acceptor::multi::Acceptor;
@@ -36,6 +36,8 @@ pub(crate) struct Leader {
     learner: Learner<Command>,
     /// For each replica, the first slot that it has not reported to be on its disk.
     synced: BTreeMap<NodeId, Slot>,
+    /// The sender and first slot of each page received in this proposer's latest ballot.
+    pages: BTreeSet<(NodeId, Slot)>,
 }
 
 impl Node {
@@ -47,7 +49,7 @@ impl Node {
             Self::Acceptor(Acceptor::new())
         } else if PROPOSERS.contains(id) {
             let proposer = Proposer::new(id, quorums, window).with_learners(learners);
-            Self::Proposer(Box::new(Leader { proposer, learner, synced: BTreeMap::new() }))
+            Self::Proposer(Box::new(Leader { proposer, learner, synced: BTreeMap::new(), pages: BTreeSet::new() }))
         } else {
             Self::Replica(Box::new(learner))
         }
@@ -77,6 +79,7 @@ fn learn(learner: &mut Learner<Command>, event: &Event<Command>, out: &mut Effec
 
 impl Leader {
     fn step(&mut self, event: Event<Command>, out: &mut Effects<Command>) {
+        let opened_before = self.proposer.opened();
         self.proposer.step(event.clone(), out);
         learn(&mut self.learner, &event, out);
         self.proposer.learned(self.learner.learned(), |slot| self.learner.chosen(slot), out);
@@ -105,11 +108,14 @@ impl Leader {
                 out.set_timer(Timer::Election);
             }
             // An election can take many round trips, and a new ballot would start again from the first page. So while
-            // pages arrive, both this proposer and the other one postpone their next election.
-            Event::Receive { message: Message::Promise { ballot, .. }, .. } if self.proposer.is_electing() => {
-                let alive = Message::Alive { ballot, round: 0, learned: self.learner.learned() };
-                out.send(PROPOSERS.without(ballot.node), alive);
-                out.set_timer(Timer::Election);
+            // new pages arrive, both this proposer and the other one postpone their next election.
+            Event::Receive { from, message: Message::Promise { ballot, from: slot, .. } } => {
+                let is_current = self.proposer.is_electing() && self.proposer.opened() == Some(ballot);
+                if is_current && self.pages.insert((from, slot)) {
+                    let alive = Message::Alive { ballot, round: 0, learned: self.learner.learned() };
+                    out.send(PROPOSERS.without(ballot.node), alive);
+                    out.set_timer(Timer::Election);
+                }
             }
             Event::Receive { from, message: Message::Alive { .. } } if PROPOSERS.contains(from) => {
                 out.set_timer(Timer::Election);
@@ -119,6 +125,9 @@ impl Leader {
                 self.learner.note_chosen_below(learned);
             }
             _ => {}
+        }
+        if self.proposer.opened() != opened_before {
+            self.pages.clear();
         }
     }
 

@@ -109,6 +109,52 @@ fn recovery_time(outage: Outage, backlog: u64, loss: f64, seed: u64) -> Option<u
     })
 }
 
+/// n5 keeps campaigning and interrupts n4, which must still get commands chosen in between.
+#[test]
+fn a_candidate_that_receives_nothing_does_not_stop_the_log() {
+    let make = |id| Tested { loses: |to, _| to == NodeId(5), ..Tested::new(id, None) };
+    for seed in 0..10 {
+        let (mut network, mut judge) = (Network::new(ALL, make, seed), Judge::default());
+        network.request(NodeId(5), Request::Campaign);
+        for command in 0..3 {
+            assert!(delivers(&mut network, &mut judge, command), "seed {seed}, command {command}");
+        }
+    }
+}
+
+/// n5 never receives the vote in s20, so only n4 can be elected. The pages after s20 reach n5 again and again.
+#[test]
+fn an_election_that_cannot_finish_makes_way_for_another() {
+    let [n4, n5, n7] = [4, 5, 7].map(NodeId);
+    let make = |id| Tested {
+        loses: |to, message| to == NodeId(5) && matches!(message, Message::Promise { from: Slot(20), .. }),
+        ..Tested::new(id, None)
+    };
+    for seed in 0..5 {
+        let (mut network, mut judge) = (Network::new(ALL, make, seed), Judge::default());
+        network.crash(n5);
+        network.crash(n7); // so the acceptors keep their votes
+        for command in 0..40 {
+            assert!(delivers(&mut network, &mut judge, command));
+        }
+        network.crash(n4);
+        judge.next.remove(&n4);
+        network.start(n5);
+        judge.see(network.run(1_000));
+        network.start(n4);
+        assert!(delivers(&mut network, &mut judge, LAST), "seed {seed}");
+    }
+}
+
+/// Offers `command` to both proposers for up to 20 s. Returns whether the replica n6 delivers it.
+fn delivers(network: &mut Network<Tested>, judge: &mut Judge, command: u64) -> bool {
+    (0..400).any(|_| {
+        PROPOSERS.iter().for_each(|proposer| network.request(proposer, Request::Propose(command)));
+        judge.see(network.run(50));
+        judge.has_delivered(NodeId(6), command)
+    })
+}
+
 /// Runs with lost and repeated messages, crashes and checkpoints. Then one acceptor, one proposer and one replica stay down.
 /// Returns whether the other replica delivers a new command.
 fn survives(make: fn(NodeId) -> Tested, seed: u64) -> bool {
@@ -186,13 +232,16 @@ enum Mistake {
 
 /// A node of the example, perhaps with a mistake.
 struct Tested {
+    id: NodeId,
+    /// Whether this message to this node is lost.
+    loses: fn(NodeId, &Message<u64>) -> bool,
     node: Node,
     mistake: Option<Mistake>,
 }
 
 impl Tested {
     fn new(id: NodeId, mistake: Option<Mistake>) -> Self {
-        Self { node: Node::new(id), mistake }
+        Self { id, loses: |_, _| false, node: Node::new(id), mistake }
     }
 }
 
@@ -204,6 +253,9 @@ impl Process for Tested {
     type Output = Output<u64>;
 
     fn step(&mut self, mut event: Event<u64>, out: &mut Effects<u64>) {
+        if matches!(&event, Event::Receive { message, .. } if (self.loses)(self.id, message)) {
+            return;
+        }
         if let Event::Receive { message: Message::Heartbeat { chosen, everywhere, .. }, .. } = &mut event
             && self.mistake == Some(Mistake::ForgetsBelowChosen)
         {

@@ -131,16 +131,22 @@ enum Missed {
     Everything,
 }
 
-/// A node whose link from n1 loses some messages.
+/// A node whose incoming links lose some messages.
 struct Lagging {
     id: NodeId,
     node: Node,
-    missed: Missed,
+    missed: Option<Missed>,
+    /// Whether the node receives nothing from other nodes. It can still send.
+    is_deaf: bool,
 }
 
 impl Lagging {
     fn new(id: NodeId, missed: Missed) -> Self {
-        Self { id, node: Node::new(id), missed }
+        Self { id, node: Node::new(id), missed: Some(missed), is_deaf: false }
+    }
+
+    fn with_deaf_n3(id: NodeId) -> Self {
+        Self { id, node: Node::new(id), missed: None, is_deaf: id == NodeId(3) }
     }
 }
 
@@ -153,10 +159,12 @@ impl Process for Lagging {
 
     fn step(&mut self, event: Event<Colour>, out: &mut Effects<Colour>) {
         let is_lost = match &event {
-            Event::Receive { from: NodeId(1), message: Message::Learn { .. } } => true,
+            Event::Receive { from, .. } if self.is_deaf => *from != self.id,
+            Event::Receive { from: NodeId(1), message: Message::Learn { .. } } => self.missed.is_some(),
             Event::Receive { from: NodeId(1), message: Message::Accept { slot, .. } } => match self.missed {
-                Missed::OneSlotEach => matches!((self.id, *slot), (NodeId(2), Slot(0)) | (NodeId(3), Slot(1))),
-                Missed::Everything => self.id == NodeId(3),
+                Some(Missed::OneSlotEach) => matches!((self.id, *slot), (NodeId(2), Slot(0)) | (NodeId(3), Slot(1))),
+                Some(Missed::Everything) => self.id == NodeId(3),
+                None => false,
             },
             _ => false,
         };
@@ -228,4 +236,22 @@ fn recovery_time(missed: Missed, backlog: u64, loss: f64, seed: u64) -> Option<u
         }
         waiting.is_empty()
     })
+}
+
+/// n3 keeps campaigning and interrupts each leader, but the other two must still get commands chosen in between.
+#[test]
+fn a_candidate_that_receives_nothing_does_not_stop_the_log() {
+    for seed in 0..10 {
+        let mut network = Network::new(NodeSet::first(3), Lagging::with_deaf_n3, seed);
+        network.request(NodeId(3), Request::Campaign);
+        for period in 0..3 {
+            let is_chosen = |(_, output): &(_, _)| matches!(output, Output::Chosen { value: Entry::Command(_), .. });
+            let mut outputs = Vec::new();
+            for _ in 0..200 {
+                NodeSet::first(2).iter().for_each(|node| network.request(node, Request::Propose("red")));
+                outputs.extend(network.run(50));
+            }
+            assert!(outputs.iter().any(is_chosen), "seed {seed}: nothing is chosen in period {period}");
+        }
+    }
 }

@@ -41,10 +41,12 @@
 //! campaigns on a fixed timer, it may therefore never be elected. **Don't time out an election that is making
 //! progress:**
 //!
-//! - Restart the election timer whenever a `Promise` arrives during an election.
-//! - Have the other proposers restart their timers too, or they will interrupt each other. A proposer that shares its
-//!   node with an acceptor sees its rival's `Prepare` messages, as in `examples/multi_from_roles.rs`. One on its own
-//!   machine must be told, as in `examples/roles_apart`.
+//! - Restart the election timer whenever a new page (a `Promise` with a new sender or slot) arrives in the current
+//!   ballot. Duplicates must not count, or an election that can never finish holds off all others forever.
+//! - Have the other proposers restart their timers for each new page too, or they will interrupt each other. A proposer
+//!   that shares its node with an acceptor sees its rival's `Prepare` messages, as in `examples/multi_from_roles.rs`,
+//!   and must ignore the first one and all retransmissions. One on its own machine must be told, as in
+//!   `examples/roles_apart`.
 //! - Call [`ask_again`](multi::Proposer::ask_again) at every `Heartbeat` timeout. Nothing else requests a lost page
 //!   again.
 //!
