@@ -15,6 +15,8 @@ impl<V: Value> Observed for Replica<V> {
 
     fn said(&self, message: &Message<V>) -> Option<Fact<Entry<V>>> {
         match message {
+            // The keep-alive of a long election is no progress, so it must not excuse an outage in the simulator.
+            Message::Prepare { from: Slot::END, .. } if self.asks_again() => None,
             Message::Prepare { ballot, .. } => Some(Fact::Opened { ballot: *ballot }),
             // An answer with several pages is one promise. The checkers get it as a whole, when its last page is sent.
             Message::Promise { until: Until::Next(_), .. } => None,

@@ -11,11 +11,11 @@ use std::{
 use paxos_protocols::{
     leader::{Driver, Io},
     messages::{
-        Slot, Tunable, Tuning,
-        multi::{Entry, Output, PART, Request, Timer},
+        Fact, Observed, Slot, Tunable, Tuning,
+        multi::{Effects, Entry, Event, Message, Output, PART, Request, Timer, Until},
     },
     multi::{self, Options},
-    process::{NodeId, NodeSet, Process},
+    process::{NodeId, NodeSet, Process, TimerOp},
     quorums::Quorums,
     raft,
 };
@@ -92,6 +92,9 @@ struct Cluster<P: Log> {
     loses: Option<&'static str>,
     /// How long a message with a command occupies its link.
     per_command: u64,
+    delay: u64,
+    /// If present, counts how often each page with a command was sent, by its sender and its text.
+    pages: Option<BTreeMap<(NodeId, String), u32>>,
 }
 
 impl<P: Log> Cluster<P> {
@@ -108,6 +111,8 @@ impl<P: Log> Cluster<P> {
             random: seed,
             loses: None,
             per_command: 0,
+            delay: DELAY,
+            pages: None,
         };
         [N1, N2, N3].into_iter().for_each(|id| cluster.start(id));
         cluster.request(N1, Request::Campaign);
@@ -170,8 +175,14 @@ impl<P: Log> Cluster<P> {
             if self.loses.is_some_and(|text| id == N3 && format!("{message:?}").contains(text)) {
                 continue;
             }
+            if let Some(pages) = &mut self.pages {
+                let text = format!("{message:?}");
+                if text.starts_with("Promise") && text.contains("Command") {
+                    *pages.entry((id, text)).or_default() += 1;
+                }
+            }
             let link = self.links.entry((id, to)).or_default();
-            let mut arrival = link.back().map_or(0, |(last, _)| *last).max(self.now + DELAY);
+            let mut arrival = link.back().map_or(0, |(last, _)| *last).max(self.now + self.delay);
             if 0 < self.per_command && format!("{message:?}").contains("Command") {
                 arrival += self.per_command;
             }
@@ -290,6 +301,74 @@ fn a_candidate_does_not_flood_a_slow_link() {
         cluster.per_command = per_command;
         cluster.await_within(10_000 + 2 * count * per_command, &format!("slow link, seed {seed}"), has_leader);
     }
+}
+
+/// The round trip of 200 ms spans five heartbeat intervals, so several keep-alives are always in flight. Nothing is
+/// lost.
+#[test]
+fn a_candidate_asks_for_each_page_once_on_a_long_link() {
+    let count = 200;
+    for seed in 0..SEEDS {
+        let mut cluster = Cluster::<multi::Replica<u64>>::new(count, seed);
+        cluster.leave_open(count);
+        cluster.delay = 100;
+        cluster.pages = Some(BTreeMap::new());
+        cluster.await_within(limit(count), &format!("long link, seed {seed}"), has_leader);
+        assert_eq!(cluster.pages.unwrap().into_values().max(), Some(1), "seed {seed}");
+    }
+}
+
+/// n1 as a candidate in its first ballot, driven by hand.
+struct Candidate(multi::Replica<u64>);
+
+impl Candidate {
+    /// The first page from n2 has arrived, and shows that the election is long.
+    fn new() -> Self {
+        let mut candidate = Self(Log::create(N1, 64));
+        candidate.step(Event::Request(Request::Campaign));
+        candidate.page(N2, Slot(0), Until::Ask(Slot(1)));
+        candidate
+    }
+
+    fn step(&mut self, event: Event<u64>) -> Effects<u64> {
+        let mut out = Effects::new();
+        self.0.step(event, &mut out);
+        out
+    }
+
+    fn page(&mut self, from: NodeId, slot: Slot, until: Until) -> Effects<u64> {
+        let ballot = self.0.proposer().opened().unwrap();
+        let message = Message::Promise { ballot, from: slot, until, chosen: Slot(0), accepted: None };
+        self.step(Event::Receive { from, message })
+    }
+}
+
+#[test]
+fn a_candidate_asks_again_only_the_acceptor_whose_page_is_overdue() {
+    let mut candidate = Candidate::new();
+    candidate.step(Event::Timeout(Timer::Heartbeat));
+    let out = candidate.page(N2, Slot::END, Until::End);
+    let asked: Vec<_> = out.sends_after_sync.iter().map(|request| request.to).collect();
+    assert_eq!(asked, [NodeSet::only(N2)]);
+}
+
+#[test]
+fn a_late_page_revives_a_stalled_election() {
+    let sets_timer = |out: Effects<u64>| out.timers.contains(&TimerOp::Set(Timer::Heartbeat));
+    let mut candidate = Candidate::new();
+    assert!((0..1_000).any(|_| !sets_timer(candidate.step(Event::Timeout(Timer::Heartbeat)))));
+    assert!(sets_timer(candidate.page(N2, Slot(1), Until::Ask(Slot(2)))));
+    assert!(sets_timer(candidate.step(Event::Timeout(Timer::Heartbeat))));
+}
+
+/// The simulator tolerates a longer outage for each ballot that it sees opened.
+#[test]
+fn a_keep_alive_does_not_count_as_opening_a_ballot() {
+    let mut candidate = Candidate::new();
+    let keep_alive = candidate.step(Event::Timeout(Timer::Heartbeat));
+    assert_eq!(candidate.0.said(&keep_alive.sends_after_sync[0].message), None);
+    let request = candidate.page(N2, Slot(1), Until::Ask(Slot(2)));
+    assert!(matches!(candidate.0.said(&request.sends[0].message), Some(Fact::Opened { .. })));
 }
 
 /// One of n3's votes never reaches n2, so only n3 can be elected.

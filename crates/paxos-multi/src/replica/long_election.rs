@@ -4,10 +4,11 @@
 //! election, and the other nodes must not start their own while the candidate waits for it.
 //!
 //! At each heartbeat interval, the candidate sends a `Prepare` that asks for no slots. This restarts the election timer
-//! of each acceptor, and the empty reply shows that the link from that acceptor is free. The candidate asks for the
-//! missing votes only after such a reply, because asking on a timer would flood a link that is merely slow.
+//! of each acceptor, which sends an empty reply. If the reply to such a *keep-alive* overtakes the pages that were
+//! requested before it, they are probably lost, and the candidate asks that acceptor again. Asking on a timer instead
+//! would flood a link that is merely slow.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use core::hash::{Hash, Hasher};
 
 use paxos_messages::{
@@ -23,15 +24,46 @@ pub(crate) struct LongElection {
     is_on: bool,
     /// The sender and slot of each `Promise` since the election turned out to be long. Empty in a short election.
     received: BTreeSet<(NodeId, Slot)>,
-    /// Whether the candidate has neither received votes nor asked again since its heartbeat timer last fired.
-    is_quiet: bool,
+    waits: BTreeMap<NodeId, Wait>,
     /// The number of heartbeat intervals since `received` last grew.
     stalled: u32,
 }
 
+/// The wait for one acceptor's pages, in heartbeat intervals.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Wait {
+    /// The time since the latest request, or since its first retransmission.
+    elapsed: u32,
+    /// How long the last answered request took. Replies to keep-alives all look alike, and one that arrives within this
+    /// time may belong to a keep-alive from before the latest request.
+    round_trip: u32,
+    /// The value of `elapsed` at the latest retransmission of this request.
+    retransmitted_at: Option<u32>,
+}
+
+impl Wait {
+    /// The last page of an answer has arrived, and the proposer has asked for the rest.
+    const fn on_request(&mut self) {
+        *self = Self { elapsed: 0, round_trip: self.elapsed, retransmitted_at: None };
+    }
+
+    /// An empty reply has arrived. Returns whether to retransmit the request. After one loss another is likely, so the
+    /// candidate then retransmits at most once per interval, without waiting for a whole round trip each time.
+    fn on_empty_reply(&mut self) -> bool {
+        if self.elapsed <= self.retransmitted_at.unwrap_or(self.round_trip) {
+            return false;
+        }
+        if self.retransmitted_at.is_none() {
+            self.elapsed = 0;
+        }
+        self.retransmitted_at = Some(self.elapsed);
+        true
+    }
+}
+
 impl LongElection {
     pub(crate) const fn new(is_on: bool) -> Self {
-        Self { is_on, received: BTreeSet::new(), is_quiet: false, stalled: 0 }
+        Self { is_on, received: BTreeSet::new(), waits: BTreeMap::new(), stalled: 0 }
     }
 
     pub(crate) const fn is_on(&self) -> bool {
@@ -76,16 +108,23 @@ impl<V: Value> Replica<V> {
             }
             out.set_timer(Timer::Heartbeat);
         }
+        let wait = election.waits.entry(from).or_default();
         if slot < Slot::END {
-            election.is_quiet = false;
+            if has_more_pages {
+                wait.on_request();
+            }
             if election.received.insert((from, slot)) {
+                if election.stalled == LONGEST_STALL {
+                    out.set_timer(Timer::Heartbeat); // the keep-alives had stopped
+                }
                 election.stalled = 0;
             }
         } else if self.proposer.promised_by().contains(from) {
             return;
-        } else if election.is_quiet {
-            election.is_quiet = false;
-            self.proposer.ask_again(out);
+        } else if wait.on_empty_reply() {
+            let mut requests = Effects::new();
+            self.proposer.ask_again(&mut requests);
+            out.sends_after_sync.extend(requests.sends_after_sync.into_iter().filter(|it| it.to.contains(from)));
         }
         out.set_timer(Timer::Election);
     }
@@ -97,9 +136,12 @@ impl<V: Value> Replica<V> {
             && self.long_election.stalled < LONGEST_STALL
             && let Some(ballot) = self.proposer.opened()
         {
-            self.long_election.is_quiet = true;
+            let acceptors = self.proposer.voters().members();
+            for acceptor in acceptors.iter() {
+                self.long_election.waits.entry(acceptor).or_default().elapsed += 1;
+            }
             self.long_election.stalled += 1;
-            out.send_after_sync(self.proposer.voters().members(), Message::Prepare { ballot, from: Slot::END });
+            out.send_after_sync(acceptors, Message::Prepare { ballot, from: Slot::END });
             out.set_timer(Timer::Heartbeat);
         }
     }
@@ -109,7 +151,7 @@ impl<V: Value> Replica<V> {
 impl Hash for LongElection {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if !self.received.is_empty() {
-            (&self.received, self.is_quiet, self.stalled).hash(state);
+            (&self.received, &self.waits, self.stalled).hash(state);
         }
     }
 }
