@@ -72,7 +72,12 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
     }
     let unable = unable.map(|why| format!(". {node} cannot vote now: it {why}")).unwrap_or_default();
     let open = asked
-        .map(|from| format!(". {from} was asked to hand over, so {node} may still be elected"))
+        .map(|from| {
+            format!(
+                ". {from} was asked to hand over, so {node} may still be elected, unless that attempt has already \
+                 failed. After a failed attempt, a leader ignores transfers to {node} for 16 election timeouts"
+            )
+        })
         .unwrap_or_default();
     Err(TransferError::Failed(format!("{node} does not lead: {}{unable}{open}", obstacle(config, node, &inspected))))
 }
@@ -149,7 +154,8 @@ impl Transfers {
     }
 }
 
-/// How many elections a caller may cause. The second one is for a first one that has failed.
+/// How many elections a caller may cause. The second one is for a first one that has failed. If the old leader was
+/// re-elected, it ignores the requests until its backoff ends, so the second attempt needs a deadline beyond that.
 const ELECTIONS: usize = 2;
 /// The pause between a request to change the leader and the next check which node leads.
 const BETWEEN_LOOKS: Duration = Duration::from_millis(200);
