@@ -120,6 +120,8 @@ struct Link<P: Log> {
     per_command: Duration,
     /// The names of the messages that never arrive.
     loses: &'static [&'static str],
+    /// The sender of each message that was lost.
+    lost: Vec<NodeId>,
     free_at: Duration,
     queue: VecDeque<(NodeId, P::Message)>,
 }
@@ -129,7 +131,13 @@ impl<P: Log> Cluster<P> {
     fn new(with: With) -> Self {
         let machine = |id| (id, Machine { records: Vec::new(), outbox: Vec::new(), is_broken: false });
         let machines = [N1, N2, N3].map(machine).into();
-        let to_n3 = Link { per_command: Duration::ZERO, loses: &[], free_at: Duration::ZERO, queue: VecDeque::new() };
+        let to_n3 = Link {
+            per_command: Duration::ZERO,
+            loses: &[],
+            lost: Vec::new(),
+            free_at: Duration::ZERO,
+            queue: VecDeque::new(),
+        };
         let mut cluster = Self { now: Duration::ZERO, with, running: BTreeMap::new(), machines, to_n3 };
         [N1, N2, N3].into_iter().for_each(|id| cluster.start(id, false));
         cluster.node(N1).request(Request::Campaign);
@@ -165,6 +173,7 @@ impl<P: Log> Cluster<P> {
         {
             let text = format!("{message:?}");
             if self.to_n3.loses.iter().any(|name| text.starts_with(name)) {
+                self.to_n3.lost.push(from);
                 continue;
             }
             if text.contains("Command") {
@@ -414,10 +423,13 @@ fn repeated_requests_cause_no_series_of_pauses<P: Log>() {
             cluster.run(start);
             cluster.to_n3.loses = &["Campaign", "TimeoutNow"];
             let (pause, leaders) = cluster.load(5, 3_000, ask_all);
-            let attempts = if leaders.contains(&N2) { 2 } else { 1 };
-            // With leases, a voter may make a candidate wait for the shortest election timeout.
-            let election = if leases { ELECTION + 200 } else { ELECTION };
-            assert!(pause <= attempts * election, "{pause} ms from {start} ms on, leases: {leases}, {leaders:?}");
+            let asked = &cluster.to_n3.lost;
+            assert!(matches!(asked[..], [N1] | [N1, N2]), "{asked:?} asked from {start} ms on, leases: {leases}");
+            // Each new leader costs one election timeout. There can be more of them than attempts, because a rival
+            // whose timer fires within the same round trip deposes the winner. Raft without leases pauses for one
+            // timeout but keeps its leader.
+            let timeouts = u32::try_from(leaders.len()).unwrap().max(1);
+            assert!(pause <= timeouts * ELECTION, "{pause} ms from {start} ms on, leases: {leases}, {leaders:?}");
             cluster.to_n3.loses = &[];
             cluster.run(16 * ELECTION);
             cluster.load(10, 2 * ELECTION, ask_all);
