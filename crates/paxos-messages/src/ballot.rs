@@ -1,4 +1,4 @@
-//! Ballots, the votes in them, and the slots of a log.
+//! Ballots, votes and log slots.
 
 use core::fmt;
 
@@ -8,13 +8,13 @@ use paxos_process::NodeId;
 /// A proposal number. Ballots are totally ordered, each belongs to one proposer, and none is ever used twice, even
 /// after a restart.
 ///
-/// Lamport requires that different proposers choose their numbers from disjoint sets (*Paxos Made Simple*, §2.5). Here
-/// the ID of the proposer is part of the number. It decides the order of two ballots with the same round. Shown as
-/// `b3.1`: round 3 of node 1.
+/// Lamport requires different proposers to choose their numbers from disjoint sets (*Paxos Made Simple*, §2.5). We
+/// achieve this by making the proposer's ID part of the number, where it breaks ties between ballots with the same
+/// round. A ballot is displayed as `b3.1`, meaning round 3 of node 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Ballot {
-    /// The round. A proposer that knows no other ballot starts with round 1.
+    /// The round. A proposer that hasn't seen any other ballot starts with round 1.
     pub round: u64,
     /// The only proposer that may use this ballot.
     pub node: NodeId,
@@ -23,17 +23,17 @@ pub struct Ballot {
 
 impl Ballot {
     // ANCHOR: fast
-    /// The fast ballot of Fast Paxos. It is below all others and belongs to no proposer. Every acceptor takes part in
-    /// it from the beginning, and votes for the first value that it receives in it. So several values can get votes in
-    /// this ballot, and a value needs more votes to be chosen than in other ballots. Only Fast Paxos has votes in this
-    /// ballot.
+    /// The fast ballot of Fast Paxos, which is lower than all other ballots and doesn't belong to any proposer. Every
+    /// acceptor takes part in it from the start and votes for the first value it receives in this ballot. Several
+    /// values can therefore receive votes, and a value needs more votes to be chosen than in other ballots. Only Fast
+    /// Paxos casts votes in this ballot.
     pub const FAST: Self = Self { round: 0, node: NodeId(0) };
     // ANCHOR_END: fast
 
     /// The lowest ballot of `node` that is higher than `seen`. A proposer calls this function for each new ballot.
     ///
-    /// Returns `None` if there is no higher round. No cluster uses all rounds, so this happens only if a node has sent
-    /// a wrong ballot.
+    /// Returns `None` if there is no higher round. A cluster never runs out of rounds in practice, so this happens only
+    /// if a node has sent an invalid ballot.
     #[must_use]
     pub fn above(seen: Option<Self>, node: NodeId) -> Option<Self> {
         let round =
@@ -48,48 +48,48 @@ impl fmt::Display for Ballot {
     }
 }
 
-/// The vote of one acceptor: the value that it accepted, and the ballot in which it did so.
+/// An acceptor's vote: the value it accepted and the ballot in which it did so.
 ///
 /// The ballot is as important as the value, because phase 1 compares votes by their ballots. If an acceptor forgot the
 /// ballot, or reported the ballot of its promise instead, a chosen value could be replaced.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Vote<V> {
-    /// The ballot of the vote.
+    /// The ballot in which the vote was cast.
     pub ballot: Ballot,
-    /// The value of the vote.
+    /// The accepted value.
     pub value: V,
 }
 
-/// The number of a decision in a log, from 0. Basic Paxos makes only one decision, [`Slot::ONLY`].
+/// The position of a decision in a log, counting from 0. Basic Paxos makes only one decision, in [`Slot::ONLY`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Slot(pub u64);
 
 impl Slot {
-    /// The only slot of a protocol that makes one decision.
+    /// The only slot of a single-decree protocol.
     pub const ONLY: Self = Self(0);
 
-    /// The end of the longest possible log, after its last slot. No value is ever learned in this slot.
+    /// The position just past the last slot of the longest possible log. No value is ever learned in this slot.
     pub const END: Self = Self(u64::MAX);
 
     /// The next slot.
     ///
     /// # Panics
     ///
-    /// If this is [`END`](Self::END), because there is no next slot.
+    /// Panics if this is [`END`](Self::END), which has no next slot.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0.checked_add(1).expect("there is no slot after the end of a log"))
     }
 
-    /// The slot after the next `count` slots. If there are fewer, this is [`END`](Self::END).
+    /// The slot `count` positions after this one, saturating at [`END`](Self::END).
     #[must_use]
     pub const fn after(self, count: usize) -> Self {
         Self(self.0.saturating_add(count as u64))
     }
 
-    /// This slot and all later ones. They end before [`END`](Self::END).
+    /// Iterates over this slot and all later ones, up to but excluding [`END`](Self::END).
     pub fn and_later(self) -> impl Iterator<Item = Self> {
         (self.0..Self::END.0).map(Self)
     }

@@ -1,4 +1,4 @@
-//! Bytes that a protocol transports but does not interpret: a snapshot, or a batch of commands.
+//! Opaque bytes that a protocol carries without interpreting them, such as a snapshot or a batch of commands.
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 use core::{
@@ -9,16 +9,17 @@ use core::{
     ops::Range,
 };
 
-/// Bytes of the application. Clones share the same memory. So the bytes are not copied for a broadcast or for the log.
+/// The application's bytes. Clones share the same memory, so broadcasting them or adding them to the log doesn't copy
+/// them.
 #[derive(Clone)]
 pub struct Bytes(Memory);
 
 #[derive(Clone)]
 enum Memory {
-    /// The bytes fill their own allocation.
+    /// The bytes have an allocation of their own.
     Whole(Arc<[u8]>),
-    /// A range of a vector that several `Bytes` can share, such as one value in a snapshot. The range can also be the
-    /// whole vector. No bytes are copied.
+    /// A range within a vector that several `Bytes` can share without copying, such as one value in a snapshot. The
+    /// range may also span the whole vector.
     Part { of: Arc<Vec<u8>>, start: u32, end: u32 },
 }
 
@@ -33,12 +34,12 @@ impl Bytes {
         }
     }
 
-    /// A part of the bytes. If the bytes were created with a length of 1 MiB or more, the part shares their memory,
-    /// which is freed only when the last part is dropped. Otherwise the part is a copy.
+    /// Returns a subrange of the bytes. If they were originally created with a length of 1 MiB or more, the result
+    /// shares their memory, which is freed only when the last such part is dropped. Otherwise the result is a copy.
     ///
     /// # Panics
     ///
-    /// If `range` is not within the bytes.
+    /// Panics if `range` is out of bounds.
     #[must_use]
     pub fn slice(&self, range: Range<usize>) -> Self {
         let part = &self.as_slice()[range.clone()];
@@ -65,7 +66,8 @@ impl Bytes {
     }
 }
 
-/// Comparing two clones is fast, because they share their bytes. A leader compares each chosen value with its proposal.
+/// Comparing two clones is fast because they share their memory. This matters because a leader compares each chosen
+/// value with its own proposal.
 impl PartialEq for Bytes {
     #[inline]
     fn eq(&self, other: &Self) -> bool {
@@ -96,7 +98,7 @@ impl Hash for Bytes {
     }
 }
 
-/// In a map with `Bytes` as keys, you can search by a slice: both have the same equality, order and hash.
+/// Lets you use a slice to look up a key in a map keyed by `Bytes`, since both compare and hash the same way.
 impl Borrow<[u8]> for Bytes {
     #[inline]
     fn borrow(&self) -> &[u8] {
@@ -110,7 +112,7 @@ impl Default for Bytes {
     }
 }
 
-/// Copies the bytes if they are shorter than 1 MiB. Longer bytes stay in the memory of the vector.
+/// Copies the bytes if they are shorter than 1 MiB, and reuses the vector's allocation otherwise.
 impl From<Vec<u8>> for Bytes {
     fn from(bytes: Vec<u8>) -> Self {
         match u32::try_from(bytes.len()) {
@@ -150,7 +152,7 @@ impl fmt::Debug for Bytes {
     }
 }
 
-/// Shows short text as it is, and everything else by its length, such as `<4096 bytes>`.
+/// Displays short text as it is, and anything else as its length, such as `<4096 bytes>`.
 impl fmt::Display for Bytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match core::str::from_utf8(self.as_slice()) {
@@ -160,14 +162,14 @@ impl fmt::Display for Bytes {
     }
 }
 
-/// The longest text that is shown as it is, in bytes.
+/// The maximum length of text that is displayed as it is, in bytes.
 const SHOWN: usize = 24;
-/// From this length on (1 MiB), bytes share their memory with their parts. Parts of shorter bytes are copies. In the
-/// key-value store, only snapshots are this long: a value that a client writes is always shorter.
+/// The length (1 MiB) from which bytes share their memory with their parts instead of copying them. In the key-value
+/// store, only snapshots are this long, because a value written by a client is always shorter.
 const LARGE: usize = 1 << 20;
 
-/// Serializes bytes, not a sequence of numbers, so that a format can copy them at once. In a format for people, such as
-/// JSON, text is written as text.
+/// Serialises as a byte string rather than a sequence of numbers, so that a format can copy all the bytes at once. In a
+/// human-readable format such as JSON, text is written as a string.
 #[cfg(feature = "serde")]
 impl serde::Serialize for Bytes {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -204,7 +206,7 @@ impl<'de> serde::Deserialize<'de> for Bytes {
                 Ok(text.as_bytes().into())
             }
 
-            /// Formats without a type for bytes, such as JSON, write them as a sequence of numbers.
+            /// Formats that lack a byte string type, such as JSON, write the bytes as a sequence of numbers.
             fn visit_seq<A: serde::de::SeqAccess<'de>>(self, mut numbers: A) -> Result<Bytes, A::Error> {
                 let mut bytes = Vec::new();
                 while let Some(byte) = numbers.next_element::<u8>()? {

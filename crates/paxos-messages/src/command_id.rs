@@ -7,24 +7,24 @@ use paxos_process::NodeId;
 
 use crate::Slot;
 
-/// A command of Egalitarian Paxos. Shown like a ballot: `c3.1` is command 3 of node 1.
+/// Identifies a command in Egalitarian Paxos. It is displayed like a ballot: `c3.1` is command 3 of node 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct CommandId {
-    /// The node that has proposed the command.
+    /// The node that proposed the command.
     pub owner: NodeId,
-    /// The position among the commands of this node, from 1.
+    /// The command's position among its owner's commands, counting from 1.
     pub number: u64,
 }
 
 impl CommandId {
-    /// The slot in which checkers see the decision about this command.
+    /// The slot that represents the decision about this command to the checkers.
     #[must_use]
     pub const fn slot(self) -> Slot {
         Slot(self.number.wrapping_mul(NodeId::LIMIT as u64).wrapping_add(self.owner.0 as u64))
     }
 
-    /// The command in this [`slot`](Self::slot).
+    /// The command that this [`slot`](Self::slot) represents.
     #[must_use]
     pub const fn of(slot: Slot) -> Self {
         Self { owner: NodeId((slot.0 % NodeId::LIMIT as u64) as u8), number: slot.0 / NodeId::LIMIT as u64 }

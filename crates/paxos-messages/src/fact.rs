@@ -1,7 +1,7 @@
 //! Facts: what the messages and outputs of a run mean for the safety of Paxos.
 //!
-//! Each protocol has its own messages, and translates them into [`Fact`]s. So the same invariants, the same trace
-//! format and the same type of history work for all protocols.
+//! Each protocol translates its own messages into [`Fact`]s, which lets all protocols share the same invariants, trace
+//! format and history type.
 
 use alloc::{string::String, vec::Vec};
 
@@ -9,7 +9,7 @@ use paxos_process::{NodeSet, Process, Value};
 
 use crate::{Ballot, CommandId, Phase, Slot, Vote};
 
-/// What a message or an output of a node shows to a checker. The phases are those of Lamport's specification.
+/// What a node's message or output tells a checker. The phases are those of Lamport's specification.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Fact<V> {
     /// Phase 1a: a proposer opens a ballot.
@@ -44,8 +44,8 @@ pub enum Fact<V> {
         /// The vote.
         vote: Vote<V>,
     },
-    /// Phase 2b, for many slots: an acceptor votes in each slot from `from` on. In Raft, one message is a vote for a
-    /// whole log.
+    /// Phase 2b for many slots: an acceptor votes in consecutive slots starting at `from`. In Raft, a single message is
+    /// a vote for a whole log.
     VotedAll {
         /// The ballot of the votes.
         ballot: Ballot,
@@ -54,7 +54,7 @@ pub enum Fact<V> {
         /// The values, one for each slot.
         values: Vec<V>,
     },
-    /// Several facts at once, in this order. Used when one message concerns many slots, or is a vote and a promise.
+    /// Several facts at once, in this order. Used when one message concerns many slots or is both a vote and a promise.
     /// `World` in `paxos-sim` passes each fact to the checkers separately.
     All(Vec<Self>),
     /// A learner considers a value chosen.
@@ -69,7 +69,7 @@ pub enum Fact<V> {
         /// The first slot that is not in the snapshot.
         upto: Slot,
     },
-    /// A node reports that a read may be answered from the values that it has delivered so far.
+    /// A node reports that a read may be served from the values it has delivered so far.
     Answered {
         /// The number of the read.
         read: u64,
@@ -78,18 +78,18 @@ pub enum Fact<V> {
     Depends {
         /// The slot of the command.
         slot: Slot,
-        /// Its key as text, or `None` if it reads all keys.
+        /// The command's key as text, or `None` if it reads all keys.
         key: Option<String>,
-        /// Whether it can change its key.
+        /// Whether the command can modify its key.
         writes: bool,
-        /// The highest dependency of each owner. It also covers the earlier commands of this owner.
+        /// The highest dependency for each owner, which also stands for all of that owner's earlier commands.
         deps: Vec<CommandId>,
     },
     /// With [owners](Observed::HAS_OWNERS): a node has executed a command.
     Executed {
         /// The slot of the command.
         slot: Slot,
-        /// Its result as text.
+        /// The command's result as text.
         answer: String,
     },
 }
@@ -97,10 +97,10 @@ pub enum Fact<V> {
 /// The durable state of an acceptor: everything that its safety depends on.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Memory<V> {
-    /// The highest ballot that is promised in all slots, by a promise or by a vote.
+    /// The highest ballot promised for all slots, whether through a promise or a vote.
     pub promised: Option<Ballot>,
-    /// The highest promised ballot of each slot, in slot order, if the protocol promises in each slot separately
-    /// ([`Observed::PROMISES_EACH_SLOT`]). Otherwise empty.
+    /// The highest promised ballot for each slot, in slot order, if the protocol makes a separate promise for each slot
+    /// ([`Observed::PROMISES_EACH_SLOT`]). Empty otherwise.
     pub promises: Vec<(Slot, Ballot)>,
     /// The first slot whose votes are still stored. All slots below it are known to be chosen.
     pub from: Slot,
@@ -122,37 +122,37 @@ impl<V> Memory<V> {
     }
 }
 
-/// Finds the item of a slot, quickly if the list is in slot order.
+/// Finds the item for a slot. The search is fast if the list is sorted by slot.
 fn find<T>(items: &[(Slot, T)], slot: Slot) -> Option<&T> {
     let position = items.binary_search_by_key(&slot, |(at, _)| *at).ok();
     let position = position.or_else(|| items.iter().position(|(at, _)| *at == slot))?;
     Some(&items[position].1)
 }
 
-/// A process that can be checked: it translates its messages and outputs into [`Fact`]s.
+/// A process that can be checked, because it translates its messages and outputs into [`Fact`]s.
 ///
-/// A fact describes what the process sends or reports. A report can be wrong, such as "this value is chosen". So the
-/// checker compares it with the votes.
+/// A fact describes what the process sends or reports. A report such as "this value is chosen" may be wrong, so the
+/// checker verifies it against the votes.
 pub trait Observed: Process {
     /// The type of a decision.
     type Decree: Value;
 
     /// Whether an acceptor may give up a vote when a leader with a higher ballot requires it. In Raft, a leader can
-    /// truncate the logs of its followers. In CASPaxos, a vote replaces a whole register, which checkers see as a log.
-    /// All other protocols never allow this.
+    /// truncate its followers' logs. In CASPaxos, a vote replaces a whole register, which the checkers view as a log.
+    /// No other protocol allows this.
     const GIVES_UP_VOTES: bool = false;
 
-    /// Whether a promise is valid for one slot only, because each slot is its own instance of Paxos. If one election
-    /// covers the whole log, a promise is valid in all slots.
+    /// Whether a promise applies to only one slot, because each slot is a separate instance of Paxos. If one election
+    /// covers the whole log, a promise applies to all slots.
     const PROMISES_EACH_SLOT: bool = false;
 
-    /// Whether each slot is a [command of one node](CommandId::of), as in Egalitarian Paxos. Then the slots have no order,
-    /// and the fast ballot chooses a value only with the vote of this node. [`memory_of`](Self::memory_of) must show by its
-    /// `from` whether a slot is known to be chosen.
+    /// Whether each slot represents a [command owned by one node](CommandId::of), as in Egalitarian Paxos. If so, the
+    /// slots are unordered, and the fast ballot can choose a value only with the owner's vote. The `from` field
+    /// returned by [`memory_of`](Self::memory_of) must then indicate whether a slot is known to be chosen.
     const HAS_OWNERS: bool = false;
 
-    /// The fact that becomes true when `message` is sent. Called right after the step that creates the message. The
-    /// message may leave later, after the sync. `None` for messages without such a fact, such as refusals.
+    /// The fact that becomes true when `message` is sent, or `None` if there is none, as for a refusal. This is called
+    /// right after the step that creates the message, although the message may not be sent until after the sync.
     fn said(&self, message: &Self::Message) -> Option<Fact<Self::Decree>>;
 
     /// The fact that `output` reports to the application, if there is one.
@@ -161,7 +161,7 @@ pub trait Observed: Process {
     /// The value that `request` proposes. `None` for requests that propose nothing, such as reads.
     fn wanted(request: &Self::Request) -> Option<Self::Decree>;
 
-    /// If the nodes add something to a requested value, such as dependencies, returns `value` without it.
+    /// If the nodes attach something to a requested value, such as dependencies, returns `value` without it.
     fn as_requested(_value: &Self::Decree) -> Option<Self::Decree> {
         None
     }
@@ -171,25 +171,26 @@ pub trait Observed: Process {
         None
     }
 
-    /// Values that can be chosen although no application has proposed them, such as a no-op.
+    /// Values that can be chosen even though no application has proposed them, such as a no-op.
     fn unasked() -> Vec<Self::Decree> {
         Vec::new()
     }
 
-    /// If the members of the log can change, returns the first ones, as the text of `Members` in `paxos-members`.
+    /// If the log supports membership changes, returns its initial members in the text form of `Members` from
+    /// `paxos-members`.
     fn first_members(&self) -> Option<String> {
         None
     }
 
-    /// If `value` is a change of members, returns it as the text of `Change` in `paxos-members`. A checker finds the voters
-    /// of each slot from the chosen changes, and not from what the processes believe.
+    /// If `value` is a membership change, returns it in the text form of `Change` from `paxos-members`. A checker
+    /// derives each slot's voters from the chosen changes instead of trusting what the processes believe.
     fn change_of_members(&self, _value: &Self::Decree) -> Option<String> {
         None
     }
 
-    /// Creates the process that replaces this one after its disk was lost. The new process knows that its data is lost.
-    /// `life` is the number of this start. Returns `None` if the protocol has no recovery rule. The node must then stay
-    /// down.
+    /// Creates the process that replaces this one after it loses its disk. The new process knows that its data is lost,
+    /// and `life` is the number of this start. Returns `None` if the protocol has no recovery procedure, in which case
+    /// the node must stay down.
     fn without_memory(&self, life: u64) -> Option<Self>
     where
         Self: Sized,
@@ -198,28 +199,29 @@ pub trait Observed: Process {
         None
     }
 
-    /// Whether a search and a random run let `timer` fire. It returns `false` for a timer that only repeats what
-    /// another timer can cause: a search without this timer is smaller and finds the same mistakes. It also returns
-    /// `false` for the timer of a lease, because a search has no clock. Scripts and simulations with a clock let every
-    /// timer fire.
+    /// Whether `timer` may fire in a model checker's search or a random run.
+    ///
+    /// Return `false` for a timer that can only cause what another timer also causes, since a search without it is
+    /// smaller and finds the same bugs. Also return `false` for a lease timer, because a search has no clock. Scripts
+    /// and simulations with a clock let every timer fire.
     fn is_searched(timer: Self::Timer) -> bool {
         let _ = timer;
         true
     }
 
-    /// Whether a search leaves `message` in flight for now, because this process would ignore it. By default, a search
-    /// delivers every message, which also tests that late messages do no harm.
+    /// Whether a search should leave `message` in flight for now because this process would ignore it. By default, a
+    /// search delivers every message, which also tests that late messages are harmless.
     fn ignores(&self, message: &Self::Message) -> bool {
         let _ = message;
         false
     }
 
-    /// The state of the acceptor that a restart would restore if all records of this process were stable.
+    /// The acceptor state that a restart would restore if all of this process's records were stable.
     fn memory(&self) -> Memory<Self::Decree>;
 
-    /// The part of [`memory`](Self::memory) that concerns the slots from `first` to `last`. It may also contain votes
-    /// in other slots. By default, it contains all votes. A checker needs this part after each vote, so a process with
-    /// a long log should return no more than that.
+    /// The part of [`memory`](Self::memory) that concerns the slots from `first` to `last`. The result may include
+    /// votes in other slots, and by default it includes all of them. A checker calls this after every vote, so a
+    /// process with a long log should return only the requested part.
     fn memory_of(&self, first: Slot, last: Slot) -> Memory<Self::Decree> {
         let _ = (first, last);
         self.memory()
@@ -229,8 +231,10 @@ pub trait Observed: Process {
     fn phase(message: &Self::Message) -> Phase;
 }
 
-/// A process that contains another one and sends the same kinds of messages, such as a replica with a mistake. It
-/// implements [`Observed`]: its messages and outputs mean the same to a checker as those of the inner process.
+/// A process that wraps another one and sends the same kinds of messages, such as a replica with an injected bug.
+///
+/// It automatically implements [`Observed`], so a checker interprets its messages and outputs like those of the inner
+/// process.
 pub trait Wrapper:
     Process<
         Message = <Self::Inner as Process>::Message,

@@ -1,13 +1,13 @@
-//! Ballots, phases, messages and records: the data types that all Paxos crates of this workspace share.
+//! Ballots, phases, messages and records: the data types shared by all the Paxos crates in this workspace.
 //!
 //! Three terms are easy to confuse, and every proof depends on the difference:
 //!
 //! - *Accepted*: one acceptor has voted for the value.
-//! - *Chosen*: a quorum has voted for the value in the same ballot. This is a fact about the whole system. It can be
-//!   true before any node knows it.
+//! - *Chosen*: a quorum has voted for the value in the same ballot. This is a fact about the system as a whole, and it
+//!   can be true before any node knows it.
 //! - *Learned*: a node knows that the value is chosen.
 //!
-//! Every message belongs to a [`Phase`]. Traces, diagrams and counters use these names:
+//! Every message belongs to a [`Phase`]. Traces, diagrams and counters use the following names for the phases:
 //!
 //! | [`Phase`] | meaning | Lamport, *Paxos Made Simple* (2001), §2.2-2.3 | [`single::Message`] |
 //! |---|---|---|---|
@@ -16,14 +16,15 @@
 //! | [`Decide`](Phase::Decide) | decision by vote | phase 2b, acceptance | `Accepted` or `Refused` |
 //! | [`Learn`](Phase::Learn) | confirmation | §2.3, learning a chosen value | `Learn` |
 //!
-//! Use [`single`] for one decision, and [`multi`] for a log of decisions. Each decision of a log has a number, its
-//! [`Slot`].
+//! Use [`single`] for single-decree Paxos, which decides one value, and [`multi`] for a replicated log. Each decision
+//! in a log has a number, called its [`Slot`]. In text form, `n1` is node 1, `s0` is slot 0, and `b1.2` is the ballot
+//! with round 1 that belongs to node 2.
 //!
-//! This crate contains only data. The rules are in `paxos-proposer`, `paxos-acceptor` and `paxos-learner`. The byte
-//! format is in `paxos-codec`.
+//! This crate contains only data. The protocol's rules are implemented in `paxos-proposer`, `paxos-acceptor` and
+//! `paxos-learner`, and the binary encoding in `paxos-codec`.
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver (the code that runs the
+//! protocol) serialises messages and records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]

@@ -1,19 +1,19 @@
 //! The messages, records and requests of a replicated log.
 //!
-//! Many messages have the same names as in [`single`](crate::single). Compare the two files to see what a log needs in
-//! addition:
+//! Many messages have the same names as in [`single`](crate::single). Comparing the two modules shows what a log adds
+//! to single-decree Paxos:
 //!
 //! - The four phases are the same. `Prepare` covers *all* slots that are not chosen yet, so one election is enough for
-//!   the whole log. `Accept` and `Accepted` name their slot.
-//! - The leader reports how far the log is chosen in its next `Accept` or `Heartbeat`. So no extra message is needed
-//!   for this.
-//! - `Probe`, `Willing`, `Heartbeat` and `Alive` are for failure detection, and `Campaign` hands over the leadership.
-//!   These messages commit a node to nothing, except an `Alive` in a cluster with leases.
-//! - With `Fetch`, `Learn` and `Snapshot`, a node gets the chosen values that it has missed.
-//! - `Recall` and `Remind` are for the recovery of a node that has lost its disk.
+//!   the whole log. `Accept` and `Accepted` specify their slot.
+//! - The leader piggybacks the length of the log's chosen prefix on its next `Accept` or `Heartbeat`, so announcing a
+//!   decision doesn't take an extra message.
+//! - `Probe`, `Willing`, `Heartbeat` and `Alive` are used for failure detection, and `Campaign` for leadership
+//!   transfer. None of them commits a node to anything, except for `Alive` in a cluster with leases.
+//! - `Fetch`, `Learn` and `Snapshot` let a node catch up on chosen values that it has missed.
+//! - `Recall` and `Remind` let a node recover after losing its disk.
 //!
-//! No message grows with the log: it contains at most the values that a leader works on at a time, or one part of a
-//! snapshot.
+//! Messages don't grow with the log. Each one contains at most the values that a leader has in progress at one time, or
+//! one part of a snapshot.
 
 mod display;
 mod heartbeat;
@@ -39,12 +39,12 @@ use crate::{Ballot, Bytes, Phase, Slot, Vote};
 // ANCHOR: entry
 /// The content of a slot.
 ///
-/// A change of members is a command too: see `paxos-members`.
+/// A membership change is also a command: see `paxos-members`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Entry<V> {
-    /// No command. Multi-Paxos and the log without a leader fill gaps with it (*Paxos Made Simple*, §3). A new leader
-    /// in Raft begins its term with it.
+    /// A no-op. Multi-Paxos and the leaderless log use it to fill gaps (*Paxos Made Simple*, §3), and a new Raft leader
+    /// starts its term with one.
     Noop,
     /// A command for the application.
     Command(V),
@@ -56,17 +56,17 @@ pub enum Entry<V> {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message<V> {
-    /// To all other nodes: "I receive no messages from a leader. Would you answer if I started an election?"
+    /// To all other nodes: "I am not hearing from a leader. Would you respond if I started an election?"
     Probe {
-        /// The number of this probe, so that a late answer to an earlier one is not counted.
+        /// The number of this probe, which keeps late replies to an earlier probe from being counted.
         round: u64,
     },
-    /// The answer to a `Probe`: "I receive no messages from a leader either." A leader does not answer, and neither
-    /// does a node that has recently received a message from its leader.
+    /// The reply to a `Probe`: "I am not hearing from a leader either." A leader doesn't reply, and neither does a node
+    /// that has recently heard from its leader.
     Willing {
         /// The number of the probe.
         round: u64,
-        /// The highest ballot that this node has promised. The ballot of the new election should be higher.
+        /// The highest ballot that this node has promised. The new election should use a higher one.
         promised: Option<Ballot>,
     },
     /// Leader → one node: "Take over. I have stopped proposing."
@@ -75,11 +75,11 @@ pub enum Message<V> {
     Prepare {
         /// The ballot in which the proposer wants to be elected.
         ballot: Ballot,
-        /// The first requested slot. All slots below it are chosen, or the acceptor has already reported them.
+        /// The first requested slot. Every lower slot is either chosen or has already been reported by the acceptor.
         from: Slot,
     },
-    /// Phase 1b, one page of the answer: "I will not vote in a lower ballot, in any slot." The page covers the slots
-    /// from `from` to the next page. Only slot `from` can have a vote. The other slots of the page have none.
+    /// Phase 1b, one page of the reply: "I will not vote in a lower ballot, in any slot." A page covers the slots from
+    /// `from` up to the start of the next page. Of these, only slot `from` can contain a vote.
     Promise {
         /// The promised ballot, the same as in the `Prepare`.
         ballot: Ballot,
@@ -87,18 +87,18 @@ pub enum Message<V> {
         from: Slot,
         /// The end of this page.
         until: Until,
-        /// The acceptor knows that all slots below this one are chosen. So it keeps no votes for them.
+        /// The acceptor knows that all slots below this one are chosen, so it no longer keeps votes for them.
         chosen: Slot,
         /// The acceptor's vote in slot `from`, if it has voted there.
         accepted: Option<Vote<Entry<V>>>,
     },
-    /// Phase 2a: "Vote for this value in this slot and ballot. And all slots below `chosen` are chosen."
+    /// Phase 2a: "Vote for this value in this slot and ballot. Also, all slots below `chosen` are chosen."
     Accept {
         /// The ballot in which the proposer was elected.
         ballot: Ballot,
         /// The slot of the proposal.
         slot: Slot,
-        /// The value. This ballot never has another value in this slot.
+        /// The proposed value. No other value is ever proposed for this slot in this ballot.
         value: Entry<V>,
         /// The first slot that the leader does not know to be chosen.
         chosen: Slot,
@@ -107,33 +107,35 @@ pub enum Message<V> {
     Accepted {
         /// The ballot of the vote.
         ballot: Ballot,
-        /// The slot of the vote. The value is not needed, because a ballot has only one value in each slot.
+        /// The slot of the vote. The value is omitted because a ballot has only one value for each slot.
         slot: Slot,
     },
-    /// "No, I have promised a higher ballot." This also answers the `Heartbeat` of a leader with a lower ballot.
+    /// "No, I have promised a higher ballot." This is also the reply to a `Heartbeat` from a leader with a lower
+    /// ballot.
     Refused {
         /// The refused ballot.
         ballot: Ballot,
         /// The higher ballot that the acceptor has promised.
         promised: Ballot,
-        /// The phase of this answer: `Elect` after a `Prepare`, `Decide` after an `Accept`, `Learn` after a
+        /// The phase of this reply: `Elect` after a `Prepare`, `Decide` after an `Accept`, and `Learn` after a
         /// `Heartbeat`.
         phase: Phase,
     },
-    /// Leader → all other nodes, at regular intervals and for reads: "I am running, and all slots below `chosen` are
+    /// Leader → all other nodes, periodically and to confirm reads: "I am running, and all slots below `chosen` are
     /// chosen."
     Heartbeat {
-        /// The ballot of the leader.
+        /// The leader's ballot.
         ballot: Ballot,
-        /// The number of the leader's latest round of heartbeats. Answers with this number confirm its reads.
+        /// The number of the leader's latest round of heartbeats. Replies that carry this number confirm its reads.
         round: u64,
         /// The first slot that the leader does not know to be chosen.
         chosen: Slot,
-        /// All members have learned the slots below this one, so a snapshot may replace them. A node that lacks them gets the snapshot.
+        /// All members have learned the slots below this one, so a snapshot may replace them. A node that lacks those
+        /// slots is sent the snapshot.
         everywhere: Slot,
     },
-    /// The answer to a `Heartbeat`: "I have not promised a higher ballot." It is also sent together with `Remind`, so that
-    /// the recovering node knows how much it has missed.
+    /// The reply to a `Heartbeat`: "I have not promised a higher ballot." It is also sent along with `Remind` to tell
+    /// the recovering node how much it has missed.
     Alive {
         /// The ballot of the heartbeat.
         ballot: Ballot,
@@ -142,15 +144,15 @@ pub enum Message<V> {
         /// The first slot that the sender has not learned.
         learned: Slot,
     },
-    /// "I do not have the chosen values from slot `from` on." The answer is a page of `Learn` messages. If the other
-    /// node no longer has this slot in its log, it sends parts of its snapshot instead.
+    /// "I am missing the chosen values from slot `from` on." The reply is a page of `Learn` messages or, if the
+    /// receiver no longer has that slot in its log, parts of its snapshot.
     Fetch {
         /// The first slot that the sender has not learned.
         from: Slot,
-        /// What the sender already has, so that the answer can leave it out:
+        /// What the sender already has, so that the reply can omit it:
         ///
-        /// - `(slot, 0)`: the chosen value of this later slot. The answer ends before it.
-        /// - `(upto, bytes)`: the first bytes of the snapshot up to this slot. The answer continues after them.
+        /// - `(slot, 0)`: the chosen value of this later slot. The reply stops before that slot.
+        /// - `(upto, bytes)`: the first `bytes` bytes of the snapshot up to this slot. The reply resumes after them.
         partial: Option<(Slot, u64)>,
     },
     /// "This value is chosen in this slot."
@@ -162,26 +164,26 @@ pub enum Message<V> {
     },
     /// A part of a snapshot. The whole snapshot replaces all slots below its `upto`.
     Snapshot(SnapshotPart),
-    /// From a node that has lost its disk, to all other nodes: "Which ballot may I have promised?"
+    /// From a node that has lost its disk, to all other nodes: "Which ballot might I have promised?"
     Recall {
-        /// The number of the node's current start, so that an answer to an earlier start is not counted.
+        /// Identifies the node's current start, which keeps replies meant for an earlier start from being counted.
         life: u64,
     },
-    /// The answer to a `Recall`. A node that is itself recovering does not answer.
+    /// The reply to a `Recall`. A node that is itself recovering doesn't reply.
     Remind {
         /// The `life` of the `Recall`.
         life: u64,
         /// The highest ballot that this node has promised or opened.
         highest: Option<Ballot>,
     },
-    /// Several `Accept` for neighbouring slots. A leader sends them as one message if it proposes them together.
+    /// Several `Accept` messages for consecutive slots, combined because the leader proposed their values together.
     AcceptAll {
         /// The ballot, the slots and the values.
         proposals: Proposals<V>,
         /// The first slot that the leader does not know to be chosen.
         chosen: Slot,
     },
-    /// Several `Accepted` for neighbouring slots.
+    /// Several `Accepted` messages for consecutive slots.
     AcceptedAll {
         /// The ballot of all votes.
         ballot: Ballot,
@@ -190,12 +192,12 @@ pub enum Message<V> {
         /// The slot after the last vote.
         until: Slot,
     },
-    /// A part of a snapshot that replaces changes of members, and the result of these changes: see `paxos-members`.
+    /// A part of a snapshot that covers membership changes, along with the resulting membership: see `paxos-members`.
     SnapshotAndMembers(SnapshotPart, Bytes),
 }
 // ANCHOR_END: message
 
-/// The earlier name of [`Heartbeat`].
+/// The former name of [`Heartbeat`].
 #[doc(hidden)]
 pub use Heartbeat as SignOfLife;
 
@@ -203,16 +205,16 @@ pub use Heartbeat as SignOfLife;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Until {
-    /// At this slot. The next page starts there, and follows in another message.
+    /// At this slot. The next page starts there and follows in another message.
     Next(Slot),
-    /// At this slot. The answer is too long, so the proposer must ask again from there on.
+    /// At this slot. The reply has grown too long, so the proposer must request the rest, starting from there.
     Ask(Slot),
     /// At the end of the log. There are no further pages.
     End,
 }
 
 impl<V> Message<V> {
-    /// The ID of the data in this message, if it is the answer to a `Fetch`. See
+    /// The ID of the data in this message, if it is a reply to a `Fetch`. See
     /// [`Process::bulk`](paxos_process::Process::bulk).
     pub const fn bulk(&self) -> Option<BulkId> {
         match self {
@@ -222,8 +224,8 @@ impl<V> Message<V> {
         }
     }
 
-    /// The phase of this message. Messages that prepare an election or a recovery belong to the election. Heartbeats,
-    /// their answers, and messages that fetch or send chosen values belong to learning.
+    /// The phase of this message. Messages that prepare for an election or a recovery count as part of the election.
+    /// Heartbeats, their replies, and messages that fetch or deliver chosen values count as learning.
     pub const fn phase(&self) -> Phase {
         match self {
             Self::Probe { .. }
@@ -251,31 +253,31 @@ impl<V> Message<V> {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record<V> {
-    /// A proposer has opened this ballot, and must never open it again.
+    /// A proposer has opened this ballot and must never open it again.
     Round(Ballot),
     /// An acceptor has promised this ballot, in every slot.
     Promised(Ballot),
-    /// An acceptor has voted in this slot, and thereby promised the ballot of the vote.
+    /// An acceptor has voted in this slot, which also counts as promising the vote's ballot.
     Accepted(Slot, Vote<Entry<V>>),
     /// The leader of this ballot has reported that all slots below this slot are chosen. For these slots, a stored
     /// value that was proposed in this ballot is the chosen one.
     Chosen(Ballot, Slot),
-    /// A learner has learned this value in this slot. It learns the slots in order.
+    /// A learner has learned this value in this slot. Slots are learned in order.
     Learned(Slot, Entry<V>),
     /// A part of a snapshot. After the last part, the snapshot replaces all slots below its `upto`.
     Snapshot(SnapshotPart),
-    /// This node has lost its data, and must not vote until it has recovered. The number identifies the start of the
+    /// This node has lost its data and must not vote until it has recovered. The number identifies this start of the
     /// node.
     Forgotten(u64),
-    /// The node has recovered. Its acceptor promises this ballot, and knows that all slots below this slot are chosen.
-    /// In a checkpoint, this record replaces the votes in these slots, and the ballot is that of the highest vote.
+    /// The node has recovered. Its acceptor promises this ballot and knows that all slots below this slot are chosen.
+    /// In a checkpoint, this record replaces the votes in those slots, and the ballot is that of the highest vote.
     Recalled(Option<Ballot>, Slot),
-    /// Several `Accepted` for neighbouring slots.
+    /// Several `Accepted` records for consecutive slots.
     AcceptedAll(Proposals<V>),
-    /// A part of a snapshot that replaces changes of members, and the result of these changes: see `paxos-members`.
+    /// A part of a snapshot that covers membership changes, along with the resulting membership: see `paxos-members`.
     SnapshotAndMembers(SnapshotPart, Bytes),
-    /// All slots below this one are chosen, and the earlier records contain their values. A node writes this before it
-    /// votes that the old voters may stop.
+    /// All slots below this one are chosen, and earlier records contain their values. During a membership change, a
+    /// node writes this record before voting to let the old voters stop.
     Settled(Slot),
 }
 // ANCHOR_END: record
@@ -285,82 +287,86 @@ pub enum Record<V> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Timer {
-    /// At the leader: send a heartbeat, and repeat proposals that have not received enough votes.
+    /// On the leader: send a heartbeat and retransmit proposals that have not received enough votes.
     Heartbeat,
-    /// At a leader: check whether a quorum has answered since the last check. At other nodes: no message from a leader
-    /// has arrived for this time. The length is random, and several times that of `Heartbeat`.
+    /// The election timeout, whose duration is random and several times that of `Heartbeat`. On a leader, it triggers a
+    /// check that a quorum has responded since the last check. On any other node, it means that no message from a
+    /// leader has arrived for that long.
     Election,
-    /// At a follower: no message from its leader has arrived for the shortest time that `Election` can take. This node
-    /// does not start an election on its own yet, but it helps another node that does.
+    /// On a follower: the leader has been silent for the shortest possible `Election` timeout. The follower doesn't
+    /// start an election yet, but it will support another node that does.
     Suspicion,
-    /// At a leader with leases: the lease with this number ends. A lease must be shorter than `Suspicion`, by more than
-    /// the clocks of two nodes can differ in this time.
+    /// On a leader with leases: the lease with this number expires. A lease must be shorter than `Suspicion` by more
+    /// than two nodes' clocks can drift apart in that time.
     Lease(u64),
 }
 // ANCHOR_END: timer
 
 // ANCHOR: request
-/// A request of the application to its node.
+/// A request from the application to its node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Request<V> {
     /// Propose this command. Unless the node refuses it, the command may or may not be chosen.
     Propose(V),
-    /// Check that this node still leads, for the read with this number. The answer is [`Output::Readable`] or
-    /// [`Output::Unreadable`].
+    /// Confirm that this node is still the leader, in order to serve the read with this number. The response is
+    /// [`Output::Readable`] or [`Output::Unreadable`].
     Read(u64),
-    /// The state of the application after all slots below `upto`. This node no longer needs these slots in its log. The file gets
-    /// shorter with the next checkpoint.
+    /// Compact the log, given the application's state after applying all slots below `upto`. The node no longer needs
+    /// those slots in its log, and the file shrinks at the next checkpoint.
     ///
-    /// The request is ignored, without an output, if this node has not delivered all these slots since its start, if it already has
-    /// a snapshot of them, or if the state is too large.
+    /// The request is ignored, without any output, if the node has not delivered all of those slots since it started,
+    /// if it already has a snapshot that covers them, or if the state is too large.
     Compact {
         /// The first slot that is not in the state.
         upto: Slot,
-        /// The state, at most 1 GiB. Its bytes may differ between the nodes, unless the replicas have `with_equal_snapshots(true)`.
+        /// The state, at most 1 GiB. Its bytes may differ from node to node unless the replicas were configured with
+        /// `with_equal_snapshots(true)`.
         state: Bytes,
     },
-    /// Open a ballot at once, without the probe that asks whether there is a leader. This replaces a working leader, and if this node
-    /// is behind, the log can stop until it has caught up. To save the first timeout without harm, use `probing_at_start` of
-    /// the replica instead.
+    /// Open a ballot immediately, without first probing for an existing leader. This deposes a working leader, and if
+    /// this node is behind, the log can stall until it has caught up. If you only want to skip the first timeout, use
+    /// the replica's `probing_at_start` instead, which does no such harm.
     ///
-    /// A replica that leads ignores this request. So does a node that does not vote, and with leases a follower that receives heartbeats.
+    /// The request is ignored by a leader, by a non-voting node and, if leases are enabled, by a follower that is
+    /// receiving heartbeats.
     Campaign,
-    /// Hand over the leadership to this voter. Only a leader handles the request, and no output answers it.
+    /// Transfer leadership to this voter. Only a leader handles this request, and there is no output in response.
     ///
-    /// A `shipped` replica goes on serving until the other node has caught up, and drops the request within two election timeouts. So
-    /// repeat it until [`Output::Follows`]. Without [`catch_up_first`](crate::Tuning::catch_up_first), clients wait while the other
-    /// node catches up: name a node that is not far behind, and do not repeat the request.
+    /// A `shipped` replica keeps serving until the other node has caught up, and abandons the request within two
+    /// election timeouts, so retry it until you see [`Output::Follows`]. Without
+    /// [`catch_up_first`](crate::Tuning::catch_up_first), clients have to wait while the other node catches up. In that
+    /// case, choose a node that is not far behind and don't retry the request.
     ///
-    /// After a failed transfer, a `shipped` replica ignores requests for the same node until it has led for 16 more
-    /// election timeouts, or has followed that node: see [`backs_off`](crate::Tuning::backs_off).
+    /// After a failed transfer, a `shipped` replica ignores requests for the same node until it has been leader for
+    /// another 16 election timeouts or has followed that node: see [`backs_off`](crate::Tuning::backs_off).
     Transfer(NodeId),
 }
 // ANCHOR_END: request
 
 // ANCHOR: output
-/// A report of a node to its application.
+/// A notification from a node to its application.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output<V> {
-    /// This value is chosen in this slot. Values are delivered in slot order and without gaps, and only once between
-    /// two starts of the node.
+    /// This value is chosen in this slot. Values are delivered in slot order, without gaps, and only once until the
+    /// node restarts.
     Chosen {
         /// The slot of the value.
         slot: Slot,
         /// The chosen value.
         value: Entry<V>,
     },
-    /// Replace the application's state by this one. It contains all slots below `upto`.
+    /// Replace the application's state with this one, which reflects all slots below `upto`.
     Installed {
         /// The first slot that is not in the state. The next [`Output::Chosen`] is for this slot.
         upto: Slot,
         /// The new state.
         state: Bytes,
     },
-    /// This node is the leader, and it knows the chosen value of every slot that may have been decided before.
+    /// This node is the leader and knows the chosen value of every slot that may have been decided earlier.
     Leads {
-        /// The ballot of the leader.
+        /// The leader's ballot.
         ballot: Ballot,
     },
     /// This node is not the leader. Send requests to `leader`, if it is known.
@@ -375,10 +381,10 @@ pub enum Output<V> {
         /// The reason.
         why: Refusal,
     },
-    /// The read with this number may be answered from the current state. The state contains every command that had been
+    /// The read with this number may be served from the current state, which reflects every command that had been
     /// delivered to any application when the read was requested.
     Readable(u64),
-    /// This node cannot answer the read with this number now.
+    /// This node cannot serve the read with this number at the moment.
     Unreadable {
         /// The number of the read.
         read: u64,

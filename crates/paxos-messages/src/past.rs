@@ -1,24 +1,25 @@
-//! What ballots and messages prove about the disk of a node: see [`Past`].
+//! What ballots and messages prove about the contents of a node's disk: see [`Past`].
 
 use paxos_process::Past;
 
 use crate::{Ballot, Slot, multi, single};
 
 impl Ballot {
-    /// The owner of this ballot has recorded that it has opened it. The [fast ballot](Self::FAST) has no owner.
+    /// The past of a node that owns this ballot and has recorded opening it. The [fast ballot](Self::FAST) has no
+    /// owner.
     #[must_use]
     pub fn as_opened(self) -> Past {
         if self == Self::FAST { Past::NONE } else { Past::opened(self.round) }
     }
 
-    /// A node has promised this ballot.
+    /// The past of a node that has promised this ballot.
     #[must_use]
     pub const fn as_promised(self) -> Past {
         self.as_voted(Slot(0))
     }
 
-    /// A node has promised this ballot, and its votes end before the slot `end`. Without a log, a vote ends at
-    /// [`Slot::END`].
+    /// The past of a node that has promised this ballot and whose votes end before slot `end`. In a protocol without a
+    /// log, a vote ends at [`Slot::END`].
     #[must_use]
     pub const fn as_voted(self, end: Slot) -> Past {
         Past::voted(self.round, Some(self.node), end.0)
@@ -26,7 +27,7 @@ impl Ballot {
 }
 
 impl<V> single::Message<V> {
-    /// What this message proves its sender to have stored. See [`Process::past_in`](paxos_process::Process::past_in).
+    /// What this message proves that its sender has stored. See [`Process::past_in`](paxos_process::Process::past_in).
     pub fn past(&self) -> Past {
         match self {
             Self::Prepare { ballot } | Self::Accept { ballot, .. } => ballot.as_opened(),
@@ -38,7 +39,7 @@ impl<V> single::Message<V> {
 }
 
 impl<V> multi::Message<V> {
-    /// What this message proves its sender to have stored. See [`Process::past_in`](paxos_process::Process::past_in).
+    /// What this message proves that its sender has stored. See [`Process::past_in`](paxos_process::Process::past_in).
     #[inline]
     pub fn past(&self) -> Past {
         match self {
@@ -47,9 +48,10 @@ impl<V> multi::Message<V> {
             Self::Promise { ballot, .. } => ballot.as_promised(),
             Self::Accepted { ballot, slot } => ballot.as_voted(slot.after(1)),
             Self::AcceptedAll { ballot, until, .. } => ballot.as_voted(*until),
-            // The recovery of a lost disk finds the ballots in which the node was elected, but not all that it has opened.
+            // Recovering from a lost disk finds the ballots in which the node was elected, but not every ballot that
+            // it opened.
             Self::Prepare { .. }
-            // The other messages do not wait for the disk, or depend on no ballot.
+            // The remaining messages either don't wait for the disk or don't depend on a ballot.
             | Self::Probe { .. }
             | Self::Willing { .. }
             | Self::Campaign

@@ -10,8 +10,10 @@ use core::{
 
 use crate::{Slot, Slots};
 
-/// A sorted map from slots to values, like [`Slots`]. Values for neighbouring slots can be added as a list. Then all
-/// copies of this list share its memory, for example in a message, in a record and in the logs of several roles.
+/// A sorted map from slots to values, like [`Slots`], that can share its values with other owners.
+///
+/// Values for consecutive slots can be added as a list. All copies of that list then share the same memory, for example
+/// in a message, a record and the logs of several roles.
 #[derive(Clone, Debug)]
 pub struct SharedSlots<T>(Slots<Piece<T>>);
 
@@ -30,7 +32,7 @@ impl<T> Piece<T> {
         }
     }
 
-    /// Shortens this piece to its first `length` values, and returns the others.
+    /// Truncates this piece to its first `length` values and returns the rest.
     fn split_off(&mut self, length: usize) -> Option<Self> {
         let Self::Many(all, part) = self else { return None };
         let middle = part.start + length;
@@ -41,7 +43,7 @@ impl<T> Piece<T> {
 }
 
 impl<T> SharedSlots<T> {
-    /// An empty map. Does not allocate memory.
+    /// Creates an empty map without allocating.
     #[must_use]
     pub const fn new() -> Self {
         Self(Slots::new())
@@ -67,7 +69,7 @@ impl<T> SharedSlots<T> {
         self.0.last().map_or(Slot(0), |(first, piece)| first.after(piece.values().len()))
     }
 
-    /// Sets the value of `slot`, and replaces an earlier value.
+    /// Sets the value of `slot`, replacing any previous value.
     #[inline(always)]
     pub fn insert(&mut self, slot: Slot, value: T) {
         if slot < self.end() {
@@ -78,12 +80,12 @@ impl<T> SharedSlots<T> {
         }
     }
 
-    /// Sets the values of neighbouring slots, from `first` on. Earlier values are replaced.
+    /// Sets the values of consecutive slots starting at `first`, replacing any previous values.
     pub fn insert_all(&mut self, first: Slot, values: &Arc<Vec<T>>) {
         self.insert_part(first..first.after(values.len()), first, values);
     }
 
-    /// Sets the values of `slots`. The list `values` begins at `first`, and can also contain values for other slots.
+    /// Sets the values of `slots` from the list `values`, which starts at slot `first` and may also cover other slots.
     pub fn insert_part(&mut self, slots: Range<Slot>, first: Slot, values: &Arc<Vec<T>>) {
         let part = part(&slots, first, values.len());
         if !part.is_empty() {
@@ -112,8 +114,8 @@ impl<T> SharedSlots<T> {
         }
     }
 
-    /// Moves all slots below `slot` to `other`, where they must come after all others. Calls `each` for every list of
-    /// values, with its first slot.
+    /// Moves all slots below `slot` to `other`, whose existing slots must all be lower. Calls `each` with the first
+    /// slot and the values of every list that is moved.
     pub fn move_below(&mut self, slot: Slot, other: &mut Self, mut each: impl FnMut(Slot, &[T])) {
         while let Some((first, piece)) = self.0.first().filter(|(first, _)| *first < slot) {
             if slot < first.after(piece.values().len()) {
@@ -131,7 +133,7 @@ impl<T> SharedSlots<T> {
         self.forget(slot..Slot::END);
     }
 
-    /// Divides a piece, so that none contains both `slot` and the slot before it.
+    /// Splits a piece if necessary, so that no piece contains both `slot` and the slot before it.
     fn cut(&mut self, slot: Slot) {
         let Some((first, piece)) = self.0.at_or_before_mut(slot) else { return };
         let length = slot.0 - first.0;
@@ -143,7 +145,7 @@ impl<T> SharedSlots<T> {
         }
     }
 
-    /// The values of the slots in this range, as lists for neighbouring slots. Each list comes with its first slot.
+    /// The values in this range of slots, as lists for consecutive slots, each paired with its first slot.
     pub fn lists(&self, slots: Range<Slot>) -> impl Iterator<Item = (Slot, &[T])> {
         self.0.from_at_or_before(slots.start).take_while(move |(first, _)| *first < slots.end).map(
             move |(first, piece)| {
@@ -165,7 +167,7 @@ impl<T> SharedSlots<T> {
     }
 }
 
-/// A list of `length` values begins at the slot `first`. Returns its part for `slots`.
+/// Returns the indices that correspond to `slots` in a list of `length` values starting at slot `first`.
 fn part(slots: &Range<Slot>, first: Slot, length: usize) -> Range<usize> {
     let place = |slot: Slot| usize::try_from(slot.0.saturating_sub(first.0)).map_or(length, |place| place.min(length));
     let start = place(slots.start);
@@ -178,7 +180,7 @@ impl<T> Default for SharedSlots<T> {
     }
 }
 
-/// Two maps are equal if they have the same values. It does not matter which values were added as a list.
+/// Two maps are equal if they contain the same values, regardless of which ones were added as a list.
 impl<T: PartialEq> PartialEq for SharedSlots<T> {
     fn eq(&self, other: &Self) -> bool {
         self.iter().eq(other.iter())

@@ -1,4 +1,4 @@
-//! The messages, records and requests for one decision.
+//! The messages, records and requests of single-decree Paxos, which decides one value.
 
 use alloc::{format, string::String};
 use core::{fmt, str::FromStr};
@@ -8,7 +8,7 @@ use paxos_process::NodeSet;
 use crate::{Ballot, Fact, Phase, Slot, Vote};
 
 // ANCHOR: message
-/// A message between proposers, acceptors and learners about one decision.
+/// A message between the proposers, acceptors and learners of single-decree Paxos.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message<V> {
@@ -28,11 +28,11 @@ pub enum Message<V> {
     Accept {
         /// The ballot in which the proposer was elected.
         ballot: Ballot,
-        /// The value. This ballot never has another value.
+        /// The proposed value. No other value is ever proposed in this ballot.
         value: V,
     },
-    /// Phase 2b, acceptor → proposer: "I have voted for this value." The learner on the proposer's node counts the
-    /// votes. Lamport calls it the *distinguished learner*.
+    /// Phase 2b, acceptor → proposer: "I have voted for this value." The votes are counted by the learner on the
+    /// proposer's node, which Lamport calls the *distinguished learner*.
     Accepted {
         /// The ballot of the vote.
         ballot: Ballot,
@@ -40,13 +40,13 @@ pub enum Message<V> {
         value: V,
     },
     /// Acceptor → proposer: "No, I have promised a higher ballot." Paxos also works without this message (*Paxos Made
-    /// Simple*, §2.2). It only lets the proposer know at once that it needs a higher ballot.
+    /// Simple*, §2.2), which only lets the proposer find out immediately that it needs a higher ballot.
     Refused {
         /// The refused ballot, the same as in the `Prepare` or `Accept`.
         ballot: Ballot,
         /// The higher ballot that the acceptor has promised.
         promised: Ballot,
-        /// The phase of this answer: [`Phase::Elect`] for a refused `Prepare`, [`Phase::Decide`] for an `Accept`.
+        /// The phase of this reply: [`Phase::Elect`] for a refused `Prepare`, [`Phase::Decide`] for an `Accept`.
         phase: Phase,
     },
     /// Confirmation, learner → other learners: "This value is chosen."
@@ -70,7 +70,7 @@ impl<V> Message<V> {
     }
 
     /// The fact that becomes true when this message is sent. `quorum` is the set of acceptors that have promised the
-    /// proposer's ballot. A proposal needs their promises.
+    /// proposer's ballot, whose promises justify a proposal.
     pub fn fact(&self, quorum: NodeSet) -> Option<Fact<V>>
     where
         V: Clone,
@@ -88,7 +88,7 @@ impl<V> Message<V> {
     }
 }
 
-/// Shown as `Prepare b1.1`, `Promise b1.2 voted a in b1.1`, `Accept b1.1 a`, `Refused b1.1 for b1.2`.
+/// Displayed as `Prepare b1.1`, `Promise b1.2 voted a in b1.1`, `Accept b1.1 a` or `Refused b1.1 for b1.2`.
 impl<V: fmt::Display> fmt::Display for Message<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -110,11 +110,11 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record<V> {
-    /// A proposer has opened this ballot, and must never open it again.
+    /// A proposer has opened this ballot and must never open it again.
     Round(Ballot),
     /// An acceptor has promised this ballot.
     Promised(Ballot),
-    /// An acceptor has voted, and thereby promised the ballot of the vote.
+    /// An acceptor has voted, which also counts as promising the vote's ballot.
     Accepted(Vote<V>),
 }
 // ANCHOR_END: record
@@ -129,13 +129,13 @@ impl<V: fmt::Display> fmt::Display for Record<V> {
     }
 }
 
-/// The timer for one decision.
+/// The timer of single-decree Paxos.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Timer {
-    /// There is no decision yet, so the proposer opens a higher ballot. The timer starts again when a refusal reports a
-    /// ballot that is higher than all that the proposer knows. The driver selects a random length, so that two
-    /// proposers do not interrupt each other again and again.
+    /// No decision has been reached yet, so the proposer opens a higher ballot. The timer restarts when a refusal
+    /// reports a ballot higher than any the proposer has seen. The driver picks a random duration to keep two proposers
+    /// from preempting each other indefinitely.
     Retry,
 }
 
@@ -147,11 +147,11 @@ impl fmt::Display for Timer {
     }
 }
 
-/// A request of the application to its node.
+/// A request from the application to its node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Request<V> {
-    /// Have a value chosen: this one, or the one that is already chosen.
+    /// Get a value chosen: either this one or the one that has already been chosen.
     Propose(V),
     /// Find out whether a value has been chosen, without proposing a new one (*Paxos Made Simple*, §2.3).
     Learn,
@@ -194,14 +194,14 @@ impl<V: FromStr<Err: fmt::Display>> FromStr for Request<V> {
     }
 }
 
-/// A report of a node to its application.
+/// A notification from a node to its application.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output<V> {
-    /// This value is chosen. A node reports it when it learns the value, and again as the answer to each later request.
+    /// This value is chosen. A node reports it on learning the value, and again in response to each later request.
     Learned(V),
-    /// The answer to [`Request::Learn`] if no acceptor in a phase-1 quorum has voted. No value was chosen in any ballot
-    /// lower than `below`, and none can be chosen there now.
+    /// The response to [`Request::Learn`] if no acceptor in a phase-1 quorum has voted. No value has been chosen in any
+    /// ballot lower than `below`, and none can be chosen in those ballots any more.
     NothingChosen {
         /// The ballot that the quorum has promised.
         below: Ballot,

@@ -1,4 +1,4 @@
-//! A sorted map from slots to values, for the few slots that a log works on.
+//! A sorted map from slots to values, for the few slots that a log is currently working on.
 
 use alloc::collections::{VecDeque, vec_deque};
 use core::ops::Range;
@@ -7,15 +7,16 @@ use crate::Slot;
 
 /// A sorted map from slots to values.
 ///
-/// A log works on a few neighbouring slots at a time. New slots are added at the end, and finished slots are removed at
-/// the front. So this is a sorted ring buffer. Its slots nearly always have no gap, and then a slot is found by its
-/// distance from the first one. The memory depends only on the number of entries, not on their slots.
+/// A log works on a few consecutive slots at a time, adding new slots at the back and removing finished ones from the
+/// front, so the map is implemented as a sorted ring buffer. There are almost never gaps between the slots, in which
+/// case a slot is found directly by its distance from the first one. Memory use depends only on the number of entries,
+/// regardless of their slot numbers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Slots<T>(VecDeque<(Slot, T)>);
 
 impl<T> Slots<T> {
-    /// An empty map. Does not allocate memory.
+    /// Creates an empty map without allocating.
     #[must_use]
     pub const fn new() -> Self {
         Self(VecDeque::new())
@@ -27,13 +28,13 @@ impl<T> Slots<T> {
         self.find(slot).ok().map(|place| &self.0[place].1)
     }
 
-    /// The value of `slot`, for changes.
+    /// A mutable reference to the value of `slot`.
     #[must_use]
     pub fn get_mut(&mut self, slot: Slot) -> Option<&mut T> {
         self.find(slot).ok().map(|place| &mut self.0[place].1)
     }
 
-    /// The value of `slot`. If there is none, inserts the result of `new`.
+    /// The value of `slot`, inserting the result of `new` first if there is none.
     pub fn get_or_insert_with(&mut self, slot: Slot, new: impl FnOnce() -> T) -> &mut T {
         let place = self.find(slot).unwrap_or_else(|place| {
             self.put(place, (slot, new()));
@@ -42,7 +43,7 @@ impl<T> Slots<T> {
         &mut self.0[place].1
     }
 
-    /// Adds a slot that comes after all others. This is quicker than [`insert`](Self::insert), because only debug builds
+    /// Adds a slot that comes after all others. This is faster than [`insert`](Self::insert), because only debug builds
     /// check the order.
     #[inline(always)]
     pub fn push(&mut self, slot: Slot, value: T) {
@@ -50,7 +51,7 @@ impl<T> Slots<T> {
         self.0.push_back((slot, value));
     }
 
-    /// Sets the value of `slot`, and replaces an earlier value.
+    /// Sets the value of `slot`, replacing any previous value.
     pub fn insert(&mut self, slot: Slot, value: T) {
         match self.find(slot) {
             Ok(place) => self.0[place].1 = value,
@@ -58,8 +59,7 @@ impl<T> Slots<T> {
         }
     }
 
-    /// Inserts `entry` at `place`. This is nearly always the end, where the ring buffer does not have to move other
-    /// entries.
+    /// Inserts `entry` at `place`. This is almost always the end of the ring buffer, so no other entries have to move.
     fn put(&mut self, place: usize, entry: (Slot, T)) {
         if place == self.0.len() { self.0.push_back(entry) } else { self.0.insert(place, entry) }
     }
@@ -76,17 +76,17 @@ impl<T> Slots<T> {
         self.0.back().map(|(slot, value)| (*slot, value))
     }
 
-    /// The lowest slot and its value, for changes.
+    /// The lowest slot and a mutable reference to its value.
     pub fn first_mut(&mut self) -> Option<(Slot, &mut T)> {
         self.0.front_mut().map(|(slot, value)| (*slot, value))
     }
 
-    /// The highest slot and its value, for changes.
+    /// The highest slot and a mutable reference to its value.
     pub fn last_mut(&mut self) -> Option<(Slot, &mut T)> {
         self.0.back_mut().map(|(slot, value)| (*slot, value))
     }
 
-    /// Removes the lowest slot, and returns it with its value.
+    /// Removes the lowest slot and returns it with its value.
     pub fn pop_first(&mut self) -> Option<(Slot, T)> {
         self.0.pop_front()
     }
@@ -114,25 +114,25 @@ impl<T> Slots<T> {
         self.0.range(self.place(slot)..).map(|(slot, value)| (*slot, value))
     }
 
-    /// The entry of `slot`, or if there is none, the one before it.
+    /// The entry for `slot` or, if there is none, the closest entry before it.
     #[must_use]
     pub fn at_or_before(&self, slot: Slot) -> Option<(Slot, &T)> {
         self.0.get(self.place_before(slot)?).map(|(slot, value)| (*slot, value))
     }
 
-    /// All entries from the one of `slot` on, or if there is none, from the one before it on.
+    /// All entries starting with the one for `slot` or, if there is none, with the closest entry before it.
     pub fn from_at_or_before(&self, slot: Slot) -> impl Iterator<Item = (Slot, &T)> {
         let place = self.place_before(slot).unwrap_or(0);
         self.0.range(place..).map(|(slot, value)| (*slot, value))
     }
 
-    /// The entry of `slot`, or if there is none, the one before it, for changes.
+    /// Like [`at_or_before`](Self::at_or_before), but returns a mutable reference.
     pub fn at_or_before_mut(&mut self, slot: Slot) -> Option<(Slot, &mut T)> {
         let place = self.place_before(slot)?;
         self.0.get_mut(place).map(|(slot, value)| (*slot, value))
     }
 
-    /// The entries of all slots in this range, for changes. `slots.end` is not in the range.
+    /// Iterates mutably over the entries in this range, which excludes `slots.end`.
     pub fn range_mut(&mut self, slots: Range<Slot>) -> impl Iterator<Item = (Slot, &mut T)> {
         let (start, end) = (self.place(slots.start), self.place(slots.end));
         self.0.range_mut(start..end.max(start)).map(|(slot, value)| (*slot, value))
@@ -194,7 +194,7 @@ mod tests {
 
     use super::*;
 
-    /// `Slots` behaves like a `BTreeMap` for every sequence of four slots, also if the slots are far apart.
+    /// `Slots` behaves like a `BTreeMap` for every sequence of four slots, even if the slots are far apart.
     #[test]
     fn slots_behave_like_a_sorted_map() {
         let far = [0, 1, 2, 3, 7, u64::MAX];

@@ -1,7 +1,7 @@
-//! How long the timers of a node run.
+//! The durations of a node's timers.
 //!
-//! A protocol knows its timers only by name. All drivers get the length of a timer from here: real nodes, simulations
-//! and benchmarks.
+//! A protocol refers to its timers only by name. Every driver looks up their durations here, whether it runs a real
+//! node, a simulation or a benchmark.
 
 use core::{ops::RangeInclusive, time::Duration};
 
@@ -10,16 +10,17 @@ use crate::{multi, single};
 /// The timeouts of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Timeouts {
-    /// The time between two heartbeats of a leader.
+    /// The interval between a leader's heartbeats.
     pub heartbeat: Duration,
-    /// The election timeout. Each time the driver sets this timer, it selects a random time from this range.
+    /// The election timeout. The driver picks a random duration from this range each time it sets the timer.
     pub election: RangeInclusive<Duration>,
-    /// In protocols without a leader: the time after which a proposer tries again with a higher ballot. Each time the
-    /// driver sets this timer, it selects a random time from this range.
+    /// How long a proposer in a leaderless protocol waits before retrying with a higher ballot. The driver picks a
+    /// random duration from this range each time it sets the timer.
     pub retry: RangeInclusive<Duration>,
 }
 
-/// Good times for a local network: an election waits for several heartbeats, which is enough for a slow sync.
+/// Defaults for a local network. The election timeout spans several heartbeats, which leaves enough time for a slow
+/// sync.
 impl Default for Timeouts {
     fn default() -> Self {
         let range = |least, most| Duration::from_millis(least)..=Duration::from_millis(most);
@@ -27,13 +28,13 @@ impl Default for Timeouts {
     }
 }
 
-/// A timer whose length depends on the [`Timeouts`] of its node.
+/// A timer whose duration depends on its node's [`Timeouts`].
 pub trait Timed: Copy + Ord {
-    /// The shortest and the longest time until the timer fires. The driver selects a random time between them.
+    /// The shortest and longest time until the timer fires. The driver picks a random duration in this range.
     fn length(self, timeouts: &Timeouts) -> RangeInclusive<Duration>;
 
-    /// Whether this timer ends a lease. If the nodes have different timeouts, the length of a lease depends on the
-    /// shortest one of all nodes that confirm it.
+    /// Whether this timer marks the expiry of a lease. If the nodes have different timeouts, the lease's duration
+    /// depends on the shortest timeout among the nodes that confirm it.
     fn is_lease(self) -> bool {
         false
     }
@@ -46,8 +47,8 @@ impl Timed for multi::Timer {
             Self::Heartbeat => *heartbeat..=*heartbeat,
             Self::Election => election.clone(),
             Self::Suspicion => shortest..=shortest,
-            // A lease must end before another node can be elected. It is a fifth shorter than the shortest election
-            // timeout, which is safe as long as no clock runs more than a quarter faster than another.
+            // A lease must expire before another node can be elected. It is a fifth shorter than the shortest election
+            // timeout, which is safe as long as no clock runs more than 25% faster than another.
             Self::Lease(_) => shortest / 5 * 4..=shortest / 5 * 4,
         }
     }

@@ -1,34 +1,37 @@
-//! The improvements that a real node turns on.
+//! The optimisations that a real node enables.
 
-/// The improvements of a process that change when it sends a message. None of them changes what is chosen.
+/// Optional optimisations that change when a process sends its messages. None of them affects what is chosen.
 ///
-/// A recorded run must replay with later versions. So each improvement is a switch that `new` leaves off, and that the header of
-/// a run names. Each process uses the switches that it has, and the nodes of a cluster need not agree on them.
+/// A recorded run must remain replayable in later versions. Each optimisation is therefore an option that `new` leaves
+/// disabled and that is listed in the header of a run that uses it. A process uses only the options that apply to it,
+/// and the nodes of a cluster don't have to agree on them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub struct Tuning {
-    /// A leader repeats values that are lost, but not values that still wait for a full link.
+    /// A leader retransmits values that were lost, but not those that are still queued on a saturated link.
     pub receipts: bool,
-    /// A follower of Raft answers heartbeats while its disk syncs.
+    /// A Raft follower responds to heartbeats while its disk is syncing.
     pub early_answers: bool,
-    /// A read does not wait for the confirmation of earlier reads. Egalitarian Paxos soon asks again for a missed command.
+    /// A read doesn't wait for earlier reads to be confirmed, and Egalitarian Paxos asks again promptly for a command
+    /// that it has missed.
     pub short_waits: bool,
-    /// A process does not guess from the number of slots whether a node lags too much for a change of members. The caller decides
-    /// this. A real node measures the lag in time. Without `catch_up_first`, the caller also decides it for a transfer.
+    /// The caller decides whether a node lags too far behind for a membership change, instead of the process estimating
+    /// this from the number of slots. A real node measures the lag as a time. Without `catch_up_first`, the caller also
+    /// makes this decision for a leadership transfer.
     pub measured: bool,
-    /// A store makes a snapshot when its state has shrunk by a quarter, and finishes it also without further writes.
+    /// A store takes a snapshot when its state has shrunk by a quarter, and completes it even if no more writes arrive.
     pub shrinking: bool,
-    /// After a request for a transfer, a leader goes on serving until its successor has caught up.
+    /// When asked to transfer leadership, a leader keeps serving until its successor has caught up.
     pub catch_up_first: bool,
-    /// A leader that stepped down for a successor that never took over ignores transfers to that node for a while
-    /// when it leads again. This needs `catch_up_first`.
+    /// If a leader steps down for a successor that never takes over, and then becomes leader again, it ignores
+    /// transfers to that node for a while. Requires `catch_up_first`.
     pub backs_off: bool,
-    /// A Multi-Paxos candidate asks again for the lost pages of a long promise, instead of starting a new election.
+    /// A Multi-Paxos candidate requests the lost pages of a long promise again instead of starting a new election.
     pub asks_again: bool,
 }
 
 impl Tuning {
-    /// No improvement, as after `new`. This never changes.
+    /// All optimisations disabled, as they are after `new`. This value will never change.
     pub const NONE: Self = Self {
         receipts: false,
         early_answers: false,
@@ -40,7 +43,7 @@ impl Tuning {
         asks_again: false,
     };
 
-    /// What a real node turns on. A later version can add to it.
+    /// The optimisations that a real node enables. Later versions may add more.
     pub const SHIPPED: Self = Self {
         receipts: true,
         early_answers: true,
@@ -52,7 +55,7 @@ impl Tuning {
         asks_again: true,
     };
 
-    /// Turns on the switches with these [names](Self::names). Ignores other names.
+    /// Enables the options with these [names](Self::names), ignoring unknown names.
     #[must_use]
     pub fn named(names: &[&str]) -> Self {
         let mut tuning = Self::NONE;
@@ -62,7 +65,7 @@ impl Tuning {
         tuning
     }
 
-    /// The switches that are on, as the header of a run names them.
+    /// The names of the enabled options, as listed in the header of a run.
     pub fn names(mut self) -> impl Iterator<Item = &'static str> {
         self.switches().map(|(name, is_on)| is_on.then_some(name)).into_iter().flatten()
     }
@@ -83,9 +86,9 @@ impl Tuning {
     }
 }
 
-/// A replica, a service or a simulation that takes a [`Tuning`].
+/// A replica, service or simulation that accepts a [`Tuning`].
 pub trait Tunable {
-    /// Turns on the switches of `tuning`, and turns off all others. Call this before the first record or event.
+    /// Enables the options set in `tuning` and disables all others. Call this before the first record or event.
     #[must_use]
     fn tuned(self, tuning: Tuning) -> Self;
 }

@@ -1,51 +1,53 @@
-//! The messages that wait for one peer: which of them are kept, and in which order they leave.
+//! The queue of outgoing messages for one peer: which messages are kept, and in what order they are sent.
 //!
-//! A peer can be slow, or away for minutes, and then it misses much of the log. If every message waited in one line, the
-//! heartbeats of a leader would stand behind megabytes of old values, and the peer would believe that the leader has
-//! stopped. So there are three rules:
+//! A peer that is slow, or disconnected for minutes, misses a large part of the log. If all messages shared one queue,
+//! the leader's heartbeats would be stuck behind megabytes of old values, and the peer would conclude that the leader
+//! had failed. Three rules prevent this:
 //!
-//! 1. **The present comes first.** *Bulk* messages contain data that the peer has missed. They leave while no other
-//!    message waits. On a link that is never idle, they get a short turn after each round of the other messages.
-//! 2. **No data waits twice.** A process that gets no answer asks again. If the same data still waits, it is not added a
-//!    second time.
-//! 3. **An absent peer gets only news.** Everything else would be out of date when it returns, and the protocols repeat
-//!    or fetch what is missing. So an absent peer costs little memory.
+//! 1. **Current messages take priority.** *Bulk* messages, which carry data that the peer has missed, are sent when no
+//!    other message is waiting. On a link that is never idle, they get a short turn after each round of other messages.
+//! 2. **The same data is never queued twice.** A process that gets no reply asks again, but if the data it asks for is
+//!    still in the queue, it isn't added a second time.
+//! 3. **Only recent messages are kept for a disconnected peer.** Anything older would be out of date by the time the
+//!    peer returns, and the protocols retransmit or fetch whatever is missing. A disconnected peer therefore costs
+//!    little memory.
 //!
-//! The rules are a pure type, without a clock and without a connection. So the real driver and the simulators use the
-//! same ones.
+//! The rules are implemented as a pure type with no clock or connection, so the real driver and the simulators can
+//! share them.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
 
-/// A message that waits for a peer.
+/// A message that is queued for a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Waiting<M> {
-    /// The time at which it was sent, on any clock of the driver that does not go back.
+    /// When the message was sent, according to any monotonic clock that the driver uses.
     pub since: Duration,
-    /// Its size in bytes, which counts for the limits.
+    /// The size of the message in bytes, which counts towards the limits.
     pub bytes: usize,
-    /// If it is a bulk message: the ID of its data, from [`Process::bulk`](crate::Process::bulk).
+    /// For a bulk message, the ID of its data, from [`Process::bulk`](crate::Process::bulk).
     pub bulk: Option<BulkId>,
     /// The message.
     pub message: M,
 }
 
-/// Identifies the data in a bulk message. Two messages of one process with the same ID begin with the same data.
+/// Identifies the data in a bulk message. If two messages from one process have the same ID, they start with the same
+/// data.
 pub type BulkId = (u64, u64);
 
-/// The messages that wait for one peer.
+/// The queue of outgoing messages for one peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Backlog<M> {
     present: Lane<M>,
     bulk: Lane<M>,
     is_connected: bool,
-    /// How many other messages may still pass the waiting bulk messages. `None` until the first one does.
+    /// How many more messages may overtake the queued bulk messages. `None` until the first one does.
     may_pass: Option<usize>,
-    /// The bytes of bulk messages that have left in their current turn.
+    /// The number of bulk bytes sent in the current turn.
     turn: usize,
 }
 
-/// Messages that leave in the order in which they were sent, and their total size.
+/// A first-in, first-out queue of messages, and their total size.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Lane<M> {
     messages: VecDeque<Waiting<M>>,
@@ -53,18 +55,18 @@ struct Lane<M> {
 }
 
 impl<M> Backlog<M> {
-    /// Creates the backlog of a peer that is not connected yet.
+    /// Creates the backlog for a peer that is not connected yet.
     #[must_use]
     pub const fn new() -> Self {
         Self { present: Lane::new(), bulk: Lane::new(), is_connected: false, may_pass: None, turn: 0 }
     }
 
     // ANCHOR: backlog
-    /// Adds a message. Calls `drop` with each message that its receiver will not get. If the same data already waits,
-    /// returns the message, because its receiver gets this data anyway.
+    /// Queues a message, calling `drop` with each message that has to be discarded. If the same data is already queued,
+    /// the message is returned instead, because the peer will receive that data anyway.
     pub fn push(&mut self, waiting: Waiting<M>, mut drop: impl FnMut(M)) -> Option<M> {
         if waiting.bulk.is_some() {
-            // The first values are the most useful ones, because a log is learned in order. So a full lane keeps them.
+            // A log is learned in order, so the earliest values are the most useful and a full lane keeps those.
             let has_room = self.is_connected && self.bulk.bytes + waiting.bytes <= MOST_BULK;
             if self.bulk.messages.iter().any(|other| other.bulk == waiting.bulk) {
                 return Some(waiting.message);
@@ -82,19 +84,20 @@ impl<M> Backlog<M> {
         None
     }
 
-    /// Removes the message that leaves next.
+    /// Removes and returns the next message to transmit.
     pub fn pop(&mut self) -> Option<Waiting<M>> {
         self.pop_sent_until(Duration::MAX)
     }
 
-    /// The same as [`pop`](Self::pop), but ignores messages that were sent after `time`.
+    /// Like [`pop`](Self::pop), but ignores messages that were sent after `time`.
     pub fn pop_sent_until(&mut self, time: Duration) -> Option<Waiting<M>> {
         let [has_present, has_bulk] = [&self.present, &self.bulk].map(|lane| lane.since().is_some_and(|at| at <= time));
         if !(has_present && has_bulk) {
             (self.may_pass, self.turn) = (None, 0);
             return if has_bulk { self.bulk.pop() } else { has_present.then(|| self.present.pop())? };
         }
-        // A round has all messages that wait at its beginning, so that they cannot pile up behind long bulk messages.
+        // A round includes every message that is queued when it starts, so that these messages cannot pile up behind
+        // long bulk messages.
         let may_pass = self.may_pass.get_or_insert(self.present.messages.len() + ROUND);
         if 0 < *may_pass {
             *may_pass -= 1;
@@ -108,7 +111,7 @@ impl<M> Backlog<M> {
         Some(waiting)
     }
 
-    /// The peer is connected from now on, or no longer connected. Calls `drop` with each message that is removed.
+    /// Records that the peer has connected or disconnected, calling `drop` with each message that is discarded.
     pub fn connected(&mut self, is_connected: bool, now: Duration, mut drop: impl FnMut(M)) {
         self.is_connected = false;
         while let Some(waiting) = self.bulk.pop() {
@@ -118,8 +121,8 @@ impl<M> Backlog<M> {
         self.is_connected = is_connected;
     }
 
-    /// Removes the oldest messages until the others are within the limits. A leader's last heartbeat is worth more than
-    /// its first one.
+    /// Discards the oldest messages until the rest fit within the limits, since a leader's latest heartbeat is more
+    /// useful than its first.
     fn forget_old(&mut self, now: Duration, mut drop: impl FnMut(M)) {
         let (most, oldest) = if self.is_connected { (MOST, Duration::MAX) } else { (MOST_ABSENT, NEWS) };
         let is_old = |first: &Waiting<M>| oldest < now.saturating_sub(first.since);
@@ -131,7 +134,7 @@ impl<M> Backlog<M> {
     }
     // ANCHOR_END: backlog
 
-    /// Whether bulk messages leave next, because no other message waits.
+    /// Whether only bulk messages, if any, are queued, so that they will be transmitted next.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.present.messages.is_empty()
@@ -177,18 +180,18 @@ impl<M> Lane<M> {
     }
 }
 
-/// A round has this many messages in addition to those that wait at its beginning.
+/// The number of messages in a round, in addition to those already queued when it starts.
 const ROUND: usize = 8;
 /// A turn of bulk messages ends after this many bytes.
 const TURN: usize = 16 << 10;
-/// Maximum total size of the bulk messages that wait for a connected peer, in bytes. This is enough for two requests for
-/// 64 values of 256 KiB, and for one with the longest values.
+/// Maximum total size of the bulk messages queued for a connected peer, in bytes. This is enough to serve two requests
+/// for 64 values of 256 KiB each, or one request for values of the maximum size.
 const MOST_BULK: usize = 66 << 20;
-/// Maximum total size of the other messages that wait for a connected peer, in bytes.
+/// Maximum total size of the other messages queued for a connected peer, in bytes.
 const MOST: usize = 16 << 20;
-/// Maximum total size of the messages that wait for a peer that is not connected, in bytes.
+/// Maximum total size of the messages queued for a disconnected peer, in bytes.
 const MOST_ABSENT: usize = 2 << 20;
-/// Messages that are older than this are no news for a peer that is not connected.
+/// Maximum age of the messages queued for a disconnected peer.
 const NEWS: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
@@ -199,7 +202,7 @@ mod tests {
 
     const MIB: usize = 1 << 20;
 
-    /// Sends `message`, which has this many bytes, at this second. Returns the dropped messages.
+    /// Queues `message` with the given size and send time, and returns the messages that were dropped.
     fn push(backlog: &mut Backlog<u32>, is_bulk: bool, message: u32, bytes: usize, second: u64) -> Vec<u32> {
         let mut dropped = Vec::new();
         let bulk = is_bulk.then_some((message.into(), 0));

@@ -6,21 +6,21 @@ use core::mem::{self, ManuallyDrop};
 use crate::NodeSet;
 
 // ANCHOR: effects
-/// The effects of one or more steps. The driver owns this value. The driver carries out the effects, and then uses the
-/// same value for the next steps.
+/// The effects of one or more steps. The driver owns this value, carries out the effects in it, and then reuses it for
+/// the next steps.
 ///
-/// There are two lists of messages. A heartbeat or a refusal does not depend on a record, so it may leave while the
-/// disk writes. A promise or a vote must survive a crash, so it must wait until its record is on disk.
+/// Messages are split into two lists. A heartbeat or a refusal doesn't depend on any record, so it can be sent while
+/// the disk is still writing. A promise or a vote must survive a crash, so it has to wait until its record is on disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Effects<M, R, T, O> {
-    /// Messages that may leave at once, such as proposals, refusals and heartbeats.
+    /// Messages that may be sent immediately, such as proposals, refusals and heartbeats.
     pub sends: Vec<Outgoing<M>>,
     /// Records to append to stable storage, in this order.
     pub records: Vec<R>,
-    /// Messages that depend on records: promises, votes, and the `Prepare` of a new ballot. They may leave only when
-    /// *every* record so far is stable, also those of earlier steps.
+    /// Messages that depend on records: promises, votes and the `Prepare` of a new ballot. They may be sent only when
+    /// *every* record so far is stable, including those from earlier steps.
     pub sends_after_sync: Vec<Outgoing<M>>,
-    /// Timers to set or to cancel. If a timer is already set, setting it again restarts it.
+    /// Timers to set or cancel. Setting a timer that is already running restarts it.
     pub timers: Vec<TimerOp<T>>,
     /// Results for the local application, in this order.
     pub outputs: Vec<O>,
@@ -28,7 +28,7 @@ pub struct Effects<M, R, T, O> {
 // ANCHOR_END: effects
 
 impl<M, R, T, O> Effects<M, R, T, O> {
-    /// Creates a value without effects. Does not allocate memory.
+    /// Creates an empty set of effects without allocating.
     #[must_use]
     pub const fn new() -> Self {
         Self {
@@ -53,7 +53,7 @@ impl<M, R, T, O> Effects<M, R, T, O> {
         push(&mut self.records, record);
     }
 
-    /// Sends `message` to every node in `to` when all records so far are stable. Use this for promises, votes and new
+    /// Sends `message` to every node in `to` once all records so far are stable. Use this for promises, votes and new
     /// ballots.
     #[inline]
     pub fn send_after_sync(&mut self, to: NodeSet, message: M) {
@@ -76,13 +76,13 @@ impl<M, R, T, O> Effects<M, R, T, O> {
         push(&mut self.outputs, output);
     }
 
-    /// Runs a step of a process that is part of another one. The messages, records and timers of the inner process are
-    /// added to these effects. Its outputs are returned, so that the outer process can handle them.
+    /// Runs a step of a process that is nested inside another one. The inner process's messages, records and timers are
+    /// added to these effects, while its outputs are returned for the outer process to handle.
     pub fn inside<P>(&mut self, step: impl FnOnce(&mut Effects<M, R, T, P>)) -> Vec<P> {
         self.inside_with_timers(step)
     }
 
-    /// Like [`inside`](Self::inside), for an inner process whose timers have another type.
+    /// Like [`inside`](Self::inside), but for an inner process with a different timer type.
     pub fn inside_with_timers<P, U: Into<T>>(&mut self, step: impl FnOnce(&mut Effects<M, R, U, P>)) -> Vec<P> {
         let Self { sends, records, sends_after_sync, timers, outputs } = mem::take(self);
         let mut inner = Effects { sends, records, sends_after_sync, timers: Vec::new(), outputs: Vec::new() };
@@ -122,10 +122,10 @@ impl<M, R, T, O> Default for Effects<M, R, T, O> {
     }
 }
 
-/// A message and its receivers. A broadcast is one entry, so the driver encodes the message only once.
+/// A message and its recipients. A broadcast is a single entry, so the driver encodes the message only once.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Outgoing<M> {
-    /// The receivers. The sender can be one of them.
+    /// The recipients, which may include the sender.
     pub to: NodeSet,
     /// The message.
     pub message: M,
@@ -140,14 +140,15 @@ pub enum TimerOp<T> {
     Cancel(T),
 }
 
-/// Appends `item`, which the compiler can then build in its place. With `Vec::push` alone, it builds the item on the stack and
-/// copies it, because it must drop the item if the list cannot grow. The processor waits long for such a copy.
+/// Appends `item` in a way that lets the compiler construct it in place. With a plain `Vec::push`, the compiler builds
+/// the item on the stack and then copies it, because the item must be dropped if the list fails to grow. That copy
+/// stalls the CPU for a long time.
 #[inline]
 fn push<T>(list: &mut Vec<T>, item: T) {
     let item = ManuallyDrop::new(item);
     if list.len() == list.capacity() {
         list.reserve(1);
     }
-    assert!(list.len() != list.capacity()); // so `push` needs no code that grows the list
+    assert!(list.len() != list.capacity()); // lets the compiler omit the code in `push` that grows the list
     list.push(ManuallyDrop::into_inner(item));
 }

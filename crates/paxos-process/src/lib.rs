@@ -1,72 +1,79 @@
 //! The interface between protocols and the programs that run them.
 //!
-//! A protocol is a [`Process`]: a pure state machine. It has no clock, no random numbers, no network access, no disk
-//! access and no logging. So the same code runs in a unit test, a script, a model checker, a simulator and a durable
-//! cluster over TCP.
+//! A protocol is written as a [`Process`], a pure state machine that never reads a clock, generates random numbers,
+//! accesses the network or the disk, or logs anything. This allows the same code to run in a unit test, a script, a
+//! model checker, a simulator and a durable cluster over TCP.
 //!
-//! The *driver* is the code that calls the process and carries out its [`Effects`]. The crate `paxos-node` has one, and
-//! you can write your own. A driver calls these methods:
+//! The *driver* is the code that calls the process and carries out the [`Effects`] it returns. You can use the driver
+//! in `paxos-node` or write your own. A driver calls these methods:
 //!
-//! - [`step`](Process::step) takes one [`Event`] and appends its effects: messages, records, timers and outputs.
-//!   [`step_all`](Process::step_all) takes all events that have arrived. Then the process may need fewer messages.
+//! - [`step`](Process::step) handles one [`Event`] and appends the resulting effects: messages to send, records to
+//!   store, timers to set and outputs for the application. [`step_all`](Process::step_all) handles all the events that
+//!   have arrived at once, which may let the process send fewer messages.
 //! - [`replay`](Process::replay) restores the state after a restart. Call it for each stored record, in order, before
 //!   [`Event::Start`].
 //! - [`checkpoint`](Process::checkpoint) returns a short list of records that can replace a long log.
 //!
 //! # What to do with the effects
 //!
-//! The function [`turn()`] does all of this in the right order, if your driver implements [`Environment`]:
+//! A driver carries out the effects as follows. If it implements [`Environment`], the [`turn()`] function does all of
+//! this for it in the right order.
 //!
-//! 1. Append [`records`](Effects::records) to stable storage, and sync them.
-//! 2. Only then send [`sends_after_sync`](Effects::sends_after_sync). These messages depend on the records: a promise
-//!    or a vote, for example, must survive a crash.
-//! 3. Send [`sends`](Effects::sends) at any time, also before the sync.
-//!    Messages that are [bulk](Process::bulk) may wait behind all others. After `step_all`, a receiver with an earlier
-//!    version needs the [parts](Process::parts) of a message.
-//! 4. Set and cancel [`timers`](Effects::timers), and deliver [`outputs`](Effects::outputs) to the application.
+//! 1. Append the [`records`](Effects::records) to stable storage and sync them (`fsync`). A record is *stable* once it
+//!    has been synced.
+//! 2. Only then send the messages in [`sends_after_sync`](Effects::sends_after_sync). They depend on the records: a
+//!    promise or a vote, for example, must survive a crash.
+//! 3. Send the messages in [`sends`](Effects::sends) at any time, even before the sync. [Bulk](Process::bulk) messages
+//!    may be queued behind all others. If you use `step_all`, send a peer that runs an earlier version the
+//!    [parts](Process::parts) of each combined message instead.
+//! 4. Set and cancel the [`timers`](Effects::timers), and deliver the [`outputs`](Effects::outputs) to the application.
 //!
 //! # Rules for processes and drivers
 //!
-//! 1. **The barrier is cumulative.** A message in `sends_after_sync` may leave only when *every* record so far is
-//!    stable, including the records of earlier steps. To wait only for the records of the same step is not safe.
-//!    Suppose that the same `Prepare` arrives twice, and that the record of the first promise is not synced yet. The
-//!    second promise needs no new record, so it would leave at once. If the node then crashed, it would not know that
-//!    it has promised.
-//! 2. **Numbers that must be unique are recorded first.** A ballot, for example, must never be used twice. So its
-//!    record is stable before any other node receives the ballot.
-//! 3. **A process may send messages to itself.** The driver delivers them to the process by the same rules as all other
-//!    messages. So a leader's own vote waits for the leader's disk, without special code, and the followers write their
-//!    votes at the same time.
-//! 4. **Timers are names.** The driver decides how long each timer runs. For some timers it selects a random length.
-//!    `Timeouts` of `paxos-messages` has good lengths for the timers of this workspace.
-//!    The state contains no time and no random numbers, so it is `Clone + Eq + Hash`, and a model checker can enumerate
-//!    it. If several timers are overdue, for example after a slow sync, inputs must wait for them: see [`Overdue`].
-//! 5. **The driver makes batches.** It can run many steps with one `Effects`, sync once, and then send all votes. With
-//!    [`step_all`](Process::step_all), a process can also join the messages of these steps. The driver can also run
-//!    further steps while its disk syncs: see [`Syncs`]. So no step may assume that the records of earlier steps are stable.
-//! 6. **A storage error never reaches a process.** When a sync fails, the driver ends the process.
-//! 7. **A process returns no errors.** Messages can be late, repeated, malformed or sent to the wrong node. The process
-//!    ignores or refuses them, or repeats its answer. It panics only if a rule of the protocol is already broken, for
-//!    example if two values were chosen.
-//! 8. **A node whose [`Past`] is missing must stop**, for example after a start with an old copy of its data. For each peer,
-//!    the driver merges [`past`](Process::past) with [`past_in`](Process::past_in) of all messages from this peer. When two
-//!    nodes connect, each sends the other one this value, before any message. The driver ends a process whose own past
-//!    [lacks](Past::lacks) it, or that reports a [`missing_past`](Process::missing_past). When a peer has lost its disk and
-//!    recovers, the driver forgets the earlier messages of this peer.
-//! 9. **A checkpoint contains all records so far.** So the driver takes it after it has appended them, and never between a step and
-//!    the append.
+//! 1. **The sync barrier is cumulative.** A message in `sends_after_sync` may be sent only when *every* record so far
+//!    is stable, including those from earlier steps. Waiting only for the records of the same step is unsafe. Suppose
+//!    that a duplicate `Prepare` arrives before the record of the first promise has been synced. The second promise
+//!    doesn't need a new record, so it would be sent immediately. If the node then crashed, it would forget a promise
+//!    that it had already sent.
+//! 2. **Numbers that must be unique are recorded first.** For example, a ballot must never be used twice, so its record
+//!    is made stable before any other node receives the ballot.
+//! 3. **A process may send messages to itself.** The driver delivers them under the same rules as any other message. As
+//!    a result, a leader's own vote waits for the leader's disk without any special code, while the followers write
+//!    their votes in parallel.
+//! 4. **Timers are only names.** The driver decides how long each timer runs, and picks a random duration for some of
+//!    them. `Timeouts` in `paxos-messages` provides suitable durations for the timers in this workspace. Because the
+//!    state of a process contains no times or random numbers, it is `Clone + Eq + Hash` and a model checker can
+//!    enumerate it. If several timers are overdue, for example after a slow sync, inputs must wait until those timers
+//!    have fired: see [`Overdue`].
+//! 5. **The driver is responsible for batching.** It can run many steps with one `Effects`, sync once and then send all
+//!    the votes. With [`step_all`](Process::step_all), the process can also combine the messages of those steps. The
+//!    driver may even run further steps while the disk is syncing (see [`Syncs`]). A step must therefore never assume
+//!    that the records of earlier steps are stable.
+//! 6. **A storage error never reaches a process.** If a sync fails, the driver terminates the process.
+//! 7. **A process never returns an error.** Messages can be late, duplicated, malformed or sent to the wrong node. The
+//!    process ignores or refuses such a message, or sends its reply again. It panics only if a rule of the protocol has
+//!    already been broken, for example if two values were chosen.
+//! 8. **A node that is missing part of its [`Past`] must stop.** This happens, for example, when it starts from an old
+//!    copy of its data. For each peer, the driver tracks what that peer is known to have stored, by merging the result
+//!    of [`past`](Process::past) for the peer with the [`past_in`](Process::past_in) of every message from it. When two
+//!    nodes connect, each sends this value to the other before any message. The driver terminates a process whose own
+//!    past [lacks](Past::lacks) anything in the value it receives, or that reports a
+//!    [`missing_past`](Process::missing_past). When a peer recovers from a lost disk, the driver forgets that peer's
+//!    earlier messages.
+//! 9. **A checkpoint covers all records so far.** The driver must therefore take it after appending those records,
+//!    never between a step and the append.
 //!
 //! # Example
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]
 //! paxos-process = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
-//! This process counts messages. It stores the count, and answers the sender only when the count is stable:
+//! The following process counts messages. It stores the count and replies to the sender only once the count is stable:
 //!
 //! ```
 //! use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Process};
@@ -129,15 +136,16 @@ pub use silence::{Awaited, Silence};
 pub use syncs::Syncs;
 pub use turn::{Environment, turn};
 
-/// Plain data, such as messages and the values of an application. Implemented for all types that have these traits.
+/// Plain data, such as a message or an application's value. Implemented automatically for every type with these traits.
 pub trait Value: Clone + Debug + Eq + Ord + Hash {}
 
 impl<T: Clone + Debug + Eq + Ord + Hash> Value for T {}
 
 // ANCHOR: process
-/// A state machine that reacts to events, such as a proposer, an acceptor, a learner, or a replica with all three.
+/// A state machine that reacts to events, such as a proposer, an acceptor, a learner, or a replica that combines all
+/// three.
 ///
-/// It is deterministic: the same state and the same event always give the same next state and the same effects.
+/// A process is deterministic: the same state and event always produce the same next state and the same effects.
 pub trait Process {
     /// Sent to other processes, or to the process itself.
     type Message: Value;
@@ -150,34 +158,35 @@ pub trait Process {
     /// Delivered to the local application.
     type Output: Value;
 
-    /// Handles one event, and appends the effects to `out`. `out` may still contain effects of earlier steps.
+    /// Handles one event and appends its effects to `out`, which may still contain effects from earlier steps.
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>);
 
     /// Restores the state after a restart. Call it once for each record, in log order, before [`Event::Start`].
     ///
     /// # Panics
     ///
-    /// If this process cannot have written the records, for example because a promise is lower than the one before. A
-    /// process that continued with a wrong state could break its promises.
+    /// Panics if this process cannot have written the records, for example because a promise is lower than the previous
+    /// one. Continuing with an incorrect state could make the process break its promises.
     fn replay(&mut self, record: Self::Record);
 
-    /// Returns a short list of records. A new process that replays them has the same durable state, so they can replace
-    /// a long log.
+    /// Returns a short list of records that can replace a long log. A new process that replays them ends up with the
+    /// same durable state.
     ///
-    /// The list includes the effect of all steps so far, also of records that still wait in `out`. So take it only when all records are
-    /// appended, as they are after [`turn()`]. If they were appended after the checkpoint, the next replay would get them twice, and panic.
+    /// The list reflects every step so far, including those whose records are still waiting in `out`. Take a checkpoint
+    /// only when all records have been appended, as they are after [`turn()`]. If they were appended after the
+    /// checkpoint, the next replay would see them twice and panic.
     ///
-    /// The new process must answer all later events like one that has replayed the whole log. So the records must also
-    /// say what the process has removed and why, and whether it is recovering. This includes changes by other methods than
-    /// `step`. They may leave out only data that the process can fetch again, or that it keeps only for slow nodes.
-    /// `a_checkpoint_answers_like` in `paxos_sim::conformance` tests this.
+    /// The new process must respond to all later events exactly like one that has replayed the whole log. The records
+    /// must therefore also capture what the process has discarded and why, and whether it is recovering, including
+    /// changes made through methods other than `step`. They may omit only data that the process can fetch again or
+    /// keeps only for slow nodes. `a_checkpoint_answers_like` in `paxos_sim::conformance` tests this requirement.
     fn checkpoint(&self) -> Vec<Self::Record>;
 
-    // All other methods have defaults, so a process needs only the three above.
+    // All other methods have default implementations, so a process only has to implement the three above.
     // ANCHOR_END: process
 
-    /// Handles several events, like [`step`](Self::step) for each of them. But a process can join the messages and records
-    /// of successive events: see [`parts`](Self::parts).
+    /// Handles several events, like calling [`step`](Self::step) for each of them, except that the process may combine
+    /// the messages and records of consecutive events: see [`parts`](Self::parts).
     fn step_all(&mut self, events: impl IntoIterator<Item = EventOf<Self>>, out: &mut EffectsOf<Self>)
     where
         Self: Sized,
@@ -185,13 +194,15 @@ pub trait Process {
         events.into_iter().for_each(|event| self.step(event, out));
     }
 
-    /// If `message` joins several others, returns these. A driver sends them instead if the joined message is too long, or
-    /// if the receiver has an earlier version, which cannot read it. So the nodes must tell each other their version when
-    /// they connect, as those of `paxos-node` do. If a node gets messages that it cannot read, the log is only slow,
-    /// because a leader repeats its proposals one by one.
+    /// If `message` combines several messages, returns the individual ones.
     ///
-    /// Only [`step_all`](Self::step_all) and the answers to its messages create joined messages. By default, no message
-    /// is joined.
+    /// A driver sends these parts instead if the combined message is too long, or if the receiver runs an earlier
+    /// version that cannot read it. Nodes must therefore exchange their versions when they connect, as they do in
+    /// `paxos-node`. Sending a node combined messages that it cannot read only slows the log down, because the leader
+    /// retransmits its proposals one by one.
+    ///
+    /// Combined messages arise only from [`step_all`](Self::step_all) and from replies to its messages. By default,
+    /// messages are never combined.
     fn parts(message: &Self::Message) -> Option<impl Iterator<Item = Self::Message>>
     where
         Self: Sized,
@@ -200,8 +211,8 @@ pub trait Process {
         None::<Empty<_>>
     }
 
-    /// The same as [`parts`](Self::parts), for a record. Write the parts if the record is too long, or as long as you may
-    /// go back to an earlier version, which cannot read it.
+    /// Like [`parts`](Self::parts), but for a record. Write the parts instead if the record is too long, or for as long
+    /// as you might roll back to an earlier version that cannot read it.
     fn record_parts(record: &Self::Record) -> Option<impl Iterator<Item = Self::Record>>
     where
         Self: Sized,
@@ -210,9 +221,9 @@ pub trait Process {
         None::<Empty<_>>
     }
 
-    /// If `message` is *bulk*, returns the ID of its data. Such a message contains data that its receiver has missed, for
-    /// example a part of a snapshot. A driver lets other messages for the same node pass it: see
-    /// [`Backlog`]. By default, no message is bulk.
+    /// If `message` is a *bulk* message, returns the ID of its data. Bulk messages carry data that the receiver has
+    /// missed, such as part of a snapshot. A driver lets other messages to the same node overtake them: see
+    /// [`Backlog`]. By default, there are no bulk messages.
     fn bulk(message: &Self::Message) -> Option<BulkId>
     where
         Self: Sized,
@@ -221,39 +232,46 @@ pub trait Process {
         None
     }
 
-    /// The messages for which `timer` waits now, such as those of the leader. A driver may then make the timer shorter or longer:
-    /// see [`Silence`], and messages may pass it: see [`Overdue`].
-    /// So return `None` for a timer on whose length safety depends. By default, no timer waits for messages.
+    /// Returns which messages `timer` is currently waiting for, such as the leader's.
+    ///
+    /// A driver may shorten or lengthen such a timer (see [`Silence`]) and may let messages overtake it (see
+    /// [`Overdue`]), so return `None` if safety depends on the timer's duration. The default is `None` for every timer.
     fn awaited(&self, timer: Self::Timer) -> Option<Awaited> {
         let _ = timer;
         None
     }
 
-    /// What must happen before `timer` fires. A driver may then make the timer longer, but never shorter: see [`Pace`]. So
-    /// return `None` for a timer that must not be late, such as the end of a lease. This is the default.
+    /// Returns what must happen before `timer` fires for the process to make progress.
+    ///
+    /// A driver may lengthen such a timer but never shortens it (see [`Pace`]), so return `None` for a timer that must
+    /// not fire late, such as the expiry of a lease. The default is `None` for every timer.
     fn wait(&self, timer: Self::Timer) -> Option<Wait> {
         let _ = timer;
         None
     }
 
-    /// Whether the answers of `nodes` are enough for this process, so that its timers need not [wait](Self::wait) for slower
-    /// nodes. By default, they wait for all nodes.
+    /// Whether replies from `nodes` are enough for this process, so that its timers don't have to [wait](Self::wait)
+    /// for slower nodes. By default, they wait for all nodes.
     fn is_quorum(&self, nodes: NodeSet) -> bool {
         let _ = nodes;
         false
     }
 
-    /// For the ID of this process: at least all that it has stored. For another node: what the state of this process proves
-    /// that node to have stored. This must follow from messages of that node, by [`past_in`](Self::past_in).
+    /// Returns what `node` is known to have stored.
     ///
-    /// The call can read the whole state, so do not make it after each step. By default, nothing is known.
+    /// If `node` is this process's own ID, the result covers at least everything that the process has stored. For any
+    /// other node, it is what this process's state proves that node has stored, and it must follow from that node's
+    /// messages according to [`past_in`](Self::past_in).
+    ///
+    /// This method may read the entire state, so don't call it after every step. By default, nothing is known.
     fn past(&self, node: NodeId) -> Past {
         let _ = node;
         Past::NONE
     }
 
-    /// What `message` proves its sender to have stored. The [`past`](Self::past) of the sender must contain this after every
-    /// later restart. So only facts count that were stable before the message left. By default, a message proves nothing.
+    /// Returns what `message` proves that its sender has stored. The sender's [`past`](Self::past) must contain the
+    /// result after every later restart, so include only facts that were stable before the message was sent. By
+    /// default, a message proves nothing.
     fn past_in(message: &Self::Message) -> Past
     where
         Self: Sized,
@@ -262,21 +280,22 @@ pub trait Process {
         Past::NONE
     }
 
-    /// What this process lacks, if a message has shown it that it has stored more than it has replayed. The process then
-    /// ignores all events, and the driver ends it.
+    /// Returns what this process is missing, if a message has revealed that it once stored more than it has replayed.
+    /// From then on the process ignores all events, and the driver terminates it.
     fn missing_past(&self) -> Option<MissingPast> {
         None
     }
 
-    /// How often the [`checkpoint`](Self::checkpoint) has become much shorter because data were deleted. When this number
-    /// changes, a driver should replace its log soon, even if the log does not grow.
+    /// Counts how many times the [`checkpoint`](Self::checkpoint) has shrunk substantially because data was deleted.
+    /// When the count changes, a driver should replace its log soon, even if the log isn't growing.
     fn times_shrunk(&self) -> u64 {
         0
     }
 }
 
-/// The time for which an idle driver may keep records unsynced that no vote waits for. If a crash destroys them, this
-/// breaks no promise to another node, because no message depended on them.
+/// How long an idle driver may leave records unsynced if no vote is waiting for them.
+///
+/// Losing these records in a crash doesn't break any promise to another node, because no message depended on them.
 pub const QUIET: Duration = Duration::from_millis(10);
 
 /// An event that a process handles.
@@ -284,16 +303,16 @@ pub const QUIET: Duration = Duration::from_millis(10);
 pub enum Event<M, T, Q> {
     /// The process starts. After a restart, its records have already been replayed.
     Start,
-    /// A message has arrived. It can be late, repeated or out of order.
+    /// A message has arrived. It may be late, duplicated or out of order.
     Receive {
-        /// The sender, as the driver knows it. It is never taken from the message.
+        /// The sender, as identified by the driver. It is never taken from the message itself.
         from: NodeId,
         /// The message.
         message: M,
     },
-    /// A timer has fired. It is no longer set.
+    /// A timer has fired and is no longer set.
     Timeout(T),
-    /// The local application has a request.
+    /// The local application has made a request.
     Request(Q),
 }
 
@@ -304,7 +323,7 @@ pub type EventOf<P> = Event<<P as Process>::Message, <P as Process>::Timer, <P a
 pub type EffectsOf<P> =
     Effects<<P as Process>::Message, <P as Process>::Record, <P as Process>::Timer, <P as Process>::Output>;
 
-/// The end of the panic of a replica that finds a record out of order.
+/// The end of the panic message of a replica that finds a record out of order.
 #[doc(hidden)]
 pub const OUT_OF_ORDER: &str = "The log has a record twice, or in the wrong order. A driver causes this if it takes a checkpoint after a \
     step, and appends the records of this step afterwards";

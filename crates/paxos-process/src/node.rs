@@ -2,7 +2,7 @@
 
 use core::{fmt, iter};
 
-/// The ID of a node, from 0 to 63. Node 1 is shown as `n1`. By convention, the nodes of a cluster are numbered from 1.
+/// The ID of a node, from 0 to 63. Node 1 is displayed as `n1`. By convention, a cluster numbers its nodes from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(try_from = "u8", into = "u8"))]
@@ -25,7 +25,7 @@ impl From<NodeId> for u8 {
     }
 }
 
-/// Checks a number that comes from a file, a message or a user. It must be below [`NodeId::LIMIT`].
+/// Validates a number from a file, a message or a user, which must be below [`NodeId::LIMIT`].
 impl TryFrom<u8> for NodeId {
     type Error = NodeIdOutOfRange;
 
@@ -34,7 +34,7 @@ impl TryFrom<u8> for NodeId {
     }
 }
 
-/// The error for a number that is not a node ID, because it is not below [`NodeId::LIMIT`].
+/// The error returned when a number is not below [`NodeId::LIMIT`] and is therefore not a valid node ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NodeIdOutOfRange(pub u8);
 
@@ -46,7 +46,7 @@ impl fmt::Display for NodeIdOutOfRange {
 
 impl core::error::Error for NodeIdOutOfRange {}
 
-/// A set of nodes. It is stored as bits, so it is `Copy` and never allocates memory.
+/// A set of nodes. It is stored as a bit set, so it is `Copy` and never allocates.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeSet(u64);
@@ -59,18 +59,18 @@ impl NodeSet {
     ///
     /// # Panics
     ///
-    /// When `count` is not below [`NodeId::LIMIT`].
+    /// Panics if `count` is not below [`NodeId::LIMIT`].
     #[must_use]
     pub const fn first(count: u8) -> Self {
         assert!(count < NodeId::LIMIT, "a cluster has at most 63 nodes, numbered from 1");
         Self(((1 << count) - 1) << 1)
     }
 
-    /// A set with only `node`.
+    /// A set containing only `node`.
     ///
     /// # Panics
     ///
-    /// When `node` is not below [`NodeId::LIMIT`].
+    /// Panics if `node` is not below [`NodeId::LIMIT`].
     #[must_use]
     pub const fn only(node: NodeId) -> Self {
         Self::EMPTY.with(node)
@@ -80,18 +80,18 @@ impl NodeSet {
     ///
     /// # Panics
     ///
-    /// When `node` is not below [`NodeId::LIMIT`].
+    /// Panics if `node` is not below [`NodeId::LIMIT`].
     #[must_use]
     pub const fn with(self, node: NodeId) -> Self {
         assert!(node.0 < NodeId::LIMIT, "nodes are numbered 0 to 63");
         Self(self.0 | 1 << node.0)
     }
 
-    /// Adds `node`. Returns true if the set did not contain it.
+    /// Adds `node` and returns whether it was newly added.
     ///
     /// # Panics
     ///
-    /// When `node` is not below [`NodeId::LIMIT`].
+    /// Panics if `node` is not below [`NodeId::LIMIT`].
     pub const fn insert(&mut self, node: NodeId) -> bool {
         let before = self.0;
         *self = self.with(node);
@@ -148,7 +148,7 @@ impl NodeSet {
 
     /// All subsets, from the empty set to the whole set.
     pub fn subsets(self) -> impl Iterator<Item = Self> {
-        // The subtraction counts up in the bits of this set, and skips the bits that are not in it.
+        // The subtraction acts as a binary counter over this set's bits, skipping the bits that are not in the set.
         let next = move |subset: &Self| Self(subset.0.wrapping_sub(self.0) & self.0);
         iter::successors(Some(Self::EMPTY), move |subset| (*subset != self).then(|| next(subset)))
     }
@@ -166,7 +166,7 @@ impl fmt::Debug for NodeSet {
     }
 }
 
-/// Shown as `{n1,n2}`.
+/// Displayed as `{n1,n2}`.
 impl fmt::Display for NodeSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;
@@ -195,7 +195,7 @@ impl IntoIterator for NodeSet {
     }
 }
 
-/// The nodes of a [`NodeSet`] in ascending order.
+/// An iterator over the nodes of a [`NodeSet`] in ascending order.
 #[derive(Clone, Debug)]
 pub struct NodeSetIter(NodeSet);
 

@@ -1,32 +1,35 @@
-//! What a driver does first when timers are overdue.
+//! How a driver orders events when timers are overdue.
 
 use crate::Process;
 
-/// The order of the events in the next batch of a driver. Real nodes and the simulator use the same three rules:
+/// Determines the order of events in a driver's next batch. Real nodes and the simulator follow the same three rules:
 ///
-/// 1. **The earliest overdue timer is the first event, and the only timer.** An earlier event could cancel or restart a
-///    timer that is already in the batch, and the timer would fire nevertheless.
-/// 2. **No input passes an overdue timer.** The timer can be the end of a lease, and any input can ask for a read: a request,
-///    but also a message with which a follower passes on the read of its client (mutant X2).
-/// 3. **Messages do pass the timers that [wait for them](Process::awaited).** Safety does not depend on such a timer, and the
-///    messages can show that a leader or a quorum is still running.
+/// 1. **The earliest overdue timer is the first event in the batch, and the only timer.** Otherwise an earlier event
+///    could cancel or restart a timer that is already in the batch, and that timer would still fire.
+/// 2. **Inputs never overtake an overdue timer.** The timer might mark the expiry of a lease, and any input might ask
+///    for a read. That includes messages as well as requests, because a follower can forward its client's read (see
+///    mutant X2).
+/// 3. **As an exception, messages do overtake timers that are [waiting for them](Process::awaited).** Safety doesn't
+///    depend on such a timer, and the messages may show that a leader or a quorum is still running.
 ///
-/// First collect the inputs, and then look at the clock. An input that arrives later must wait for the next look, because a
-/// lease may have ended by then. If inputs have to wait, collect no others and do not look again until they are handled. They have
-/// arrived before the end of every lease that was not overdue, and on a slow machine, new timers could keep them out permanently.
+/// Collect the inputs first and read the clock afterwards. An input that arrives later must wait for the next clock
+/// reading, because a lease may have expired in the meantime. If the collected inputs have to wait, don't collect more
+/// or read the clock again until they have been handled. They arrived before the expiry of every lease that was not yet
+/// overdue, and on a slow machine newly overdue timers could otherwise starve them forever.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Overdue<T> {
-    /// The timer that fires at the beginning of the batch.
+    /// The timer that fires at the start of the batch.
     pub first: Option<T>,
-    /// Whether the batch may contain messages, also those of the process to itself. If not, they wait for the next batch.
+    /// Whether the batch may contain messages, including those that the process sent to itself. If not, they wait for
+    /// the next batch.
     pub admits_messages: bool,
     /// Whether the batch may contain requests.
     pub admits_requests: bool,
 }
 
 impl<T> Overdue<T> {
-    /// `timers` are the timers of `process` whose time is over, the earliest first.
+    /// Applies the rules to `timers`, the overdue timers of `process`, ordered from earliest to latest.
     pub fn of<P: Process<Timer = T>>(process: &P, timers: impl IntoIterator<Item = T>) -> Self {
         let mut timers = timers.into_iter();
         let (first, mut others) = (timers.next(), timers.peekable());

@@ -1,59 +1,61 @@
-//! How much time an election gets on slow links and disks.
+//! Adaptive timeouts that give an election enough time on slow links and disks.
 
 use alloc::collections::BTreeMap;
 use core::{ops::RangeInclusive, time::Duration};
 
 use crate::{NodeId, NodeSet};
 
-/// What must happen before a timer fires, so that its process makes progress: see [`Process::wait`](crate::Process::wait).
+/// What must happen before a timer fires for its process to make progress: see [`Process::wait`](crate::Process::wait).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Wait {
-    /// Running nodes must hear from each other, such as a leader from its followers. The timer starts no election.
+    /// Running nodes must hear from each other, for example a leader from its followers. The timer doesn't start an
+    /// election.
     Contact,
-    /// The known leader must send a message. Otherwise this node tries to replace it.
+    /// The known leader must send a message, or this node will try to replace it.
     Leader,
-    /// This node knows no leader, and must find one, or a quorum that would vote.
+    /// This node doesn't know of a leader and must find either a leader or a quorum that is willing to vote.
     Probe,
-    /// This node has opened a ballot, and must be elected.
+    /// This node has opened a ballot and must be elected.
     Ballot,
-    /// In a protocol without a leader, a request must be decided. Otherwise it begins again.
+    /// In a leaderless protocol, a request must be decided, or it will be restarted.
     Decision,
 }
 
-/// Makes timers longer if they are too short for the links and disks of a quorum. Real nodes and the simulator use the same
-/// three rules:
+/// Lengthens timers that are too short for the links and disks of a quorum. Real nodes and the simulator follow the
+/// same three rules:
 ///
-/// 1. **An election gets the [time that it needs](Delay::timeout)**, by the measured delays of the quickest quorum.
-/// 2. **The nodes then take turns**, in the order of their IDs. Random times would have to be much longer to keep two candidates
-///    apart.
-/// 3. **Failed ballots back off**, because not every delay can be measured. From the second failure on, each one doubles the time.
-///    A node without a quorum opens no ballot, so a long outage does not delay the election after it.
+/// 1. **An election gets the [time it needs](Delay::timeout)**, based on the measured delays of the fastest quorum.
+/// 2. **The nodes then take turns** in the order of their IDs. Random timeouts would have to be much longer to keep two
+///    candidates apart.
+/// 3. **Failed ballots back off exponentially**, because not every delay can be measured. Starting with the second
+///    failure, each one doubles the timeout. A node that can't reach a quorum doesn't open ballots, so a long outage
+///    doesn't delay the election that follows it.
 ///
-/// No timer becomes shorter than its setting.
+/// A timer never becomes shorter than its configured duration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pace {
-    /// The delays of the peers that answer now.
+    /// The delays of the peers that are currently responding.
     peers: BTreeMap<NodeId, Delay>,
     sync: Duration,
     last_sync: Duration,
     failed_ballots: u32,
 }
 
-/// How slow a peer is, or a group of nodes.
+/// The measured delays of a peer or a group of nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Delay {
-    /// The time for a message and its answer.
+    /// The time it takes to send a message and receive the reply.
     pub round_trip: Duration,
-    /// The time for a sync.
+    /// The time that a sync takes.
     pub sync: Duration,
-    /// The time of the last sync, or of the running one if this is longer. Unlike `sync`, it shows a stall.
+    /// The duration of the last sync, or of the one in progress if that is longer. Unlike `sync`, this reveals a stall.
     pub last_sync: Duration,
 }
 
 impl Pace {
-    /// Notes the delay of `peer`. It is `None` if the peer is not connected.
+    /// Records the delay of `peer`. Pass `None` if the peer is not connected.
     pub fn measured(&mut self, peer: NodeId, delay: Option<Delay>) {
         match delay {
             Some(delay) => self.peers.insert(peer, delay),
@@ -61,14 +63,15 @@ impl Pace {
         };
     }
 
-    /// Notes the time of a sync of this node. Two slow ones in a row count, and are forgotten after a few quick ones. A single one
-    /// was a stall, and the election after it must not wait for a disk that is quick again.
+    /// Records the duration of a sync on this node. Two consecutive slow syncs mark the disk as slow until a few fast
+    /// ones follow. A single slow sync is treated as a stall, because the election that follows it shouldn't wait for a
+    /// disk that is fast again.
     pub fn synced(&mut self, time: Duration) {
         self.sync = time.min(self.last_sync).min(SLOWEST).max(self.sync / 4);
         self.last_sync = time;
     }
 
-    /// The time of the last sync of this node.
+    /// The duration of this node's last sync.
     #[must_use]
     pub const fn last_sync(&self) -> Duration {
         self.last_sync
@@ -80,7 +83,7 @@ impl Pace {
         self.peers.get(&peer).copied()
     }
 
-    /// The time that a sync of this node probably takes. The peers need it for [`measured`](Self::measured).
+    /// The expected duration of a sync on this node. Its peers need this value for [`measured`](Self::measured).
     #[must_use]
     pub const fn sync(&self) -> Duration {
         self.sync
@@ -92,7 +95,7 @@ impl Pace {
         self.peers.iter().filter(|(_, delay)| delay.last_sync < time).map(|(peer, _)| *peer).collect()
     }
 
-    /// A timer has fired while it waited for this.
+    /// Records that a timer fired while it was waiting for `wait`.
     pub fn fired(&mut self, wait: Wait) {
         self.failed_ballots = match wait {
             Wait::Ballot => MOST_FAILURES.min(self.failed_ballots + 1),
@@ -100,19 +103,20 @@ impl Pace {
         };
     }
 
-    /// The number of failed ballots that count for the back-off.
+    /// The number of failed ballots that count towards the backoff.
     #[must_use]
     pub const fn failed_ballots(&self) -> u32 {
         self.failed_ballots
     }
 
-    /// The delay of this node and of its slowest peer.
+    /// The combined delay of this node and its slowest peer.
     #[must_use]
     pub fn slowest(&self) -> Delay {
         self.delays().map(|(_, delay)| delay).max_by_key(Delay::timeout).unwrap_or(self.own())
     }
 
-    /// The delay of the quickest quorum that contains this node, `id`. If no quorum answers, the slowest peer counts.
+    /// The delay of the fastest quorum that contains this node, `id`. If no quorum is responding, the delay of the
+    /// slowest peer is used instead.
     #[must_use]
     pub fn of_quorum(&self, id: NodeId, is_quorum: &dyn Fn(NodeSet) -> bool) -> Delay {
         let is_enough = |limit: &Delay| {
@@ -123,7 +127,7 @@ impl Pace {
         delays.filter(is_enough).min_by_key(Delay::timeout).unwrap_or_else(|| self.slowest())
     }
 
-    /// The length of a timer of node `id` that is set now, and has the length `usual` on quick links and disks.
+    /// The duration of a timer that node `id` is setting now. `usual` is its duration on fast links and disks.
     pub fn length(
         &mut self,
         id: NodeId,
@@ -135,7 +139,7 @@ impl Pace {
             self.failed_ballots = 0;
         }
         let (shortest, longest) = usual.into_inner();
-        // Most batches set a timer, so a quick cluster does not search for its quorum.
+        // Most batches set a timer, so skip the search for a quorum if the whole cluster is fast.
         let delay = if self.slowest().timeout() <= shortest { Delay::default() } else { self.of_quorum(id, is_quorum) };
         let lacking = delay.timeout().saturating_sub(shortest);
         let (added, spread) = match wait {
@@ -144,16 +148,16 @@ impl Pace {
                 let turn = lacking.min(2 * (delay.round_trip + delay.sync));
                 (lacking + turn * self.peers.range(..id).count() as u32, Duration::ZERO)
             }
-            // Turns would always favour the clients of the same node.
+            // Taking turns would always favour the clients of the same node.
             Wait::Decision => (delay.timeout().saturating_sub(longest), delay.timeout().saturating_sub(longest)),
         };
-        // One failure is no sign of slowness, because two candidates can split the votes.
+        // A single failure doesn't indicate slowness, because two candidates may have split the vote.
         let factor = 1 << self.failed_ballots.saturating_sub(1);
         let longer = |time: Duration| time.saturating_mul(factor).saturating_add(added);
         longer(shortest)..=longer(longest).saturating_add(spread)
     }
 
-    /// The longer one of two lengths, such as those from [`length`](Self::length) and from [`Silence`](crate::Silence).
+    /// The longer of two durations, such as those from [`length`](Self::length) and from [`Silence`](crate::Silence).
     #[must_use]
     pub fn longer(one: RangeInclusive<Duration>, other: RangeInclusive<Duration>) -> RangeInclusive<Duration> {
         if one.start() < other.start() { other } else { one }
@@ -170,14 +174,14 @@ impl Pace {
 }
 
 impl Delay {
-    /// Each time counts up to two seconds. A longer one was probably an outage.
+    /// Creates a delay, capping `round_trip` and `sync` at two seconds each. Anything longer was probably an outage.
     #[must_use]
     pub fn new(round_trip: Duration, sync: Duration) -> Self {
         Self { round_trip: round_trip.min(SLOWEST), sync: sync.min(SLOWEST), last_sync: sync }
     }
 
-    /// The shortest election timeout that works. An election takes two round trips and two syncs, and each of these syncs can
-    /// have to wait for an earlier one.
+    /// The shortest election timeout that works with this delay. An election takes two round trips and two syncs, and
+    /// each of those syncs may have to wait for an earlier one.
     #[must_use]
     pub fn timeout(&self) -> Duration {
         3 * self.round_trip + 5 * self.sync
@@ -185,7 +189,7 @@ impl Delay {
 }
 
 const SLOWEST: Duration = Duration::from_secs(2);
-/// After this many failed ballots, timers are 16 times as long, and grow no more.
+/// After this many failed ballots, timers are 16 times as long and stop growing.
 const MOST_FAILURES: u32 = 5;
 
 #[cfg(test)]
@@ -194,7 +198,7 @@ mod tests {
 
     const MS: Duration = Duration::from_millis(1);
 
-    /// The shortest timer of n2 of three nodes, in milliseconds.
+    /// The shortest timer duration of node 2 in a cluster of three, in milliseconds.
     fn shortest(pace: &mut Pace, wait: Wait) -> u128 {
         pace.length(NodeId(2), wait, &|nodes| 2 <= nodes.len(), 200 * MS..=400 * MS).start().as_millis()
     }

@@ -1,14 +1,15 @@
-//! How far the disk of a node has come, in a few numbers that only grow.
+//! A summary of what a node has stored on disk, in a few numbers that only ever increase.
 
 use core::{cmp::Reverse, fmt};
 
 use crate::NodeId;
 
-/// What a node has stored, or what another node knows that it has stored.
+/// What a node has stored, or what another node knows it has stored.
 ///
-/// Every protocol assumes that synced records stay. A node that starts with an old copy of its data breaks this
-/// assumption: it can use a number twice, or deny a vote. The copy looks correct to the node itself, but its peers may know
-/// more. So drivers exchange these values, and stop a node whose own past [lacks](Self::lacks) what a peer knows.
+/// Every protocol assumes that synced records are never lost. A node that starts from an old copy of its data breaks
+/// this assumption, and could reuse a number or deny a vote that it has cast. The copy looks valid to the node itself,
+/// but its peers may know better. Drivers therefore exchange these values and stop any node whose own past
+/// [lacks](Self::lacks) something that a peer knows about.
 ///
 /// ```
 /// use paxos_process::Past;
@@ -36,7 +37,8 @@ impl Past {
     pub const NONE: Self =
         Self { opened: None, voted: (0, None, 0), proposed: 0, answered: 0, committed: 0, entry: None };
 
-    /// Lacks nothing. This is the past of a node that knows that it has lost its data, and recovers by a rule of its protocol.
+    /// A past that lacks nothing. It is used by a node that knows it has lost its data and is following its protocol's
+    /// recovery procedure.
     pub const ALL: Self = Self {
         opened: Some(u64::MAX),
         voted: (u64::MAX, Some(NodeId(NodeId::LIMIT - 1)), u64::MAX),
@@ -52,9 +54,9 @@ impl Past {
         Self { opened: Some(round), ..Self::NONE }
     }
 
-    /// The node has promised the ballot with this `round` and `owner`, and its votes end before the slot `end`. A term of Raft
-    /// has no owner. A protocol whose slots have no common ballot uses round 0 without an owner, and one without slots
-    /// uses `u64::MAX` as the end of a vote.
+    /// The node has promised the ballot with this `round` and `owner`, and its votes end before slot `end`. A Raft term
+    /// has no owner. A protocol whose slots don't share a ballot uses round 0 with no owner, and a protocol without
+    /// slots uses `u64::MAX` as the `end` of a vote.
     ///
     /// A higher ballot covers all slots of a lower one, because a new leader can shorten the log.
     #[must_use]
@@ -62,13 +64,14 @@ impl Past {
         Self { voted: (round, owner, end), ..Self::NONE }
     }
 
-    /// For a log in which a leader replaces the entries of earlier terms: the leader of `term` has put an entry into `slot`.
-    /// The own past of a node has the last entry of its log.
+    /// The leader of `term` has put an entry into `slot`. This applies to logs in which a leader can overwrite entries
+    /// from earlier terms. A node's own past contains the last entry of its log.
     ///
-    /// The length of such a log proves little, because its end can be stale. But a node that has [voted](Self::voted) beyond
-    /// `slot` in `term` has an entry of this term. So an own past whose entry has a lower term lacks this vote.
+    /// The length of such a log proves little, because its tail may be stale. However, a node that has
+    /// [voted](Self::voted) beyond `slot` in `term` must have an entry from that term. If the entry in its own past has
+    /// a lower term, the node has therefore lost that vote.
     ///
-    /// A merge keeps the highest term, and its lowest slot. `serde` leaves this fact out: see
+    /// Merging keeps the highest term and, within that term, the lowest slot. `serde` skips this fact: see
     /// [`known_entry`](Self::known_entry).
     #[must_use]
     pub const fn entry(term: u64, slot: u64) -> Self {
@@ -81,13 +84,13 @@ impl Past {
         self.entry.map(|(term, Reverse(slot))| (term, slot))
     }
 
-    /// The node has given this number to a command of its own.
+    /// The node has assigned this number to one of its own commands.
     #[must_use]
     pub const fn proposed(number: u64) -> Self {
         Self { proposed: number, ..Self::NONE }
     }
 
-    /// The node has answered a request about a command with this number. Any node can be the owner of the command.
+    /// The node has responded to a request about a command with this number. The command may belong to any node.
     #[must_use]
     pub const fn answered(number: u64) -> Self {
         Self { answered: number, ..Self::NONE }
@@ -113,7 +116,7 @@ impl Past {
         }
     }
 
-    /// Something that is in `known`, but not in this past. `None` if this past contains all of `known`.
+    /// Returns something that is in `known` but missing from this past, or `None` if this past contains all of `known`.
     #[must_use]
     pub fn lacks(self, known: Self) -> Option<MissingPast> {
         let facts = [
@@ -126,7 +129,7 @@ impl Past {
         facts.into_iter().flatten().next().map(MissingPast)
     }
 
-    /// Whether this log has no entry of its current term, although the votes in `known` include one.
+    /// Whether this log lacks an entry from its current term, even though the votes in `known` include one.
     fn has_stale_end(self, known: Self) -> bool {
         let (term, _, end) = known.voted;
         let includes_entry = known.known_entry().is_some_and(|(of, slot)| of == term && slot < end);
@@ -134,13 +137,14 @@ impl Past {
     }
 }
 
-/// Something that a node has stored, but that is not in its data any more. Shown as `its vote for slot 7 in ballot b3.1`.
+/// Something that a node once stored but that is no longer in its data. Displayed as
+/// `its vote for slot 7 in ballot b3.1`, for example.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct MissingPast(Fact);
 
 impl MissingPast {
-    /// The command to which the node has given this number.
+    /// The command to which the node assigned this number.
     #[must_use]
     pub const fn command(number: u64) -> Self {
         Self(Fact::Proposed(number))
@@ -175,5 +179,5 @@ enum Fact {
     Committed(u64),
 }
 
-/// The round and the owner of a ballot, and the slot after the last vote. They are compared in this order.
+/// A ballot's round and owner, and the slot after the last vote, compared in that order.
 type Voted = (u64, Option<NodeId>, u64);

@@ -1,47 +1,47 @@
-//! How long a follower waits for a silent leader, and a leader for silent followers.
+//! Adaptive failure detection: how long a follower waits for a silent leader, and a leader for silent followers.
 
 use core::{ops::RangeInclusive, time::Duration};
 
 use crate::NodeId;
 
-/// The messages for which a timer waits.
+/// The messages that a timer is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Awaited {
-    /// Those of this node, such as the leader. The process sets the timer again at each sign of life of this node.
+    /// Messages from this node, such as the leader. The process restarts the timer at each sign of life from the node.
     Node(NodeId),
-    /// Those of any other node, such as the answers to a leader. The timer runs on when they arrive.
+    /// Messages from any other node, such as the replies to a leader. The timer keeps running when they arrive.
     Others,
 }
 
-/// Adapts the length of the timers that [wait for another node](crate::Process::awaited). Real nodes and the simulator use the
-/// same two rules:
+/// Adapts the duration of timers that [wait for another node](crate::Process::awaited). Real nodes and the simulator
+/// follow the same two rules:
 ///
-/// - If the connection of that node is closed, it has probably crashed, and the timers are [short](Self::hurried).
-/// - If it was silent for a while and then continued, it is slow, and the timers are [longer](Self::length).
+/// - If that node's connection closes, it has probably crashed, so the timers are [shortened](Self::hurried).
+/// - If it goes silent for a while and then resumes, it is slow, so the timers are [lengthened](Self::length).
 ///
-/// Neither rule can break a protocol, because such a timer may fire at any time.
+/// Neither rule can break a protocol, because it is safe for such a timer to fire at any time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Silence {
-    /// The last sign of life, and its time.
+    /// The last sign of life, and when it arrived.
     heard: Option<(Awaited, Duration)>,
-    /// The longest recent time between two signs of life.
+    /// The longest recent gap between two signs of life.
     longest: Duration,
 }
 
 impl Silence {
-    /// The length of a timer whose node has closed its connection. The timer has the length `usual` otherwise.
+    /// The duration of a timer after the awaited node has closed its connection. `usual` is its normal duration.
     ///
-    /// It is still random, so that the followers do not all start an election at the same time.
+    /// The duration is still random, so that the followers don't all start an election at the same time.
     #[must_use]
     pub fn hurried(usual: &RangeInclusive<Duration>) -> RangeInclusive<Duration> {
         Duration::ZERO..=usual.end().saturating_sub(*usual.start()) / 2
     }
 
-    /// The length of a timer that is set at the time `now`. It is `usual`, but at least three times the longest recent silence,
-    /// and at most four times as long as `usual`.
+    /// The duration of a timer that is set at time `now`. The `usual` range is shifted so that it starts at no less
+    /// than three times the longest recent silence, but its start grows by at most a factor of four.
     ///
-    /// Like the timeout of TCP, it follows the measured delays (RFC 6298). But a busy disk causes few and long delays, so the
-    /// longest one counts, and not their mean.
+    /// Like TCP's retransmission timeout (RFC 6298), the duration follows the measured delays. It uses the longest
+    /// delay rather than the mean, because a busy disk causes delays that are rare but long.
     pub fn length(
         &mut self,
         awaited: Awaited,
@@ -56,11 +56,12 @@ impl Silence {
         shortest + added..=longest.saturating_add(added)
     }
 
-    /// Notes a sign of life. Call this when a message of another node arrives while a timer waits for [`Awaited::Others`].
+    /// Records a sign of life. Call this when a message from another node arrives while a timer is waiting for
+    /// [`Awaited::Others`].
     pub fn hear(&mut self, awaited: Awaited, now: Duration, usual: &RangeInclusive<Duration>) {
         if let Some((_, before)) = self.heard.replace((awaited, now)).filter(|(heard, _)| *heard == awaited) {
             let silence = now.saturating_sub(before);
-            // A longer silence was an outage, and says nothing about the usual delays.
+            // A longer silence was an outage and says nothing about the usual delays.
             let counts = silence <= usual.start().saturating_mul(MOST);
             let faded = self.longest.mul_f64(1.0 - silence.min(MEMORY).div_duration_f64(MEMORY));
             self.longest = if counts { faded.max(silence) } else { faded };
@@ -68,9 +69,9 @@ impl Silence {
     }
 }
 
-/// The shortest length of a timer grows at most by this factor.
+/// The maximum factor by which a timer's shortest duration can grow.
 const MOST: u32 = 4;
-/// After this time, about a third of a measured silence still counts.
+/// A measured silence decays to about a third of its value over this period.
 const MEMORY: Duration = Duration::from_secs(300);
 
 #[cfg(test)]
@@ -79,7 +80,7 @@ mod tests {
 
     const MS: Duration = Duration::from_millis(1);
 
-    /// The shortest and the longest timer in milliseconds, after these times between the signs of life of the nodes.
+    /// The shortest and longest timer duration in milliseconds, after the given gaps between the nodes' signs of life.
     fn after(silences: impl IntoIterator<Item = (u8, u32)>) -> (u128, u128) {
         let (mut silence, mut now) = (Silence::default(), Duration::ZERO);
         let lengths = [(1, 0)].into_iter().chain(silences).map(|(node, silent)| {

@@ -1,59 +1,64 @@
-//! When a driver waits for its disk, and when it works during a sync.
+//! When a driver waits for its disk, and when it keeps working during a sync.
 
 use core::time::Duration;
 
-/// Lets a process work while a slow disk syncs (Ongaro's dissertation, 2014, §10.2.1). Real nodes and the simulator use the
-/// same three rules:
+/// Lets a process keep working while a slow disk syncs (Ongaro's dissertation, 2014, §10.2.1). Real nodes and the
+/// simulator follow the same three rules:
 ///
-/// 1. **A driver waits for a quick disk**, because the inputs of this time make the next batch. It does not wait for a slow disk, and
-///    only briefly for one that stalls. See [`patience`](Self::patience).
-/// 2. **A slow disk pauses between two syncs**, if votes have missed the first one. See [`pause`](Self::pause).
-/// 3. **The work during a sync is limited.** A leader hands over when its disk [is behind](Self::is_behind), and a little later
-///    every process [must wait](Self::must_wait). So a node with a hung disk does not look healthy for long.
+/// 1. **A driver waits for a fast disk**, because the inputs that arrive in the meantime form the next batch. It
+///    doesn't wait for a slow disk, and waits only briefly for one that stalls. See [`patience`](Self::patience).
+/// 2. **A slow disk pauses between two syncs** if some votes missed the first one. See [`pause`](Self::pause).
+/// 3. **The amount of work during a sync is limited.** A leader transfers leadership when its disk
+///    [falls behind](Self::is_behind), and a little later any process [must wait](Self::must_wait). This keeps a node
+///    with a hung disk from appearing healthy for long.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Syncs {
-    /// The time of the recent syncs.
+    /// A moving average of recent sync durations.
     mean: Duration,
 }
 
 impl Syncs {
-    /// A disk is behind if one sync has lasted this long.
+    /// A disk is behind once a single sync has lasted this long.
     pub const LONG: Duration = Duration::from_secs(1);
-    /// A disk is also behind if this many bytes of records are not stable.
+    /// A disk is also behind once this many bytes of records are not yet stable.
     pub const MANY: u64 = 32 << 20;
 
-    /// Notes the time of a sync. A disk counts as slow after two syncs of 10 ms, or after one of 20 ms.
+    /// Records the duration of a sync. A disk counts as slow after two syncs of 10 ms, or after one of 20 ms.
     pub fn synced(&mut self, time: Duration) {
         self.mean = (7 * self.mean + time.min(10 * QUICK)) / 8;
     }
 
-    /// How long the process waits for the next sync before it goes on. It is never `None`, which would mean until the end: a
-    /// disk that has been quick until now can stall, and a follower that answers no heartbeats makes its leader step down.
+    /// How long the process waits for the next sync before it continues. The result is never `None`, which would mean
+    /// waiting until the sync completes: even a disk that has been fast so far can stall, and a follower that stops
+    /// responding to heartbeats makes its leader step down.
     ///
-    /// `is_urgent` is whether the sync delays a decision: another node waits for a vote, or this node decides alone. The
-    /// sync of a leader is not urgent, because its followers sync at the same time.
+    /// `is_urgent` says whether the sync delays a decision, either because another node is waiting for a vote or
+    /// because this node decides alone. A leader's sync is not urgent, because its followers sync in parallel.
     #[must_use]
     pub fn patience(&self, is_urgent: bool) -> Option<Duration> {
         let of_quick_disk = if is_urgent { 10 * QUICK } else { QUICK };
         Some(if QUICK < self.mean { Duration::ZERO } else { of_quick_disk })
     }
 
-    /// If votes already wait when a sync ends, the next one begins with the next vote, but at the latest after this time.
+    /// How long to delay the next sync if votes are already waiting when a sync ends. That sync starts as soon as
+    /// another vote arrives, or after this time at the latest.
     ///
-    /// The clients of the first sync get their answers now, and send their next requests. Without the pause, these would just
-    /// miss the second sync. The clients would stay in two groups, and each would wait for two syncs.
+    /// The clients served by the first sync are receiving their responses at this point and sending their next
+    /// requests. Without the pause, those requests would narrowly miss the second sync. The clients would remain split
+    /// into two groups, each of which would wait for two syncs.
     #[must_use]
     pub fn pause(&self) -> Duration {
         if QUICK < self.mean { self.mean / 4 } else { Duration::ZERO }
     }
 
-    /// Whether a leader should hand over. Its sync has lasted for `time`, and this many `bytes` are not stable.
+    /// Whether a leader should transfer leadership, given that its sync has lasted for `time` and this many `bytes` are
+    /// not yet stable.
     #[must_use]
     pub fn is_behind(time: Duration, bytes: u64) -> bool {
         Self::LONG <= time || Self::MANY <= bytes
     }
 
-    /// Whether the process must wait for the end of the sync, because it has reached twice [`LONG`](Self::LONG) or
+    /// Whether the process must wait for the sync to complete, because it has reached twice [`LONG`](Self::LONG) or
     /// twice [`MANY`](Self::MANY).
     #[must_use]
     pub fn must_wait(time: Duration, bytes: u64) -> bool {
@@ -61,7 +66,7 @@ impl Syncs {
     }
 }
 
-/// The longest sync of a quick disk.
+/// The longest sync duration at which a disk still counts as fast.
 const QUICK: Duration = Duration::from_millis(2);
 
 #[cfg(test)]

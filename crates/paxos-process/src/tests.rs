@@ -4,8 +4,8 @@ use crate::{Effects, NodeId, NodeIdOutOfRange, NodeSet, TimerOp};
 
 #[test]
 fn a_node_set_behaves_like_a_set() {
-    // Compares `NodeSet` with the standard set, for every pair of subsets of four nodes. 0 and 63 are the lowest and
-    // the highest ID.
+    // Compares `NodeSet` with `BTreeSet` for every pair of subsets of four nodes, including the lowest and highest
+    // possible IDs, 0 and 63.
     let nodes = [0, 1, 5, 63].map(NodeId);
     let subsets: Vec<BTreeSet<NodeId>> = (0..16)
         .map(|bits| nodes.iter().enumerate().filter(|(i, _)| bits >> i & 1 == 1).map(|(_, n)| *n).collect())

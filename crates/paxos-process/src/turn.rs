@@ -1,46 +1,47 @@
-//! One turn of a driver: some events, and their effects in the right order. The process waits for each sync.
+//! One turn of a driver: handling some events and carrying out their effects in the right order. The process is blocked
+//! during each sync.
 
 use alloc::vec::Vec;
 
 use crate::{EffectsOf, EventOf, Outgoing, Process, TimerOp};
 
-/// What a driver does with the effects of a process. Each method takes all items out of its list.
+/// The operations that a driver provides to carry out a process's effects. Each method drains the list it is given.
 pub trait Environment<P: Process> {
-    /// Why a record cannot be written. The driver must then end the process, and must not try again.
+    /// The error returned when a record cannot be written. The driver must then terminate the process without retrying.
     type Error;
 
-    /// Sends messages. Those of the process to itself are events of a later turn.
+    /// Sends messages. Those that the process addresses to itself become events in a later turn.
     fn send(&mut self, messages: &mut Vec<Outgoing<P::Message>>);
 
     /// Delivers outputs to the application.
     fn deliver(&mut self, outputs: &mut Vec<P::Output>);
 
-    /// Appends records to stable storage. They need not be stable when this returns.
+    /// Appends records to stable storage. They don't have to be stable yet when this method returns.
     ///
     /// # Errors
     ///
-    /// If a record cannot be written.
+    /// Fails if a record cannot be written.
     fn append(&mut self, records: &mut Vec<P::Record>) -> Result<(), Self::Error>;
 
-    /// Makes all records stable, also those of earlier turns.
+    /// Makes all records stable, including those from earlier turns.
     ///
     /// # Errors
     ///
-    /// If it is not certain that they are stable.
+    /// Fails unless the records are certain to be stable.
     fn sync(&mut self) -> Result<(), Self::Error>;
 
     /// Sets and cancels timers.
     fn set_timers(&mut self, timers: &mut Vec<TimerOp<P::Timer>>);
 }
 
-/// Lets `process` handle `events`, and carries out the effects in the right order. A driver that calls this function
-/// cannot send a vote before its record is stable.
+/// Passes `events` to `process` and carries out the effects in the right order. A driver built on this function cannot
+/// send a vote before its record is stable.
 ///
-/// `out` can contain effects of earlier steps. It is empty afterwards, and can be used for the next turn.
+/// `out` may contain effects from earlier steps. It is empty afterwards and can be reused for the next turn.
 ///
 /// # Errors
 ///
-/// If a record cannot be written, or if it is not certain that it is stable. Then no vote leaves.
+/// Fails if a record cannot be written or is not certain to be stable. In that case no vote is sent.
 pub fn turn<P: Process, E: Environment<P>>(
     process: &mut P,
     events: impl IntoIterator<Item = EventOf<P>>,
@@ -51,7 +52,7 @@ pub fn turn<P: Process, E: Environment<P>>(
     environment.send(&mut out.sends); // these messages need not wait for the disk
     environment.deliver(&mut out.outputs);
     environment.append(&mut out.records)?;
-    // A vote waits for all records so far, also those of earlier turns. One sync is enough for all of them.
+    // A vote must wait for all records so far, including those from earlier turns. One sync covers them all.
     if !out.sends_after_sync.is_empty() {
         environment.sync()?;
         environment.send(&mut out.sends_after_sync);

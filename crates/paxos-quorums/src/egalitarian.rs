@@ -4,9 +4,10 @@ use crate::{NodeSet, Quorums};
 
 /// Majorities, and fast quorums that are smaller than those of Fast Paxos: 2 of 3, 3 of 5, 5 of 7.
 ///
-/// In Fast Paxos, several values compete in the fast ballot. Here it has only the value of its owner, and a recovery can ask
-/// whether this value is safe. With `n` nodes, of which `f` may be outside a majority and `e` outside a fast quorum, the
-/// protocol needs `2e + f - 1 <= n` (Ryabinin, Gotsman and Sutra, OPODIS 2025).
+/// In Fast Paxos, several values compete in the fast ballot. In Egalitarian Paxos, the only value in that ballot is the
+/// one from the command's owner, and a recovering node can ask whether that value is safe. With `n` nodes, of which a
+/// majority may leave out `f` and a fast quorum may leave out `e`, the protocol requires `2e + f - 1 <= n` (Ryabinin,
+/// Gotsman and Sutra, OPODIS 2025).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Egalitarian(NodeSet);
 
@@ -29,7 +30,7 @@ impl Egalitarian {
         self.0.len() as u8 / 2 + 1
     }
 
-    /// The number of nodes that a fast quorum does not need, `e`.
+    /// The number of nodes that a fast quorum may leave out, `e`.
     #[must_use]
     pub const fn outside_fast(self) -> u8 {
         let (outside, most) = (self.0.len() as u8 - self.majority(), self.majority().div_ceil(2));

@@ -1,4 +1,4 @@
-//! The error for invalid quorums. If some quorums share no node, the error contains an example.
+//! The error type for invalid quorums. If quorums fail to intersect, the error includes a counterexample.
 
 use core::fmt;
 
@@ -9,7 +9,7 @@ use crate::NodeSet;
 pub enum QuorumError {
     /// There are no acceptors.
     NoMembers,
-    /// A phase-1 and a phase-2 quorum share no node, so two values could be chosen.
+    /// A phase-1 quorum and a phase-2 quorum are disjoint, so two values could be chosen.
     MayMiss {
         /// A set that could elect a proposer.
         phase1: NodeSet,
@@ -18,8 +18,8 @@ pub enum QuorumError {
         /// The number of members, or the sum of their weights.
         total: u8,
     },
-    /// A classic quorum and two fast quorums share no node. After a collision, a proposer could not find out which of
-    /// two values was chosen.
+    /// A classic quorum and two fast quorums have no node in common. After a collision, a proposer would be unable to
+    /// tell which of two values was chosen.
     TooFast {
         /// A set that could elect a proposer.
         classic: NodeSet,
@@ -28,11 +28,11 @@ pub enum QuorumError {
         /// The number of members.
         members: u8,
     },
-    /// The size of a quorum is 0, or more than the number of members (or the sum of their weights).
+    /// The size of a quorum is 0 or exceeds the number of members (or the sum of their weights).
     OutOfReach {
-        /// The number of nodes, or the weight, of a phase-1 quorum.
+        /// The size or weight of a phase-1 quorum.
         phase1: u8,
-        /// The number of nodes, or the weight, of a phase-2 quorum. It can also be the size of a fast quorum.
+        /// The size or weight of a phase-2 quorum, or the size of a fast quorum.
         phase2: u8,
         /// The number of members, or the sum of their weights.
         total: u8,
@@ -44,7 +44,8 @@ pub enum QuorumError {
         /// The number of members.
         members: u8,
     },
-    /// The number of weights is not the number of members, or a weight is not from 1 to 15, or there are more than 16.
+    /// The number of weights differs from the number of members, a weight is outside the range 1 to 15, or there are
+    /// more than 16 weights.
     Weights,
 }
 

@@ -1,4 +1,4 @@
-//! The quorums of a log while its voters change.
+//! Joint quorums, which a log uses during a membership change.
 
 use crate::{NodeSet, Quorums};
 
@@ -6,14 +6,14 @@ use crate::{NodeSet, Quorums};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Joint {
-    /// The voters so far.
+    /// The current voters.
     pub first: Quorums,
-    /// The voters that follow them, during a change.
+    /// The new voters, if a membership change is in progress.
     pub next: Option<Quorums>,
 }
 
 impl Joint {
-    /// Only these voters.
+    /// Creates quorums with a single set of voters.
     #[must_use]
     pub const fn only(quorums: Quorums) -> Self {
         Self { first: quorums, next: None }

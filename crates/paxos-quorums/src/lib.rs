@@ -1,17 +1,18 @@
-//! Which sets of acceptors are a quorum.
+//! Quorum systems for Paxos: which sets of acceptors can elect a proposer or choose a value.
 //!
-//! Paxos depends on one fact: every *phase-1 quorum* shares at least one acceptor with every *phase-2 quorum*. A
-//! proposer asks a phase-1 quorum for promises. So if a phase-2 quorum has chosen a value, at least one of the promises
-//! reports that value.
+//! The safety of Paxos rests on *quorum intersection*: every *phase-1 quorum* shares at least one acceptor with every
+//! *phase-2 quorum*. A proposer collects promises from a phase-1 quorum, so if a phase-2 quorum has already chosen a
+//! value, at least one of those promises reports it.
 //!
-//! Majorities have this property, and so do other families of quorums. Two quorums of the same phase need not share a
-//! node (Howard, Malkhi and Spiegelman, *Flexible Paxos: Quorum intersection revisited*, OPODIS 2016, §3).
+//! Majorities have this property, but so do other families of quorums. In particular, two quorums of the same phase
+//! don't have to intersect (Howard, Malkhi and Spiegelman, *Flexible Paxos: Quorum intersection revisited*, OPODIS
+//! 2016, §3).
 //!
-//! Create a [`Quorums`] value with one of its constructors. They return an error if some phase-1 quorum and some
-//! phase-2 quorum share no node. For Fast Paxos, *three* quorums must share a node: see [`Quorums::fast`].
+//! Create a [`Quorums`] value with one of its constructors, which return an error if any phase-1 quorum is disjoint
+//! from any phase-2 quorum. Fast Paxos requires *three* quorums to share a node: see [`Quorums::fast`].
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver (the code that runs the
+//! protocol) serialises messages and records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]
@@ -21,7 +22,7 @@
 //! ```
 //! use paxos_quorums::{NodeSet, QuorumError, Quorums};
 //!
-//! // Four nodes: two of them are not a majority, because two halves need not share a node.
+//! // Two out of four nodes are not a majority, because two halves can be disjoint.
 //! let four = Quorums::majority(NodeSet::first(4))?;
 //! assert!(!four.is_phase2(NodeSet::first(2)));
 //! assert!(four.is_phase2(NodeSet::first(3)));
@@ -30,14 +31,14 @@
 //! let flexible = Quorums::flexible(NodeSet::first(4), 3, 2)?;
 //! assert!(flexible.is_phase2(NodeSet::first(2)));
 //!
-//! // Here, an election and a decision could use different nodes. The constructor returns an error with an example.
+//! // Here an election and a decision could use disjoint sets, so the constructor fails with a counterexample.
 //! let wrong = Quorums::flexible(NodeSet::first(4), 2, 2).unwrap_err();
 //! assert!(wrong.to_string().starts_with("{n1,n2} could elect a proposer and {n3,n4} could choose a value"));
 //! # Ok::<(), QuorumError>(())
 //! ```
 //!
-//! This crate does not count messages, does not know which node voted for what, and does not change the members.
-//! Callers pass *sets of distinct nodes*. Nodes that are not members never count.
+//! This crate doesn't count messages, track which node voted for what, or perform membership changes. Callers pass in
+//! *sets of distinct nodes*, and nodes that are not members never count towards a quorum.
 #![no_std]
 
 mod egalitarian;
@@ -55,11 +56,11 @@ pub use paxos_process::{NodeId, NodeSet};
 pub use rule::{NoRule, Rule};
 pub use weights::Weights;
 
-/// The acceptors of a cluster, and which sets of them are quorums. Every phase-1 quorum shares a node with every
-/// phase-2 quorum.
+/// The acceptors of a cluster and the sets of them that form quorums. Every phase-1 quorum intersects every phase-2
+/// quorum.
 ///
-/// With the `serde` feature, the value can be serialized. It cannot be deserialized, because only the constructors
-/// check that the quorums overlap.
+/// With the `serde` feature, this type can be serialised. It cannot be deserialised, because that would bypass the
+/// constructors' check that the quorums intersect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Quorums {
@@ -73,8 +74,8 @@ pub struct Quorums {
 enum Family {
     /// Any `phase1` members are a phase-1 quorum, and any `phase2` members are a phase-2 quorum.
     Counts { phase1: u8, phase2: u8 },
-    /// The members, in ascending order, fill rows of `columns` nodes. A full row is a phase-1 quorum, and a full column
-    /// is a phase-2 quorum.
+    /// The members, in ascending order, are arranged in rows of `columns` nodes. A full row is a phase-1 quorum, and a
+    /// full column is a phase-2 quorum.
     Grid { columns: u8 },
     /// Members with a total weight of at least `phase1` are a phase-1 quorum, and members with at least `phase2` are a
     /// phase-2 quorum.
@@ -85,7 +86,8 @@ enum Family {
 
 impl Quorums {
     // ANCHOR: majority
-    /// More than half of `members`, in both phases. For n members this is ⌊n/2⌋ + 1, also if n is even.
+    /// Majority quorums: both phases require more than half of `members`. For n members that is ⌊n/2⌋ + 1, whether n is
+    /// odd or even.
     ///
     /// # Errors
     ///
@@ -101,9 +103,9 @@ impl Quorums {
     ///
     /// # Errors
     ///
-    /// - [`QuorumError::MayMiss`] if `phase1 + phase2` is not more than the number of members. Then some phase-1 quorum
-    ///   and some phase-2 quorum share no node.
-    /// - [`QuorumError::OutOfReach`] if `phase1` or `phase2` is 0, or more than the number of members.
+    /// - [`QuorumError::MayMiss`] if `phase1 + phase2` doesn't exceed the number of members, because a phase-1 quorum
+    ///   and a phase-2 quorum could then be disjoint.
+    /// - [`QuorumError::OutOfReach`] if `phase1` or `phase2` is 0 or exceeds the number of members.
     /// - [`QuorumError::NoMembers`] if `members` is empty.
     pub fn flexible(members: NodeSet, phase1: u8, phase2: u8) -> Result<Self, QuorumError> {
         let count = members.len() as u8;
@@ -121,7 +123,7 @@ impl Quorums {
     }
     // ANCHOR_END: flexible
 
-    /// The members, in ascending order, fill the rows of a grid with `columns` columns. A full row can elect a
+    /// Arranges the members in ascending order, row by row, in a grid with `columns` columns. A full row can elect a
     /// proposer, and a full column can choose a value (Flexible Paxos, §4.3). A row and a column always share a node.
     ///
     /// # Errors
@@ -140,15 +142,15 @@ impl Quorums {
     }
 
     // ANCHOR: weighted
-    /// Each member has a weight. Members with a total weight of at least `phase1` can elect a proposer, and members
-    /// with at least `phase2` can choose a value.
+    /// Weighted quorums: a set of members can elect a proposer if its total weight is at least `phase1`, and can choose
+    /// a value if its total weight is at least `phase2`.
     ///
     /// # Errors
     ///
-    /// - [`QuorumError::MayMiss`] if a set that can elect and a set that can choose share no node. The exact sets are
-    ///   checked, so `phase1 + phase2` need not be more than the total weight.
-    /// - [`QuorumError::Weights`] unless there is one weight for each member.
-    /// - [`QuorumError::OutOfReach`] if `phase1` or `phase2` is 0, or more than the total weight.
+    /// - [`QuorumError::MayMiss`] if a set that can elect a proposer is disjoint from a set that can choose a value.
+    ///   The check considers the actual sets, so `phase1 + phase2` doesn't have to exceed the total weight.
+    /// - [`QuorumError::Weights`] unless there is exactly one weight for each member.
+    /// - [`QuorumError::OutOfReach`] if `phase1` or `phase2` is 0 or exceeds the total weight.
     /// - [`QuorumError::NoMembers`] if `members` is empty.
     pub fn weighted(members: NodeSet, weights: Weights, phase1: u8, phase2: u8) -> Result<Self, QuorumError> {
         if members.is_empty() {
@@ -169,7 +171,7 @@ impl Quorums {
     // ANCHOR_END: weighted
 
     // ANCHOR: fast
-    /// Majorities, and the smallest possible fast quorums: 3 of 3, 4 of 5, 6 of 7.
+    /// Majorities for classic ballots, and the smallest possible quorums for fast ballots: 3 of 3, 4 of 5, or 6 of 7.
     ///
     /// # Errors
     ///
@@ -183,16 +185,16 @@ impl Quorums {
     /// Any `classic` members are a quorum in both phases, and any `fast` members can choose a value in a fast ballot.
     /// In a fast ballot, each acceptor votes for the first value that it receives.
     ///
-    /// If several values get votes in a fast ballot, it is possible that none gets enough: this is a *collision*. Then
-    /// a proposer asks a classic quorum. From the answers it must find out which value a fast quorum may have chosen.
-    /// If two fast quorums shared no node inside this classic quorum, two values would look equally possible. So any
-    /// classic quorum and any *two* fast quorums must share a node (*Fast Paxos*, Lamport 2006, §3.1). This is true if
-    /// `classic + 2 * fast` is more than twice the number of members.
+    /// If several values receive votes in a fast ballot, none of them may get enough, which is called a *collision*. A
+    /// proposer then queries a classic quorum and must work out from the replies which value a fast quorum might have
+    /// chosen. If two fast quorums had no common node inside that classic quorum, two values would look equally
+    /// plausible. Any classic quorum and any *two* fast quorums must therefore share a node (*Fast Paxos*, Lamport
+    /// 2006, §3.1), which holds if `classic + 2 * fast` is more than twice the number of members.
     ///
     /// # Errors
     ///
-    /// [`QuorumError::TooFast`] if some classic quorum and two fast quorums share no node. The other errors are those
-    /// of [`flexible`](Self::flexible).
+    /// [`QuorumError::TooFast`] if some classic quorum and two fast quorums have no node in common. The other errors
+    /// are the same as for [`flexible`](Self::flexible).
     pub fn fast_of(members: NodeSet, classic: u8, fast: u8) -> Result<Self, QuorumError> {
         Self::flexible(members, classic, classic)?;
         let count = members.len() as u8;
@@ -200,8 +202,8 @@ impl Quorums {
             return Err(QuorumError::OutOfReach { phase1: classic, phase2: fast, total: count });
         }
         if classic + 2 * fast <= 2 * count {
-            // The three sets follow each other in the circle of members. Together they go round at most twice, so no
-            // node is in all three.
+            // Build a counterexample by placing the three sets one after another around a circle of the members.
+            // Together they go round at most twice, so no node is in all three.
             let two = [in_a_circle(members, classic, fast), in_a_circle(members, classic + fast, fast)];
             return Err(QuorumError::TooFast { classic: in_a_circle(members, 0, classic), fast: two, members: count });
         }
@@ -249,7 +251,7 @@ impl Quorums {
         }
     }
 
-    /// The shortest [`Rule`] that creates these quorums.
+    /// The [`Rule`] with the shortest text form that creates these quorums.
     #[must_use]
     pub fn rule(&self) -> Rule {
         let rule = match self.family {
@@ -272,12 +274,12 @@ impl Quorums {
     }
 }
 
-/// `count` members, beginning with the one at position `from`. The first member follows the last.
+/// Returns `count` consecutive members starting at position `from`, wrapping around after the last one.
 fn in_a_circle(members: NodeSet, from: u8, count: u8) -> NodeSet {
     members.iter().cycle().skip(from.into()).take(count.into()).collect()
 }
 
-/// Shown as `2 of 3`, `phase 1: 3, phase 2: 2 of 4`, `grid of 2 columns of 6`, `3 of 5, fast 4`, or with weights as
+/// Displayed as `2 of 3`, `phase 1: 3, phase 2: 2 of 4`, `grid of 2 columns of 6`, `3 of 5, fast 4`, or with weights as
 /// `phase 1: 3, phase 2: 2 of weights 2,1,1`.
 impl fmt::Display for Quorums {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -1,13 +1,13 @@
-//! The text form of quorums, as in command lines, scripts and file headers.
+//! The text form of quorums, as used in command lines, scripts and file headers.
 
 use core::{fmt, str::FromStr};
 
 use crate::{NodeSet, QuorumError, Quorums, Weights};
 
-/// A rule that creates the quorums of a cluster from its members. It does not contain the members.
+/// A rule for deriving a cluster's quorums from its members. The rule itself doesn't list the members.
 ///
-/// It can be parsed from `majority`, `flexible 3 2`, `grid 2`, `weighted 4 3:2,1,1,1,1`, `fast` or `fast 3 4`, and it
-/// is shown in the same form. On a command line you can write `flexible:3,2`, without a space.
+/// A rule is parsed from and displayed as text such as `majority`, `flexible 3 2`, `grid 2`, `weighted 4 3:2,1,1,1,1`,
+/// `fast` or `fast 3 4`. To avoid spaces on a command line, you can also write `flexible:3,2`.
 ///
 /// ```
 /// use paxos_quorums::{NodeSet, Quorums, Rule};
@@ -21,24 +21,25 @@ use crate::{NodeSet, QuorumError, Quorums, Weights};
 pub enum Rule {
     /// More than half of the members, in both phases: [`Quorums::majority`].
     Majority,
-    /// The number of nodes for phase 1, and for phase 2: [`Quorums::flexible`].
+    /// The quorum sizes for phase 1 and phase 2: [`Quorums::flexible`].
     Flexible(u8, u8),
-    /// The number of columns. Phase 1 needs a full row, and phase 2 a full column: [`Quorums::grid`].
+    /// The number of columns. Phase 1 requires a full row and phase 2 a full column: [`Quorums::grid`].
     Grid(u8),
-    /// The weight for phase 1, the weight for phase 2, and the weight of each member: [`Quorums::weighted`].
+    /// The weights required in phase 1 and in phase 2, followed by each member's weight: [`Quorums::weighted`].
     Weighted(u8, u8, Weights),
     /// Majorities, and the smallest possible fast quorums: [`Quorums::fast`].
     Fast,
-    /// The number of nodes in both phases of a classic ballot, and in a fast ballot: [`Quorums::fast_of`].
+    /// The quorum size for both phases of a classic ballot, followed by the size for a fast ballot:
+    /// [`Quorums::fast_of`].
     FastOf(u8, u8),
 }
 
 impl Rule {
-    /// Creates the quorums of `members` by this rule.
+    /// Creates the quorums for `members` according to this rule.
     ///
     /// # Errors
     ///
-    /// The same as for the constructor of [`Quorums`] that the rule names.
+    /// Returns the same errors as the corresponding constructor of [`Quorums`].
     pub fn of(self, members: NodeSet) -> Result<Quorums, QuorumError> {
         match self {
             Self::Majority => Quorums::majority(members),
@@ -89,7 +90,7 @@ impl FromStr for Rule {
     }
 }
 
-/// The error for a text that is not a rule for quorums.
+/// The error returned when a string cannot be parsed as a quorum rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NoRule;
 

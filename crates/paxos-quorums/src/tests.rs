@@ -1,4 +1,4 @@
-//! Tests that quorums share a node, for every family and every pair of subsets of up to six nodes.
+//! Tests quorum intersection for every family and every pair of subsets of up to six nodes.
 
 extern crate alloc;
 
@@ -59,14 +59,14 @@ fn rows_and_columns_of_a_full_grid_share_a_node() {
     assert!(Quorums::grid(NodeSet::first(5), 0).is_err());
 }
 
-/// Weighted quorums are refused exactly if a phase-1 quorum and a phase-2 quorum share no node. The test tries all
-/// weights from 1 to 4 for up to four members.
+/// Weighted quorums are rejected if and only if some phase-1 quorum is disjoint from some phase-2 quorum. The test
+/// tries all weights from 1 to 4 for up to four members.
 #[test]
 fn weights_are_accepted_only_if_quorums_share_a_node() {
     let mut below_the_sum = 0;
     for nodes in 1..=4u8 {
-        // The IDs do not start at 1, and they have gaps. The weights belong to the members in the order of their IDs,
-        // so the IDs themselves must not matter.
+        // Use IDs that have gaps and don't start at 1. Weights are assigned to the members in ID order, so the IDs
+        // themselves must not matter.
         let members: NodeSet = (0..nodes).map(|nth| NodeId(3 * nth + 2)).collect();
         for of in 0..4u32.pow(nodes.into()) {
             let weights: Vec<u8> = (0..nodes).map(|nth| (of >> (2 * nth) & 3) as u8 + 1).collect();
@@ -76,7 +76,7 @@ fn weights_are_accepted_only_if_quorums_share_a_node() {
             let (all, packed, total) =
                 (Vec::from_iter(members.subsets()), Weights::of(weights.clone()).unwrap(), weigh(members));
             for (phase1, phase2) in (1..=total).flat_map(|one| (1..=total).map(move |two| (one, two))) {
-                // The weight of all members outside `one`: the highest weight of a set that shares no node with `one`.
+                // The weight of all members outside `one`, which is the most that a set disjoint from `one` can weigh.
                 let rest = |one: NodeSet| total - weigh(one);
                 let meet = all.iter().all(|one| weigh(*one) < phase1 || rest(*one) < phase2);
                 match Quorums::weighted(members, packed, phase1, phase2) {
@@ -125,8 +125,8 @@ fn a_classic_and_two_fast_quorums_share_a_node() {
         assert_eq!(quorums.to_string(), format!("{classic} of {nodes}, fast {fast}"));
         assert!(quorums.is_fast(NodeSet::first(fast)) && !quorums.is_fast(NodeSet::first(fast - 1)));
     }
-    // Fast quorums are refused exactly if a classic quorum and two fast quorums share no node. This loop tries all
-    // sizes and all sets.
+    // Fast quorums are rejected if and only if a classic quorum and two fast quorums have no node in common. This loop
+    // tries all sizes and all sets.
     for nodes in 1..=5u8 {
         let all = Vec::from_iter(NodeSet::first(nodes).subsets());
         let of = |size: u8| all.iter().filter(move |set| set.len() == usize::from(size));
@@ -148,7 +148,7 @@ fn a_classic_and_two_fast_quorums_share_a_node() {
         }
     }
     assert!(!Quorums::majority(NodeSet::first(3)).unwrap().is_fast(NodeSet::first(3)), "there is no fast ballot");
-    // Some texts give three quarters of the nodes, rounded down, as the size of a fast quorum. For five nodes, this is
+    // Some texts give the size of a fast quorum as three quarters of the nodes, rounded down. For five nodes, that is
     // one too few.
     assert!(matches!(Quorums::fast_of(NodeSet::first(5), 3, 3), Err(QuorumError::TooFast { .. })));
 }

@@ -1,12 +1,12 @@
-//! The weights of members, and a search for two weighted quorums that share no node.
+//! The members' weights, and a search for two weighted quorums that are disjoint.
 
 use core::fmt;
 
 use crate::{NodeId, NodeSet, QuorumError};
 
-/// The weight of each member, in ascending order of the node IDs. A weight is 1 to 15, and there are up to 16 of them.
+/// The weight of each member, in ascending order of node ID. There can be up to 16 weights, each from 1 to 15.
 ///
-/// Each weight takes only four bits, because every state of a model checker contains the weights several times.
+/// Each weight is packed into four bits, because every state in a model checker holds several copies of the weights.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Weights(u64);
 
@@ -15,7 +15,7 @@ impl Weights {
     ///
     /// # Errors
     ///
-    /// [`QuorumError::Weights`] if a weight is not 1 to 15, or if there are more than 16.
+    /// [`QuorumError::Weights`] if a weight is outside the range 1 to 15, or if there are more than 16 weights.
     pub fn of(weights: impl IntoIterator<Item = u8>) -> Result<Self, QuorumError> {
         let mut packed = 0;
         for (nth, weight) in weights.into_iter().enumerate() {
@@ -41,15 +41,15 @@ impl Weights {
     }
 
     // ANCHOR: apart
-    /// Finds two sets of `members` that share no node, one with a weight of at least `phase1`, and one of at least
-    /// `phase2`.
+    /// Searches for two disjoint sets of `members`, one weighing at least `phase1` and the other at least `phase2`.
     ///
-    /// There are no such sets if `phase1 + phase2` is more than the total weight. An equal or lower sum can be safe
-    /// too. For example, three members have the weight 2 each, and both phases require 3: then every quorum has at
-    /// least two members, so any two quorums share one. So this function tries every weight that a set can have.
+    /// No such sets exist if `phase1 + phase2` exceeds the total weight, but an equal or lower sum can be safe too.
+    /// Suppose that three members each have weight 2 and both phases require 3. Every quorum then has at least two
+    /// members, so any two quorums intersect. To get such cases right, this function tries every weight that a set can
+    /// have.
     pub(crate) fn apart(self, members: NodeSet, phase1: u8, phase2: u8) -> Option<(NodeSet, NodeSet)> {
         let total = usize::from(self.sum(members, members));
-        // The index is a total weight. The entry is the first set of members that was found with this weight.
+        // For each total weight, the first set of members found with that weight.
         let mut sets = [None; MOST * HEAVIEST as usize + 1];
         sets[0] = Some(NodeSet::EMPTY);
         for (node, weight) in self.each(members) {
@@ -64,7 +64,7 @@ impl Weights {
     // ANCHOR_END: apart
 }
 
-/// Shown as `2,1,1`.
+/// Displayed as `2,1,1`.
 impl fmt::Display for Weights {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (nth, weight) in self.iter().enumerate() {

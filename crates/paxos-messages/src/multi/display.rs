@@ -1,5 +1,5 @@
-//! The text form of messages, records, timers, requests and outputs of a replicated log, as in scripts, traces and
-//! diagrams. Requests can also be read from their text.
+//! The text form of a replicated log's messages, records, timers, requests and outputs, as used in scripts, traces and
+//! diagrams. Requests can also be parsed from text.
 
 use alloc::{format, string::String};
 use core::{fmt, str::FromStr};
@@ -18,7 +18,7 @@ impl<V: fmt::Display> fmt::Display for Entry<V> {
     }
 }
 
-/// Shown as `Prepare b1.1 from s0`, `Promise b1.2 s0..s1 voted a in b1.1, chosen below s0`,
+/// Displayed as `Prepare b1.1 from s0`, `Promise b1.2 s0..s1 voted a in b1.1, chosen below s0` or
 /// `Accept b1.1 s0 a, chosen below s0`.
 impl<V: fmt::Display> fmt::Display for Message<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -60,8 +60,8 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
     }
 }
 
-/// The end of a range of slots. After `s3..s7`, the next page follows. After `s3..s7?`, the proposer must ask for the
-/// next page. After `s3..`, there is none.
+/// Displayed as the end of a range of slots. `s3..s7` means that another page follows, `s3..s7?` that the proposer must
+/// ask for the next page, and `s3..` that this is the last page.
 impl fmt::Display for Until {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -98,7 +98,7 @@ impl<V: fmt::Display> fmt::Display for Record<V> {
     }
 }
 
-/// The members in a snapshot are text.
+/// A snapshot stores its members as text.
 fn text(members: &Bytes) -> impl fmt::Display {
     members.as_slice().escape_ascii()
 }

@@ -1,14 +1,14 @@
-//! Heartbeats, for code that works with the messages of any log.
+//! Recognises heartbeats, for code that must work with the messages of any log protocol.
 
 use paxos_process::NodeId;
 
 use super::Message;
 use crate::{Ballot, Slot};
 
-/// Finds the messages that report how far a log is chosen, such as the heartbeats of a leader.
+/// Identifies the messages that report how much of a log is chosen, such as a leader's heartbeats.
 pub trait Heartbeat {
-    /// If this message is such a report, returns the ballot of the leader, and the first slot that the sender does not
-    /// know to be chosen. `from` is the sender. In a protocol without a leader, the ballot is always the same.
+    /// If this message is such a report, returns the leader's ballot and the first slot that the sender, `from`,
+    /// doesn't know to be chosen. In a leaderless protocol, the ballot is always the same.
     fn sign_of_life(&self, from: NodeId) -> Option<(Ballot, Slot)>;
 }
 

@@ -1,4 +1,4 @@
-//! Splits a snapshot into parts for sending, and puts the received parts together again.
+//! Splits a snapshot into parts for sending, and reassembles the parts on receipt.
 
 use alloc::vec::Vec;
 
@@ -8,14 +8,13 @@ use crate::{Bytes, Slot};
 
 /// The maximum number of bytes in one part of a snapshot.
 pub const PART: usize = 64 << 10;
-/// The maximum number of parts that one `Fetch` returns. For more parts, the receiver of the snapshot sends another
-/// `Fetch`.
+/// The maximum number of parts returned for one `Fetch`. The receiver sends another `Fetch` to get more.
 pub const PARTS: usize = 8;
-/// The maximum size of a snapshot: 1 GiB. A snapshot that announces more bytes is refused. A node keeps its old
-/// snapshot in memory until the new one is complete, so it needs memory for both.
+/// The maximum size of a snapshot, 1 GiB. A snapshot that declares a larger size is rejected. A node keeps its old
+/// snapshot in memory until the new one is complete, so it needs enough memory for both.
 const LARGEST: u64 = 1 << 30;
 
-/// A part of a snapshot. The snapshot is the state of the application after all slots below `upto`.
+/// A part of a snapshot, which holds the application's state after applying all slots below `upto`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct SnapshotPart {
@@ -36,12 +35,12 @@ impl SnapshotPart {
         (self.upto.0, self.offset + 1)
     }
 
-    /// Splits the snapshot `state` of all slots below `upto` into parts of at most `size` bytes, from `offset` on.
-    /// There is always at least one part. It is empty if there are no bytes from `offset` on.
+    /// Splits `state`, a snapshot of all slots below `upto`, into parts of at most `size` bytes, starting at `offset`.
+    /// There is always at least one part, which is empty if no bytes remain at `offset`.
     ///
     /// # Panics
     ///
-    /// If `size` is 0.
+    /// Panics if `size` is 0.
     pub fn cut(upto: Slot, state: &Bytes, offset: u64, size: usize) -> impl Iterator<Item = Self> + use<> {
         let total = state.len() as u64;
         let begin = usize::try_from(offset).map_or(state.len(), |offset| offset.min(state.len()));
@@ -61,13 +60,13 @@ impl SnapshotPart {
 pub struct Incoming(Option<(Slot, u64, Vec<u8>)>);
 
 impl Incoming {
-    /// Creates a value without any parts.
+    /// Creates a value that hasn't received any parts yet.
     #[must_use]
     pub const fn new() -> Self {
         Self(None)
     }
 
-    /// Whether this snapshot can be sent to other nodes. The limit is 1 GiB.
+    /// Whether this snapshot is small enough to send to other nodes. The limit is 1 GiB.
     #[must_use]
     pub fn may_travel(state: &Bytes) -> bool {
         state.len() as u64 <= LARGEST
@@ -85,15 +84,17 @@ impl Incoming {
         self.0.as_ref().map_or(0, |(_, total, _)| *total)
     }
 
-    /// Drops the snapshot if the node has learned all its slots in another way. `end` is the first slot that the node
-    /// has not learned.
+    /// Discards the snapshot if the node has learned all of its slots by other means. `end` is the first slot that the
+    /// node has not learned.
     pub fn forget_to(&mut self, end: Slot) {
         self.0.take_if(|(upto, ..)| *upto <= end);
     }
 
-    /// Adds `part` if it continues the parts that have arrived. Returns whether it was added. The first part of another
-    /// snapshot replaces these parts and starts a new transfer, because this sender has only the other snapshot, which
-    /// can be newer or older. A part that does not fit changes nothing, so the caller writes no record of it.
+    /// Adds `part` if it directly follows the parts received so far, and returns whether it was added.
+    ///
+    /// The first part of a different snapshot, whether newer or older, replaces those parts and starts a new transfer,
+    /// because that snapshot is the only one its sender has. A part that doesn't fit changes nothing, so the caller
+    /// doesn't write a record for it.
     pub fn take(&mut self, part: &SnapshotPart) -> bool {
         if LARGEST < part.total {
             return false;
@@ -113,13 +114,13 @@ impl Incoming {
         goes_on
     }
 
-    /// If all parts have arrived, returns the slot of the snapshot and the state, and ends the transfer.
+    /// If all parts have arrived, ends the transfer and returns the snapshot's slot and state.
     pub fn complete(&mut self) -> Option<(Slot, Bytes)> {
         let (upto, _, bytes) = self.0.take_if(|(_, total, bytes)| bytes.len() as u64 == *total)?;
         Some((upto, bytes.into()))
     }
 
-    /// The bytes that have arrived, as parts that [`take`](Self::take) accepts again one by one.
+    /// The bytes received so far, as parts that can be passed back to [`take`](Self::take) one by one.
     pub fn parts(&self) -> impl Iterator<Item = SnapshotPart> {
         self.0.iter().flat_map(|(upto, total, bytes)| {
             let came: Vec<_> = SnapshotPart::cut(*upto, &Bytes::from(bytes.as_slice()), 0, PART).collect();

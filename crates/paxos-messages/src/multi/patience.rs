@@ -1,27 +1,31 @@
-//! When to repeat a request whose answer has not arrived.
+//! When to retry a request that has not been answered.
 
 // ANCHOR: patience
 /// Decides when a node asks again for data that it has missed.
 ///
-/// A protocol has no clock, so the node calls [`is_over`](Self::is_over) at regular intervals, such as the heartbeats of
-/// its leader. It repeats the request after one interval without progress, then after 2, 4, 8, and so on. A fixed time
-/// would be wrong on a slow link, on which a large value takes many intervals: the node would ask for the value again
-/// and again while it is on its way, and the copies would use up the link. So the node remembers how long it has waited
-/// for an answer, and forgets this only when nothing is missing any more. As in TCP, an answer after a repeated request
-/// does not count, because it may be the answer to the first one (Karn's algorithm, RFC 6298).
+/// A protocol has no clock, so the node calls [`is_over`](Self::is_over) at regular intervals, for example on each
+/// heartbeat from its leader. It retries the request after one interval without progress, then after 2, 4, 8, and so
+/// on.
+///
+/// A fixed timeout would fail on a slow link, where a large value takes many intervals to arrive. The node would keep
+/// requesting the value while it was still in transit, and the copies would saturate the link. The node therefore
+/// remembers how long it had to wait for a reply, and forgets this only once nothing is missing. As in TCP, a reply
+/// that follows a retry is not measured, because it might be the reply to the original request (Karn's algorithm, RFC
+/// 6298).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Patience {
     /// The number of intervals since the last progress.
     silent: u32,
-    /// The value of `silent` at which the request is repeated. 0 counts as 1.
+    /// The value of `silent` at which the request is retried. 0 counts as 1.
     limit: u32,
-    /// Whether the request was repeated since the last progress.
+    /// Whether the request has been retried since the last progress.
     is_repeated: bool,
 }
 
 impl Patience {
-    /// Another interval has passed, with or without progress. Returns whether the node should repeat its request now.
+    /// Records that another interval has passed, with or without progress. Returns whether the node should retry its
+    /// request now.
     pub fn is_over(&mut self, has_progressed: bool) -> bool {
         if has_progressed {
             let took = if self.is_repeated { 0 } else { 2 * self.silent };
@@ -56,7 +60,7 @@ mod tests {
         assert_eq!(repeated, [1, 2, 4, 8, 16, 32, 64, 128, 192, 256]);
     }
 
-    /// On a slow link, each value takes five intervals. The first one is requested again, and the later ones are not.
+    /// On a slow link, each value takes five intervals to arrive. Only the first value is requested again.
     #[test]
     fn a_slow_link_is_noticed_once() {
         let mut patience = Patience::default();

@@ -1,5 +1,5 @@
-//! Proposals for neighbouring slots that travel together. The acceptors answer them with one message, and write one
-//! record.
+//! A batch of proposals for consecutive slots. An acceptor responds to the batch with one message and writes one record
+//! for it.
 
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use core::{fmt, ops::Range};
@@ -7,19 +7,20 @@ use core::{fmt, ops::Range};
 use super::{Entry, Message, Record};
 use crate::{Ballot, Slot, Vote};
 
-/// Proposals in one ballot for neighbouring slots, at least one. Copies share the values, so the message, the record and
-/// the logs of all roles need them only once.
+/// One or more proposals for consecutive slots in the same ballot.
+///
+/// Clones share the values, so a single copy serves the message, the record and the logs of all roles.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Proposals<V> {
     first: Slot,
     ballot: Ballot,
-    /// The votes for these proposals. They contain the ballot too, because acceptors keep them in this form.
+    /// The votes for these proposals. Each one repeats the ballot, because acceptors store votes in this form.
     votes: Arc<Vec<Vote<Entry<V>>>>,
 }
 
 impl<V> Proposals<V> {
-    /// Proposes these values, the first one in the slot `first`. Returns `None` if there is no value, or if the log ends
-    /// before the last one.
+    /// Creates proposals for these values, starting at slot `first`. Returns `None` if there are no values or if they
+    /// would run past the end of the log.
     pub fn new(first: Slot, ballot: Ballot, values: impl IntoIterator<Item = Entry<V>>) -> Option<Self> {
         let votes: Vec<_> = values.into_iter().map(|value| Vote { ballot, value }).collect();
         let fits = !votes.is_empty() && first.after(votes.len()) < Slot::END;
@@ -76,7 +77,7 @@ impl<'de, V: serde::Deserialize<'de>> serde::Deserialize<'de> for Proposals<V> {
 }
 
 impl<V: Clone> Message<V> {
-    /// If this message joins several others, returns these: one for each slot.
+    /// If this message combines several messages, returns the individual ones, one for each slot.
     pub fn parts(&self) -> Option<Box<dyn Iterator<Item = Self> + '_>> {
         match self {
             Self::AcceptAll { proposals, chosen } => {
@@ -95,7 +96,7 @@ impl<V: Clone> Message<V> {
 }
 
 impl<V: Clone> Record<V> {
-    /// If this record joins several others, returns these: one for each slot.
+    /// If this record combines several records, returns the individual ones, one for each slot.
     pub fn parts(&self) -> Option<impl Iterator<Item = Self>> {
         let Self::AcceptedAll(proposals) = self else { return None };
         let slots = proposals.first.and_later().zip(&*proposals.votes);

@@ -1,4 +1,4 @@
-//! Why a node of a log refuses a request of its application.
+//! The reasons why a node of a replicated log may refuse a request from its application.
 
 use paxos_process::NodeId;
 
@@ -6,10 +6,11 @@ use paxos_process::NodeId;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Refusal {
-    /// This node is not the leader, or it was elected a moment ago and cannot answer reads yet. The field contains the
-    /// leader, if it is another node and is known.
+    /// This node is not the leader, or it has only just been elected and cannot serve reads yet. The field contains the
+    /// leader if that is another node and is known.
     NotLeader(Option<NodeId>),
-    /// Too many commands are in progress, or the leader was elected a moment ago and is not ready. Try again after
-    /// the next chosen value, or in a moment. `Options::window` of `paxos-multi` and `paxos-raft` is the number of commands that can be in progress.
+    /// Too many commands are in progress, or the leader has only just been elected and is not ready. Retry after the
+    /// next chosen value or after a short delay. `Options::window` in `paxos-multi` and `paxos-raft` sets how many
+    /// commands can be in progress.
     Busy,
 }

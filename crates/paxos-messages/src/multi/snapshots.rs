@@ -1,4 +1,4 @@
-//! The snapshots of a log: the newest one, and what a slow node is still receiving.
+//! A log's snapshots: the newest one, and the one that a slow node is still receiving.
 //!
 //! ```text
 //! 0          floor            newest             end
@@ -10,12 +10,13 @@
 use super::{PART, PARTS, SnapshotPart};
 use crate::{Bytes, Slot};
 
-/// The snapshots of a log. `P` is the position of a snapshot: the first slot that is not in it, and what else the
-/// protocol stores with it.
+/// The snapshots of a log. `P` is a snapshot's position, which consists of the first slot that it doesn't cover and
+/// anything else that the protocol stores with it.
 ///
-/// While a slow node catches up, the application makes newer snapshots, and each of them could remove what this node
-/// needs next. Then the node would begin again and again, and never catch up. So the log notes that there is a *reader*.
-/// It keeps the snapshot that the reader is receiving, and all slots from there on, as long as the reader goes on asking.
+/// While a slow node is catching up, the application keeps taking snapshots, each of which could discard the data that
+/// the node needs next. The node would then have to start over repeatedly and would never catch up. To prevent this,
+/// the log registers the node as a *reader*. For as long as the reader keeps asking for data, the log retains the
+/// snapshot that it is receiving and all later slots.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Snapshots<P> {
@@ -23,25 +24,25 @@ pub struct Snapshots<P> {
     /// Whether a node is receiving the newest snapshot.
     is_read: bool,
     reader: Option<Reader<P>>,
-    /// The first slots after the snapshots before the newest one, the oldest first.
+    /// For each of the snapshots preceding the newest one, the first slot that it doesn't cover, oldest first.
     before: [Slot; KEPT],
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 struct Reader<P> {
-    /// The snapshot that it is receiving, if there is a newer one.
+    /// The snapshot that the reader is receiving, if a newer one has superseded it.
     snapshot: Option<(P, Bytes)>,
-    /// It needs the slots from this one on.
+    /// The first slot that the reader needs.
     from: Slot,
-    /// Whether it has asked since the last snapshot was made.
+    /// Whether the reader has asked for data since the last snapshot was taken.
     goes_on: bool,
-    /// The number of snapshots that were made since it began.
+    /// The number of snapshots taken since the reader started.
     newer: u8,
 }
 
 impl<P: Copy + Into<Slot>> Snapshots<P> {
-    /// Creates a value without a snapshot.
+    /// Creates a value that doesn't hold any snapshots yet.
     #[must_use]
     pub const fn new() -> Self {
         Self { newest: None, is_read: false, reader: None, before: [Slot(0); KEPT] }
@@ -60,7 +61,7 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
     }
 
     // ANCHOR: reader
-    /// Adds a snapshot that the application has made.
+    /// Adds a snapshot that the application has taken.
     pub fn add(&mut self, position: P, state: Bytes) {
         let covered = self.covered();
         self.before.rotate_left(1);
@@ -77,8 +78,8 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
         };
     }
 
-    /// The snapshot for a node that needs one, and the byte at which the transfer continues. `partial` is the snapshot of
-    /// which the node has already received a part, and the number of its bytes.
+    /// Selects the snapshot to send to a node that needs one, and the byte offset at which to resume the transfer.
+    /// `partial` identifies the snapshot that the node has partly received and how many bytes of it have arrived.
     #[must_use]
     pub fn select(&self, partial: Option<(Slot, u64)>) -> Option<(P, &Bytes, u64)> {
         let all = self.reader.iter().filter_map(|reader| reader.snapshot.as_ref()).chain(&self.newest);
@@ -90,7 +91,7 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
         begun.last().or_else(newest)
     }
 
-    /// A node is receiving the snapshot up to slot `upto`.
+    /// Records that a node is receiving the snapshot up to slot `upto`.
     pub fn read(&mut self, upto: Slot) {
         if upto == self.covered() {
             self.is_read = true;
@@ -99,7 +100,7 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
         }
     }
 
-    /// A node is receiving the slots from `from` on.
+    /// Records that a node is receiving the slots from `from` on.
     pub fn read_log(&mut self, from: Slot) {
         if from < self.covered() {
             let new = Reader { snapshot: None, from, goes_on: true, newer: 0 };
@@ -108,15 +109,17 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
     }
     // ANCHOR_END: reader
 
-    /// All members have learned all slots below `slot`. If the newest snapshot has no more, no node needs an older one.
+    /// Records that all members have learned every slot below `slot`. If the newest snapshot doesn't go beyond that
+    /// point, no node needs an older one.
     pub fn learned_by_all(&mut self, slot: Slot) {
         if self.covered() <= slot {
             self.reader = None;
         }
     }
 
-    /// The first slot that the log keeps for slow members, although the newest snapshot covers it. `recent` is the first
-    /// of the latest slots that it may keep. For a reader, it keeps all slots that the reader needs.
+    /// The first slot that the log retains for slow members even though the newest snapshot covers it. `recent` is the
+    /// start of the range of recent slots that the log is allowed to retain. If there is a reader, the log retains
+    /// every slot that the reader needs, regardless of that limit.
     #[must_use]
     pub fn floor(&self, recent: Slot) -> Slot {
         let floor = recent.max(self.before[0]);
@@ -130,17 +133,19 @@ impl<P: Copy + Into<Slot>> Default for Snapshots<P> {
     }
 }
 
-/// The next parts of a snapshot, from byte `offset` on, for one request.
+/// The parts of a snapshot to send in response to one request, starting at byte `offset`.
 pub fn next_parts(upto: Slot, state: &Bytes, offset: u64) -> impl Iterator<Item = SnapshotPart> + use<> {
     SnapshotPart::cut(upto, state, offset, PART).take(PARTS)
 }
 
-/// The log keeps the slots after this many older snapshots for slow members. An application makes a snapshot when the
-/// log since the last one takes as much memory as it may take. So these slots take at most this many times as much.
+/// For slow members, the log retains the slots that follow this many older snapshots. An application takes a snapshot
+/// when the log since the previous one reaches its memory budget, so these slots use at most this many times that
+/// budget.
 const KEPT: usize = 2;
-/// The maximum number of snapshots that are made while a reader goes on. If it needs even more time, it must begin again,
-/// because the slots that are kept for it take more and more memory. The store of `paxos-kv` makes a snapshot when it has
-/// written a third of its size, so this is enough for a node that receives a fifth of what its link carries.
+/// The maximum number of snapshots that may be taken while a reader is catching up. A reader that takes longer must
+/// start over, because the slots retained for it use more and more memory. The store in `paxos-kv` takes a snapshot
+/// after writing a third of its own size, so this limit is enough for a node that receives a fifth of what its link
+/// carries.
 const LONGEST: u8 = 12;
 
 #[cfg(test)]
@@ -151,15 +156,15 @@ mod tests {
         [slot as u8; 3].as_slice().into()
     }
 
-    /// The snapshots of an application that makes one after every ten slots.
+    /// The snapshots of an application that takes one every ten slots.
     fn snapshots(upto: u64) -> Snapshots<Slot> {
         let mut snapshots = Snapshots::new();
         (10..=upto).step_by(10).for_each(|slot| snapshots.add(Slot(slot), state(slot)));
         snapshots
     }
 
-    /// A node has 2 bytes of the snapshot up to `upto`, and asks for more. Returns the slot of the snapshot that it gets,
-    /// and where the transfer continues.
+    /// Simulates a node that has 2 bytes of the snapshot up to `upto` and asks for more. Returns the slot of the
+    /// snapshot it is sent and the offset at which the transfer resumes.
     fn ask(snapshots: &mut Snapshots<Slot>, upto: u64) -> Option<(u64, u64)> {
         let (slot, state, from) = snapshots.select(Some((Slot(upto), 2)))?;
         assert_eq!(*state, self::state(slot.0));

@@ -1,10 +1,10 @@
-//! Tests of the texts of messages and requests, and of the parts of a snapshot.
+//! Tests the text form of messages and requests, and the splitting of snapshots into parts.
 
 use alloc::{format, string::ToString, vec::Vec};
 
 use super::*;
 
-/// The scripts of `paxos-multi` contain the texts of all other messages.
+/// The text form of all other messages is covered by the scripts in `paxos-multi`.
 #[test]
 fn a_request_names_the_part_of_a_snapshot_that_the_node_has() {
     let fetch = Message::<char>::Fetch { from: Slot(2), partial: Some((Slot(9), 5)) };
