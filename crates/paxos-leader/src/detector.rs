@@ -1,24 +1,24 @@
-//! The failure detector: which node is the leader, and when this node should start an election.
+//! The failure detector, which tracks who the leader is and decides when this node should start an election.
 //!
-//! The detector affects only liveness, except in a cluster with leases: there, reads also depend on
+//! The detector affects only liveness, except in a cluster with leases, where the correctness of reads also depends on
 //! [`may_vote`](Detector::may_vote). A node that wants to lead always needs promises or votes from a quorum, and
-//! acceptors keep the promises and votes that they have given. So a wrong belief costs time, but it never changes a
-//! chosen value. Two nodes can both believe that they lead. One of them finds out when its proposals are refused.
-//! (`paxos-mutants` contains a leader that relies on the detector instead of promises: M13.)
+//! acceptors honour the promises and votes they have given. A wrong belief about the leader therefore costs time but
+//! never changes a chosen value. Two nodes can both believe that they lead, and one of them finds out when its
+//! proposals are refused. (Mutant M13 in `paxos-mutants` is a leader that relies on the detector instead of promises.)
 //!
 //! In a network that loses and delays messages, no detector can be both complete and accurate (Chandra and Toueg, 1996;
-//! Fischer, Lynch and Paterson, 1985). This detector keeps a leader that works and replaces a leader that cannot make
-//! progress. It also handles two of the three cases of broken links between running nodes (OmniPaxos, EuroSys 2023,
-//! §2):
+//! Fischer, Lynch and Paterson, 1985). This one keeps a working leader and replaces a leader that can't make progress.
+//! It also handles two of the three kinds of partial connectivity, in which the nodes are running but some links
+//! between them are broken (OmniPaxos, EuroSys 2023, §2):
 //!
-//! - A node that receives no messages from a leader asks the others first (`Probe` of Multi-Paxos, `PreVote` of Raft).
-//!   A node that still receives them does not answer. So one broken link does not depose a leader, and in a chain of
-//!   nodes the leadership does not move back and forth (*chained*).
-//! - A leader steps down if no quorum has answered it for a while. It then sends no more heartbeats, so its followers
+//! - A node that stops hearing from the leader checks with the others before it starts an election (`Probe` in
+//!   Multi-Paxos, `PreVote` in Raft). Nodes that still hear from the leader don't reply. As a result, one broken link
+//!   doesn't depose a leader, and leadership doesn't move back and forth along a chain of nodes (*chained*).
+//! - A leader steps down if it hasn't heard from a quorum for a while. Its heartbeats then stop, so its followers
 //!   become willing to elect another leader (*quorum loss*).
 //!
-//! The third case (*constrained election*) does not depend on the detector. In Multi-Paxos, a node can be elected even
-//! if it has missed the newest slots. In Raft, it cannot.
+//! The third kind (*constrained election*) doesn't depend on the detector. In Multi-Paxos, a node can be elected even
+//! if it has missed the latest slots. In Raft, it can't.
 
 use core::hash::{Hash, Hasher};
 
@@ -35,39 +35,39 @@ pub struct Detector {
     /// The leader, as far as this node knows. `None` until a leader is known, after the election timer has fired, and
     /// after this node has lost the leadership.
     leader: Option<NodeId>,
-    /// The number of the latest `Probe` or `PreVote` of this node. Only answers to this one count.
+    /// The number of this node's latest `Probe` or `PreVote`. Replies to earlier ones don't count.
     round: u64,
-    /// The nodes that help to replace the leader. This node is one of them as soon as it suspects its leader. The
-    /// others are added when they answer the `Probe` or `PreVote` of this node.
+    /// The nodes that are willing to replace the leader. This node joins the set as soon as it suspects its leader, and
+    /// the others are added when they reply to its `Probe` or `PreVote`.
     willing: NodeSet,
-    /// The nodes that have answered the heartbeats of this leader since its last check.
+    /// The nodes that have replied to this leader's heartbeats since its last quorum check.
     alive: NodeSet,
-    /// Whether the leaders of this cluster have leases, so that this node must wait before it votes for another node.
+    /// Whether the cluster's leaders use leases, in which case this node must wait before voting for another node.
     leased: bool,
-    /// With leases: true after a start, until the shortest election timeout is over. The node may have answered a
-    /// leader before the start.
+    /// With leases, true from startup until the minimum election timeout has elapsed, because the node may have replied
+    /// to a leader before it restarted.
     started: bool,
-    /// With leases: the other nodes that this node has followed since `Suspicion` last fired. Each of them may have a lease
-    /// that counts on this node. The last one is not enough: a node that has missed a change of members can be elected by
-    /// outdated voters, and send heartbeats, while the real leader has its lease.
+    /// With leases, the other nodes that this node has followed since `Suspicion` last fired. Any of them may hold a
+    /// lease that relies on this node. Remembering only the latest isn't enough: a node that has missed a membership
+    /// change can be elected by outdated voters and send heartbeats while the real leader still holds its lease.
     followed: NodeSet,
-    /// True if this node was asked to start an election, but may not vote for itself yet.
+    /// True if this node was asked to start an election but may not vote for itself yet.
     eager: bool,
     #[cfg_attr(feature = "serde", serde(skip))]
     first_probe: FirstProbe,
 }
 
-/// Whether a node probes at its start, and not only after a timeout.
+/// Whether a node probes at startup as well as after a timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct FirstProbe(bool);
 
-/// Adds nothing, because saved searches contain hashes of detectors.
+/// Hashes nothing, because saved searches contain detector hashes.
 impl Hash for FirstProbe {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 impl Detector {
-    /// Creates the detector of node `id`. It does not know a leader yet.
+    /// Creates the detector for node `id`, with no known leader.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums) -> Self {
         let (quorums, [willing, alive, followed]) = (Joint::only(quorums), [NodeSet::EMPTY; 3]);
@@ -87,41 +87,42 @@ impl Detector {
         }
     }
 
-    /// Call this when the voters of the log change.
+    /// Call this when the log's voters change.
     pub const fn set_voters(&mut self, quorums: Joint) {
         self.quorums = quorums;
     }
 
-    /// The nodes that have answered since the last call of [`has_quorum`](Self::has_quorum), and this node.
+    /// This node and the nodes that have replied since the last call to [`has_quorum`](Self::has_quorum).
     #[must_use]
     pub const fn all_alive(&self) -> NodeSet {
         self.alive.with(self.id)
     }
 
-    /// Sets whether the leaders of this cluster have leases.
+    /// Sets whether the cluster's leaders use leases.
     pub const fn set_leased(&mut self, leased: bool) {
         self.leased = leased;
     }
 
-    /// Whether the leaders of this cluster have leases.
+    /// Whether the cluster's leaders use leases.
     #[must_use]
     pub const fn is_leased(&self) -> bool {
         self.leased
     }
 
-    /// Sets whether the node probes at its start.
+    /// Sets whether the node probes at startup.
     pub const fn set_probing_at_start(&mut self, is_on: bool) {
         self.first_probe = FirstProbe(is_on);
     }
 
-    /// Whether the node should probe right after [`start`](Self::start). With leases, it must first wait for those that it has granted.
+    /// Whether the node should probe right after [`start`](Self::start). With leases it doesn't, because any leases
+    /// that it granted must expire first.
     #[must_use]
     pub const fn probes_at_start(&self) -> bool {
         self.first_probe.0 && !self.leased
     }
 
-    /// Call this when the node starts. With leases, the node then does not vote until the shortest election timeout is
-    /// over, because it may have answered a leader before a restart.
+    /// Call this when the node starts. With leases, the node then doesn't vote until the minimum election timeout has
+    /// elapsed, because it may have replied to a leader before restarting.
     pub fn start<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) {
         out.set_timer(Timer::Election);
         if self.leased {
@@ -143,8 +144,8 @@ impl Detector {
     }
 
     // ANCHOR: awaited
-    /// The messages for which `timer` waits: see [`Process::awaited`](paxos_process::Process::awaited). With leases, the timers
-    /// must not become shorter, because the leader may still run and answer reads.
+    /// Whose messages `timer` is waiting for: see [`Process::awaited`](paxos_process::Process::awaited). With leases,
+    /// the timers must not be shortened, because the leader may still be running and serving reads.
     #[must_use]
     pub fn awaited(&self, timer: Timer) -> Option<Awaited> {
         let leader = self.leader.filter(|_| !self.leased && matches!(timer, Timer::Election | Timer::Suspicion))?;
@@ -152,8 +153,8 @@ impl Detector {
     }
     // ANCHOR_END: awaited
 
-    /// What must happen before `timer` fires: see [`Process::wait`](paxos_process::Process::wait). The two timers on which
-    /// leases depend keep their lengths.
+    /// What must happen before `timer` fires: see [`Process::wait`](paxos_process::Process::wait). The two timers that
+    /// leases depend on keep their configured lengths.
     #[must_use]
     pub fn wait(&self, timer: Timer, is_candidate: bool) -> Option<Wait> {
         match timer {
@@ -167,18 +168,18 @@ impl Detector {
     }
 
     // ANCHOR: suspicion
-    /// Whether this node would help to elect another leader. A leader would not, and a follower would not for the
-    /// shortest election timeout after each message from its leader (Ongaro's dissertation, 2014, §4.2.3 and §9.6).
+    /// Whether this node would help to elect another leader. A leader never would, and a follower refuses for the
+    /// minimum election timeout after each message from its leader (Ongaro's dissertation, 2014, §4.2.3 and §9.6).
     ///
-    /// If a follower waited for its own election timer instead, every election would have to wait until the timers of
-    /// several nodes have fired.
+    /// If a follower refused until its own election timer fired, every election would have to wait for the timers of
+    /// several nodes.
     #[must_use]
     pub const fn is_willing(&self) -> bool {
         (self.leader.is_none() || self.willing.contains(self.id)) && !self.started
     }
 
-    /// The shortest election timeout is over, and no message from the leader has arrived. This node still follows its
-    /// leader. Returns true if this node should start an election now, because it could not do so when it was asked to.
+    /// Call this when the minimum election timeout has elapsed without a message from the leader. This node keeps
+    /// following its leader. Returns true if it should now start an election that it had to postpone earlier.
     pub fn suspect(&mut self) -> bool {
         (self.started, self.followed) = (false, NodeSet::EMPTY);
         if self.other_leader().is_some() {
@@ -187,27 +188,27 @@ impl Detector {
         core::mem::take(&mut self.eager)
     }
 
-    /// Whether this node may vote in an election. Without leases, it always may. With them, it waits until no leader that it
-    /// has followed can have a lease. The lease of this node does not matter, because its vote ends this lease.
+    /// Whether this node may vote in an election. Without leases, it always may. With leases, it waits until no leader
+    /// that it has followed can still hold one. Its own lease doesn't matter, because voting ends that lease.
     #[must_use]
     pub fn may_vote(&self) -> bool {
         self.may_vote_without(NodeSet::EMPTY)
     }
 
-    /// The same as [`may_vote`](Self::may_vote), if the protocol knows that the leases of the nodes in `ended` have ended.
+    /// Like [`may_vote`](Self::may_vote), for a protocol that knows that the nodes in `ended` no longer hold leases.
     #[must_use]
     pub fn may_vote_without(&self, ended: NodeSet) -> bool {
         !self.started && self.followed.is_subset(ended)
     }
 
-    /// Whether this node has started so recently that it may have answered a leader before the start.
+    /// Whether this node started so recently that a leader may still rely on a reply it sent before restarting.
     #[must_use]
     pub const fn has_just_started(&self) -> bool {
         self.started
     }
 
-    /// This node was asked to start an election. Returns true if it may do so now. If not, it must wait until
-    /// [`suspect`](Self::suspect) returns true.
+    /// Call this when the node is asked to start an election. Returns true if it may do so now. Otherwise it must wait
+    /// until [`suspect`](Self::suspect) returns true.
     pub fn may_campaign(&mut self) -> bool {
         self.eager = !self.may_vote();
         !self.eager
@@ -215,9 +216,9 @@ impl Detector {
     // ANCHOR_END: suspicion
 
     // ANCHOR: silence
-    /// The election timer has fired, and no message from a leader has arrived since it was set. Starts a new round in
-    /// which this node asks the others whether they have a leader. Returns true if this node alone is a quorum, so that
-    /// it can start an election at once.
+    /// Call this when the election timer fires, meaning that no leader has been heard from since it was set. Starts a
+    /// new round in which this node asks the others whether they have a leader. Returns true if this node is a quorum
+    /// by itself and so can start an election immediately.
     pub fn on_election_timeout<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) -> bool {
         (self.leader, self.started, self.followed) = (None, false, NodeSet::EMPTY);
         self.round += 1;
@@ -227,14 +228,14 @@ impl Detector {
         self.is_enough(self.willing)
     }
 
-    /// The number of the latest `Probe` or `PreVote` of this node.
+    /// The number of this node's latest `Probe` or `PreVote`.
     #[must_use]
     pub const fn round(&self) -> u64 {
         self.round
     }
 
-    /// Another node receives no messages from a leader either, and would answer an election. Returns true if there are
-    /// now enough such nodes: a quorum for the election, and one for the votes after it.
+    /// Records that `from` doesn't hear from a leader either and would take part in an election. Returns true if the
+    /// willing nodes now form a quorum both for the election and for the votes that follow it.
     pub fn on_willing(&mut self, from: NodeId, round: u64) -> bool {
         let current = round == self.round && self.leader.is_none() && !self.willing.is_empty();
         if current && self.willing.insert(from) && self.is_enough(self.willing) {
@@ -245,13 +246,13 @@ impl Detector {
     }
     // ANCHOR_END: silence
 
-    /// Whether `nodes` are a quorum for an election, and for the votes after it.
+    /// Whether `nodes` form a quorum both for an election and for the votes that follow it.
     #[must_use]
     pub fn is_enough(&self, nodes: NodeSet) -> bool {
         self.quorums.is_phase1(nodes) && self.quorums.is_phase2(nodes)
     }
 
-    /// A message from a leader has arrived. Returns true if this is a new leader.
+    /// Call this when a message from a leader arrives. Returns true if the leader is new.
     pub fn heard<M, R, O>(&mut self, leader: NodeId, out: &mut Effects<M, R, Timer, O>) -> bool {
         out.set_timer(Timer::Election);
         out.set_timer(Timer::Suspicion);
@@ -262,27 +263,27 @@ impl Detector {
         self.leader.replace(leader) != Some(leader)
     }
 
-    /// A proposal has arrived, and this node has voted for it. If it comes from the leader that this node follows, the
-    /// leader is running, as after a heartbeat. A leader also receives its own proposals. They do not show that a
-    /// quorum answers, so they do not restart its timer.
+    /// Call this when the node has voted for a proposal. A proposal from the leader that it follows shows that the
+    /// leader is alive, just as a heartbeat does. A leader also receives its own proposals, but they don't show that a
+    /// quorum is responding, so they don't restart its timer.
     pub fn voted_for<M, R, O>(&mut self, proposer: NodeId, out: &mut Effects<M, R, Timer, O>) {
         if self.leader == Some(proposer) && proposer != self.id {
             self.heard(proposer, out);
         }
     }
 
-    /// An election is in progress, and it will probably succeed. Restarts the election timer, so that this node does
-    /// not interrupt the election. Otherwise candidates could interrupt each other again and again, and the transfer of
-    /// a long answer would start from the beginning each time.
+    /// Restarts the election timer so that this node doesn't interrupt an election that is likely to succeed. Otherwise
+    /// candidates could keep interrupting each other, and a long reply would have to be sent from the beginning each
+    /// time.
     ///
-    /// Raft calls this when this node votes. Multi-Paxos calls it when another node asks for the next page of a
-    /// promise, but not for a first `Prepare`. The sender of a first `Prepare` may never be elected, and it would keep
-    /// all other nodes from trying. A repeated `Prepare` cannot be distinguished from a request for the next page. It
-    /// restarts the timer too, and does no other harm.
+    /// Raft calls this when the node votes. Multi-Paxos calls it when another node asks for the next page of a promise,
+    /// but not for an initial `Prepare`, whose sender may never be elected and would keep all other nodes from trying.
+    /// A duplicate `Prepare` is indistinguishable from a request for the next page, so it also restarts the timer, but
+    /// it does no other harm.
     pub fn election_goes_on<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) {
         out.set_timer(Timer::Election);
-        // Late answers to this node's own `Probe` must not start an election now. A follower that only suspects its
-        // leader has sent no `Probe`, and stays willing to help the next candidate.
+        // Late replies to this node's own `Probe` must not start an election now. A follower that merely suspects its
+        // leader hasn't sent a `Probe`, and remains willing to help the next candidate.
         if self.leader.is_none() {
             self.willing = NodeSet::EMPTY;
         }
@@ -293,7 +294,7 @@ impl Detector {
         self.heard(self.id, out);
         self.alive = NodeSet::EMPTY;
         if self.may_vote() {
-            out.cancel_timer(Timer::Suspicion); // otherwise this node still waits for the end of a lease
+            out.cancel_timer(Timer::Suspicion); // otherwise this node is still waiting for a lease to expire
         }
         out.set_timer(Timer::Heartbeat);
     }
@@ -306,19 +307,19 @@ impl Detector {
     }
 
     // ANCHOR: alive
-    /// Another node has answered a heartbeat of this leader.
+    /// Records that another node has replied to this leader's heartbeat.
     pub fn alive(&mut self, from: NodeId) {
         self.alive.insert(from);
     }
 
-    /// Whether `node` has answered since the last call of [`has_quorum`](Self::has_quorum).
+    /// Whether `node` has replied since the last call to [`has_quorum`](Self::has_quorum).
     #[must_use]
     pub const fn is_alive(&self, node: NodeId) -> bool {
         self.alive.contains(node)
     }
 
-    /// Whether a quorum has answered this leader since the last call. A leader without a quorum can get nothing chosen,
-    /// and followers that still receive its heartbeats would wait for it without result. So it should step down.
+    /// Whether a quorum has replied to this leader since the last call. If not, the leader should step down: it can't
+    /// get anything chosen, and followers that still receive its heartbeats would keep waiting for it.
     pub fn has_quorum<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) -> bool {
         let alive = core::mem::take(&mut self.alive).with(self.id);
         out.set_timer(Timer::Election);

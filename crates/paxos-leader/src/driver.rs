@@ -1,4 +1,4 @@
-//! The chores of a driver that are the same with every disk and every network.
+//! The parts of a driver that don't depend on the disk or the network.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 use core::{mem, time::Duration};
@@ -6,42 +6,44 @@ use core::{mem, time::Duration};
 use paxos_messages::{Timed, Timeouts};
 use paxos_process::{Effects, EffectsOf, Environment, Event, EventOf, NodeId, Outgoing, Process, TimerOp, turn};
 
-/// The disk and the network of a [`Driver`].
+/// The disk and network that a [`Driver`] uses.
 pub trait Io<P: Process> {
-    /// Why a record cannot be made stable.
+    /// The error returned when a record can't be made durable.
     type Error;
 
-    /// Sends a message to another node, without waiting. It may be lost, for example if that node is down.
+    /// Sends a message to another node without blocking. The message may be lost, for example if that node is down.
     fn send(&mut self, to: NodeId, message: &P::Message);
 
-    /// Appends a record to the log on disk. It need not be stable when this returns.
+    /// Appends a record to the log on disk. The record doesn't have to be durable when this returns.
     ///
     /// # Errors
     ///
-    /// If it cannot be written.
+    /// Returns an error if the record can't be written.
     fn append(&mut self, record: &P::Record) -> Result<(), Self::Error>;
 
-    /// Makes all appended records stable.
+    /// Makes all appended records durable.
     ///
     /// # Errors
     ///
-    /// If it is not certain that they are stable.
+    /// Returns an error unless the records are certain to be durable.
     fn sync(&mut self) -> Result<(), Self::Error>;
 
-    /// Whether one message or record may hold all commands of a tick, up to the window of the log. This is faster for many small
-    /// commands. By default, each holds one command, or one part of a snapshot.
+    /// Whether a single message or record may hold all the commands of a tick, up to the log's window. This is faster
+    /// when there are many small commands. By default, each holds one command or one part of a snapshot.
     fn takes_joined(&self) -> bool {
         false
     }
 }
 
-/// Runs a replica, or another process, on your own [`Io`]. It owns the timers and the messages of the node to itself.
+/// Runs a replica, or any other process, on your own [`Io`]. The driver manages the timers and delivers the messages
+/// that the node sends to itself.
 ///
-/// Give it the messages and requests that have arrived, and then call [`tick`](Self::tick). It builds on [`turn`], so no vote
-/// leaves before its record is stable. The process waits for each sync, and its timers do not adapt to slow disks or links. So
-/// the election timeout must be several times as long as a sync and a round trip.
+/// Pass it the messages and requests that have arrived, then call [`tick`](Self::tick). It is built on [`turn`], so a
+/// vote is never sent before its record is durable. The process blocks during each sync, and its timers don't adapt to
+/// slow disks or links. The election timeout must therefore be several times as long as a sync plus a round trip.
 ///
-/// The nodes do not compare their [pasts](paxos_process::Past). So never start one from an old copy of its disk.
+/// Never start a node from an old copy of its disk: with this driver, nodes don't compare their
+/// [pasts](paxos_process::Past) to detect that.
 pub struct Driver<P: Process> {
     process: P,
     /// The inputs since the last tick.
@@ -52,7 +54,7 @@ pub struct Driver<P: Process> {
     has_failed: bool,
 }
 
-/// The effects that stay in a node.
+/// The effects that are handled inside the node.
 struct Chores<P: Process> {
     id: NodeId,
     timeouts: Timeouts,
@@ -60,18 +62,18 @@ struct Chores<P: Process> {
     now: Duration,
     deadlines: BTreeMap<P::Timer, Duration>,
     random: u64,
-    /// The messages of the process to itself.
+    /// The messages that the process has sent to itself.
     own: Vec<EventOf<P>>,
     outputs: Vec<P::Output>,
 }
 
 impl<P: Process<Timer: Timed>> Driver<P> {
-    /// Creates the driver of node `id`, with the default [`Timeouts`]. `process` is new, and `records` are all records on its
-    /// disk, in their order.
+    /// Creates the driver for node `id` with the default [`Timeouts`]. `process` must be newly created, and `records`
+    /// must be all the records on its disk, in order.
     ///
     /// # Panics
     ///
-    /// If the process cannot have written these records: see [`Process::replay`].
+    /// Panics if the process can't have written these records: see [`Process::replay`].
     pub fn new(id: NodeId, mut process: P, records: impl IntoIterator<Item = P::Record>) -> Self {
         records.into_iter().for_each(|record| process.replay(record));
         let chores = Chores {
@@ -86,35 +88,38 @@ impl<P: Process<Timer: Timed>> Driver<P> {
         Self { process, inputs: Vec::new(), out: Effects::new(), chores, has_started: false, has_failed: false }
     }
 
-    /// Sets other timeouts. With leases, the shortest election timeout must be the same on all nodes.
+    /// Overrides the default timeouts. With leases, all nodes must use the same minimum election timeout.
     #[must_use]
     pub fn with_timeouts(mut self, timeouts: Timeouts) -> Self {
         self.chores.timeouts = timeouts;
         self
     }
 
-    /// Adds a message of another node, for the next tick.
+    /// Queues a message from another node for the next tick.
     pub fn receive(&mut self, from: NodeId, message: P::Message) {
         self.inputs.push(Event::Receive { from, message });
     }
 
-    /// Adds a request of the application, for the next tick.
+    /// Queues a request from the application for the next tick.
     pub fn request(&mut self, request: P::Request) {
         self.inputs.push(Event::Request(request));
     }
 
-    /// Handles the timers that are due, and all inputs since the last tick. Returns the outputs for the application, in their order.
+    /// Handles the timers that are due and all inputs queued since the last tick. Returns the outputs for the
+    /// application, in order.
     ///
-    /// `now` is the time since any fixed moment. Read it from a monotonic clock, after you have added the inputs. Call this after
-    /// new inputs, and at [`next_tick`](Self::next_tick). To call it every few milliseconds works too.
+    /// `now` is the time elapsed since any fixed moment. Read it from a monotonic clock after queuing the inputs. Call
+    /// this method whenever there are new inputs, and at the time given by [`next_tick`](Self::next_tick). Calling it
+    /// every few milliseconds also works.
     ///
     /// # Errors
     ///
-    /// If `io` fails. The votes that waited for the disk are not sent. End the node, and start it again from its disk.
+    /// Returns an error if `io` fails. Votes that were waiting for the disk are not sent. Stop the node and restart it
+    /// from its disk.
     ///
     /// # Panics
     ///
-    /// If an earlier tick has failed. After a failed sync, a second one can succeed although the records are lost.
+    /// Panics if an earlier tick failed, because retrying a failed sync can succeed even though the records are lost.
     pub fn tick<I: Io<P>>(&mut self, now: Duration, io: &mut I) -> Result<Vec<P::Output>, I::Error> {
         assert!(!self.has_failed, "the disk has failed: create a new driver from the records that it still has");
         self.has_failed = true;
@@ -122,7 +127,8 @@ impl<P: Process<Timer: Timed>> Driver<P> {
         if !mem::replace(&mut self.has_started, true) {
             self.handle(vec![Event::Start], io)?;
         }
-        // A lease must end before a read can use it. But a waiting heartbeat can make an election needless: see `Overdue`.
+        // Timers such as a lease's fire first, so that no read uses an expired lease. Timers that await a message fire
+        // last, because a queued heartbeat can make an election unnecessary: see `Overdue`.
         self.fire(|process, timer| process.awaited(timer).is_none(), io)?;
         let inputs = mem::take(&mut self.inputs);
         self.handle(inputs, io)?;
@@ -131,26 +137,27 @@ impl<P: Process<Timer: Timed>> Driver<P> {
         Ok(mem::take(&mut self.chores.outputs))
     }
 
-    /// The latest time for the next tick. `None` if only an input needs one.
+    /// The deadline for the next tick, or `None` if no tick is needed until an input arrives.
     #[must_use]
     pub fn next_tick(&self) -> Option<Duration> {
         let has_work = !self.has_started || !self.inputs.is_empty();
         if has_work { Some(self.chores.now) } else { self.chores.deadlines.values().min().copied() }
     }
 
-    /// The process. After a successful tick, all its records are appended, so its [`checkpoint`](Process::checkpoint) can replace them.
+    /// The process being driven. After a successful tick, all its records have been appended, so its
+    /// [`checkpoint`](Process::checkpoint) can replace them.
     #[must_use]
     pub const fn process(&self) -> &P {
         &self.process
     }
 
-    /// Fires those of the selected timers that are due, the earliest first.
+    /// Fires the selected timers that are due, earliest first.
     fn fire<I: Io<P>>(&mut self, is_selected: impl Fn(&P, P::Timer) -> bool, io: &mut I) -> Result<(), I::Error> {
         let due = self.chores.deadlines.iter().filter(|(_, at)| **at <= self.chores.now);
         let mut due: Vec<_> = due.map(|(timer, at)| (*at, *timer)).collect();
         due.sort_unstable();
         for (at, timer) in due {
-            // An earlier timer can have cancelled or restarted this one.
+            // Handling an earlier timer may have cancelled or restarted this one.
             if self.chores.deadlines.get(&timer) == Some(&at) && is_selected(&self.process, timer) {
                 self.chores.deadlines.remove(&timer);
                 self.handle(vec![Event::Timeout(timer)], io)?;
@@ -170,8 +177,9 @@ impl<P: Process<Timer: Timed>> Driver<P> {
 }
 
 impl<P: Process<Timer: Timed>> Chores<P> {
-    /// Nodes whose timers have equal lengths would start their elections together again and again. So the length depends on the
-    /// ID, on the time and on the earlier lengths. The factor is that of Knuth's multiplicative hashing.
+    /// Picks a timer's length. Nodes with equal timeouts would keep starting elections at the same moment, so the
+    /// length depends on the node's ID, the time and the earlier lengths. The multiplier comes from Knuth's
+    /// multiplicative hashing.
     fn length(&mut self, timer: P::Timer) -> Duration {
         let (shortest, longest) = timer.length(&self.timeouts).into_inner();
         let mixed = self.random.rotate_left(29) ^ u64::from(self.now.subsec_nanos()) ^ u64::from(self.id.0) << 32;
@@ -181,7 +189,7 @@ impl<P: Process<Timer: Timed>> Chores<P> {
     }
 }
 
-/// What a turn sees of a driver.
+/// The view of the driver that `turn` works with.
 struct Around<'a, P: Process, I> {
     chores: &'a mut Chores<P>,
     io: &'a mut I,

@@ -1,10 +1,11 @@
-//! When can a leader hand over without a long pause?
+//! Decides when a leader can transfer leadership without a long pause.
 //!
-//! The successor serves no client until it has the log. The number of its missing slots does not show how long this takes,
-//! because commands and links differ. So the leader goes on serving, and measures the time in *rounds*, as Ongaro's
-//! dissertation does for a new member (§4.2.1). A round ends when the successor has all slots that the leader had at its
-//! beginning. The successor has *caught up* if a round takes less than an election timeout, and if it then lacks no more slots than
-//! it has received in this round. So it needs at most about one timeout for the rest.
+//! The successor can't serve clients until it has the whole log. Counting its missing slots doesn't tell us how long
+//! that will take, because command sizes and link speeds vary. The leader therefore keeps serving and measures the time
+//! in *rounds*, as Ongaro's dissertation does for a new member (§4.2.1). A round ends when the successor has every slot
+//! that the leader had at the start of the round. The successor has *caught up* if a round takes less than an election
+//! timeout and leaves it missing no more slots than it received in that round. Fetching the rest should then take at
+//! most about one timeout.
 
 use alloc::collections::BTreeMap;
 use core::hash::{Hash, Hasher};
@@ -12,25 +13,25 @@ use core::hash::{Hash, Hasher};
 use paxos_messages::Slot;
 use paxos_process::NodeId;
 
-/// The requests to hand over that wait for their successors. The first one that has caught up takes over.
+/// The pending leadership transfers, each waiting for its successor. The first successor to catch up takes over.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Handover {
     is_on: bool,
     backs_off: bool,
     rounds: BTreeMap<NodeId, Round>,
-    /// For each node that has failed to take over, the number of election timeouts in which it is not asked again.
+    /// For each node that has failed to take over, the number of election timeouts left before it may be asked again.
     rests: BTreeMap<NodeId, u8>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Round {
-    /// At the beginning, the successor had all slots below this one.
+    /// At the start of the round, the successor had all slots below this one.
     first: Slot,
-    /// It needs all slots below this one.
+    /// The round ends when the successor has all slots below this one.
     goal: Slot,
-    /// Its last report.
+    /// The successor's latest report.
     reached: Slot,
-    /// A request first gets the rest of the running election timeout, and then one whole timeout.
+    /// A request lasts for the rest of the current election timeout and then for one more full timeout.
     is_last_timeout: bool,
 }
 
@@ -41,7 +42,7 @@ impl Round {
 }
 
 impl Handover {
-    /// Creates a handover without a request. If `is_on` is false, the leader does not wait for its successor.
+    /// Creates a `Handover` with no pending requests. If `is_on` is false, the leader doesn't wait for its successor.
     #[must_use]
     pub const fn new(is_on: bool) -> Self {
         Self { is_on, backs_off: false, rounds: BTreeMap::new(), rests: BTreeMap::new() }
@@ -67,9 +68,9 @@ impl Handover {
         self.is_on
     }
 
-    /// The leader is asked to hand over. Its log ends at `end`, and `successor` has reported all slots below `reached`. Returns
-    /// whether a round begins. The leader should then send a heartbeat, to which the successor answers. A repeated request changes
-    /// nothing.
+    /// Requests a transfer to `successor`, which has reported having all slots below `reached`. The leader's log ends
+    /// at `end`. Returns whether a round starts, in which case the leader should send a heartbeat for the successor to
+    /// reply to. Repeating a request has no effect.
     pub fn request(&mut self, successor: NodeId, reached: Slot, end: Slot) -> bool {
         let is_new = !self.rounds.contains_key(&successor) && !self.rests.contains_key(&successor);
         if is_new {
@@ -78,8 +79,8 @@ impl Handover {
         is_new
     }
 
-    /// `from` has all slots below `reached`, and the leader's log ends at `end`. Returns whether the leader should hand over to
-    /// it now.
+    /// Records that `from` has all slots below `reached`, while the leader's log ends at `end`. Returns whether the
+    /// leader should transfer leadership to it now.
     pub fn answer(&mut self, from: NodeId, reached: Slot, end: Slot) -> bool {
         let Some(round) = self.rounds.get_mut(&from) else { return false };
         round.reached = reached;
@@ -94,7 +95,8 @@ impl Handover {
         has_caught_up
     }
 
-    /// The election timer of the leader has fired, and its log ends at `end`. The second time, a request is dropped.
+    /// Call this when the leader's election timer fires, with `end` as the end of its log. A request is dropped at its
+    /// second timeout.
     pub fn on_election_timeout(&mut self, end: Slot) {
         self.rounds.retain(|_, round| !round.is_last_timeout);
         self.rounds.values_mut().for_each(|round| *round = Round::begin(round.reached, end, true));
@@ -102,8 +104,8 @@ impl Handover {
         self.rests.retain(|_, timeouts| 0 < *timeouts);
     }
 
-    /// The leader has paused for `successor` in vain. It ignores requests for this node for a while, because repeated requests
-    /// would otherwise cause one pause after the other.
+    /// Records that the leader paused for `successor`, but the transfer failed. The leader ignores transfers to that
+    /// node for a while, because repeated requests would otherwise cause one pause after another.
     pub fn fail(&mut self, successor: NodeId) {
         if self.is_on {
             self.rests.insert(successor, REST);
@@ -132,7 +134,7 @@ impl Handover {
     }
 }
 
-/// Adds nothing without a request, because saved searches contain hashes of replicas.
+/// Hashes nothing unless a request or a backoff is pending, because saved searches contain replica hashes.
 impl Hash for Handover {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if !self.rounds.is_empty() || !self.rests.is_empty() {
@@ -141,5 +143,5 @@ impl Hash for Handover {
     }
 }
 
-/// The number of election timeouts after a failed handover in which the leader serves without a pause.
+/// The backoff after a failed transfer: the number of election timeouts for which the leader serves without pausing.
 const REST: u8 = 16;

@@ -1,55 +1,54 @@
-//! Leases: a time in which a leader may answer reads without asking the other nodes.
+//! Leases: periods during which a leader may serve reads without contacting the other nodes.
 //!
-//! A follower that has answered a leader does not vote for another node until its `Suspicion` timer has fired. So when
-//! a quorum has answered a heartbeat, no other node can be elected for that time, counted from the moment at which the
-//! heartbeat was *sent*. During this time, the leader knows every value that was chosen and reported (Gray and
-//! Cheriton, 1989; Ongaro's dissertation, 2014, §6.4.1).
+//! A follower that has replied to a leader doesn't vote for another node until its `Suspicion` timer fires. Once a
+//! quorum has acknowledged a heartbeat, no other node can therefore be elected for the length of that timer, counted
+//! from the moment the heartbeat was *sent*. During this period, the leader knows every value that has been chosen and
+//! reported (Gray and Cheriton, 1989; Ongaro's dissertation, 2014, §6.4.1).
 //!
-//! This is the only rule of the workspace that depends on clocks. If the clock of a follower runs too fast, or that of
-//! the leader too slowly, a read can return an old value. The driver decides the lengths of the timers `Lease` and
-//! `Suspicion`, and so how much the clocks may differ.
+//! This is the only rule in the workspace that depends on clocks. If a follower's clock runs too fast, or the leader's
+//! runs too slowly, a read can return a stale value. The driver sets the lengths of the `Lease` and `Suspicion` timers,
+//! and with them how much clock drift is tolerated.
 
 use paxos_messages::multi::Timer;
 use paxos_process::{Effects, NodeId, NodeSet};
 
-/// The leases of a leader. Each one has a number and its own timer, because the next lease begins before the current
-/// one ends.
+/// A leader's leases. Each has its own number and timer, because the next lease starts before the current one ends.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(crate) struct Lease {
-    /// The highest number of a lease so far.
+    /// The highest lease number used so far.
     last: u64,
-    /// The lease whose timer is running, but whose heartbeat was not sent yet.
+    /// The lease whose timer is running but whose heartbeat hasn't been sent yet.
     next: Option<u64>,
-    /// The lease whose heartbeat was sent. A quorum has not answered it yet.
+    /// The lease whose heartbeat has been sent but not yet acknowledged by a quorum.
     asked: Option<Asked>,
-    /// The lease that is valid now: a quorum has answered its heartbeat, and its timer has not fired.
+    /// The currently valid lease: a quorum has acknowledged its heartbeat, and its timer hasn't fired.
     held: Option<u64>,
 }
 
-/// A lease that begins when a quorum has answered its heartbeat.
+/// A lease that becomes valid once a quorum has acknowledged its heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 struct Asked {
     lease: u64,
-    /// Heartbeats with this number, or with a higher one, were sent after the timer was set.
+    /// Heartbeats with this number or a higher one were sent after the timer was set.
     round: u64,
     answered: NodeSet,
 }
 
 impl Lease {
-    /// Whether a lease is valid now, so that the leader may answer reads without asking the other nodes.
+    /// Whether the leader holds a valid lease, and so may serve reads without contacting the other nodes.
     pub(crate) const fn is_held(&self) -> bool {
         self.held.is_some()
     }
 
     // ANCHOR: lease
-    /// Call this before each regular heartbeat. Returns true if the heartbeat belongs to a new lease, so that it needs
-    /// a new `round`.
+    /// Call this before each regular heartbeat. Returns true if the heartbeat requests a new lease, in which case it
+    /// needs a new `round`.
     ///
-    /// The timer of a lease already starts at the heartbeat before. If it started at the same heartbeat, the driver
-    /// could send the heartbeat first, be interrupted, and set the timer too late. A timer that starts too early only
-    /// makes the lease shorter.
+    /// A lease's timer is started one heartbeat early. If the timer and the heartbeat came from the same step, the
+    /// driver could send the heartbeat, be interrupted, and set the timer too late. Starting the timer too early only
+    /// shortens the lease.
     pub(crate) fn tick<M, R, O>(&mut self, round: u64, out: &mut Effects<M, R, Timer, O>) -> bool {
         let lease = if self.asked.is_none() { self.next.take() } else { None };
         self.asked = lease.map(|lease| Asked { lease, round, answered: NodeSet::EMPTY }).or(self.asked);
@@ -59,8 +58,8 @@ impl Lease {
         lease.is_some()
     }
 
-    /// Another node, or the leader itself, has answered the heartbeat with this `round`. `is_quorum` decides whether
-    /// the nodes that have answered are enough.
+    /// Records that `from`, which may be the leader itself, has acknowledged the heartbeat of this `round`. `is_quorum`
+    /// decides whether enough nodes have done so.
     pub(crate) fn answer(&mut self, from: NodeId, round: u64, is_quorum: impl Fn(NodeSet) -> bool) {
         let Some(asked) = self.asked.as_mut().filter(|asked| asked.round <= round) else { return };
         asked.answered.insert(from);
@@ -70,7 +69,7 @@ impl Lease {
         }
     }
 
-    /// The timer of this lease has fired.
+    /// Ends this lease because its timer has fired.
     pub(crate) fn end(&mut self, lease: u64) {
         self.next.take_if(|next| *next == lease);
         self.asked.take_if(|asked| asked.lease == lease);
@@ -78,7 +77,8 @@ impl Lease {
     }
     // ANCHOR_END: lease
 
-    /// This node no longer leads. Timers that are still running have no effect, because no number is used twice.
+    /// Drops all leases when this node stops leading. Timers that are still running are harmless, because lease numbers
+    /// are never reused.
     pub(crate) const fn give_up(&mut self) {
         (self.next, self.asked, self.held) = (None, None, None);
     }

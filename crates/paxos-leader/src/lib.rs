@@ -1,26 +1,26 @@
-//! Failure detection and reads, for every log with a leader.
+//! Failure detection and reads for any leader-based replicated log.
 //!
-//! Multi-Paxos and Raft use the same parts:
+//! Multi-Paxos and Raft share these components:
 //!
-//! - [`Detector`] reports which node is the leader, and when to start an election. A wrong report costs time, but it
-//!   never makes the log wrong.
-//! - [`Reads`] handles reads that are not in the log. A leader may answer them after a quorum has confirmed that it
-//!   still leads. With leases, one confirmation is valid for a limited time.
-//! - [`Receipts`] tell a lost message from one that still waits for a full link.
-//! - [`Handover`] lets a leader serve until its successor has caught up.
-//! - [`step_together`] finds the commands that a leader can propose with one message.
-//! - [`Options`] contains the settings of a log.
+//! - [`Detector`] reports which node is the leader and when to start an election. A wrong report costs time, but it
+//!   never corrupts the log.
+//! - [`Reads`] handles reads that bypass the log. A leader may serve them once a quorum has confirmed that it still
+//!   leads. With leases, one confirmation remains valid for a limited time.
+//! - [`Receipts`] distinguish a lost message from one that is still queued on a saturated link.
+//! - [`Handover`] lets a leader keep serving during a leadership transfer until its successor has caught up.
+//! - [`step_together`] groups the commands that a leader can propose in a single message.
+//! - [`Options`] holds a log's settings.
 //!
-//! These types set timers and produce outputs, but they send no messages and write no records. The protocol asks the
-//! other nodes with its own messages, and passes the answers to these types. The protocol also decides which node can
-//! be elected, and what an election must find out: see `paxos-multi` and `paxos-raft`.
+//! These types set timers and produce outputs, but they don't send messages or write records. The protocol queries the
+//! other nodes with its own messages and passes the replies in. It also decides which nodes can be elected and what an
+//! election must find out: see `paxos-multi` and `paxos-raft`.
 //!
-//! After a restart there is nothing to replay. Create new values.
+//! Nothing here is persistent, so after a restart you create new values instead of replaying records.
 //!
-//! [`Driver`] runs a whole replica of either log on your own disk and network.
+//! [`Driver`] runs a complete replica of either protocol on your own disk and network.
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]
@@ -65,19 +65,20 @@ pub use reads::Reads;
 pub use receipts::Receipts;
 pub use together::step_together;
 
-/// The settings of a log. They may differ between the nodes of one cluster, except `window` if the members can change.
+/// A log's settings. The nodes of a cluster may use different values, except that they must agree on `window` if the
+/// membership can change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Options {
-    /// The maximum number of slots that a leader works on at the same time. Further commands are refused as busy. In
-    /// Multi-Paxos, this is also the number of slots after which a change of members takes effect.
+    /// The maximum number of slots that a leader works on concurrently. It rejects further commands as busy. In
+    /// Multi-Paxos, this is also the number of slots after which a membership change takes effect.
     pub window: u64,
-    /// The maximum number of slots that are kept for slow members although a snapshot covers them.
+    /// The maximum number of slots to keep for lagging members even though a snapshot covers them.
     pub retain: u64,
 }
 
 impl Default for Options {
-    /// 64 slots at the same time, and 65,536 slots for slow members. They take little memory: see
+    /// A window of 64 slots, and up to 65,536 slots retained for lagging members. These take little memory: see
     /// [`Snapshots`](paxos_messages::multi::Snapshots).
     fn default() -> Self {
         Self { window: 64, retain: 1 << 16 }

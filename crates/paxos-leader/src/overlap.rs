@@ -1,22 +1,24 @@
-//! Rounds of heartbeats that overlap, so that a read waits for one round trip and not for the end of an earlier round.
+//! Overlapping heartbeat rounds, which let a read complete in one round trip instead of first waiting for an earlier
+//! round to end.
 //!
-//! The rule of `reads.rs` stays the same: only answers to a heartbeat that was sent after a read count for this read.
+//! The rule in `reads.rs` still applies: a reply counts towards a read only if its heartbeat was sent after the read
+//! arrived.
 
 use alloc::collections::VecDeque;
 use core::hash::{Hash, Hasher};
 
 use paxos_process::{NodeId, NodeSet};
 
-/// The reads in progress, the oldest first. `None` if rounds do not overlap.
+/// The pending reads, oldest first, or `None` if rounds don't overlap.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Overlap(Option<VecDeque<Asked>>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Asked {
     read: u64,
-    /// The round that began for this read.
+    /// The round that was started for this read.
     round: u64,
-    /// The nodes that have answered in this round or later.
+    /// The nodes that have replied in this round or a later one.
     answered: NodeSet,
 }
 
@@ -30,7 +32,7 @@ impl Overlap {
     }
 
     // ANCHOR: reads
-    /// Begins the next `round` for this read, if rounds overlap. Returns whether they do.
+    /// Starts the next `round` for this read if rounds overlap, and returns whether they do.
     pub(crate) fn ask(&mut self, read: u64, round: &mut u64) -> bool {
         let Some(asked) = &mut self.0 else { return false };
         *round += 1;
@@ -38,14 +40,15 @@ impl Overlap {
         true
     }
 
-    /// `from` has answered a heartbeat of `round`. This also counts for earlier rounds, whose answers may be lost.
+    /// Records a reply to the heartbeat of `round`. It also counts for earlier rounds, whose replies may have been
+    /// lost.
     pub(crate) fn answer(&mut self, from: NodeId, round: u64) {
         for asked in self.0.iter_mut().flatten().take_while(|asked| asked.round <= round) {
             asked.answered.insert(from);
         }
     }
 
-    /// Takes the oldest reads, as long as the nodes that have answered are enough.
+    /// Removes and yields the reads that enough nodes have confirmed, oldest first.
     pub(crate) fn take(&mut self, is_enough: impl Fn(NodeSet) -> bool) -> impl Iterator<Item = u64> {
         core::iter::from_fn(move || {
             let asked = self.0.as_mut()?;
@@ -56,7 +59,7 @@ impl Overlap {
     // ANCHOR_END: reads
 }
 
-/// Adds nothing if rounds do not overlap, because saved searches contain hashes of such replicas.
+/// Hashes nothing if rounds don't overlap, because saved searches contain hashes of such replicas.
 impl Hash for Overlap {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if let Some(asked) = &self.0 {

@@ -1,15 +1,16 @@
-//! Reads that are not in the log: when may a leader answer them from its own state?
+//! Decides when a leader may serve a read from its own state, without putting the read in the log.
 //!
-//! It is not enough that the node believes that it leads. Another node may have been elected, and more values may have
-//! been chosen since then (mutant M16 of `paxos-mutants`). So the leader sends a heartbeat with a new number *after*
-//! the read was requested. A quorum must confirm that it has not promised a higher ballot (in Raft: that it does not
-//! know a higher term).
+//! Believing that it leads is not enough. Another node may have been elected and got more values chosen in the meantime
+//! (mutant M16 in `paxos-mutants`). The leader therefore sends a newly numbered heartbeat *after* the read is
+//! requested, and waits for a quorum of nodes to confirm that they haven't promised a higher ballot (in Raft, that they
+//! don't know of a higher term).
 //!
-//! This is enough, because every later leader needs a promise from one of these nodes. So there was no later leader
-//! when the read was requested, and this leader knows all values that were chosen and reported until then. One round of
-//! heartbeats serves all reads that were requested before it (the ReadIndex of Ongaro's dissertation, 2014, §6.4).
+//! This is sufficient because every later leader needs a promise from one of those nodes. No later leader existed when
+//! the read was requested, so this leader knows every value that had been chosen and reported by then. One round of
+//! heartbeats confirms all the reads requested before it. This is the ReadIndex technique from Ongaro's dissertation
+//! (2014, §6.4).
 //!
-//! With leases, most reads need no such round: see `lease.rs`. Rounds can also overlap: see `overlap.rs`.
+//! With leases, most reads skip this round: see `lease.rs`. Rounds can also overlap: see `overlap.rs`.
 
 use alloc::vec::Vec;
 
@@ -19,19 +20,19 @@ use paxos_quorums::{Joint, Quorums};
 
 use crate::{lease::Lease, overlap::Overlap};
 
-/// The reads that wait until a quorum has confirmed the leader.
+/// The reads that are waiting for a quorum to confirm the leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Reads {
-    /// The number of the current round. Each heartbeat contains it.
+    /// The number of the current round, which every heartbeat carries.
     round: u64,
-    /// The first round whose answers confirm the reads in `asking`.
+    /// The first round whose replies confirm the reads in `asking`.
     since: u64,
     /// The reads that were requested before round `since` began.
     asking: Vec<u64>,
     /// The reads that were requested later. They wait for the next round.
     waiting: Vec<u64>,
-    /// The nodes that have answered in round `since` or later.
+    /// The nodes that have replied in round `since` or later.
     answered: NodeSet,
     /// `None` if the leader asks a quorum for every read.
     lease: Option<Lease>,
@@ -41,7 +42,7 @@ pub struct Reads {
 }
 
 impl Reads {
-    /// Creates a value without reads.
+    /// Creates a `Reads` with no pending reads.
     #[must_use]
     pub const fn new() -> Self {
         let overlap = Overlap::new(false);
@@ -56,8 +57,8 @@ impl Reads {
         }
     }
 
-    /// Sets whether each read begins a round at once, instead of waiting for the end of the current one. Call this before the
-    /// first read.
+    /// Sets whether each read starts a round immediately instead of waiting for the current round to end. Call this
+    /// before the first read.
     pub fn set_overlapping(&mut self, is_on: bool) {
         self.overlap = Overlap::new(is_on);
     }
@@ -79,19 +80,19 @@ impl Reads {
         self.round
     }
 
-    /// Gives the next heartbeat a new number, so that its answers can be [`Receipts`](crate::Receipts). Reads and leases
-    /// that wait for an earlier round count these answers too.
+    /// Gives the next heartbeat a new number so that the replies can serve as [`Receipts`](crate::Receipts). These
+    /// replies also count for reads and leases that are waiting on an earlier round.
     pub const fn new_round(&mut self) {
         self.round += 1;
     }
 
-    /// Whether this leader has a lease, so that it may answer reads without asking a quorum.
+    /// Whether this leader holds a lease, and so may serve reads without asking a quorum.
     #[must_use]
     pub fn has_lease(&self) -> bool {
         self.lease.as_ref().is_some_and(Lease::is_held)
     }
 
-    /// Adds a read. Returns true if this starts a new round, so that the leader must send a heartbeat.
+    /// Adds a read. Returns true if this starts a new round, in which case the leader must send a heartbeat.
     pub fn ask(&mut self, read: u64) -> bool {
         if self.overlap.ask(read, &mut self.round) {
             return true;
@@ -100,8 +101,8 @@ impl Reads {
         self.asking.is_empty() && self.next_round()
     }
 
-    /// Adds an answer to a heartbeat of `round`. If a quorum has answered, the reads of this round can be answered.
-    /// Returns true if a new round starts, so that the leader must send another heartbeat.
+    /// Records a reply to a heartbeat of `round`. Once a quorum has replied, that round's reads can be served. Returns
+    /// true if a new round starts, in which case the leader must send another heartbeat.
     pub fn confirm<M, R, T, V>(
         &mut self,
         from: NodeId,
@@ -115,7 +116,7 @@ impl Reads {
         self.overlap.answer(from, round);
         out.outputs.extend(self.overlap.take(|nodes| quorums.is_phase2(nodes)).map(Output::Readable));
         if round < self.since || self.asking.is_empty() {
-            return false; // sent before these reads were requested, or not needed
+            return false; // the heartbeat predates these reads, or no read is waiting
         }
         self.answered.insert(from);
         if !quorums.is_phase2(self.answered) {
@@ -133,7 +134,7 @@ impl Reads {
         !self.asking.is_empty()
     }
 
-    /// The same as [`confirm`](Self::confirm), for a log whose voters never change.
+    /// Like [`confirm`](Self::confirm), for a log whose voters never change.
     pub fn answer<M, R, T, V>(
         &mut self,
         from: NodeId,
@@ -144,12 +145,12 @@ impl Reads {
         self.confirm(from, round, &Joint::only(*quorums), out)
     }
 
-    /// Ends the leases of this leader, because its voters have changed. The new voters may not have granted them.
+    /// Ends this leader's leases. Call this when the voters change, because the new voters may not have granted them.
     pub fn end_leases(&mut self) {
         self.lease.iter_mut().for_each(Lease::give_up);
     }
 
-    /// Call this before each regular heartbeat. With leases, the heartbeat can belong to a new lease, which needs a new
+    /// Call this before each regular heartbeat. With leases, the heartbeat may request a new lease, which starts a new
     /// round.
     pub fn tick<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) {
         if let Some(lease) = &mut self.lease {
@@ -157,14 +158,14 @@ impl Reads {
         }
     }
 
-    /// The timer of this lease has fired.
+    /// Ends this lease because its timer has fired.
     pub fn end_lease(&mut self, lease: u64) {
         if let Some(leases) = &mut self.lease {
             leases.end(lease);
         }
     }
 
-    /// This node is no longer the leader, so none of the reads can be answered.
+    /// Fails all pending reads because this node is no longer the leader.
     pub fn give_up<M, R, T, V>(&mut self, leader: Option<NodeId>, out: &mut Effects<M, R, T, Output<V>>) {
         self.end_leases();
         let why = Refusal::NotLeader(leader);

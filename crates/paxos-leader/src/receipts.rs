@@ -1,40 +1,43 @@
-//! Is a message without an answer lost, or does it still wait for a full link?
+//! Tells whether an unanswered message was lost or is still queued on a saturated link.
 //!
-//! A timer cannot tell, and a wrong guess is expensive: each copy makes the queue longer, so that more messages seem to
-//! be lost. But a connection keeps the order of its messages. So the leader sends a heartbeat with a new number after
-//! them, and the answer is a *receipt*: the earlier messages to this node have left the queue.
+//! A timer can't tell the difference, and guessing wrong is expensive: each retransmission lengthens the queue, which
+//! makes even more messages look lost. But a connection delivers its messages in order. The leader therefore follows
+//! its messages with a newly numbered heartbeat and treats the reply as a *receipt*, which shows that the earlier
+//! messages to that node have left the queue.
 //!
-//! If a network changes the order, a receipt can arrive too early. This only costs a copy.
+//! If the network reorders messages, a receipt can arrive too early. The only cost is an unnecessary retransmission.
 
 use alloc::collections::BTreeMap;
 use core::hash::{Hash, Hasher};
 
 use paxos_process::{NodeId, NodeSet};
 
-/// The receipts for which a leader waits: for each node, the first round of heartbeats whose answer counts.
+/// The receipts that a leader is waiting for: for each node, the first heartbeat round whose reply counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Receipts(Option<BTreeMap<NodeId, u64>>);
 
 impl Receipts {
-    /// The leader uses no receipts, so none is ever missing.
+    /// Receipts are disabled, so none is ever missing.
     pub const OFF: Self = Self(None);
-    /// The leader uses receipts, and has not asked for one yet.
+    /// Receipts are enabled, and none has been requested yet.
     pub const ON: Self = Self(Some(BTreeMap::new()));
 
-    /// Whether the leader must [ask](Self::ask) for receipts, and give its heartbeats [new rounds](crate::Reads::new_round).
+    /// Whether the leader must [ask](Self::ask) for receipts and give its heartbeats
+    /// [new rounds](crate::Reads::new_round).
     #[must_use]
     pub const fn are_on(&self) -> bool {
         self.0.is_some()
     }
 
-    /// Waits for a receipt from each of `nodes`, for all messages so far. The last heartbeat had this `round`.
+    /// Starts waiting for a receipt from each of `nodes` that covers all messages sent so far. `round` is the round of
+    /// the latest heartbeat.
     pub fn ask(&mut self, nodes: NodeSet, round: u64) {
         if let Some(awaited) = &mut self.0 {
             awaited.extend(nodes.iter().map(|node| (node, round + 1)));
         }
     }
 
-    /// `from` has answered a heartbeat of this `round`.
+    /// Records that `from` has replied to a heartbeat of this `round`.
     pub fn answer(&mut self, from: NodeId, round: u64) {
         if let Some(awaited) = &mut self.0
             && awaited.get(&from).is_some_and(|first| *first <= round)
@@ -43,14 +46,14 @@ impl Receipts {
         }
     }
 
-    /// The nodes whose receipts have not arrived. Messages to them may still wait in a queue.
+    /// The nodes whose receipts haven't arrived. Messages to them may still be queued.
     #[must_use]
     pub fn missing(&self) -> NodeSet {
         self.0.iter().flat_map(BTreeMap::keys).copied().collect()
     }
 }
 
-/// Receipts that are off add nothing, because saved searches contain hashes of replicas without receipts.
+/// Hashes nothing if receipts are disabled, because saved searches contain hashes of replicas without receipts.
 impl Hash for Receipts {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if let Some(awaited) = &self.0 {

@@ -1,4 +1,4 @@
-//! Unit tests of the detector, the reads and the handover.
+//! Unit tests for the failure detector, reads and leadership transfer.
 
 use alloc::vec::Vec;
 
@@ -62,7 +62,7 @@ fn a_node_follows_a_leader_until_the_timer_fires() {
     assert_eq!(detector.leader(), None);
 }
 
-/// A follower refuses to replace its leader only for the shortest election timeout after each message from this leader.
+/// A follower refuses to replace its leader only for the minimum election timeout after each message from that leader.
 #[test]
 fn a_follower_that_suspects_its_leader_helps_to_replace_it() {
     let (mut detector, mut out) = (Detector::new(ME, majority(3)), Effects::new());
@@ -85,8 +85,8 @@ fn a_follower_that_suspects_its_leader_helps_to_replace_it() {
     assert!(!detector.is_willing(), "a leader does not help to replace itself");
 }
 
-/// A follower restarts its timers when it votes for a proposal of its leader. A vote for another proposer has no
-/// effect, and neither has a vote of the leader itself.
+/// A follower restarts its timers when it votes for its leader's proposal. Voting for another proposer has no effect,
+/// and neither does the leader's own vote.
 #[test]
 fn a_vote_for_the_leader_restarts_the_timers() {
     let (mut detector, mut out) = (Detector::new(ME, majority(3)), Effects::new());
@@ -106,7 +106,7 @@ fn a_vote_for_the_leader_restarts_the_timers() {
     assert_eq!(out.timers, [], "the timer of a leader checks whether a quorum answers");
 }
 
-/// At each check, a leader counts only the answers that have arrived since the check before.
+/// At each check, a leader counts only the replies that have arrived since the previous check.
 #[test]
 fn a_leader_counts_answers_since_its_last_check() {
     for (quorums, needed) in
@@ -122,8 +122,8 @@ fn a_leader_counts_answers_since_its_last_check() {
     }
 }
 
-/// The timer of a lease starts one heartbeat before the heartbeat that a quorum must answer, and the lease ends with
-/// this timer. Answers to earlier heartbeats do not count.
+/// A lease's timer starts one heartbeat before the heartbeat that a quorum must acknowledge, and the lease ends when
+/// that timer fires. Replies to earlier heartbeats don't count.
 #[test]
 fn a_lease_ends_with_a_timer_that_started_before_its_heartbeat() {
     let (quorums, mut reads, mut out) = (majority(3), Reads::new(), Effects::new());
@@ -147,8 +147,8 @@ fn a_lease_ends_with_a_timer_that_started_before_its_heartbeat() {
     assert!(!reads.has_lease() && !answer(&mut reads, THIRD, 2), "this node no longer leads");
 }
 
-/// With leases, a node votes for another one only if no message from a leader has arrived for the shortest election
-/// timeout. After a restart, the node does not know when the last message arrived, so it waits as long.
+/// With leases, a node votes for another node only if it hasn't heard from a leader for the minimum election timeout.
+/// After a restart it doesn't know when the last message arrived, so it waits for that whole timeout.
 #[test]
 fn a_follower_waits_before_it_votes() {
     let (mut detector, mut out) = (Detector::new(ME, majority(3)), Effects::new());
@@ -165,8 +165,8 @@ fn a_follower_waits_before_it_votes() {
     assert!(detector.may_vote(), "this ends its own lease");
 }
 
-/// Outdated voters can elect a node while another one has a lease. So neither a newer leader nor the node's own election
-/// ends the wait.
+/// Outdated voters can elect one node while another holds a lease, so neither a newer leader nor the node's own
+/// election ends the wait.
 #[test]
 fn a_follower_waits_for_every_leader_that_it_has_followed() {
     let (mut detector, mut out) = (Detector::new(ME, majority(3)), Effects::new());
@@ -183,15 +183,15 @@ fn a_follower_waits_for_every_leader_that_it_has_followed() {
     assert!(detector.may_vote());
 }
 
-/// A read may be answered only after a quorum has answered a heartbeat that was sent after the read was requested. This
-/// holds for all sequences of six reads and answers, also if rounds overlap.
+/// A read may be served only after a quorum has replied to a heartbeat that was sent after the read was requested. This
+/// holds for every sequence of six reads and replies, even if rounds overlap.
 #[test]
 fn a_read_waits_for_answers_to_a_later_heartbeat() {
     let quorums = majority(3);
     for (sequence, overlap) in (0..5_usize.pow(6)).flat_map(|sequence| [(sequence, false), (sequence, true)]) {
         let (mut reads, mut out, mut next) = (Reads::new(), Effects::new(), 0);
         reads.set_overlapping(overlap);
-        // For each read, the round in which it was requested. For each answer, its round and its sender.
+        // The round in which each read was requested, and the round and sender of each reply.
         let (mut came, mut answers) = (Vec::new(), Vec::<(u64, NodeId)>::new());
         for turn in 0..6_u32 {
             let (before, round) = (out.outputs.len(), reads.round());

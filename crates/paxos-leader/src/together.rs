@@ -1,12 +1,12 @@
-//! Commands that arrive together.
+//! Batching of commands that arrive together.
 
 use alloc::vec::Vec;
 
 use paxos_messages::multi::Request;
 use paxos_process::{EffectsOf, Event, EventOf, Process};
 
-/// Handles several events, as [`Process::step_all`] does. Calls `propose` for successive commands, if there are at least
-/// two.
+/// Handles several events, like [`Process::step_all`], but passes each run of two or more consecutive commands to
+/// `propose`.
 pub fn step_together<P: Process<Request = Request<V>>, V>(
     process: &mut P,
     events: impl IntoIterator<Item = EventOf<P>>,
@@ -22,7 +22,7 @@ pub fn step_together<P: Process<Request = Request<V>>, V>(
         let event = events.next();
         if let Some(Event::Request(Request::Propose(command))) = event {
             if commands.is_empty() {
-                // The other events are usually commands too. A list that grows step by step would copy them again.
+                // The remaining events are usually commands too. Reserving space avoids copying them as the list grows.
                 commands.reserve(events.size_hint().0.saturating_add(1));
             }
             commands.push(command);

@@ -1,8 +1,8 @@
-//! A node that has missed chosen values sends `Fetch`. It gets a `Learn` for each value, or the parts of a snapshot if the
-//! other node no longer stores the values.
+//! Catching up. A node that has missed chosen values sends `Fetch`, and receives either a `Learn` for each value or, if
+//! the other node no longer stores them, the parts of a snapshot.
 //!
-//! A snapshot replaces the changes of members in its slots, so its parts carry their result. Without it, a node that
-//! installs the snapshot would count the votes of the first members.
+//! A snapshot also replaces any membership changes in the slots it covers, so its parts carry the resulting
+//! configuration. Otherwise a node that installed the snapshot would count votes from the initial members.
 
 use paxos_messages::{
     Bytes, Slot,
@@ -13,15 +13,16 @@ use paxos_process::{NodeId, NodeSet, Value};
 use crate::Replica;
 
 impl<V: Value> Replica<V> {
-    /// Declares whether all nodes make the same bytes for the snapshot of a slot, also after a restart. Only then can a transfer go on
-    /// with another sender, or after a restart. With `true` and other bytes, a node can install a mixture of two snapshots.
+    /// Declares whether all nodes produce byte-identical snapshots for a given slot, even across restarts. Only then
+    /// can a snapshot transfer resume from another sender or after a restart. If you pass `true` and the bytes differ,
+    /// a node can install a mixture of two snapshots.
     #[must_use]
     pub fn with_equal_snapshots(self, are_equal: bool) -> Self {
         Self { learner: self.learner.with_equal_snapshots(are_equal), ..self }
     }
 
-    /// Selects the node that this leader asks for missing values: one that has learned more slots than this leader, or,
-    /// if there is none, one that has elected it. The next call selects another node, because the selected one may have
+    /// Selects the node that this leader asks for missing values: one that has learned more slots than the leader or,
+    /// failing that, one that elected it. Successive calls rotate through these nodes, because any of them may have
     /// stopped.
     pub(crate) fn whom_to_ask(&mut self) -> NodeSet {
         let ahead = self.progress.ahead(self.learner.learned());
@@ -29,24 +30,25 @@ impl<V: Value> Replica<V> {
         self.progress.next_of(whom.without(self.id))
     }
 
-    /// Sends one page of the values from slot `first` on, or of a snapshot.
+    /// Sends one page, either of the values from slot `first` on or of a snapshot.
     pub(crate) fn on_fetch(&mut self, from: NodeId, first: Slot, partial: Option<(Slot, u64)>, out: &mut Effects<V>) {
         if self.may_send_page(from, first, partial) {
             self.learner.answer_fetch(from, first, partial, |upto| self.members.for_snapshot(upto), out);
         }
     }
 
-    /// Another node reports a chosen value, so no votes are needed.
+    /// Learns a value that another node reports as chosen, without counting votes.
     pub(crate) fn on_learn(&mut self, from: NodeId, slot: Slot, value: Entry<V>, out: &mut Effects<V>) {
         self.learn(out, |learner, out| learner.receive(from, Message::Learn { slot, value }, out));
     }
 
-    /// With the last part of a snapshot, this node has learned all slots that the snapshot covers.
+    /// Handles one part of a snapshot. Once the last part arrives, this node has learned all the slots that it covers.
     pub(crate) fn on_snapshot(&mut self, from: NodeId, part: SnapshotPart, out: &mut Effects<V>) {
         self.learn(out, |learner, out| learner.receive(from, Message::Snapshot(part), out));
     }
 
-    /// The same, and this node takes over the members with the last part. It ignores a part whose members it cannot read.
+    /// Like `on_snapshot`, but also adopts the snapshot's membership when the last part arrives. Ignores a part whose
+    /// membership this node can't parse.
     pub(crate) fn on_snapshot_and_members(
         &mut self,
         from: NodeId,

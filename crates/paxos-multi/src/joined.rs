@@ -1,7 +1,9 @@
-//! Commands that arrive together share one `AcceptAll`, one record and one `AcceptedAll`. Each still has its own slot.
+//! Batching: commands that arrive together share one `AcceptAll`, one record and one `AcceptedAll`. Each command still
+//! has its own slot.
 //!
-//! This makes a bare replica fast, if its driver calls `step_all`. The stores put many commands into one entry instead.
-//! The handlers have no rules of their own: compare them with those for one slot in `phases.rs`.
+//! This speeds up a replica that is used on its own, provided that its driver calls `step_all`. The key-value stores
+//! pack many commands into one entry instead. These handlers add no rules: compare them with the single-slot handlers
+//! in `phases.rs`.
 
 use alloc::vec::Vec;
 use core::ops::Range;
@@ -15,7 +17,7 @@ use paxos_process::{NodeId, Value};
 use crate::Replica;
 
 impl<V: Value> Replica<V> {
-    /// Phase 2a, for several commands. If one of them is a change of members, `on_propose` checks each of them.
+    /// Phase 2a for several commands. If any of them is a membership change, they go through `on_propose` one by one.
     pub(crate) fn propose_all(&mut self, commands: Vec<V>, out: &mut Effects<V>) {
         if self.proposer.leads().is_some() && !self.members.has_change(&commands) {
             self.proposer.propose_all(commands, out);
@@ -25,7 +27,7 @@ impl<V: Value> Replica<V> {
         self.check_invariants();
     }
 
-    /// Phase 2b, for neighbouring slots.
+    /// Phase 2b for a range of consecutive slots.
     #[inline(always)]
     pub(crate) fn on_accept_all(&mut self, from: NodeId, proposals: &Proposals<V>, chosen: Slot, out: &mut Effects<V>) {
         if self.may_vote_for(proposals.iter().map(|(_, value)| value), out) {

@@ -1,6 +1,6 @@
-//! How the nodes keep one leader: probes before an election, heartbeats, stepping down and handing over.
+//! Maintaining a single leader: probes before an election, heartbeats, stepping down and leadership transfer.
 //!
-//! *Paxos Made Simple* (§2.4) needs a single leader for progress, and leaves open how the nodes find one.
+//! *Paxos Made Simple* (§2.4) requires a single leader for progress, but leaves open how the nodes elect one.
 
 use paxos_messages::{
     Ballot, Phase, Slot,
@@ -10,9 +10,10 @@ use paxos_process::{NodeId, NodeSet, Value};
 
 use crate::Replica;
 
-/// Probes: a node asks before it opens a ballot, so that one broken link does not replace a working leader.
+/// Probes: a node checks with the others before it opens a ballot, so that one broken link doesn't depose a working
+/// leader.
 impl<V: Value> Replica<V> {
-    /// Gives up the leader that this node has followed, and asks the other nodes whether they have lost it too.
+    /// Stops following the current leader and asks the other nodes whether they have lost contact with it too.
     pub(crate) fn probe(&mut self, out: &mut Effects<V>) {
         let had_leader = self.detector.leader().is_some();
         let (is_quorum_alone, others) = (self.detector.on_election_timeout(out), self.others());
@@ -26,14 +27,14 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// A node that still receives heartbeats does not answer.
+    /// A node that still receives heartbeats doesn't reply.
     pub(crate) fn on_probe(&self, from: NodeId, round: u64, out: &mut Effects<V>) {
         if !self.abstains() && self.detector.is_willing() {
             out.send(NodeSet::only(from), Message::Willing { round, promised: self.acceptor.promised() });
         }
     }
 
-    /// The election begins when a quorum has answered the probe.
+    /// The election starts once a quorum has replied to the probe.
     pub(crate) fn on_willing(&mut self, from: NodeId, round: u64, promised: Option<Ballot>, out: &mut Effects<V>) {
         self.proposer.heard_of(promised);
         if self.detector.on_willing(from, round) {
@@ -41,7 +42,7 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// The leader has been silent for the shortest election timeout. From now on, this node helps to replace it.
+    /// The leader has been silent for the minimum election timeout, so this node is now willing to help replace it.
     pub(crate) fn on_suspicion_timeout(&mut self, out: &mut Effects<V>) {
         if self.detector.suspect() {
             self.campaign(out);
@@ -49,7 +50,7 @@ impl<V: Value> Replica<V> {
         self.answer_waiting_prepare(out);
     }
 
-    /// The other nodes that get the log.
+    /// The other nodes to which the log is replicated.
     pub(crate) fn others(&self) -> NodeSet {
         self.proposer.nodes().without(self.id)
     }
@@ -57,15 +58,16 @@ impl<V: Value> Replica<V> {
 
 /// Heartbeats.
 impl<V: Value> Replica<V> {
-    /// If this node leads: a heartbeat that its application can send at any time. A follower learns that a slot is chosen
-    /// from the next `Accept` or heartbeat. If a client waits at the follower, this can take too long.
+    /// Returns a heartbeat that the application can send at any time, if this node leads. A follower normally learns
+    /// that a slot is chosen from the next `Accept` or heartbeat, which can be too late if a client is waiting at that
+    /// follower.
     #[must_use]
     pub fn early_heartbeat(&self) -> Option<Message<V>> {
         let (ballot, round, chosen) = (self.proposer.leads()?, self.reads.round(), self.learner.learned());
         Some(Message::Heartbeat { ballot, round, chosen, everywhere: Slot(0) })
     }
 
-    /// The leader sends a heartbeat, and repeats the proposals and requests that may have been lost.
+    /// The leader sends a heartbeat and retransmits any proposals and requests that may have been lost.
     pub(crate) fn on_heartbeat_timeout(&mut self, out: &mut Effects<V>) {
         if self.asks_again() && self.proposer.leads().is_none() {
             return self.keep_long_election_alive(out);
@@ -81,7 +83,7 @@ impl<V: Value> Replica<V> {
         out.set_timer(Timer::Heartbeat);
     }
 
-    /// A heartbeat reports how far the log is chosen, and its answers confirm the waiting reads.
+    /// A heartbeat reports how much of the log is chosen, and the replies to it confirm the pending reads.
     pub(crate) fn send_heartbeat(&mut self, others: NodeSet, out: &mut Effects<V>) {
         let Some(ballot) = self.proposer.leads() else { return };
         let (round, chosen) = (self.reads.round(), self.learner.learned());
@@ -93,7 +95,7 @@ impl<V: Value> Replica<V> {
     }
 
     // ANCHOR: heartbeat
-    /// A follower answers each regular heartbeat of its leader.
+    /// A follower replies to each regular heartbeat from its leader.
     pub(crate) fn on_heartbeat(
         &mut self,
         from: NodeId,
@@ -112,7 +114,7 @@ impl<V: Value> Replica<V> {
         self.repeat_recovery_requests(out);
     }
 
-    /// This node follows the sender, unless it has promised a higher ballot or leads in one. Returns whether it follows.
+    /// Follows the sender, unless this node has promised a higher ballot or leads in one. Returns whether it follows.
     fn follow_heartbeat(&mut self, from: NodeId, ballot: Ballot, message: Message<V>, out: &mut Effects<V>) -> bool {
         let highest = self.acceptor.promised().max(self.proposer.leads());
         if let Some(promised) = highest.filter(|promised| ballot < *promised) {
@@ -131,7 +133,7 @@ impl<V: Value> Replica<V> {
         }
         self.learn(out, |learner, out| learner.receive(from, message, out));
         if is_new {
-            self.learner.fetch(NodeSet::only(from), out); // the node that was asked before may have stopped
+            self.learner.fetch(NodeSet::only(from), out); // the node we asked before may have stopped
         } else {
             self.learner.fetch_again(NodeSet::only(from), out);
         }
@@ -139,8 +141,8 @@ impl<V: Value> Replica<V> {
     }
     // ANCHOR_END: heartbeat
 
-    /// Handles an [`early_heartbeat`](Self::early_heartbeat) like `step`, but sends no `Alive`, because the leader waits
-    /// for none. Ignores all other messages.
+    /// Handles an [`early_heartbeat`](Self::early_heartbeat) as `step` would, but doesn't reply with `Alive`, because
+    /// the leader doesn't expect a reply. Ignores all other messages.
     pub fn on_early_heartbeat(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         let Message::Heartbeat { ballot, .. } = message else { return };
         if self.listens_to(from) && self.follow_heartbeat(from, ballot, message, out) {
@@ -149,7 +151,7 @@ impl<V: Value> Replica<V> {
         self.check_invariants();
     }
 
-    /// Another node has answered a heartbeat of this leader, or tells this recovering node how much it has missed.
+    /// Handles a reply to this leader's heartbeat. The same message tells a recovering node how much it has missed.
     pub(crate) fn on_alive(&mut self, from: NodeId, ballot: Ballot, round: u64, learned: Slot, out: &mut Effects<V>) {
         if self.abstains() {
             self.learner.note_chosen_below(learned);
@@ -158,8 +160,8 @@ impl<V: Value> Replica<V> {
             self.detector.alive(from);
             self.note_receipt(from, round);
             self.progress.learned(from, learned);
-            // A node does not vote in slots that it has learned. So a leader that is behind must fetch these values.
-            // Otherwise it would wait permanently for votes.
+            // A node doesn't vote in slots that it has already learned, so a lagging leader must fetch those values.
+            // Otherwise it would wait for votes forever.
             self.learner.note_chosen_below(learned);
             if self.learner.learned() < learned && !self.learner.is_fetching() {
                 self.learner.fetch(NodeSet::only(from), out);
@@ -173,10 +175,10 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// Stepping down and handing over.
+/// Stepping down and leadership transfer.
 impl<V: Value> Replica<V> {
-    /// The election timer of the leader has fired. The leader makes room for another one if no quorum answers it, or if
-    /// it waits for values that no running node sends.
+    /// Called when the leader's election timer fires. The leader makes way for another node if it doesn't hear from a
+    /// quorum, or if it is waiting for values that no running node sends.
     pub(crate) fn step_down_if_stuck(&mut self, out: &mut Effects<V>) {
         self.handover.on_election_timeout(self.learner.learned());
         let lacks_values = !self.serves && !self.progress.has_progressed(self.learner.progress());
@@ -185,14 +187,14 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Gives up the ballot of this node. Values that were proposed in it can still be chosen.
+    /// Abandons this node's ballot. Values already proposed in that ballot can still be chosen.
     pub(crate) fn step_down(&mut self, out: &mut Effects<V>) {
         self.proposer.stop();
         self.follow_if_stopped(out);
     }
 
-    /// If the proposer no longer leads, this node also stops its heartbeats, gives up its waiting reads, and informs
-    /// its application.
+    /// If the proposer no longer leads, this node also stops its heartbeats, fails its pending reads and notifies the
+    /// application.
     #[inline(always)]
     pub(crate) fn follow_if_stopped(&mut self, out: &mut Effects<V>) {
         if self.proposer.leads().is_none() && self.detector.leader() == Some(self.id) {
@@ -204,8 +206,8 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// The application asks this leader to hand over to `node`. With [`Handover`](paxos_leader::Handover), it waits for the answers
-    /// of `node` to its heartbeats. Otherwise it decides at once.
+    /// Handles the application's request to transfer leadership to `node`. With [`Handover`](paxos_leader::Handover)
+    /// enabled, the leader first waits for `node` to reply to its heartbeats. Otherwise it decides immediately.
     pub(crate) fn on_transfer(&mut self, node: NodeId, out: &mut Effects<V>) {
         if !self.handover.is_on() {
             if self.seems_near(node) {
@@ -218,8 +220,8 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Asks `node` to become the leader. This leader stops proposing at the same time, because the new leader could replace the
-    /// later proposals of this one.
+    /// Asks `node` to become the leader. This leader stops proposing at the same time, because the new leader could
+    /// overwrite any further proposals.
     fn hand_over(&mut self, node: NodeId, out: &mut Effects<V>) {
         if self.may_hand_over(node) {
             out.send(NodeSet::only(node), Message::Campaign);
@@ -228,12 +230,12 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Whether this node leads, and `node` is another voter.
+    /// Whether this node leads and `node` is another voter.
     fn may_hand_over(&self, node: NodeId) -> bool {
         self.proposer.leads().is_some() && self.proposer.voters().first.members().without(self.id).contains(node)
     }
 
-    /// Only the current leader may hand over its role. The message is useless after another node was elected.
+    /// Only the current leader may transfer leadership. The request is obsolete once another node has been elected.
     pub(crate) fn on_campaign(&mut self, from: NodeId, out: &mut Effects<V>) {
         if self.detector.leader() == Some(from) {
             self.campaign(out);

@@ -1,66 +1,69 @@
-//! Multi-Paxos: a replicated log with a leader, built from the same three roles as Basic Paxos.
+//! Multi-Paxos: a leader-based replicated log, built from the same three roles as Basic Paxos.
 //!
-//! Every node delivers the same commands to its application in the same order. This holds when messages are lost,
-//! repeated or reordered, and when nodes crash and restart. The log makes progress as long as a quorum of nodes can
-//! communicate. The protocol is the multi-decree parliament of Lamport's *The Part-Time Parliament* (1998), as
-//! described in *Paxos Made Simple* (2001), §3.
+//! Every node delivers the same commands to its application in the same order, which is the basis of state machine
+//! replication. This holds even when messages are lost, duplicated or reordered, and when nodes crash and restart. The
+//! log makes progress as long as a quorum of nodes can communicate. The protocol is the multi-decree parliament from
+//! Lamport's *The Part-Time Parliament* (1998), as described in *Paxos Made Simple* (2001), §3.
 //!
 //! | phase | how often | what happens |
 //! |---|---|---|
-//! | elect | once for each leader | The node sends `Prepare` for *all* slots. Each `Promise` reports earlier votes. |
-//! | propose | for each slot | The leader sends `Accept`. |
-//! | decide | for each slot | The acceptors vote, and answer `Accepted`. |
-//! | learn | no extra message | The next `Accept` or `Heartbeat` reports up to which slot the log is chosen. |
+//! | elect | once per leader | The candidate sends one `Prepare` for *all* slots. Each `Promise` reports earlier votes. |
+//! | propose | once per slot | The leader sends `Accept`. |
+//! | decide | once per slot | The acceptors vote and reply with `Accepted`. |
+//! | learn | no extra message | The next `Accept` or `Heartbeat` reports how much of the log is chosen. |
 //!
-//! The rules of Basic Paxos hold in each slot, so a new leader first proposes the reported value with the highest ballot
-//! there. A follower learns from its own vote only if that vote is in the ballot of the leader that reports the slot as
-//! chosen.
+//! Each slot follows the rules of Basic Paxos, so in a slot with reported votes, a new leader must propose the value
+//! with the highest ballot. When a leader reports a slot as chosen, a follower learns the value from its own vote only
+//! if it cast that vote in this leader's ballot.
 //!
-//! With a stable leader, each slot costs 2(N-1) messages and one disk sync on each node. The nodes sync at the same
-//! time. Commands that arrive together share these messages and this sync, if the driver calls `step_all`.
+//! With a stable leader and N nodes, each slot costs 2(N-1) messages and one disk sync (`fsync`) per node, and the
+//! nodes sync in parallel. If the driver calls `step_all`, commands that arrive together share the messages and the
+//! sync.
 //!
 //! # How to use it
 //!
-//! [`Replica::shipped`] creates one node. A [`Driver`] runs it on your own disk and network, and `paxos-node` runs it on ours. If you
-//! write a driver yourself, follow the rules of [`Process`](paxos_process::Process).
+//! [`Replica::shipped`] creates a node. A replica does no I/O itself, so it needs a *driver*: [`Driver`] runs it on
+//! your own disk and network, while `paxos-node` provides both. If you write your own driver, follow the contract of
+//! [`Process`](paxos_process::Process).
 //!
-//! A node that has lost its disk must not start as a new node. Use [`Replica::without_memory`], which follows the
-//! recovery rule of [`Recovery`], and call [`tuned`](Tunable::tuned) on it.
+//! A node that has lost its disk must not start as if it were new. Create it with [`Replica::without_memory`], which
+//! follows the procedure described in [`Recovery`], and then call [`tuned`](Tunable::tuned) on it.
 //!
 //! # Files
 //!
-//! The first two files are enough to follow a command and a change of leader. Read the others when you need their topic.
+//! The first two files are enough to follow a command through the protocol and to understand a leader change. Read the
+//! others as you need them.
 //!
 //! | file | content |
 //! |---|---|
-//! | `replica.rs` | the node, and one line for each message |
-//! | `phases.rs` | the paper: elect, propose, decide, learn |
-//! | `leading.rs` | probes, heartbeats, stepping down and handing over, with the failure detector of `paxos-leader` |
-//! | `catch_up.rs`, `progress.rs` | missed values and snapshots, and which node has them: [`ProgressTracker`] |
-//! | `restart.rs` | replay of the records, and checkpoints |
-//! | `extensions.rs` | where the paper meets the extensions below |
-//! | `tuning.rs` | which of them a real node turns on: [`Tuning`] |
-//! | `reads.rs`, `replica/leases.rs` | reads that take no slot, [`Replica::with_overlapping_reads`], and reads without messages: [`Replica::leased`] |
-//! | `joined.rs` | one message and one record for commands that arrive together |
-//! | `replica/long_election.rs` | an election survives lost pages of a long promise: [`Tuning::asks_again`] |
-//! | `replica/near.rs` | which nodes can become the leader at request: [`Replica::measured`] |
-//! | `replica/repeats.rs` | no copies of values that still wait for a full link: [`Replica::with_receipts`] |
-//! | `replica/thrifty.rs` | proposals to a quorum instead of all nodes: [`Replica::thrifty`] |
-//! | `replica/change.rs` | changes of members: [`Replica::changeable`] |
-//! | `replica/recovery.rs` | a node that has lost its disk: [`Recovery`] |
+//! | `replica.rs` | the node's state, and one line of dispatch for each message |
+//! | `phases.rs` | the protocol from the paper: elect, propose, decide, learn |
+//! | `leading.rs` | probes, heartbeats, stepping down and leadership transfer, using `paxos-leader`'s failure detector |
+//! | `catch_up.rs`, `progress.rs` | fetching missed values and snapshots, and tracking who has them: [`ProgressTracker`] |
+//! | `restart.rs` | replaying records and writing checkpoints |
+//! | `extensions.rs` | the hooks that connect the core protocol to the extensions below |
+//! | `tuning.rs` | which extensions a real node enables: [`Tuning`] |
+//! | `reads.rs`, `replica/leases.rs` | reads that bypass the log ([`Replica::with_overlapping_reads`]), and reads that need no messages ([`Replica::leased`]) |
+//! | `joined.rs` | batching commands that arrive together into one message and one record |
+//! | `replica/long_election.rs` | keeping an election alive when pages of a long promise are lost: [`Tuning::asks_again`] |
+//! | `replica/near.rs` | which nodes are eligible for a leadership transfer: [`Replica::measured`] |
+//! | `replica/repeats.rs` | not retransmitting values that are still queued on a saturated link: [`Replica::with_receipts`] |
+//! | `replica/thrifty.rs` | sending proposals to a quorum instead of to all nodes: [`Replica::thrifty`] |
+//! | `replica/change.rs` | membership changes: [`Replica::changeable`] |
+//! | `replica/recovery.rs` | recovering a node that has lost its disk: [`Recovery`] |
 //!
 //! # Example
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]
 //! paxos-multi = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
-//! This cluster has one node, which keeps its records in memory. `docs/src/bare-replica.md` in the repository leads through three nodes
-//! with files, a restart and a snapshot.
+//! This example runs a single-node cluster that keeps its records in memory. For three nodes with files, a restart and
+//! a snapshot, see the walkthrough in the repository's `docs/src/bare-replica.md`.
 //!
 //! ```
 //! use std::{convert::Infallible, time::Duration};
@@ -98,13 +101,14 @@
 //!
 //! # What it does not do
 //!
-//! - It does not execute commands, manage clients, or put several commands into one slot. A command can be any value,
-//!   also a batch of commands. `paxos-kv` does all three.
-//! - It does not report the result of a command to the client. The node that proposed the command sees it in the log
-//!   when it is chosen. A command that is proposed twice can be chosen twice.
-//! - A node that has missed much of the log can be elected. It accepts commands only after it has caught up.
-//! - A node catches up only if clients use at most about four fifths of its link. While it is behind, its acceptor keeps
-//!   all its votes, so the node needs more and more memory.
+//! - It doesn't execute commands, manage clients or pack several commands into one slot, although a command can be any
+//!   value, including a batch. `paxos-kv` does all three.
+//! - It doesn't report a command's result to the client. The node that proposed the command sees it in the log once it
+//!   is chosen. A command that is proposed twice can be chosen twice.
+//! - It doesn't stop a node that has missed much of the log from being elected. Such a leader accepts commands only
+//!   after it has caught up.
+//! - A lagging node catches up only if client traffic uses at most about four fifths of its link. While the node is
+//!   behind, its acceptor keeps all its votes, so its memory use keeps growing.
 #![no_std]
 
 extern crate alloc;

@@ -1,4 +1,4 @@
-//! Translates the messages and outputs of a replica into facts for the checkers.
+//! Translates a replica's messages and outputs into facts for the checkers.
 
 use alloc::{string::String, vec, vec::Vec};
 
@@ -15,10 +15,11 @@ impl<V: Value> Observed for Replica<V> {
 
     fn said(&self, message: &Message<V>) -> Option<Fact<Entry<V>>> {
         match message {
-            // The keep-alive of a long election is no progress, so it must not excuse an outage in the simulator.
+            // A keep-alive in a long election isn't progress, so the simulator must not let it excuse an outage.
             Message::Prepare { from: Slot::END, .. } if self.asks_again() => None,
             Message::Prepare { ballot, .. } => Some(Fact::Opened { ballot: *ballot }),
-            // An answer with several pages is one promise. The checkers get it as a whole, when its last page is sent.
+            // A reply with several pages is a single promise, which the checkers see in full when its last page is
+            // sent.
             Message::Promise { until: Until::Next(_), .. } => None,
             Message::Promise { ballot, .. } => {
                 let Memory { from, votes, .. } = self.memory();
@@ -35,7 +36,7 @@ impl<V: Value> Observed for Replica<V> {
                 let value = vote.map(|vote| &vote.value).or_else(|| self.learner().chosen(*slot))?.clone();
                 Some(Fact::Voted { slot: *slot, vote: Vote { ballot: *ballot, value } })
             }
-            // Each proposal and each vote is a fact of its own.
+            // Each proposal and each vote in a batch is a separate fact.
             _ => message.parts().map(|parts| Fact::All(parts.filter_map(|part| self.said(&part)).collect())),
         }
     }
@@ -74,9 +75,9 @@ impl<V: Value> Observed for Replica<V> {
     }
 
     fn is_searched(timer: Timer) -> bool {
-        // Searches do not need `Suspicion`. Without leases, this timer only makes a follower answer a `Probe`, and
-        // `Election` has the same effect. Searches leave out `Lease` and all leases, because leases depend on clocks,
-        // and a search has none.
+        // Searches can skip `Suspicion`: without leases, it only makes a follower reply to a `Probe`, and `Election`
+        // has the same effect. They also omit `Lease`, and leases altogether, because leases depend on clocks and a
+        // search doesn't model time.
         matches!(timer, Timer::Heartbeat | Timer::Election)
     }
 

@@ -1,4 +1,4 @@
-//! The protocol of *Paxos Made Simple* (Lamport, 2001): one election for all slots, then three phases for each command.
+//! The protocol from *Paxos Made Simple* (Lamport, 2001): one election for all slots, then three phases per command.
 //!
 //! ```text
 //!           the candidate, then leader                   every node, also the leader
@@ -9,11 +9,12 @@
 //! learn     learn          ── `chosen` in next Accept ─▶ learn
 //! ```
 //!
-//! The roles have the rules, and put their messages, records and outputs into `out`. This file connects the roles. The
-//! code of each role begins in `src/multi.rs` of its crate. In a message, `chosen` is a slot: all slots below it are chosen.
+//! The roles implement the rules and put their messages, records and outputs into `out`. This file wires them together.
+//! To read a role's code, start at `src/multi.rs` in its crate. A message's `chosen` field is a slot number, and means
+//! that all slots below it are chosen.
 //!
-//! A few calls go to extensions, and you need not follow them. In the protocol of the paper, the answer to each `may_…`
-//! is yes, no node `abstains`, and each `notify_…` does nothing.
+//! A few calls lead to extensions, and you can skip them. In the protocol from the paper, every `may_…` returns true,
+//! no node `abstains`, and every `notify_…` does nothing.
 
 use paxos_learner::multi::Learner;
 use paxos_messages::{
@@ -26,28 +27,29 @@ use crate::{ProgressTracker, Replica};
 
 /// Elect: phase 1, once for all slots (§3).
 impl<V: Value> Replica<V> {
-    /// The heartbeats of a leader restart this timer on its followers. So if it fires there, the leader may have failed.
+    /// A leader's heartbeats keep restarting this timer on its followers, so if it fires on a follower, the leader may
+    /// have failed.
     pub(crate) fn on_election_timeout(&mut self, out: &mut Effects<V>) {
         if self.proposer.leads().is_some() {
             self.step_down_if_stuck(out);
         } else if self.abstains() {
             self.retry_rejoining(out);
         } else {
-            self.proposer.stop(); // an earlier election of this node has taken too long
-            self.probe(out); // leads to `campaign` if a quorum answers that it has no leader either
+            self.proposer.stop(); // this node's previous election has taken too long
+            self.probe(out); // leads to `campaign` if a quorum replies that it has no leader either
         }
     }
 
-    /// This node tries to become the leader.
+    /// Tries to make this node the leader.
     pub(crate) fn campaign(&mut self, out: &mut Effects<V>) {
         if self.proposer.leads().is_none() && self.may_campaign() {
             self.open_ballot(self.acceptor.promised(), NodeSet::EMPTY, out);
         }
     }
 
-    /// Phase 1a (§2.2). The proposer records a new ballot that is higher than `above`. It sends one `Prepare` for all
-    /// slots that this node has not learned, and waits for a quorum that contains the nodes in `needed`. In the paper,
-    /// no particular node is needed.
+    /// Phase 1a (§2.2). The proposer records a new ballot that is higher than `above`. It sends a single `Prepare`
+    /// covering all slots that this node hasn't learned, and waits for a quorum that includes the nodes in `needed`. In
+    /// the paper, `needed` is always empty.
     pub(crate) fn open_ballot(&mut self, above: Option<Ballot>, needed: NodeSet, out: &mut Effects<V>) {
         self.progress = ProgressTracker::new();
         self.long_election.reset();
@@ -55,8 +57,8 @@ impl<V: Value> Replica<V> {
         self.proposer.open(needed, out);
     }
 
-    /// Phase 1b (§2.2). The acceptor answers `Refused` if it has promised a higher ballot. Otherwise it records its
-    /// promise, and answers with a `Promise` that reports its votes from slot `first` on.
+    /// Phase 1b (§2.2). The acceptor replies `Refused` if it has promised a higher ballot. Otherwise it records its
+    /// promise and replies with a `Promise` that reports its votes from slot `first` on.
     pub(crate) fn on_prepare(&mut self, from: NodeId, ballot: Ballot, first: Slot, out: &mut Effects<V>) {
         if !self.may_promise(from, ballot) {
             return self.promise_later(from, ballot, first);
@@ -70,9 +72,9 @@ impl<V: Value> Replica<V> {
     }
 
     // ANCHOR: elected
-    /// With the promises of a quorum, the proposer leads, and completes the work of earlier leaders (§3). In each open
-    /// slot, it sends `Accept` with the reported value of the highest ballot, because this value may be chosen. It fills
-    /// the gaps between these slots with no-ops.
+    /// Once a quorum has promised, the proposer leads and finishes the work of earlier leaders (§3). For each open
+    /// slot, it sends `Accept` with the value from the highest reported ballot, because that value may already be
+    /// chosen. It fills the gaps between these slots with no-ops.
     pub(crate) fn on_promise(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         let Message::Promise { ballot, from: slot, until, chosen, .. } = message else { return };
         if self.proposer.opened() == Some(ballot) {
@@ -83,34 +85,34 @@ impl<V: Value> Replica<V> {
         if !was_leader && self.proposer.leads().is_some() {
             self.begin_to_lead(ballot, out);
         }
-        // A long promise has several pages. A new election would request all of them again, so this one gets more time.
+        // A long promise spans several pages. A new election would request them all again, so extend this one.
         if self.proposer.is_electing() {
             self.extend_election(from, ballot, slot, until, out);
         }
     }
 
-    /// This node has just been elected. Its first heartbeat makes the other nodes follow it.
+    /// Called when this node has just been elected. Its first heartbeat makes the other nodes follow it.
     fn begin_to_lead(&mut self, ballot: Ballot, out: &mut Effects<V>) {
         self.notify_elected(ballot);
         self.long_election.reset();
         self.detector.elected(out);
-        // A promise reports no votes for the slots that its sender has learned, so the leader fetches these values.
+        // A promise omits the votes in slots that its sender has learned, so the leader has to fetch those values.
         self.learner.note_chosen_below(self.proposer.known_chosen());
         let whom = self.whom_to_ask();
         self.learner.fetch(whom, out);
         self.send_heartbeat(self.others(), out);
-        self.close_slots(self.learner.learned(), out); // if no slot is open, the leader serves at once
+        self.close_slots(self.learner.learned(), out); // if no slot is open, the leader can serve immediately
     }
     // ANCHOR_END: elected
 
-    /// Another acceptor has promised a higher ballot. A leader finds out in this way that it is replaced, and its
-    /// proposer stops.
+    /// Another acceptor has promised a higher ballot. This is how a leader finds out that it has been replaced, and its
+    /// proposer then stops.
     pub(crate) fn on_refused(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         self.proposer.step(Event::Receive { from, message }, out);
         self.follow_if_stopped(out);
     }
 
-    /// A leader also stops when its own acceptor has promised a higher ballot, and would refuse its proposals.
+    /// A leader also stops when its own acceptor has promised a higher ballot and would refuse its proposals.
     fn step_down_if_outbid(&mut self, out: &mut Effects<V>) {
         if self.proposer.leads().is_some_and(|ballot| Some(ballot) < self.acceptor.promised()) {
             self.step_down(out);
@@ -118,10 +120,10 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// Propose: the leader gives each command a slot.
+/// Propose: the leader assigns each command a slot.
 impl<V: Value> Replica<V> {
-    /// Phase 2a (§2.2), for the command of a client. The proposer takes the next free slot, and sends `Accept`. It
-    /// refuses the command as busy while slots of earlier leaders are open, or too many of its own.
+    /// Phase 2a (§2.2) for a client's command. The proposer takes the next free slot and sends `Accept`. It rejects the
+    /// command as busy while any slots from earlier leaders, or too many of its own, are still open.
     #[inline(always)]
     pub(crate) fn on_propose(&mut self, value: V, out: &mut Effects<V>) {
         if self.proposer.leads().is_none() {
@@ -136,8 +138,9 @@ impl<V: Value> Replica<V> {
 
 /// Decide: the acceptors vote, and the leader counts the votes.
 impl<V: Value> Replica<V> {
-    /// Phase 2b (§2.2). The acceptor answers `Refused` if it has promised a higher ballot. Otherwise it records its vote,
-    /// and answers `Accepted` when the record is on disk. The learner keeps the value until it is known to be chosen.
+    /// Phase 2b (§2.2). The acceptor replies `Refused` if it has promised a higher ballot. Otherwise it records its
+    /// vote and replies `Accepted` once the record is on disk. The learner holds the value until it is known to be
+    /// chosen.
     #[inline(always)]
     pub(crate) fn on_accept(
         &mut self,
@@ -154,8 +157,9 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// The acceptor has handled a proposal. If it has refused, the learner ignores the proposal too, because the leader
-    /// of the higher ballot will report the chosen value. Otherwise `keep` gives the proposal to the learner.
+    /// Called after the acceptor has handled a proposal. If the acceptor refused it, the learner ignores it too,
+    /// because the leader of the higher ballot will report the chosen value. Otherwise `keep` passes the proposal to
+    /// the learner.
     #[inline(always)]
     pub(crate) fn after_vote(
         &mut self,
@@ -172,14 +176,14 @@ impl<V: Value> Replica<V> {
         }
         if voted || self.abstains() {
             keep(&mut self.learner);
-            // A follower learns here: the leader reports that its proposals in all slots below `chosen` are chosen. If no
-            // further command arrives, the next heartbeat carries this report.
+            // This is where a follower learns: the leader reports that its proposals in all slots below `chosen` are
+            // chosen. If no further command arrives, the next heartbeat carries that report.
             self.learn(out, |learner, out| learner.mark_chosen_below(ballot, chosen, out));
         }
     }
 
-    /// A value is chosen when a quorum has voted for it in one ballot. Only the leader receives the votes, so it learns
-    /// first: it is the distinguished learner of §2.3.
+    /// A value is chosen when a quorum has voted for it in the same ballot. Only the leader receives the votes, so it
+    /// learns first: it is the distinguished learner of §2.3.
     #[inline(always)]
     pub(crate) fn on_accepted(&mut self, from: NodeId, ballot: Ballot, slot: Slot, out: &mut Effects<V>) {
         if self.may_count(slot) {
@@ -191,8 +195,8 @@ impl<V: Value> Replica<V> {
 
 /// Learn: every node delivers the chosen values in slot order.
 impl<V: Value> Replica<V> {
-    /// Runs a step of the learner. The learner delivers each chosen value to the application as `Output::Chosen`, as
-    /// soon as it has delivered all slots before it (§3).
+    /// Runs one step of the learner, which delivers each chosen value to the application as `Output::Chosen` as soon as
+    /// all earlier slots have been delivered (§3).
     #[inline(always)]
     pub(crate) fn learn(&mut self, out: &mut Effects<V>, step: impl FnOnce(&mut Learner<V>, &mut Effects<V>)) {
         let first = self.learner.learned();
@@ -202,16 +206,17 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// The learner has just delivered the slots from `first` on. The acceptor drops its votes in them: its promises
-    /// now report these slots as chosen, so no leader proposes there. The proposer gets room for more commands.
+    /// Called after the learner has delivered the slots from `first` on. The acceptor drops its votes in those slots,
+    /// because its promises now report them as chosen and so no leader will propose there. The proposer gains room for
+    /// more commands.
     pub(crate) fn close_slots(&mut self, first: Slot, out: &mut Effects<V>) {
         let learned = self.learner.learned();
         let pending = self.notify_learned(first, out);
         self.acceptor.forget_below(learned);
         if self.proposer.leads().is_some_and(|ballot| self.learner.is_chosen_in(ballot, first)) {
-            self.proposer.learned_own(learned, out); // all these slots have the values of this leader
+            self.proposer.learned_own(learned, out); // all these slots hold this leader's values
         } else {
-            // If another value was chosen than this node has proposed, there is a newer leader, and the proposer stops.
+            // If the chosen value differs from this node's proposal, there is a newer leader and the proposer stops.
             self.proposer.learned(learned, |slot| self.learner.chosen(slot), out);
         }
         self.follow_if_stopped(out);
@@ -219,8 +224,8 @@ impl<V: Value> Replica<V> {
         self.serve_if_ready(out);
     }
 
-    /// The last step of a change of leader. A new leader accepts requests only when it has learned every slot that may
-    /// have been decided in a lower ballot. (Mutant M15 of `paxos-mutants` does not wait.)
+    /// The last step of a leader change. A new leader accepts requests only after it has learned every slot that may
+    /// have been decided in a lower ballot. (Mutant M15 in `paxos-mutants` skips this wait.)
     #[inline(always)]
     fn serve_if_ready(&mut self, out: &mut Effects<V>) {
         if !self.serves

@@ -1,6 +1,7 @@
-//! A node of Multi-Paxos, and the handler for each of its events. Read `phases.rs` next: it has the handlers of the paper.
+//! A Multi-Paxos node, and the dispatch of each event to its handler. Read `phases.rs` next: it contains the handlers
+//! for the protocol from the paper.
 
-// The extensions that have fields in a node.
+// The extensions that keep state in a node.
 pub(crate) mod change;
 pub(crate) mod leases;
 pub(crate) mod long_election;
@@ -24,30 +25,30 @@ use paxos_quorums::Quorums;
 
 use crate::{Options, ProgressTracker};
 
-/// A node of Multi-Paxos: a proposer, an acceptor and a learner that share one log on disk.
+/// A Multi-Paxos node: a proposer, an acceptor and a learner that share one log on disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Replica<V> {
-    // A field whose type begins with a module belongs to the extension in that file, and only that file can look inside.
-    // Keep the order of the fields, because saved searches contain hashes of replicas.
+    // A field whose type has a module prefix belongs to the extension in that module, and is opaque to all others.
+    // Don't reorder the fields, because saved searches contain replica hashes.
     pub(crate) id: NodeId,
-    /// The quorums with which the log begins.
+    /// The log's initial quorums.
     pub(crate) quorums: Quorums,
     pub(crate) members: change::Members<V>,
     pub(crate) settles: change::Settles,
     pub(crate) followed: leases::Followed,
     pub(crate) options: Options,
     pub(crate) thrifty: thrifty::Thrifty,
-    /// Opens ballots, and selects the value for each slot.
+    /// Opens ballots and selects the value for each slot.
     pub(crate) proposer: Proposer<V>,
-    /// Promises and votes.
+    /// Makes promises and casts votes.
     pub(crate) acceptor: Acceptor<V>,
-    /// Counts votes, and delivers the chosen values in slot order.
+    /// Counts votes and delivers the chosen values in slot order.
     pub(crate) learner: Learner<V>,
-    /// Knows which node seems to lead, and sets the timers.
+    /// Tracks which node appears to lead, and sets the timers.
     pub(crate) detector: Detector,
     pub(crate) reads: Reads,
-    /// What this node, as the leader, knows about the logs of the other nodes.
+    /// What this node, as the leader, knows about the other nodes' logs.
     pub(crate) progress: ProgressTracker,
     pub(crate) recall: recovery::Status,
     /// Whether this node leads and has reported this to its application.
@@ -64,11 +65,12 @@ pub struct Replica<V> {
 }
 
 impl<V: Value> Replica<V> {
-    /// Creates a node of the cluster that `quorums` describes. Call this at the first start of a node, and after each
-    /// restart. After a restart, replay the records of the node before you use it.
+    /// Creates a node in the cluster that `quorums` describes. Call this both at the node's first start and after each
+    /// restart. After a restart, replay the node's records before using it.
     ///
-    /// On a real network, use [`shipped`](Self::shipped). This replica repeats large commands, and its reads wait longer. But it gets no
-    /// improvement of its timing in later versions, so choose it for scripts, recorded runs and small searches.
+    /// On a real network, use [`shipped`](Self::shipped) instead, because the replica created here retransmits large
+    /// commands and its reads take longer. In return, later versions won't tune its timing, which makes it the right
+    /// choice for scripts, recorded runs and small searches.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums, options: Options) -> Self {
         Self {
@@ -95,51 +97,51 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// The ID of this node.
+    /// This node's ID.
     #[must_use]
     pub const fn id(&self) -> NodeId {
         self.id
     }
 
-    /// The proposer of this node.
+    /// This node's proposer.
     #[must_use]
     pub const fn proposer(&self) -> &Proposer<V> {
         &self.proposer
     }
 
-    /// The acceptor of this node.
+    /// This node's acceptor.
     #[must_use]
     pub const fn acceptor(&self) -> &Acceptor<V> {
         &self.acceptor
     }
 
-    /// The learner of this node.
+    /// This node's learner.
     #[must_use]
     pub const fn learner(&self) -> &Learner<V> {
         &self.learner
     }
 
-    /// The leader, as far as this node knows. This can be wrong.
+    /// The node that this node believes to be the leader. The belief can be wrong.
     #[must_use]
     pub const fn leader(&self) -> Option<NodeId> {
         self.detector.leader()
     }
 
-    /// Whether this node accepts commands and reads. It does so if it believes that it is the leader, and if it knows
-    /// the chosen value of every slot that may have been decided in a lower ballot.
+    /// Whether this node accepts commands and reads. It does if it believes it is the leader and knows the chosen value
+    /// of every slot that may have been decided in a lower ballot.
     #[must_use]
     pub const fn serves(&self) -> bool {
         self.serves
     }
 
-    /// The ballot in which this node believes that it is the leader.
+    /// The ballot in which this node believes it is the leader, if any.
     #[must_use]
     pub const fn leads(&self) -> Option<Ballot> {
         self.proposer.leads()
     }
 
     // ANCHOR: routing
-    /// A node also sends messages to itself, and handles them like those of other nodes.
+    /// A node also sends messages to itself, and handles them like messages from any other node.
     fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         match message {
             // The paper: `phases.rs`
@@ -188,8 +190,8 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Every public function that handles an event or a record ends with this check. It covers what the parts of a node
-    /// must agree on. Each part checks its own state.
+    /// Checks the invariants that span several parts of a node, while each part checks its own state. Every public
+    /// function that handles an event or a record ends by calling this.
     pub(crate) fn check_invariants(&self) {
         let last = self.learner.learned().0.checked_sub(1).map(Slot);
         let is_removed = |last| self.acceptor.accepted(last).is_none();
@@ -217,7 +219,7 @@ impl<V: Value> Process for Replica<V> {
         self.check_invariants();
     }
 
-    /// The leader proposes successive commands with one message: see [`Message::AcceptAll`].
+    /// The leader proposes consecutive commands in a single message: see [`Message::AcceptAll`].
     fn step_all(&mut self, events: impl IntoIterator<Item = Event<V>>, out: &mut Effects<V>) {
         step_together(self, events, out, Self::propose_all);
     }
@@ -252,7 +254,7 @@ impl<V: Value> Process for Replica<V> {
     }
 
     fn is_quorum(&self, nodes: NodeSet) -> bool {
-        !self.abstains() && self.detector.is_enough(nodes) // a recovery needs all nodes
+        !self.abstains() && self.detector.is_enough(nodes) // recovery needs all nodes
     }
 
     fn past(&self, node: NodeId) -> Past {

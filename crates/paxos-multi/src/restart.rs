@@ -1,4 +1,4 @@
-//! How a node gets its state back after a crash. The three roles share one log on disk, and each replays its own records.
+//! Restoring a node's state after a crash. The three roles share one log on disk, and each replays its own records.
 
 use alloc::vec::Vec;
 
@@ -8,17 +8,18 @@ use paxos_process::{Process, Value};
 use crate::Replica;
 
 impl<V: Value> Replica<V> {
-    /// With `true`, this node asks at its start whether the others have a leader. If a quorum has none, it campaigns, and so saves an
-    /// election timeout. Unlike `Request::Campaign`, this leaves a working leader alone. With leases, it has no effect.
+    /// If `true`, this node asks the others at startup whether they have a leader. If a quorum has none, it campaigns
+    /// right away, which saves an election timeout. Unlike `Request::Campaign`, this doesn't disturb a working leader.
+    /// It has no effect with leases.
     ///
-    /// Nodes that start together and all probe can interrupt each other once. So set this on one node.
+    /// Enable this on only one node, because nodes that start together and all probe can interrupt each other once.
     #[must_use]
     pub const fn probing_at_start(mut self, is_on: bool) -> Self {
         self.detector.set_probing_at_start(is_on);
         self
     }
 
-    /// Starts the node, also after a restart. The application gets the stored snapshot and all chosen values after it.
+    /// Starts or restarts the node. The application receives the stored snapshot and all chosen values after it.
     pub(crate) fn on_start(&mut self, out: &mut Effects<V>) {
         self.learner.tell(out);
         self.detector.start(out);
@@ -58,20 +59,21 @@ impl<V: Value> Replica<V> {
         self.proposer.learned(learned, |slot| self.learner.chosen(slot), &mut Effects::new());
     }
 
-    /// The records from which `restore` builds the durable state of this node.
+    /// The records from which `restore` can rebuild this node's durable state.
     pub(crate) fn records(&self) -> Vec<Record<V>> {
         let mut records = Vec::from_iter(self.recovery_record());
-        // A recovery ends with a ballot of this node, so `opened` is also above the ballots on a lost disk.
+        // Recovery ends with this node opening a ballot, so `opened` is also above any ballot on a lost disk.
         records.extend(self.proposer.opened().map(Record::Round));
         records.extend(self.learner_checkpoint());
-        // A recovering acceptor has no promise and no vote, and its `Forgotten` would not have the number of this start.
+        // A recovering acceptor has no promises or votes to save, and its `Forgotten` record would lack the number of
+        // this start.
         if !self.abstains() {
             records.extend(self.acceptor.checkpoint());
         }
         records
     }
 
-    /// The records of the learner for a checkpoint.
+    /// The learner's records for a checkpoint.
     fn learner_checkpoint(&self) -> impl Iterator<Item = Record<V>> {
         self.learner.checkpoint().into_iter().map(|record| match record {
             Record::Snapshot(part) if part.upto <= self.learner.learned() => match self.members.for_snapshot(part.upto)

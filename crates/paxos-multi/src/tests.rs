@@ -1,10 +1,9 @@
-//! Tests of whole clusters: links that fail in every pattern, and changes of the leader.
+//! Whole-cluster tests, covering every pattern of link failures as well as leader changes.
 //!
-//! The other files test single parts (`tests/parts.rs`), crashes (`tests/restarts.rs`), leaders that ask only as many
-//! acceptors as they need (`tests/thrifty.rs`), messages for several slots (`tests/joined.rs`), and changes of members
-//! (`tests/change.rs`). `tests/repeats.rs` has messages that are lost or only late. The scripts in the
-//! folder `tests/rare` are runs that random searches do not find. The tests of `paxos-models` measure the cost of a
-//! command.
+//! The other files test individual components (`tests/parts.rs`), invalid messages (`tests/restarts.rs`), thrifty
+//! leaders (`tests/thrifty.rs`), messages that cover several slots (`tests/joined.rs`), membership changes
+//! (`tests/change.rs`), and lost or delayed messages (`tests/repeats.rs`). The scripts in `tests/rare` are runs that
+//! random searches don't find. The tests in `paxos-models` measure the cost of a command.
 
 mod change;
 mod joined;
@@ -38,11 +37,11 @@ fn majority(count: u8) -> Quorums {
 /// A cluster in which the tests decide which links work and which timers fire.
 struct Cluster {
     world: World<Replica<u64>>,
-    /// Each output, with the node that has reported it.
+    /// Each output, with the node that reported it.
     outputs: Vec<(NodeId, Output<u64>)>,
     round: usize,
-    /// The round in which each node last received a heartbeat of its leader. A heartbeat restarts the election timer of
-    /// its receiver.
+    /// The round in which each node last received a heartbeat from its leader, which restarts the node's election
+    /// timer.
     heard: BTreeMap<NodeId, usize>,
 }
 
@@ -85,7 +84,7 @@ impl Cluster {
         self
     }
 
-    /// Lets a timer fire, if it is set, and delivers all messages.
+    /// Fires a timer if it is set, and delivers all messages.
     fn fire(&mut self, id: NodeId, timer: Timer) {
         if self.world.is_up(id) && self.world.timers(id).contains(&timer) {
             self.apply(Choice::Fire(id, timer));
@@ -93,8 +92,8 @@ impl Cluster {
         }
     }
 
-    /// Runs one round. Each leader sends a heartbeat. In every fourth round, the election timer of one node fires. The
-    /// timer of a follower does not fire if the follower has received a heartbeat in the last three rounds.
+    /// Runs one round, in which each leader sends a heartbeat. In every fourth round, one node's election timer fires,
+    /// unless that node is a follower that has received a heartbeat in the last three rounds.
     fn tick(&mut self) {
         self.round += 1;
         let nodes: Vec<NodeId> = self.nodes().collect();
@@ -137,14 +136,14 @@ impl Cluster {
     }
 }
 
-/// The linked pairs of `count` nodes. Each bit of `graph` is one pair.
+/// The connected pairs among `count` nodes. Each bit of `graph` stands for one pair.
 fn linked(count: u8, graph: u32) -> Vec<(NodeId, NodeId)> {
     let pairs = (1..=count).flat_map(|one| (one + 1..=count).map(move |two| (NodeId(one), NodeId(two))));
     pairs.enumerate().filter(|(bit, _)| graph >> bit & 1 == 1).map(|(_, pair)| pair).collect()
 }
 
-/// With every pattern of broken links between five nodes, commands are chosen exactly if a node reaches a majority.
-/// This includes the three cases of OmniPaxos (quorum loss, constrained election, chained).
+/// For every pattern of broken links between five nodes, commands are chosen if and only if some node can reach a
+/// majority. This includes the three cases from the OmniPaxos paper (quorum loss, constrained election, chained).
 #[test]
 fn in_every_pattern_of_links_a_quorum_connected_node_leads() {
     let quorums = majority(5);
@@ -162,8 +161,8 @@ fn in_every_pattern_of_links_a_quorum_connected_node_leads() {
     assert!(0 < possible && possible < 1 << 10, "{possible}");
 }
 
-/// Cuts all links for which `works` returns false, and waits until a command is chosen. From then on, the leader must
-/// stay the same. Returns the ballot of this leader.
+/// Cuts all links for which `works` returns false and waits until a command is chosen. From then on, the leader must
+/// not change. Returns that leader's ballot.
 fn settled_leader(cluster: &mut Cluster, works: fn(NodeId, NodeId) -> bool) -> Option<Ballot> {
     cluster.world.set_links(works);
     assert!(cluster.makes_progress(7));
@@ -175,8 +174,8 @@ fn settled_leader(cluster: &mut Cluster, works: fn(NodeId, NodeId) -> bool) -> O
     led.into_iter().flatten().next()
 }
 
-/// *Quorum loss*: only the links of one node, the hub, still work, and another node leads. The leader must step down,
-/// so that the hub can lead, and must not replace the hub afterwards.
+/// *Quorum loss*: only the links to one node, the hub, still work, and a different node leads. The leader must step
+/// down so that the hub can lead, and must not depose the hub afterwards.
 #[test]
 fn quorum_loss() {
     const HUB: NodeId = NodeId(3);
@@ -186,7 +185,8 @@ fn quorum_loss() {
     }
 }
 
-/// *Constrained election*: the only node that reaches a quorum has missed the newest commands. It still becomes leader.
+/// *Constrained election*: the only node that can reach a quorum has missed the latest commands. It still becomes
+/// leader.
 #[test]
 fn constrained_election() {
     let (leader, behind) = (NodeId(1), NodeId(3));
@@ -202,9 +202,9 @@ fn constrained_election() {
     assert!(cluster.node(behind).learner().learned() > Slot(10), "the leader has learned the missed slots");
 }
 
-/// *Chained*: the links are n1 – n2 – n3, and n3 leads. n1 receives no heartbeats, so it sends a `Probe` to n2. n2
-/// still receives heartbeats and does not answer. So the leader stays the same. Only a leader at the end of a chain of
-/// five nodes is replaced, because it does not reach a quorum.
+/// *Chained*: the links are n1 – n2 – n3, and n3 leads. n1 receives no heartbeats, so it sends a `Probe` to n2, which
+/// still receives them and doesn't reply. The leader therefore keeps its role. Only a leader at the end of a five-node
+/// chain is replaced, because it can't reach a quorum.
 #[test]
 fn chained() {
     for (count, leader, stays) in [(3, 3, true), (3, 2, true), (5, 2, true), (5, 3, true), (5, 4, true), (5, 5, false)]
@@ -216,8 +216,8 @@ fn chained() {
     }
 }
 
-/// With every pattern of one-way links between three nodes, commands are chosen exactly if two nodes can communicate in
-/// both directions.
+/// For every pattern of one-way links between three nodes, commands are chosen if and only if two nodes can communicate
+/// in both directions.
 #[test]
 fn two_nodes_with_links_in_both_directions_make_progress() {
     let arrows: Vec<_> = linked(3, 7).into_iter().flat_map(|(one, two)| [(one, two), (two, one)]).collect();
@@ -230,8 +230,8 @@ fn two_nodes_with_links_in_both_directions_make_progress() {
     }
 }
 
-/// A cluster makes progress exactly if the running nodes are a quorum of both phases, for up to six nodes and all sizes
-/// of their quorums.
+/// A cluster makes progress if and only if the running nodes form a quorum for both phases. The test covers up to six
+/// nodes and all quorum sizes.
 #[test]
 fn only_a_quorum_makes_progress() {
     for (count, phase1, phase2) in (1..=6).flat_map(|n| (1..=n).flat_map(move |p1| (1..=n).map(move |p2| (n, p1, p2))))

@@ -1,4 +1,4 @@
-//! The switches of a replica, as one value.
+//! A replica's tuning options, gathered in a single value.
 
 use paxos_leader::Handover;
 use paxos_messages::{Tunable, Tuning};
@@ -20,14 +20,15 @@ impl<V: Value> Tunable for Replica<V> {
 }
 
 impl<V: Value> Replica<V> {
-    /// Creates the node that real clusters run: it has the default [`Options`], and [`Tuning::SHIPPED`]. For other options, call
-    /// [`tuned`](Tunable::tuned) after [`new`](Self::new). After a restart, replay the records of the node before you use it.
+    /// Creates a node configured as in real clusters, with the default [`Options`] and [`Tuning::SHIPPED`]. To use
+    /// other options, call [`new`](Self::new) followed by [`tuned`](Tunable::tuned). After a restart, replay the node's
+    /// records before using it.
     #[must_use]
     pub fn shipped(id: NodeId, quorums: Quorums) -> Self {
         Self::new(id, quorums, Options::default()).tuned(Tuning::SHIPPED)
     }
 
-    /// The switches of this replica that are on.
+    /// The tuning options that are enabled on this replica.
     #[must_use]
     pub fn tuning(&self) -> Tuning {
         let mut tuning = Tuning::NONE;

@@ -1,5 +1,5 @@
-//! Counts what a command costs: allocations, copies, comparisons, messages and records. These numbers do not depend on the
-//! speed of the machine.
+//! Counts what a command costs in allocations, copies, comparisons, messages and records. These counts don't depend on
+//! the machine's speed.
 
 use std::{
     cell::Cell,
@@ -20,7 +20,7 @@ thread_local! {
     static READS: Cell<u64> = const { Cell::new(0) };
 }
 
-/// A command that counts all that would take longer if it were long.
+/// A command that counts every operation whose cost would grow with its size.
 #[derive(Debug)]
 struct Command(u64);
 
@@ -64,19 +64,19 @@ impl Hash for Command {
     }
 }
 
-/// A cluster whose messages arrive in order, and whose disks sync at once.
+/// A cluster whose messages arrive in order and whose disks sync instantly.
 struct Cluster {
     nodes: Vec<Replica<Command>>,
     out: Effects<Command>,
     mail: Mail,
     arriving: Mail,
-    /// The number of delivered messages, and of written records.
+    /// The numbers of messages delivered and records written.
     messages: u64,
     records: u64,
 }
 
 impl Cluster {
-    /// A cluster of `count` nodes that the first one leads.
+    /// A cluster of `count` nodes, led by the first.
     fn new(count: u8, options: Options) -> Self {
         let quorums = Quorums::majority(NodeSet::first(count)).expect("the cluster has members");
         let nodes = quorums.members().iter().map(|id| Replica::new(id, quorums, options)).collect();
@@ -114,7 +114,7 @@ impl Cluster {
         }
     }
 
-    /// Proposes this number of commands, `batch` of them at a time.
+    /// Proposes `commands` commands, `batch` at a time.
     fn run(&mut self, commands: u64, batch: u64) {
         for first in (0..commands).step_by(usize::try_from(batch).expect("the size of a batch is small")) {
             (first..first + batch).for_each(|command| self.step(NodeId(1), propose(command)));
@@ -122,7 +122,7 @@ impl Cluster {
         }
     }
 
-    /// The same, but the leader gets each batch with one call.
+    /// Like `run`, but passes each batch to the leader in a single call.
     fn run_joined(&mut self, commands: u64, batch: u64) {
         for first in (0..commands).step_by(usize::try_from(batch).expect("the size of a batch is small")) {
             self.step_all(NodeId(1), (first..first + batch).map(propose));
@@ -142,8 +142,8 @@ fn a_command_allocates_only_memory_for_the_log() {
         let first = allocation_counter::measure(|| cluster.run(64, batch));
         assert!(first.count_total > 0, "the first commands allocate memory");
         let steady = allocation_counter::measure(|| cluster.run(8_192, batch));
-        // From 64 to more than 8,192 values, the buffer of the log doubles seven or eight times. The buffer for
-        // messages may grow once.
+        // Growing from 64 to more than 8,192 values doubles the log's buffer seven or eight times. The message buffer
+        // may grow once.
         assert!(steady.count_total <= 10 * u64::from(nodes), "{nodes} nodes, {batch} at a time: {steady:?}");
         assert_eq!(cluster.nodes[0].learner().learned().0, 64 + 8_192);
     }
@@ -163,21 +163,22 @@ fn each_node_copies_a_command_once_for_its_application_and_never_reads_it() {
     }
 }
 
-/// How the leader gets the commands that are in flight together.
+/// How concurrent commands are passed to the leader.
 #[derive(Clone, Copy, Debug)]
 enum Offered {
-    /// Each command in a step of its own.
+    /// Each command in its own step.
     Single,
-    /// All commands with `step_all`.
+    /// All commands in one call to `step_all`.
     Joined,
 }
 
 const COMMANDS: u64 = 8_192;
 const COUNTED: [&str; 6] = ["allocations", "allocated bytes", "copies", "reads", "messages", "records"];
 
-/// The loads of the benchmark `log_ratio`: the number of nodes, and of commands in flight. Then the highest allowed counts
-/// for [`COMMANDS`] commands on all nodes, in the order of [`COUNTED`]. The limits for memory have a tenth in reserve,
-/// because the standard library decides how buffers grow. If a change raises a limit, its commit message must say why.
+/// The workloads of the `log_ratio` benchmark (the number of nodes and of commands in flight), each followed by the
+/// maximum allowed counts for [`COMMANDS`] commands across all nodes, in the order of [`COUNTED`]. The memory limits
+/// include 10% headroom, because the standard library decides how buffers grow. If a change raises a limit, its commit
+/// message must say why.
 const LIMITS: [(u8, u64, Offered, [u64; 6]); 8] = [
     (3, 1, Offered::Single, [50, 2_150_000, 106_496, 0, 49_156, 49_151]),
     (3, 64, Offered::Single, [115, 2_300_000, 106_496, 0, 49_156, 24_959]),
@@ -189,7 +190,7 @@ const LIMITS: [(u8, u64, Offered, [u64; 6]); 8] = [
     (5, 1_024, Offered::Joined, [55, 400_000, 40_960, 0, 88, 79]),
 ];
 
-/// The counts of [`COUNTED`], from the first proposal until all nodes have learned all commands.
+/// The counts listed in [`COUNTED`], from the first proposal until all nodes have learned all commands.
 fn costs(nodes: u8, in_flight: u64, offered: Offered) -> [u64; 6] {
     let mut cluster = Cluster::new(nodes, Options { window: in_flight, ..Options::default() });
     (cluster.messages, cluster.records) = (0, 0);

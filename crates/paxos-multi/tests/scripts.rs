@@ -1,8 +1,8 @@
-//! Golden scripts: runs of Multi-Paxos, each stored with the lines that it must produce. Those in `rare` are runs that
-//! random searches do not find. Without the rule of the script, a node waits for a message that never arrives, or counts
-//! a message that is not a valid answer.
+//! Golden scripts: runs of Multi-Paxos, each stored with its expected output. Those in `rare` are runs that random
+//! searches don't find. Each of them tests a rule without which a node would wait for a message that never arrives, or
+//! count a message that isn't a valid reply.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-multi` writes the lines again. Check the difference before you commit it.
+//! `UPDATE_GOLDEN=1 cargo test -p paxos-multi` rewrites the expected output. Review the diff before you commit it.
 
 use std::path::Path;
 

@@ -1,14 +1,14 @@
-//! Multi-Paxos in one file: a small replicated log that is written to be read.
+//! Multi-Paxos in one file: a small replicated log, written to be read.
 //!
-//! `replica.rs` has all rules of the log in Lamport's *Paxos Made Simple* (2001), §3: one promise for all slots, a
-//! takeover with no-ops, and delivery in order. Each rule is a function. Three layers add what most applications need,
-//! and the log knows none of them:
+//! `replica.rs` implements all the rules for a replicated log from Lamport's *Paxos Made Simple* (2001), §3: a single
+//! promise covers all slots, a new leader fills gaps with no-ops, and values are delivered in order. Each rule is one
+//! function. Three layers add what most applications need, and the log doesn't depend on any of them:
 //!
 //! | file | type | what it adds |
 //! |---|---|---|
-//! | `once.rs` | [`Once`] | a command that a client has sent twice is executed once |
-//! | `reads.rs` | [`Reads`] | a read never returns an old value |
-//! | `members.rs` | [`Changing`] | commands change the members |
+//! | `once.rs` | [`Once`] | deduplication: a command that a client sends twice is executed once |
+//! | `reads.rs` | [`Reads`] | reads that never return a stale value |
+//! | `members.rs` | [`Changing`] | membership changes, proposed as commands |
 //!
 //! In scripts and on the command line, the protocol `small` is this log with [`Reads`].
 //!
@@ -19,7 +19,7 @@
 //! paxos-small = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
-//! This cluster has one node, which sends its messages to itself:
+//! This example runs a single-node cluster, in which the node sends its messages to itself:
 //!
 //! ```
 //! use paxos_small::{
@@ -45,10 +45,12 @@
 //!
 //! Use `paxos-multi` in a real program.
 //!
-//! - Its memory, its disk and its promises grow without a limit. It ignores `Request::Compact` and `Request::Transfer`.
-//! - A node that has lost its disk, or has an old copy of it, must not start. The log does not detect either.
-//! - One node with a broken link can replace the leader again and again.
-//! - It reports `Output::Leads` at its election, before it has learned the earlier slots. A follower names no leader.
+//! - Its memory use, its disk use and its `Promise` messages grow without bound. It ignores `Request::Compact` and
+//!   `Request::Transfer`.
+//! - You must not start a node that has lost its disk or has an old copy of it. The log doesn't detect either case.
+//! - A single node with a broken link can depose the leader over and over.
+//! - A leader reports `Output::Leads` as soon as it is elected, before it has learned the earlier slots. Followers
+//!   don't report who the leader is.
 #![no_std]
 
 extern crate alloc;

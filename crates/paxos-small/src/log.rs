@@ -1,4 +1,4 @@
-//! What a layer needs from the log below it.
+//! The interface that a layer requires of the log below it.
 
 use paxos_messages::{
     Slot,
@@ -8,7 +8,7 @@ use paxos_process::{Process, Value};
 
 use crate::{Effects, Message, Record, Replica};
 
-/// A small log, with fixed or with [changing](crate::Changing) members.
+/// A `paxos-small` log, with fixed or [changing](crate::Changing) membership.
 pub trait Log:
     Process<
         Message = Message<Self::Command>,
@@ -18,17 +18,17 @@ pub trait Log:
         Output = Output<Self::Command>,
     >
 {
-    /// The commands of the application.
+    /// The application's command type.
     type Command: Value;
 
-    /// The node below all layers.
+    /// The replica underneath all the layers.
     fn replica(&self) -> &Replica<Self::Command>;
 
-    /// Proposes `value` in the next free slot, and returns this slot.
+    /// Proposes `value` in the next free slot and returns that slot.
     ///
     /// # Errors
     ///
-    /// If this node may not propose now.
+    /// Returns a refusal if this node may not propose at the moment.
     fn append(&mut self, value: Entry<Self::Command>, out: &mut Effects<Self::Command>) -> Result<Slot, Refusal>;
 }
 

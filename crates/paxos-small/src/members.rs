@@ -1,9 +1,9 @@
-//! A layer for members that change. A change that is chosen in slot i names the voters from slot i + α on (*Paxos Made
-//! Simple*, §3).
+//! A layer for membership changes. A change that is chosen in slot i determines the voters from slot i + α on (*Paxos
+//! Made Simple*, §3).
 //!
-//! Each slot now has its own quorums. So the leader takes over one slot at a time, and goes on collecting promises after
-//! its election. The commands are those of `paxos-members`: a change ends with `Settle`, after which the old voters may
-//! stop.
+//! Each slot now has its own quorums, so the leader takes over one slot at a time and keeps collecting promises after
+//! it is elected. The commands come from `paxos-members`. A change ends with a `Settle` command, after which the old
+//! voters may be shut down.
 
 use alloc::vec::Vec;
 
@@ -17,16 +17,17 @@ use paxos_quorums::Quorums;
 
 use crate::{Effects, Log, Message, Record, Replica, Votes};
 
-/// A small log whose commands can change its members.
+/// A log whose membership can be changed by commands.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Changing<V> {
     log: Replica<V>,
-    /// The results of the changes in the delivered slots.
+    /// The configurations that result from the changes delivered so far.
     pub(crate) members: Membership<V>,
 }
 
 impl<V: Value> Changing<V> {
-    /// Lets the members of a new node change. All nodes need the same first members, `alpha` and `commands`.
+    /// Enables membership changes on a newly created node. All nodes must use the same initial members, `alpha` and
+    /// `commands`.
     ///
     /// # Panics
     ///
@@ -37,25 +38,27 @@ impl<V: Value> Changing<V> {
         Self { members: Membership::new(Configuration::first(log.quorums, alpha), commands), log }
     }
 
-    /// The voters of `slot`. They are unknown while a slot that could still change them is not delivered.
+    /// The voters of `slot`, which are unknown until every slot that could change them has been delivered.
     fn voters(&self, slot: Slot) -> Option<Quorums> {
         let alpha = self.members.first().members.window;
         (slot.0 < self.log.delivered.0.saturating_add(alpha)).then(|| self.members.at(slot).voters(slot))
     }
 
-    /// The next slot needs promises from its own voters. Earlier voters know nothing about the votes there.
+    /// Proposing in the next slot requires promises from that slot's own voters, because earlier voters know nothing
+    /// about the votes cast there.
     fn may_propose(&self) -> bool {
         let Some(lead) = &self.log.lead else { return false };
         self.voters(lead.next).is_some_and(|voters| voters.is_phase1(lead.promises.keys().copied().collect()))
     }
 
-    /// A node votes that the old voters may stop only if it has the values of their slots.
+    /// A node votes to let the old voters stop only if it has the values of all their slots.
     fn may_vote_for(&self, value: &Entry<V>) -> bool {
         !matches!(self.members.change(value), Some(Change::Settle(first)) if self.log.delivered < first)
     }
 
-    /// A node that has missed a change asks voters that may have stopped. It cannot win, but its ballots can keep all
-    /// others from winning. So the node that is behind, the candidate or this one, gets the missing values.
+    /// A candidate that has missed a change asks voters that may have stopped. It can't win, but its ballots can keep
+    /// everyone else from winning. Whichever node is behind, the candidate or this one, is therefore sent the values
+    /// that it is missing.
     fn on_prepare(&mut self, from: NodeId, ballot: Ballot, first: Slot, out: &mut Effects<V>) {
         if self.log.delivered < first {
             out.send(NodeSet::only(from), Message::Alive { missing: self.log.delivered });
@@ -79,7 +82,7 @@ impl<V: Value> Changing<V> {
         }
     }
 
-    /// New members have not received the first `Prepare`.
+    /// Sends `Prepare` to the nodes that haven't promised, because new members never received the original one.
     fn ask_for_promises(&self, out: &mut Effects<V>) {
         if let Some(lead) = &self.log.lead {
             let silent = self.log.nodes.difference(lead.promises.keys().copied().collect());
@@ -87,21 +90,21 @@ impl<V: Value> Changing<V> {
         }
     }
 
-    /// A change counts only when it is delivered. Until then, another value can replace it.
+    /// A change takes effect only once it is delivered. Until then, another value can replace it.
     fn apply_changes(&mut self, first: Slot) {
         for (slot, value) in self.log.chosen.range(first..self.log.delivered) {
             if let Some(change) = self.members.change(value) {
                 self.members.apply(*slot, &change);
             }
         }
-        // A leader leaves out the slots that it has delivered, because their voters may have stopped.
+        // A leader skips the slots that it has already delivered, because their voters may have stopped.
         if let Some(lead) = &mut self.log.lead {
             lead.next = lead.next.max(self.log.delivered);
             lead.open = lead.open.split_off(&self.log.delivered);
         }
     }
 
-    /// Removed nodes get a last heartbeat, from which they learn of their removal. A removed leader then steps down.
+    /// Sends removed nodes a final heartbeat so that they learn of their removal. A removed leader then steps down.
     fn follow_members(&mut self, out: &mut Effects<V>) {
         let nodes = self.members.newest().nodes();
         if self.log.leads().is_some() && !self.log.nodes.is_subset(nodes) {
@@ -113,8 +116,8 @@ impl<V: Value> Changing<V> {
         self.log.nodes = nodes;
     }
 
-    /// Takes over as many slots as possible. Then it completes a change, with no-ops up to the first slot of the new
-    /// voters.
+    /// Takes over as many slots as possible, and then completes any pending change by proposing no-ops up to the new
+    /// voters' first slot, followed by `Settle`.
     fn propose_what_is_due(&mut self, out: &mut Effects<V>) {
         while let (true, Some(lead)) = (self.may_propose(), &mut self.log.lead) {
             if !lead.is_elected {
@@ -160,13 +163,13 @@ impl<V: Value> Process for Changing<V> {
             Event::Receive { from, message: Message::Prepare { ballot, first } } => {
                 self.on_prepare(from, ballot, first, out);
             }
-            // A proposer that is behind may need voters that have stopped, so it makes way for a node that knows more.
+            // A lagging proposer may depend on voters that have stopped, so it yields to a node that knows more.
             Event::Receive { message: Message::Learn { slot, .. }, .. } if before <= slot => {
                 self.log.step_down(out);
                 self.log.step(event, out);
             }
             Event::Receive { message: Message::Alive { missing }, .. } if before < missing => self.log.step_down(out),
-            // A node that is no member gets no heartbeats, and its ballots would replace one leader after the other.
+            // A non-member receives no heartbeats, so if it campaigned it would depose one leader after another.
             Event::Timeout(Timer::Election) if !self.log.nodes.contains(self.log.id) => out.set_timer(Timer::Election),
             Event::Timeout(Timer::Heartbeat) => {
                 self.ask_for_promises(out);

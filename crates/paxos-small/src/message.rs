@@ -1,4 +1,4 @@
-//! The messages and records of the small log, and their text in scripts. They contain no rule.
+//! The log's messages and records, and how scripts display them. This file contains no protocol rules.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
@@ -8,7 +8,7 @@ use paxos_messages::{
     multi::{Entry, Output, Timer},
 };
 
-/// A message between the nodes of the small log.
+/// A message between two nodes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
@@ -17,7 +17,7 @@ use paxos_messages::{
 pub enum Message<V> {
     /// "Promise me this ballot in all slots, and report your votes from slot `first` on."
     Prepare { ballot: Ballot, first: Slot },
-    /// "I will not vote in a lower ballot. This is my last vote in each of these slots."
+    /// "I will not vote in a lower ballot. Here is my latest vote in each of those slots."
     Promise { ballot: Ballot, votes: Votes<V> },
     /// "Vote for this value in this slot."
     Accept { ballot: Ballot, slot: Slot, value: Entry<V> },
@@ -25,21 +25,21 @@ pub enum Message<V> {
     Accepted { ballot: Ballot, slot: Slot },
     /// "No, I have promised this higher ballot."
     Refused { promised: Ballot },
-    /// "I lead in this ballot, and all slots below this one are chosen."
+    /// "I am the leader of this ballot, and all slots below this one are chosen."
     Heartbeat { ballot: Ballot, chosen_below: Slot },
-    /// The answer to a heartbeat: "This is the first slot whose value I do not know."
+    /// The reply to a heartbeat: "This is the first slot whose value I don't know."
     Alive { missing: Slot },
     /// "This value is chosen in this slot."
     Learn { slot: Slot, value: Entry<V> },
 }
 // ANCHOR_END: message
 
-/// What a node of the small log writes to its disk.
+/// A record that a node writes to its disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Record<V> {
-    /// The node has promised this ballot, in all slots.
+    /// The node has promised this ballot for all slots.
     Promised(Ballot),
     /// The node has voted in this slot.
     Accepted(Slot, Vote<Entry<V>>),
@@ -47,10 +47,10 @@ pub enum Record<V> {
     Learned(Slot, Entry<V>),
 }
 
-/// The last vote of an acceptor in each slot.
+/// An acceptor's latest vote in each slot.
 pub type Votes<V> = BTreeMap<Slot, Vote<Entry<V>>>;
 
-/// The effects of a node of the small log.
+/// The effects that a node produces.
 pub type Effects<V> = paxos_process::Effects<Message<V>, Record<V>, Timer, Output<V>>;
 
 impl<V: fmt::Display> fmt::Display for Message<V> {

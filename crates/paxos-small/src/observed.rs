@@ -1,4 +1,4 @@
-//! Translates the messages and outputs of the small log and its layers into facts for the checkers.
+//! Translates the messages and outputs of the log and its layers into facts for the checkers.
 
 use alloc::{
     string::{String, ToString},
@@ -111,7 +111,8 @@ impl<V: Value> Observed for Changing<V> {
         self.memory_of(Slot(0), Slot::END)
     }
 
-    /// A vote for `Settle` needs the earlier values on disk, so the checkers must see how far the log is stored.
+    /// A vote for `Settle` requires the earlier values to be on disk, so the checkers must see how much of the log is
+    /// stored.
     fn memory_of(&self, first: Slot, last: Slot) -> Memory<Entry<V>> {
         let log = self.replica();
         let from = log.delivered.and_later().find(|slot| !log.chosen.contains_key(slot)).unwrap_or(Slot::END);

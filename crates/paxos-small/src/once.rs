@@ -1,14 +1,15 @@
-//! A layer between the log and the application, which executes each command only once.
+//! A layer between the log and the application that executes each command only once.
 //!
-//! A client that gets no answer sends its command again, so the log can contain it twice. Each client therefore numbers
-//! its commands, and sends the next one only when it has the answer to the last (Ongaro's dissertation, §6.3).
+//! A client that gets no reply retries its command, so the log can contain the same command twice. To make duplicates
+//! recognisable, each client numbers its commands and sends the next one only after it has received the reply to the
+//! previous one (Ongaro's dissertation, §6.3).
 
 use alloc::collections::BTreeMap;
 
-/// The state `S` of an application, with the last answer `A` to each client.
+/// An application's state `S`, together with the latest reply `A` to each client.
 ///
-/// *Every* node applies the delivered commands through this layer, because any node can be the leader when the copy
-/// arrives. For the same reason, a snapshot must contain this whole value, and not only the state.
+/// *Every* node applies the delivered commands through this layer, because any node may be the leader by the time a
+/// duplicate arrives. For the same reason, a snapshot must contain this whole value, including the replies.
 ///
 /// ```
 /// let mut text = paxos_small::Once::new(String::new());
@@ -21,25 +22,25 @@ use alloc::collections::BTreeMap;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Once<S, A> {
     state: S,
-    /// For each client, the number of its last command and the answer.
+    /// For each client, the number of its latest command and the reply to it.
     last: BTreeMap<u64, (u64, A)>,
 }
 
 impl<S, A: Clone> Once<S, A> {
-    /// Begins with the state of an empty log.
+    /// Wraps `state`, the application's state when the log is empty.
     #[must_use]
     pub const fn new(state: S) -> Self {
         Self { state, last: BTreeMap::new() }
     }
 
-    /// The state after all commands so far.
+    /// The state after applying all commands so far.
     #[must_use]
     pub const fn state(&self) -> &S {
         &self.state
     }
 
-    /// Executes a delivered command unless it is a copy, and returns its answer. Returns `None` for a late copy, whose
-    /// client has already sent a further command.
+    /// Executes a delivered command unless it is a duplicate, and returns its reply. Returns `None` for a duplicate
+    /// that arrives so late that its client has already sent a newer command.
     pub fn apply(&mut self, client: u64, number: u64, execute: impl FnOnce(&mut S) -> A) -> Option<A> {
         match self.last.get(&client) {
             Some((last, _)) if number < *last => None,

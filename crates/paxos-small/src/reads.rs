@@ -1,10 +1,11 @@
-//! A layer for reads that never return an old value.
+//! A layer for reads that never return a stale value.
 //!
-//! A leader cannot answer from its own state at once: another leader may have replaced it and chosen further commands.
-//! So it proposes a no-op for each read, in a free slot. If a quorum still votes in its ballot, no other leader had
-//! chosen anything there when the read began, and no node had delivered this slot or a later one.
+//! A leader can't serve a read straight from its own state, because another leader may have replaced it and got more
+//! commands chosen. It therefore proposes a no-op in a free slot for each read. If a quorum still votes in its ballot,
+//! then no other leader had chosen anything in that slot when the read began, and so no node had delivered that slot or
+//! a later one.
 //!
-//! `paxos-multi` asks a quorum with a heartbeat instead, which needs no slot and no disk.
+//! `paxos-multi` checks with a quorum by sending a heartbeat instead, which avoids both the slot and the disk write.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::mem;
@@ -17,16 +18,16 @@ use paxos_process::{Event, EventOf, Process};
 
 use crate::{Effects, Log, Message, Record, Replica};
 
-/// A small log that also answers [`Request::Read`].
+/// A log that also serves [`Request::Read`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Reads<L> {
     log: L,
-    /// The slot of each no-op, and the number of its read.
+    /// The number of each pending read, keyed by the slot of its no-op.
     waiting: BTreeMap<Slot, u64>,
 }
 
 impl<L: Log> Reads<L> {
-    /// Adds reads to a new node.
+    /// Adds support for reads to a newly created node.
     #[must_use]
     pub const fn new(log: L) -> Self {
         Self { log, waiting: BTreeMap::new() }
@@ -38,7 +39,7 @@ impl<L: Log> Reads<L> {
         &self.log
     }
 
-    /// Each read needs a new no-op, because votes from before the read say nothing about the present.
+    /// Each read needs a fresh no-op, because votes cast before the read don't show that this node still leads.
     fn on_read(&mut self, read: u64, out: &mut Effects<L::Command>) {
         match self.log.append(Entry::Noop, out) {
             Ok(slot) => _ = self.waiting.insert(slot, read),
@@ -46,7 +47,7 @@ impl<L: Log> Reads<L> {
         }
     }
 
-    /// It is not enough that the no-op is chosen. The state must contain all slots before it.
+    /// A read waits until its no-op is delivered, not just chosen, because the state must reflect all earlier slots.
     fn answer(&mut self, out: &mut Effects<L::Command>) {
         let Replica { delivered, .. } = self.log.replica();
         while let Some(first) = self.waiting.first_entry().filter(|first| first.key() < delivered) {
@@ -54,7 +55,8 @@ impl<L: Log> Reads<L> {
         }
     }
 
-    /// A former leader may still learn these slots, but another leader may have filled them before the reads began.
+    /// Fails the pending reads. A former leader may still learn their slots, but that proves nothing: another leader
+    /// may have filled those slots before the reads began.
     fn give_up(&mut self, out: &mut Effects<L::Command>) {
         for read in mem::take(&mut self.waiting).into_values() {
             out.emit(Output::Unreadable { read, why: Refusal::NotLeader(None) });

@@ -1,4 +1,4 @@
-//! Multi-Paxos in one file. The sections (§) are those of Lamport's *Paxos Made Simple*.
+//! Multi-Paxos in one file. Section numbers (§) refer to Lamport's *Paxos Made Simple*.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -9,18 +9,18 @@ use paxos_quorums::Quorums;
 
 use crate::message::{Effects, Message, Record, Votes};
 
-/// A node with all three roles. What it sends to all `nodes`, it also sends to itself.
+/// A node that plays all three roles. A message that it sends to all `nodes` also goes to the node itself.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Replica<V> {
     pub(crate) id: NodeId,
     pub(crate) nodes: NodeSet,
     pub(crate) quorums: Quorums,
-    // The acceptor: one promise for all slots, and the last vote in each slot.
+    // The acceptor: one promise that covers all slots, and the latest vote in each slot.
     pub(crate) promised: Option<Ballot>,
     pub(crate) votes: Votes<V>,
     // The proposer, while this node is a candidate or the leader.
     pub(crate) lead: Option<Lead<V>>,
-    // The learner: the values that it knows to be chosen, and the first slot that it has not delivered.
+    // The learner: the values known to be chosen, and the first slot that has not been delivered yet.
     pub(crate) chosen: BTreeMap<Slot, Entry<V>>,
     pub(crate) delivered: Slot,
 }
@@ -30,7 +30,7 @@ pub(crate) struct Lead<V> {
     pub(crate) ballot: Ballot,
     pub(crate) promises: BTreeMap<NodeId, Votes<V>>,
     pub(crate) is_elected: bool,
-    // The slot for the next proposal, and the proposals that are not chosen yet, with their voters.
+    // The slot for the next proposal, and the proposals that are not chosen yet, each with its voters so far.
     pub(crate) next: Slot,
     pub(crate) open: BTreeMap<Slot, (Entry<V>, NodeSet)>,
 }
@@ -79,14 +79,14 @@ impl<V: Value> Process for Replica<V> {
 }
 
 impl<V: Value> Replica<V> {
-    /// Creates a node. After a restart, replay its records before you use it.
+    /// Creates a node. After a restart, replay its records before using it.
     #[must_use]
     pub fn new(id: NodeId, quorums: Quorums) -> Self {
         let (nodes, votes, chosen) = (quorums.members(), BTreeMap::new(), BTreeMap::new());
         Self { id, nodes, quorums, promised: None, votes, lead: None, chosen, delivered: Slot(0) }
     }
 
-    /// The ballot in which this node believes that it is the leader.
+    /// The ballot in which this node believes it is the leader, if any.
     #[must_use]
     pub fn leads(&self) -> Option<Ballot> {
         self.lead.as_ref().filter(|lead| lead.is_elected).map(|lead| lead.ballot)
@@ -94,10 +94,10 @@ impl<V: Value> Replica<V> {
 
     // ---- Elect: phase 1, once for all slots ----
 
-    /// `Prepare` carries no value, so one is enough for all slots, also for those that have no command yet (§3).
+    /// `Prepare` carries no value, so one message covers all slots, even those that have no command yet (§3).
     fn campaign(&mut self, out: &mut Effects<V>) {
         let Some(ballot) = Ballot::above(self.promised, self.id) else { return };
-        self.promise(ballot, out); // on disk before the `Prepare` leaves, so a restart never uses the ballot again
+        self.promise(ballot, out); // synced before `Prepare` is sent, so a restart never reuses the ballot
         let next = self.delivered;
         self.lead = Some(Lead { ballot, promises: BTreeMap::new(), is_elected: false, next, open: BTreeMap::new() });
         out.send_after_sync(self.nodes, Message::Prepare { ballot, first: next });
@@ -120,7 +120,7 @@ impl<V: Value> Replica<V> {
         self.promised == Some(ballot)
     }
 
-    /// A promise only grows. The proposer on this node then has a lower ballot, so it gives up.
+    /// The promised ballot only increases. When it does, this node's own proposer is outbid and gives up.
     fn promise(&mut self, ballot: Ballot, out: &mut Effects<V>) {
         if self.promised < Some(ballot) {
             self.promised = Some(ballot);
@@ -157,13 +157,13 @@ impl<V: Value> Replica<V> {
 
     // ---- Propose: phase 2a, for each slot ----
 
-    /// What a new leader must propose in `slot`, or `None` if this slot and all later ones are free for commands.
+    /// The value that a new leader must propose in `slot`, or `None` if this slot and all later ones are free.
     pub(crate) fn take_over(slot: Slot, promises: &BTreeMap<NodeId, Votes<V>>) -> Option<Entry<V>> {
         let highest = promises.values().filter_map(|votes| votes.get(&slot)).max_by_key(|vote| vote.ballot);
         let has_later_vote = promises.values().any(|votes| votes.range(slot..).next().is_some());
         match highest {
             Some(vote) => Some(vote.value.clone()), // this value may already be chosen (§2.2, P2c)
-            None if has_later_vote => Some(Entry::Noop), // an empty slot would hold up the later ones (§3)
+            None if has_later_vote => Some(Entry::Noop), // a gap would block delivery of later slots (§3)
             None => None,
         }
     }
@@ -175,7 +175,7 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Each proposal takes a new slot, so a ballot never has two values in one slot.
+    /// Each proposal takes a new slot, so a ballot never proposes two values in the same slot.
     pub(crate) fn propose(lead: &mut Lead<V>, to: NodeSet, value: Entry<V>, out: &mut Effects<V>) {
         out.send(to, Message::Accept { ballot: lead.ballot, slot: lead.next, value: value.clone() });
         lead.open.insert(lead.next, (value, NodeSet::EMPTY));
@@ -184,7 +184,7 @@ impl<V: Value> Replica<V> {
 
     // ---- Decide: phase 2b ----
 
-    /// The vote leaves only when it is on disk, because later leaders rely on it (§2.5).
+    /// The reply is sent only once the vote is on disk, because later leaders rely on that vote (§2.5).
     fn on_accept(&mut self, from: NodeId, slot: Slot, vote: Vote<Entry<V>>, out: &mut Effects<V>) {
         if self.promise_or_refuse(from, vote.ballot, out) {
             out.persist(Record::Accepted(slot, vote.clone()));
@@ -206,7 +206,7 @@ impl<V: Value> Replica<V> {
 
     // ---- Learn: the leader informs the other nodes (§2.3) ----
 
-    /// The leader also repeats its open proposals, because messages can be lost.
+    /// The leader also retransmits its open proposals, because messages can be lost.
     fn send_heartbeat(&self, out: &mut Effects<V>) {
         let Some(Lead { ballot, ref open, .. }) = self.lead else { return };
         out.send(self.nodes.without(self.id), Message::Heartbeat { ballot, chosen_below: self.delivered });
@@ -221,11 +221,11 @@ impl<V: Value> Replica<V> {
             self.learn_own_votes(ballot, chosen_below, out);
             self.deliver(out);
             out.send(NodeSet::only(from), Message::Alive { missing: self.delivered });
-            out.set_timer(Timer::Election); // the leader runs, so this node waits again before it campaigns
+            out.set_timer(Timer::Election); // the leader is alive, so postpone this node's next campaign
         }
     }
 
-    /// A vote in the leader's ballot has the leader's value. A vote in an earlier ballot may have lost.
+    /// A vote in the leader's ballot is for the leader's value. A vote in an earlier ballot may be for one that lost.
     fn learn_own_votes(&mut self, ballot: Ballot, chosen_below: Slot, out: &mut Effects<V>) {
         for slot in (self.delivered.0..chosen_below.0).map(Slot) {
             let Some(vote) = self.votes.get(&slot).filter(|vote| vote.ballot == ballot) else { return };
@@ -239,8 +239,8 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// A proposer ignores `Learn`. A higher ballot may have chosen another value than this proposer's, and its next
-    /// heartbeat would then make followers learn their votes for the wrong one.
+    /// A proposer ignores `Learn`. A higher ballot may have chosen a different value from the one it proposed, and its
+    /// next heartbeat would then tell the followers that their votes for the losing value were chosen.
     fn on_learn(&mut self, slot: Slot, value: Entry<V>, out: &mut Effects<V>) {
         if self.lead.is_none() {
             self.learn(slot, value, out);
@@ -253,7 +253,7 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Slots are chosen in any order, but the application gets them in slot order, up to the first hole (§3).
+    /// Slots can be chosen in any order, but the application receives them in slot order, up to the first gap (§3).
     fn deliver(&mut self, out: &mut Effects<V>) {
         while let Some(value) = self.chosen.get(&self.delivered) {
             out.emit(Output::Chosen { slot: self.delivered, value: value.clone() });

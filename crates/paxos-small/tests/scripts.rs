@@ -1,6 +1,6 @@
-//! Golden scripts: runs of the small log, each stored with the lines that it must produce.
+//! Golden scripts: runs of `paxos-small`, each stored with its expected output.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-small` replaces the stored lines. Check the difference before you commit it.
+//! `UPDATE_GOLDEN=1 cargo test -p paxos-small` rewrites the expected output. Review the diff before you commit it.
 
 use paxos_sim::{World, golden};
 use paxos_small::{Changing, Commands, Once, Reads, Replica, process::NodeSet, quorums::Quorums};
@@ -13,7 +13,7 @@ fn scripts_give_their_stored_results() {
     assert!(7 <= count, "scripts are missing: {count}");
 }
 
-/// Only this test runs these scripts, because the protocol `small` of the catalogue has fixed members.
+/// No other test runs these scripts, because the catalogue's `small` protocol has a fixed membership.
 #[test]
 fn members_change() {
     let first = Quorums::majority(NodeSet::first(1)).unwrap();

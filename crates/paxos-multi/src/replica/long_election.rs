@@ -42,7 +42,7 @@ struct Wait {
 }
 
 impl Wait {
-    /// The last page of an answer has arrived, and the proposer has asked for the rest.
+    /// Called when the last page of a reply has arrived and the proposer has asked for the rest.
     const fn on_request(&mut self) {
         *self = Self { elapsed: 0, round_trip: self.elapsed, retransmitted_at: None };
     }
@@ -82,7 +82,7 @@ impl<V: Value> Replica<V> {
         self.long_election.is_on && !(self.abstains() && self.detector.is_leased())
     }
 
-    /// This candidate has received a `Promise` that starts at `slot`, and is not elected yet.
+    /// Called when this candidate has received a `Promise` that starts at `slot` and hasn't been elected yet.
     pub(crate) fn extend_election(
         &mut self,
         from: NodeId,
@@ -147,7 +147,7 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// Adds nothing until an election turns out to be long, because saved searches contain hashes of replicas.
+/// Hashes nothing until an election turns out to be long, because saved searches contain replica hashes.
 impl Hash for LongElection {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if !self.received.is_empty() {

@@ -1,6 +1,6 @@
-//! How many slots a node may lack if it should become the leader at request. Clients wait until it has them.
+//! Limits how far behind the target of a leadership transfer may be, because clients have to wait while it catches up.
 //!
-//! A replica with the switch `catch_up_first` needs no such limit.
+//! A replica with the `catch_up_first` option doesn't need this limit.
 
 use core::hash::{Hash, Hasher};
 
@@ -8,10 +8,10 @@ use paxos_process::{NodeId, Value};
 
 use crate::Replica;
 
-/// Who decides whether a node is near enough.
+/// Who decides whether a node is close enough to being up to date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Near {
-    /// The replica, which has no clock. The last report of the node may be old, so a few slots do not matter.
+    /// The replica, which has no clock. The node's latest report may be stale, so a lag of a few slots is tolerated.
     Guessed,
     /// The driver.
     Measured,
@@ -27,16 +27,17 @@ impl Near {
 }
 
 impl<V: Value> Replica<V> {
-    /// For a driver that requests a transfer only to a node that keeps up. Without this call, the leader ignores a transfer
-    /// to a node that has not reported the last 1,024 slots, as a distant node of a busy log never has. With
-    /// [`catch_up_first`](paxos_messages::Tuning::catch_up_first), this call has no effect.
+    /// Declares that the driver only requests transfers to nodes that are keeping up. Without this call, the leader
+    /// ignores a transfer to a node whose reported progress is more than 1,024 slots behind, which is always the case
+    /// for a distant node in a busy cluster. This call has no effect with
+    /// [`catch_up_first`](paxos_messages::Tuning::catch_up_first).
     #[must_use]
     pub const fn measured(mut self) -> Self {
         self.near = Near::Measured;
         self
     }
 
-    /// Whether `node` has answered lately, and can get its missing slots from the log.
+    /// Whether `node` has replied recently and can fetch its missing slots from the log.
     pub(crate) fn seems_near(&self, node: NodeId) -> bool {
         let lacks = self.learner.learned().0.saturating_sub(self.progress.of(node).0);
         let most = self.options.window.max(self.options.retain.min(self.near.slots()));

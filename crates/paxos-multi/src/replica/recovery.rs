@@ -13,81 +13,81 @@ use paxos_quorums::Quorums;
 
 use crate::{Options, Replica};
 
-/// The recovery of a node that has lost its disk. It decides when the node may vote again.
+/// The recovery procedure for a node that has lost its disk, which decides when the node may vote again.
 ///
-/// Before the loss, the node may have promised a ballot, or its vote may have helped to choose a value. If it voted
-/// again like a new node, the next election could miss that value. It is not enough to copy the state of *one* other
-/// node, because that node may not have voted for the value. The rule is:
+/// Before the loss, the node may have promised a ballot, or its vote may have helped to choose a value. If it resumed
+/// voting like a new node, the next election could miss that value. Copying the state of *one* other node isn't enough,
+/// because that node may not have voted for the value. Instead, the node recovers in four steps:
 ///
-/// 1. The node sends nothing that counts towards a quorum: no promise, no vote, and no answer to a heartbeat or a
-///    probe.
+/// 1. It sends nothing that counts towards a quorum: no promises, no votes, and no replies to heartbeats or probes.
 /// 2. It asks **all** other nodes for the highest ballot that they have promised or opened. Every proposer that was
-///    elected with a promise of this node also had a promise from another node. So no such proposer had a higher
-///    ballot. A quorum is not enough: a lost promise may still be on its way to a candidate, and only this candidate may
-///    know the ballot.
-/// 3. It opens a higher ballot, and waits until **all** other nodes have promised it. Then they no longer vote in lower
-///    ballots. So a lost vote of this node can only matter in a slot in which another node has voted, and the other
-///    nodes have reported these slots. An answer without a promise could go out of date: a slow `Accept` can reach a node later,
-///    and its vote and the lost one would then choose a value.
-/// 4. It promises this ballot, and learns every slot that the others have reported. Their values are then known, so no
-///    votes are needed there. If such a slot is still open, the node finishes it like any new leader, with the votes of
-///    the others. Only now does the node vote again.
+///    elected with this node's promise also had a promise from another node, so no such proposer had a higher ballot
+///    than the highest one reported. Asking only a quorum isn't enough: a forgotten promise may still be in flight to a
+///    candidate, and that candidate may be the only node that knows the ballot.
+/// 3. It opens a higher ballot and waits until **all** other nodes have promised it, after which they no longer vote in
+///    lower ballots. A forgotten vote can then matter only in a slot in which another node has also voted, and the
+///    promises report those slots. A report without a promise could become stale: a delayed `Accept` could reach a node
+///    afterwards, and that node's vote would combine with the forgotten one to choose a value.
+/// 4. It promises this ballot and learns every slot that the others have reported. Once their values are known, those
+///    slots need no more votes. If one of them is still open, the node finishes it as any new leader would, using the
+///    other nodes' votes. Only then does it resume voting.
 ///
-/// Step 3 replaces the leader, and clients wait until the new one has caught up. So the node copies the old slots before it.
+/// Step 3 replaces the leader, and clients have to wait until the new leader has caught up. The node therefore fetches
+/// the old slots before it takes that step.
 ///
-/// After each restart during the recovery, the node has to ask again. Answers to an earlier start do not count, because
-/// the node may have opened another ballot since then.
+/// If the node restarts during recovery, it has to ask again. Replies addressed to an earlier start don't count,
+/// because the node may have opened another ballot since then.
 ///
-/// The recovery has a cost and some limits:
+/// Recovery has a cost and some limits:
 ///
-/// - Every other node must answer, and the leader is replaced once. A normal restart needs neither.
+/// - Every other node must reply, and the leader is replaced once. A normal restart requires neither.
 /// - If two nodes have lost their disks, neither can recover, because each waits for the other.
-/// - If a single node is a quorum, it cannot recover. Its own promise may have elected a leader, or its own vote may
-///   have chosen a value, and no other node knows.
-/// - If no value can be chosen without this node, for example because *all* nodes must vote, it cannot recover either.
-///   It would wait permanently for the slots that the others have started. So it does not replace the leader.
+/// - A node that is a quorum by itself can't recover. Its promise alone may have elected a leader, or its vote alone
+///   may have chosen a value, without any other node knowing.
+/// - Nor can a node recover if no value can be chosen without it, for example because *all* nodes must vote. It would
+///   wait forever for the slots that the others have started, so it doesn't replace the leader.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Recovery {
-    /// The number of this start of the node. An answer to an earlier start does not count, because the node may have
-    /// opened another ballot since then.
+    /// A number that identifies this start of the node. Replies addressed to an earlier start don't count, because the
+    /// node may have opened another ballot since then.
     life: u64,
     /// The highest ballot that each of the other nodes has promised or opened.
     highest: BTreeMap<NodeId, Option<Ballot>>,
-    /// The ballot that all other nodes have promised, and the first slot after all those that they have reported.
+    /// The ballot that all other nodes have promised, and the first slot after all the slots that they reported.
     goal: Option<(Ballot, Slot)>,
-    /// With leases: the election timeouts for which this node has waited for promises.
+    /// With leases, the number of election timeouts that this node has spent waiting for promises.
     waited: u32,
 }
 
-/// The earlier name of [`Recovery`].
+/// A deprecated name for [`Recovery`].
 #[deprecated(note = "renamed to `Recovery`")]
 pub type Recall = Recovery;
 
 impl Recovery {
-    /// Creates the state before any node has answered.
+    /// Creates the initial state, before any node has replied.
     #[must_use]
     pub const fn new(life: u64) -> Self {
         Self { life, highest: BTreeMap::new(), goal: None, waited: 0 }
     }
 
-    /// The number of the current start of this node.
+    /// The number that identifies this start of the node.
     #[must_use]
     pub const fn life(&self) -> u64 {
         self.life
     }
 
-    /// Sends `Recall` to the nodes in `others` that have not answered it yet. Does nothing after all other nodes have
+    /// Sends `Recall` to the nodes in `others` that haven't replied yet. Does nothing once all other nodes have
     /// promised the new ballot.
     pub fn ask<V>(&self, others: NodeSet, out: &mut Effects<V>) {
         let silent: NodeSet = others.iter().filter(|node| !self.highest.contains_key(node)).collect();
         if self.goal.is_none() && !silent.is_empty() {
-            // The number of this start must be stable before another node receives it.
+            // The number of this start must be durable before another node sees it.
             out.send_after_sync(silent, Message::Recall { life: self.life });
         }
     }
 
-    /// Adds the answer of another node. Answers to an earlier start are ignored.
+    /// Records another node's reply, unless it is addressed to an earlier start.
     pub fn answer(&mut self, from: NodeId, life: u64, highest: Option<Ballot>) {
         if life == self.life {
             self.highest.insert(from, highest);
@@ -95,37 +95,38 @@ impl Recovery {
     }
 
     // ANCHOR: recall
-    /// Returns the highest ballot that the other nodes have promised or opened, when all of them have answered. This is
-    /// `Some(None)` if they know no ballot. Returns `None` if an answer is missing, or if this node cannot recover with
-    /// these quorums.
+    /// Returns the highest ballot that the other nodes have promised or opened, once all of them have replied. The
+    /// result is `Some(None)` if they know of no ballot, and `None` if a reply is missing or this node can't recover
+    /// with these quorums.
     ///
-    /// A call that returns a result also removes the answers. So if the election fails, all other nodes must answer
-    /// again. Otherwise a recovering node could replace one leader after the other while another node is down.
+    /// A call that returns `Some` also clears the replies, so if the election fails, all other nodes must reply again.
+    /// Otherwise a recovering node could depose one leader after another while some other node is down.
     pub fn highest(&mut self, id: NodeId, quorums: &Quorums) -> Option<Option<Ballot>> {
         let others = quorums.members().without(id);
         let all = others.iter().all(|node| self.highest.contains_key(&node));
-        // A phase-1 quorum and a phase-2 quorum always share a node. So if the others are a phase-1 quorum, this node
-        // alone is not a phase-2 quorum, and it is enough to check phase 1.
+        // Phase-1 and phase-2 quorums always intersect. If the others form a phase-1 quorum, this node therefore can't
+        // be a phase-2 quorum by itself, so checking phase 1 is enough.
         let alone = quorums.is_phase1(NodeSet::only(id));
         let may = all && self.goal.is_none() && quorums.is_phase1(others) && quorums.is_phase2(others) && !alone;
         may.then(|| mem::take(&mut self.highest).into_values().max().flatten())
     }
 
-    /// All other nodes have promised `ballot`, and none has voted in a slot from `until` on.
+    /// Records that all other nodes have promised `ballot`, and that none of them has voted in slot `until` or later.
     pub fn promised(&mut self, ballot: Ballot, until: Slot) {
         self.goal = Some((ballot, until));
     }
 
-    /// Returns the ballot that this node may promise, or `None` if it must still learn slots that the other nodes have
-    /// reported. `learned` is the first slot that it has not learned.
+    /// Returns the ballot that this node may promise, or `None` if it still has to learn slots that the other nodes
+    /// reported. `learned` is its first unlearned slot.
     #[must_use]
     pub fn outcome(&self, learned: Slot) -> Option<Ballot> {
         self.goal.filter(|(_, until)| *until <= learned).map(|(ballot, _)| ballot)
     }
     // ANCHOR_END: recall
 
-    /// The election timer has fired during the election of this node. Returns whether it should wait longer for the promises of
-    /// `missing`. It does so if all of them have answered a `Recall` since the last call, up to a limit.
+    /// Called when the election timer fires during this node's election. Returns whether to keep waiting for promises
+    /// from `missing`. The node keeps waiting, up to a limit, if all of them have replied to a `Recall` since the last
+    /// call.
     fn waits_longer(&mut self, missing: NodeSet) -> bool {
         let answers = mem::take(&mut self.highest);
         let waits = missing.iter().all(|node| answers.contains_key(&node)) && self.waited < LONGEST_ELECTION;
@@ -134,7 +135,7 @@ impl Recovery {
     }
 }
 
-/// The recovery of a replica, if it has lost its disk and may not vote yet.
+/// A replica's recovery state, if it has lost its disk and may not vote yet.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
 pub(crate) struct Status(Option<Recovery>);
@@ -145,9 +146,9 @@ impl Status {
 
 /// A node that has lost its disk follows the four steps of [`Recovery`].
 impl<V: Value> Replica<V> {
-    /// Creates a node that has lost its disk. It knows that it was a member, but not what it has promised. It does not
-    /// vote until every other member has answered (see [`Recovery`]). `life` is a number that this node has not used
-    /// before, such as a random number. Each restart during the recovery adds one to it.
+    /// Creates a node that has lost its disk. The node knows that it was a member, but not what it promised, so it
+    /// doesn't vote until every other member has replied (see [`Recovery`]). `life` must be a number that this node
+    /// hasn't used before, such as a random number. Each restart during recovery increments it.
     #[must_use]
     pub fn without_memory(id: NodeId, quorums: Quorums, options: Options, life: u64) -> Self {
         let recall = Status(Some(Recovery::new(life.wrapping_sub(1)))); // `start_recovery` adds one
@@ -159,19 +160,19 @@ impl<V: Value> Replica<V> {
         self.recall.0.is_some()
     }
 
-    /// Step 2, if this node has lost its disk.
+    /// Starts step 2 if this node has lost its disk.
     pub(crate) fn start_recovery(&mut self, out: &mut Effects<V>) {
         let others = self.others();
         if let Some(recall) = &mut self.recall.0 {
-            // Each start needs a new number, because the node may have opened a ballot before the crash and lost its
-            // record.
+            // Each start needs a new number, because the node may have opened a ballot before crashing and lost the
+            // record of it.
             *recall = Recovery::new(recall.life().wrapping_add(1));
             out.persist(Record::Forgotten(recall.life()));
             recall.ask(others, out);
         }
     }
 
-    /// Step 2, on another node.
+    /// Step 2, as seen by one of the other nodes.
     pub(crate) fn on_recall(&mut self, from: NodeId, life: u64, out: &mut Effects<V>) {
         self.expect_no_receipt(from);
         if self.abstains() {
@@ -179,14 +180,14 @@ impl<V: Value> Replica<V> {
         }
         let (to, learned) = (NodeSet::only(from), self.learner.learned());
         let highest = self.acceptor.promised().max(self.proposer.opened());
-        // The other node first learns what it has missed, so it must know how much this is.
+        // The recovering node catches up first, so it needs to know how much it has missed.
         if let Some(ballot) = highest.filter(|_| Slot(0) < learned) {
             out.send(to, Message::Alive { ballot, round: 0, learned });
         }
         out.send(to, Message::Remind { life, highest });
     }
 
-    /// Another node has answered the `Recall`.
+    /// Handles another node's reply to `Recall`.
     pub(crate) fn on_remind(&mut self, from: NodeId, life: u64, highest: Option<Ballot>, out: &mut Effects<V>) {
         let Some(recall) = &mut self.recall.0 else { return };
         recall.answer(from, life, highest);
@@ -196,10 +197,10 @@ impl<V: Value> Replica<V> {
         self.open_recovery_ballot(out);
     }
 
-    /// Step 3. When all other nodes have answered, a recovering node opens a ballot above all ballots that it
-    /// may have promised. This replaces the leader, and the new leader accepts requests only when it knows all chosen
-    /// values. So the node first learns from the current leader. It also waits while the open slots have two sets of
-    /// voters, because the rule of [`Recovery`] is about one set.
+    /// Step 3. Once all other nodes have replied, a recovering node opens a ballot above any that it may have promised.
+    /// This replaces the leader, and the new leader accepts requests only when it knows all chosen values, so the node
+    /// first catches up from the current leader. It also waits while the open slots have two sets of voters, because
+    /// the argument in [`Recovery`] assumes a single set.
     fn open_recovery_ballot(&mut self, out: &mut Effects<V>) {
         let Some(recall) = &mut self.recall.0 else { return };
         let voters = self.proposer.voters();
@@ -213,14 +214,14 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// This node is elected. If it recovers, all other nodes have promised, and step 3 is complete.
+    /// Called when this node is elected. If it is recovering, all other nodes have now promised and step 3 is complete.
     pub(crate) fn notify_elected(&mut self, ballot: Ballot) {
         if let Some(recall) = &mut self.recall.0 {
             recall.promised(ballot, self.proposer.serves_from().unwrap_or(Slot(0)));
         }
     }
 
-    /// This node has learned more slots. Steps 3 and 4 both wait for this.
+    /// Called when this node has learned more slots, which steps 3 and 4 both wait for.
     pub(crate) fn continue_recovery(&mut self, out: &mut Effects<V>) {
         let learned = self.learner.learned();
         if let Some(ballot) = self.recall.0.as_ref().and_then(|recall| recall.outcome(learned)) {
@@ -230,7 +231,7 @@ impl<V: Value> Replica<V> {
         self.open_recovery_ballot(out);
     }
 
-    /// The election timer of a recovering node has fired.
+    /// Called when a recovering node's election timer fires.
     pub(crate) fn retry_rejoining(&mut self, out: &mut Effects<V>) {
         out.set_timer(Timer::Election);
         if !self.prolongs_election() {
@@ -239,9 +240,9 @@ impl<V: Value> Replica<V> {
         self.repeat_recovery_requests(out);
     }
 
-    /// If this node has lost its disk, it repeats its messages until all other nodes have answered. Messages can be
-    /// lost, and the heartbeats of a leader keep the election timer from firing. So this method is called after each
-    /// received heartbeat too.
+    /// A recovering node retransmits its requests until all other nodes have replied, because messages can be lost. A
+    /// leader's heartbeats keep the election timer from firing, so this is also called after each heartbeat is
+    /// received.
     pub(crate) fn repeat_recovery_requests(&mut self, out: &mut Effects<V>) {
         let Some(recall) = &self.recall.0 else { return };
         if self.proposer.is_electing() {
@@ -252,25 +253,25 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// If this node recovers, it drops all answers, and returns to step 2.
+    /// If this node is recovering, discards all replies and returns to step 2.
     pub(crate) fn reset_recovery(&mut self) {
         if let Some(recall) = &mut self.recall.0 {
             *recall = Recovery::new(recall.life());
         }
     }
 
-    /// The record with which a checkpoint begins during a recovery, so that the node still abstains after a restart.
+    /// The record that starts a checkpoint during recovery, so that the node still abstains after a restart.
     pub(crate) fn recovery_record(&self) -> Option<Record<V>> {
         self.recall.0.as_ref().map(|recall| Record::Forgotten(recall.life()))
     }
 
-    /// The disk shows that a recovery has begun.
+    /// Replays the record that marks the start of a recovery.
     pub(crate) fn replay_forgotten(&mut self, life: u64) {
         self.acceptor.replay(Record::Forgotten(life));
         self.recall = Status(Some(Recovery::new(life)));
     }
 
-    /// The disk shows that the acceptor may vote from slot `from` on.
+    /// Replays the record that allows the acceptor to vote from slot `from` on.
     pub(crate) fn replay_recalled(&mut self, promised: Option<Ballot>, from: Slot) {
         assert!(from <= self.learner.learned(), "the chosen values below {from} are not all known");
         self.acceptor.replay(Record::Recalled(promised, from));
@@ -279,19 +280,20 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// With leases, step 3 waits for the node with the longest election timeout. If the others elected a new leader in the
-/// meantime, that node would begin to wait again, and the recovery would never end. So the recovering node keeps its
-/// election open while the nodes that have not promised still answer.
+/// With leases, step 3 has to wait for the node with the longest election timeout. If the others elected a new leader
+/// in the meantime, that node would restart its wait and the recovery would never finish. The recovering node therefore
+/// keeps its election open as long as the nodes that haven't promised are still responding.
 impl<V: Value> Replica<V> {
-    /// A recovering node has opened its ballot.
+    /// Called when a recovering node has opened its ballot.
     fn begin_long_election(&self, out: &mut Effects<V>) {
         if self.detector.is_leased() {
             out.set_timer(Timer::Heartbeat);
         }
     }
 
-    /// The heartbeat timer of a recovering node has fired. During its election, it repeats its `Prepare`, because this restarts the
-    /// election timers of the nodes that have promised. It also asks the others whether they still run.
+    /// Called when a recovering node's heartbeat timer fires. During its election, the node retransmits its `Prepare`
+    /// to restart the election timers of the nodes that have promised. It also checks that the remaining nodes are
+    /// still running.
     pub(crate) fn keep_election_open(&self, out: &mut Effects<V>) {
         if let Some(ballot) = self.proposer.opened().filter(|_| self.proposer.is_electing()) {
             out.send_after_sync(self.proposer.promised_by(), Message::Prepare { ballot, from: Slot::END });
@@ -301,7 +303,7 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// The election timer of a recovering node has fired. Returns whether its election goes on.
+    /// Called when a recovering node's election timer fires. Returns whether its election continues.
     fn prolongs_election(&mut self) -> bool {
         let (missing, may_wait) = (self.missing_promises(), self.detector.is_leased() && self.proposer.is_electing());
         may_wait && self.recall.0.as_mut().is_some_and(|recall| recall.waits_longer(missing))
@@ -312,5 +314,5 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// The maximum length of an election, in election timeouts. No other node leads in this time.
+/// The maximum duration of a recovering node's election, in election timeouts. No other node leads during this time.
 const LONGEST_ELECTION: u32 = 32;

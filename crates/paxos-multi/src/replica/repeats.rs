@@ -1,4 +1,5 @@
-//! A leader repeats values that are lost, but not values that still wait for a full link. [`Receipts`] tell them apart.
+//! A leader retransmits values that were lost, but not values that are still queued on a saturated link. It uses
+//! [`Receipts`] to tell them apart.
 
 use alloc::collections::BTreeMap;
 use core::hash::{Hash, Hasher};
@@ -9,14 +10,14 @@ use paxos_process::{NodeId, NodeSet, Value};
 
 use crate::Replica;
 
-/// What a leader has sent, and may still be on its way.
+/// What a leader has sent that may still be in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct InFlight {
-    /// The receipts for proposals. While they are off, the other fields are unused.
+    /// The receipts for proposals. If these are disabled, the other fields are unused.
     proposals: Receipts,
-    /// The receipts for answers to `Fetch`.
+    /// The receipts for replies to `Fetch`.
     pages: Receipts,
-    /// For each node, the slot after the last page that it was sent.
+    /// For each node, the first slot after the last page sent to it.
     page_ends: BTreeMap<NodeId, Slot>,
 }
 
@@ -25,8 +26,9 @@ impl InFlight {
 }
 
 impl<V: Value> Replica<V> {
-    /// With `true`, a leader does not repeat values that still wait for a full link: see [`Receipts`]. Use this on a real
-    /// network. Its heartbeats then differ from each other, so a model checker has more states to search.
+    /// If `true`, a leader doesn't retransmit values that are still queued on a saturated link: see [`Receipts`].
+    /// Enable this on a real network. It makes heartbeats differ from one another, so a model checker has more states
+    /// to explore.
     #[must_use]
     pub fn with_receipts(mut self, receipts: bool) -> Self {
         let receipts = if receipts { Receipts::ON } else { Receipts::OFF };
@@ -38,8 +40,9 @@ impl<V: Value> Replica<V> {
         self.in_flight.proposals.are_on()
     }
 
-    /// Call this before each regular heartbeat. For the proposer, an interval ends only when a quorum has answered the
-    /// heartbeat with which it began. A proposal from before this heartbeat should have its votes by then.
+    /// Call this before each regular heartbeat. For the proposer, a heartbeat interval ends only when a quorum has
+    /// replied to the heartbeat that started it. By then, any proposal sent before that heartbeat should have received
+    /// its votes.
     pub(crate) fn repeat_lost_proposals(&mut self, out: &mut Effects<V>) {
         let (ballot, quorums, others) = (self.proposer.leads(), self.proposer.voters().first, self.others());
         let has_proposals = self.proposer.proposed(self.learner.learned()).is_some();
@@ -59,8 +62,8 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Whether this node answers a `Fetch`. A follower cannot see the queue of its leader, and asks again while the
-    /// answer waits there. So the leader sends the same values again only after a receipt.
+    /// Whether this node replies to a `Fetch`. A follower can't see its leader's send queue and asks again while the
+    /// reply is still waiting there, so the leader resends the same values only after it has a receipt.
     pub(crate) fn may_send_page(&mut self, to: NodeId, first: Slot, partial: Option<(Slot, u64)>) -> bool {
         let gets_heartbeats = self.proposer.leads().is_some() && self.others().contains(to);
         let needs_snapshot = first < self.learner.first();
@@ -68,7 +71,7 @@ impl<V: Value> Replica<V> {
             return true;
         }
         let InFlight { pages, page_ends, .. } = &mut self.in_flight;
-        // A node that has lost its disk answers no heartbeats, so its receipt never arrives.
+        // A node that has lost its disk doesn't reply to heartbeats, so its receipt would never arrive.
         let is_awaited = self.detector.is_alive(to) && pages.missing().contains(to);
         if is_awaited && page_ends.get(&to).is_some_and(|end| first < *end) {
             return false;
@@ -78,13 +81,13 @@ impl<V: Value> Replica<V> {
         true
     }
 
-    /// `from` has answered the heartbeat of this round.
+    /// Records that `from` has replied to the heartbeat of this round.
     pub(crate) fn note_receipt(&mut self, from: NodeId, round: u64) {
         self.in_flight.proposals.answer(from, round);
         self.in_flight.pages.answer(from, round);
     }
 
-    /// `node` has lost its disk. It answers no heartbeats until it has fetched the values.
+    /// Called when `node` has lost its disk. It won't reply to heartbeats until it has fetched the values.
     pub(crate) fn expect_no_receipt(&mut self, node: NodeId) {
         self.in_flight.page_ends.remove(&node);
     }

@@ -1,4 +1,4 @@
-//! A leader that sends its proposals to no more acceptors than necessary: see [`Replica::thrifty`].
+//! A thrifty leader sends its proposals only to as many acceptors as it needs: see [`Replica::thrifty`].
 
 use paxos_messages::{Ballot, Slot};
 use paxos_process::{NodeId, Value};
@@ -18,20 +18,20 @@ impl<V: Value> Replica<V> {
     /// Sets whether this node, when it is the leader, asks only as many acceptors for votes as it needs. By default it
     /// asks all.
     ///
-    /// A quorum is enough to choose a value. Every further acceptor costs two messages and a disk sync, and usually
-    /// does not make the decision faster. So a *thrifty* leader works like this:
+    /// A quorum is enough to choose a value. Each additional acceptor costs two messages and a disk sync, and usually
+    /// doesn't speed up the decision. A *thrifty* leader avoids that cost as follows:
     ///
-    /// - A new leader asks all acceptors. When it has a quorum of votes for a slot, including its own, it only asks
-    ///   these acceptors from then on.
-    /// - If one of them does not answer for longer than a heartbeat interval, the leader asks all acceptors again, also
-    ///   for the proposals in progress. Then it again selects the first acceptors that answer. With receipts, an
-    ///   interval lasts until a quorum has answered its heartbeat.
-    /// - The other nodes learn from the heartbeat how far the log is chosen, and fetch the values. This costs one
-    ///   message for each command and one request for each page, instead of two messages for each command.
+    /// - A new leader asks all acceptors. Once it has a quorum of votes for a slot, including its own, it asks only
+    ///   those acceptors from then on.
+    /// - If one of them is silent for longer than a heartbeat interval, the leader goes back to asking all acceptors,
+    ///   including for the proposals in progress, and again selects the first ones to reply. With receipts, an interval
+    ///   lasts until a quorum has replied to its heartbeat.
+    /// - The other nodes learn from the heartbeats how much of the log is chosen, and fetch the values. This costs one
+    ///   message per command plus one request per page, instead of two messages per command.
     ///
-    /// This has disadvantages. Each command waits for the slowest of the selected acceptors. After a failure, commands
-    /// can wait for up to two heartbeat intervals. The other nodes are behind by up to one interval, so they have more
-    /// to learn before they can lead.
+    /// There are drawbacks. Each command waits for the slowest of the selected acceptors, and after a failure, commands
+    /// can stall for up to two heartbeat intervals. The other nodes lag by up to one interval, so they have more to
+    /// learn before they can lead.
     #[must_use]
     pub const fn thrifty(mut self, thrifty: bool) -> Self {
         self.thrifty = Thrifty(thrifty);
@@ -39,14 +39,14 @@ impl<V: Value> Replica<V> {
     }
 
     // ANCHOR: spare
-    /// `from` has voted in `slot`. If this leader and the acceptors that have voted there are a quorum, the leader
-    /// sends no more proposals to the other acceptors. Votes in slots that are already learned do not matter.
+    /// Called when `from` has voted in `slot`. If this leader and the acceptors that have voted there form a quorum,
+    /// the leader stops sending proposals to the other acceptors. Votes in slots that are already learned are ignored.
     pub(crate) fn spare(&mut self, from: NodeId, slot: Slot, ballot: Ballot) {
         if self.thrifty.0 && self.proposer.leads() == Some(ballot) && self.learner.learned() <= slot {
             let quorums = self.proposer.voters().first;
             let voters = self.learner.voters(slot, Some(ballot)).with(from);
             if quorums.is_phase2(voters.with(self.id)) {
-                // With a grid or with weights, some of these votes may not be needed.
+                // With grid or weighted quorums, some of these votes may be unnecessary.
                 let asked = voters.without(self.id).iter().fold(voters.with(self.id), |asked, voter| {
                     let fewer = asked.without(voter);
                     if quorums.is_phase2(fewer) { fewer } else { asked }

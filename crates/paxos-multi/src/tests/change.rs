@@ -1,5 +1,5 @@
-//! Corners of a change of members that random runs hardly reach. Each test gives one replica its messages directly. The
-//! sweeps of `paxos-models` test whole clusters.
+//! Edge cases in membership changes that random runs rarely reach. Each test passes messages directly to one replica.
+//! The sweeps in `paxos-models` test whole clusters.
 
 use alloc::string::String;
 
@@ -9,7 +9,7 @@ use paxos_process::Process;
 
 use super::*;
 
-/// A node of a log that begins with n1, n2 and n3, and has a window of 1. `out` collects all its effects.
+/// A node in a log whose initial members are n1, n2 and n3 and whose window is 1. `out` collects all its effects.
 struct Node {
     replica: Replica<String>,
     out: Effects<String>,
@@ -47,7 +47,7 @@ const fn b(round: u64, node: u8) -> Ballot {
     Ballot { round, node: NodeId(node) }
 }
 
-/// n1 has proposed `a` to the new voters, has restarted, and no longer knows the change. Then votes of old voters arrive.
+/// n1 proposes `a` to the new voters, restarts and forgets the change. Then votes from the old voters arrive.
 #[test]
 fn votes_count_only_in_slots_whose_voters_are_known() {
     let mut n1 = Node::new(1, false);
@@ -98,7 +98,7 @@ fn with_leases_only_a_removed_leader_is_replaced_at_once() {
     }
 }
 
-/// n1 is removed, but it has not learned this, and outdated voters have elected it. n4 still has its lease.
+/// n1 has been removed but doesn't know it, and outdated voters have elected it. n4 still holds its lease.
 #[test]
 fn with_leases_a_removed_leader_does_not_end_the_lease_of_another() {
     let mut n3 = Node::new(3, true);

@@ -1,4 +1,4 @@
-//! Tests of messages for neighbouring slots. They must have the same effect as messages for single slots.
+//! Tests that a message covering consecutive slots has the same effect as one message per slot.
 
 use chacha20::ChaCha8Rng;
 use paxos_messages::multi::Proposals;
@@ -14,10 +14,10 @@ fn parts(message: &Message<u64>) -> Vec<Message<u64>> {
     message.parts().map_or_else(|| vec![message.clone()], Iterator::collect)
 }
 
-/// Everything that a message can change and that matters to others.
+/// Everything that a message can change and that others can observe.
 fn state(replica: &Replica<u64>, out: &Effects) -> impl PartialEq + core::fmt::Debug + use<> {
     let sends = out.sends.iter().chain(&out.sends_after_sync);
-    // A vote does not matter in a slot that the same message has made known as chosen.
+    // A vote doesn't matter if the same message has revealed that its slot is chosen.
     let learned = replica.learner().learned();
     let matters = |part: &Message<u64>| !matches!(part, Message::Accepted { slot, .. } if *slot < learned);
     let parts = |message| parts(message).into_iter().filter(matters);
@@ -30,7 +30,8 @@ fn state(replica: &Replica<u64>, out: &Effects) -> impl PartialEq + core::fmt::D
     (replica.acceptor().memory(), replica.learner().learned(), replica.leads(), sends, outputs)
 }
 
-/// One replica gets joined messages, and another one gets their parts. Both end in the same state, and do the same.
+/// One replica receives joined messages and another receives their parts. Both must reach the same state and produce
+/// the same effects.
 #[test]
 fn a_joined_message_does_the_same_as_its_parts() {
     let node = Replica::new(NodeId(1), majority(3), Options { window: WINDOW, ..Options::default() });

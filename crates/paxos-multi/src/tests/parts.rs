@@ -1,5 +1,4 @@
-//! Tests of single parts: answers to a `Probe`, new leaders, the recovery after the loss of a disk, and
-//! `ProgressTracker`.
+//! Tests of individual components: replies to a `Probe`, new leaders, recovery from disk loss, and `ProgressTracker`.
 
 use paxos_messages::multi::{Event, Record, Until};
 use paxos_process::Process;
@@ -34,7 +33,7 @@ const fn heartbeat(ballot: Ballot) -> Message<u64> {
     Message::Heartbeat { ballot, round: 0, chosen: Slot(0), everywhere: Slot(0) }
 }
 
-/// A promise of an acceptor that has no votes and knows no chosen slot.
+/// A promise from an acceptor that has no votes and knows of no chosen slots.
 const fn promise(ballot: Ballot, until: Until) -> Message<u64> {
     Message::Promise { ballot, from: Slot(0), until, chosen: Slot(0), accepted: None }
 }
@@ -55,7 +54,7 @@ fn a_node_with_a_leader_does_not_answer_a_probe() {
     }
 }
 
-/// A node opens a ballot above the promise of its own acceptor, even if it knows no other ballot after a restart.
+/// A node opens a ballot above its own acceptor's promise, even if it knows of no other ballot after a restart.
 #[test]
 fn a_candidate_opens_a_ballot_above_its_own_promise() {
     let mut node = node();
@@ -64,7 +63,7 @@ fn a_candidate_opens_a_ballot_above_its_own_promise() {
     assert_eq!(out.sends_after_sync[0].message, Message::Prepare { ballot: ballot(8, 1), from: Slot(0) });
 }
 
-/// A leader refuses a heartbeat with a lower ballot, and steps down after one with a higher ballot.
+/// A leader refuses a heartbeat with a lower ballot and steps down on receiving one with a higher ballot.
 #[test]
 fn a_leader_steps_down_for_a_higher_ballot() {
     for (other, gives_way) in [(ballot(1, 2), true), (ballot(2, 2), true), (ballot(1, 0), false)] {
@@ -78,7 +77,7 @@ fn a_leader_steps_down_for_a_higher_ballot() {
     }
 }
 
-/// A node that has lost its disk sends nothing that counts towards a quorum: no promise, no vote and no other answer.
+/// A node that has lost its disk sends nothing that counts towards a quorum: no promises, votes or other replies.
 #[test]
 fn a_node_without_its_disk_sends_no_answer_that_counts() {
     let (led, slot) = (ballot(1, 2), Slot(0));
@@ -105,8 +104,8 @@ fn a_node_without_its_disk_sends_no_answer_that_counts() {
     }
 }
 
-/// An answer with many pages can take longer than the election timeout. So each page after which the proposer must ask
-/// again restarts the timer.
+/// A reply with many pages can take longer than the election timeout, so the timer restarts at each page after which
+/// the proposer must ask for more.
 #[test]
 fn each_page_of_a_long_answer_restarts_the_election_timer() {
     for (until, given) in [(Until::Ask(Slot(8)), true), (Until::Next(Slot(8)), false)] {
@@ -117,7 +116,7 @@ fn each_page_of_a_long_answer_restarts_the_election_timer() {
     }
 }
 
-/// A leader does not count its own answer if its acceptor has lost its data.
+/// A leader doesn't count its own reply if its acceptor has lost its data.
 #[test]
 fn a_recovering_acceptor_confirms_no_read() {
     for mute in [false, true] {
@@ -139,8 +138,8 @@ fn a_recovering_acceptor_confirms_no_read() {
     }
 }
 
-/// A node that has lost its disk needs an answer to its current start from each of the three other nodes. After a
-/// failed election, it asks all of them again. So it replaces no leader while one of them is down.
+/// A node that has lost its disk needs a reply to its current start from each of the three other nodes. After a failed
+/// election it asks them all again, so it doesn't depose a leader while one of them is down.
 #[test]
 fn a_recovering_node_needs_an_answer_from_every_other_node() {
     let (highest, others) = ([None, Some(ballot(1, 3)), Some(ballot(2, 2))], members(4).without(ME));
@@ -153,7 +152,7 @@ fn a_recovering_node_needs_an_answer_from_every_other_node() {
         let mut recall = Recovery::new(7);
         let sent: Vec<_> = (0..3_u32).map(|peer| answers / 4_usize.pow(peer) % 4).collect();
         for (peer, what) in others.iter().zip(&sent) {
-            recall.answer(peer, 6, Some(ballot(9, 9))); // an answer to an earlier start
+            recall.answer(peer, 6, Some(ballot(9, 9))); // a reply to an earlier start
             if let Some(highest) = highest.get(*what) {
                 recall.answer(peer, 7, *highest);
             }
@@ -168,8 +167,8 @@ fn a_recovering_node_needs_an_answer_from_every_other_node() {
     }
 }
 
-/// A node that has lost its disk cannot recover if it alone is a quorum, or if every quorum of one phase needs this
-/// node. Then it starts no election, because the election would only replace the leader.
+/// A node that has lost its disk can't recover if it is a quorum by itself, or if every quorum for one of the phases
+/// includes it. It then doesn't start an election, which would only depose the leader.
 #[test]
 fn a_node_recovers_only_if_the_other_nodes_are_a_quorum() {
     let cases = [(3, 3, 1, false), (3, 1, 3, false), (4, 4, 2, false), (4, 3, 2, true), (4, 2, 3, true)];

@@ -1,4 +1,4 @@
-//! A leader with receipts repeats lost values soon, and values that are only late not at all.
+//! A leader with receipts retransmits lost values promptly, and doesn't retransmit values that are merely delayed.
 
 use paxos_process::{Effects, Event, Process};
 
@@ -7,7 +7,7 @@ use super::*;
 const LEADER: NodeId = NodeId(1);
 const THIRD: NodeId = NodeId(3);
 
-/// Three nodes with receipts, which have chosen one value.
+/// A three-node cluster with receipts that has chosen one value.
 fn with_receipts(thrifty: bool) -> Cluster {
     let mut cluster = Cluster::of(majority(3), |id| {
         Replica::new(id, majority(3), Options::default()).thrifty(thrifty).with_receipts(true)
@@ -30,7 +30,7 @@ fn a_proposal_in_a_queue_is_not_repeated() {
     }
 }
 
-/// This holds also if the follower that a thrifty leader has selected is down.
+/// This holds even if the follower that a thrifty leader has selected is down.
 #[test]
 fn a_lost_proposal_is_chosen_after_two_heartbeats() {
     for (thrifty, crashes) in [(false, false), (false, true), (true, false), (true, true)] {
@@ -62,7 +62,7 @@ fn a_page_is_repeated_only_after_a_receipt_or_a_lost_disk() {
     }
 }
 
-/// A node that has lost its disk fetches values, but answers no heartbeat.
+/// A node that has lost its disk fetches values but doesn't reply to heartbeats.
 #[test]
 fn a_node_that_sends_no_receipts_gets_a_lost_page_again() {
     let (mut leader, mut out) = (with_receipts(false).node(LEADER).clone(), Effects::new());

@@ -1,4 +1,4 @@
-//! Tests that wrong messages of a member do not stop a node.
+//! Tests that invalid messages from a member don't crash a node.
 
 use paxos_messages::{
     Vote,
@@ -42,9 +42,9 @@ fn wrong_messages() -> Vec<Message<u64>> {
     wrong_messages
 }
 
-/// Wrong messages of members make no node panic or send too many messages. The test sends all pairs of them to a
-/// follower, to a leader with a chosen value, and to a node that has lost its disk. Then it fires the timers and sends
-/// requests.
+/// Invalid messages from members must not make a node panic or send too many messages. The test sends every pair of
+/// them to a follower, to a leader with a chosen value, and to a node that has lost its disk. It then fires the timers
+/// and sends requests.
 #[test]
 fn a_node_survives_a_wrong_member() {
     let mut cluster = Cluster::led_by(majority(3), NodeId(1));

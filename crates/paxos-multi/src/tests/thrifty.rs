@@ -1,5 +1,5 @@
-//! Tests of a leader that asks only as many acceptors as it needs: what this saves and costs, and what happens when one
-//! of them does not answer.
+//! Tests of a thrifty leader, which asks only as many acceptors as it needs: what this saves and costs, and what
+//! happens when one of them doesn't reply.
 
 use paxos_quorums::Weights;
 
@@ -7,7 +7,7 @@ use super::*;
 
 const LEADER: NodeId = NodeId(1);
 
-/// A cluster that n1 leads. One command is chosen, so the leader knows which acceptors answer.
+/// A cluster led by n1. One command has been chosen, so the leader knows which acceptors reply.
 fn settled(quorums: Quorums) -> Cluster {
     let mut cluster = Cluster::of(quorums, |id| Replica::new(id, quorums, Options::default()).thrifty(true));
     for request in [Request::Campaign, Request::Propose(0)] {
@@ -16,7 +16,7 @@ fn settled(quorums: Quorums) -> Cluster {
     cluster
 }
 
-/// The nodes that the leader asks for votes, without itself.
+/// The nodes that the leader asks for votes, excluding itself.
 fn asks(cluster: &mut Cluster, command: u64) -> NodeSet {
     cluster.request(LEADER, Request::Propose(command));
     let is_asked = |packet: &&paxos_sim::Packet<Message<u64>>| matches!(packet.message, Message::Accept { .. });
@@ -25,8 +25,8 @@ fn asks(cluster: &mut Cluster, command: u64) -> NodeSet {
     asked
 }
 
-/// The leader asks only the acceptors that a quorum needs, also with a grid and with weights, and even if others have
-/// voted too.
+/// The leader asks only the acceptors needed for a quorum, including with grid and weighted quorums, and even if others
+/// have voted too.
 #[test]
 fn a_thrifty_leader_asks_only_a_quorum() {
     let check = |quorums: Quorums, asked: &[u8]| {
@@ -42,8 +42,8 @@ fn a_thrifty_leader_asks_only_a_quorum() {
     check(Quorums::weighted(members(5), weights, 3, 6).unwrap(), &[4, 5]);
 }
 
-/// Whichever nodes stop, the cluster makes progress if the others can choose a value, and have a leader or can elect
-/// one.
+/// Whichever nodes stop, the cluster makes progress if the rest can choose a value and either have a leader or can
+/// elect one.
 #[test]
 fn a_thrifty_leader_makes_progress_with_every_quorum() {
     for quorums in [majority(3), majority(5), Quorums::flexible(members(5), 4, 2).unwrap()] {
