@@ -1,110 +1,118 @@
-//! The acceptor: it promises ballots and votes for values, and both must survive a crash.
+//! The Paxos acceptor, which promises ballots and votes for values. Its promises and votes must survive a crash.
 //!
 //! # Which type to use
 //!
-//! - [`single::Acceptor`] is for one decision.
-//! - [`multi::Acceptor`] is for a log. It makes one promise for all slots, and casts one vote in each slot.
+//! - [`single::Acceptor`] is for single-decree Paxos (Basic Paxos), which makes one decision.
+//! - [`multi::Acceptor`] is for Multi-Paxos, which builds a replicated log. It makes one promise that covers all slots
+//!   and casts a separate vote in each slot.
 //!
-//! Both are state machines with the three methods of [`Process`](paxos_process::Process). `step` handles a message,
-//! `replay` restores the state after a restart, and `checkpoint` returns the state as a short list of records.
+//! Both are state machines that implement the three methods of [`Process`](paxos_process::Process): `step` handles a
+//! message, `replay` restores the state after a restart, and `checkpoint` returns the state as a short list of records.
 //!
-//! # What to do with the effects
+//! # Handling the effects
 //!
-//! `step` returns effects. Handle them in this order:
+//! An acceptor performs no I/O. Instead, `step` returns effects for the *driver*, the code that connects it to the disk
+//! and the network. Handle them in this order:
 //!
-//! 1. Write all `records` to disk, and sync them.
-//! 2. Only then send `sends_after_sync`. These are the promises and votes. If one of them leaves too early and the node
-//!    crashes, the acceptor no longer knows what it has promised, and two values can be chosen.
+//! 1. Write all `records` to disk and sync them (`fsync`).
+//! 2. Only then send `sends_after_sync`, which holds the promises and votes. If one of these is sent too early and the
+//!    node crashes, the acceptor forgets a commitment that others rely on, and two values can be chosen.
 //!
-//! Messages in `sends` are refusals. They commit the acceptor to nothing, so you may send them at any time.
+//! The messages in `sends` are refusals. They don't commit the acceptor to anything, so you may send them at any time.
 //!
 //! # After a restart
 //!
-//! Create a new acceptor, and call `replay` for each record on disk, in the order in which the records were written.
-//! The acceptor then has all its promises and votes again. The records of `checkpoint` can replace all earlier ones.
+//! Create a new acceptor and call `replay` for each record on disk, in the order in which the records were written.
+//! This restores all of its promises and votes. The records that `checkpoint` returns can replace all earlier ones.
 //!
-//! If the disk is lost, do not start a new acceptor with the old node ID: it would not know its promises. A log has a
-//! recovery rule for this case: see [`multi::Acceptor::without_memory`]. For one decision, there is no such rule.
+//! If the disk is lost, don't start a new acceptor with the old node ID, because it wouldn't know what it had promised.
+//! Multi-Paxos has a recovery rule for this case: see [`multi::Acceptor::without_memory`]. The single-decree acceptor
+//! has no such rule.
 //!
 //! # The set of acceptors is fixed
 //!
-//! With bare roles, every node must use the same quorums for the life of the log or decision, across all restarts.
-//! Nothing on disk records them, so nothing detects a change. Don't replace a lost acceptor with one that has a new ID,
-//! even if you stop every node first: n1 and n3 may have chosen a value that the new quorum of n2 and n8 has never
-//! seen, and that quorum then chooses a second one. Use `paxos-multi` for membership changes.
+//! When you use the role crates directly, every node must use the same quorums for the lifetime of the log or decision,
+//! across all restarts. The quorums aren't recorded on disk, so a change goes undetected. Don't replace a lost acceptor
+//! with one that has a new ID, even if you stop every node first. Suppose that nodes 1 and 3 have chosen a value, and
+//! you replace node 3 with node 8. Nodes 2 and 8 now form a quorum that has never seen the value, so they can choose a
+//! second one. Use `paxos-multi` for membership changes.
 //!
 //! # Messages for one decision
 //!
-//! | message received | condition | answer |
+//! In this table, b is a ballot, v is a value, and `promised` is the highest ballot that the acceptor has promised.
+//!
+//! | message received | condition | reply |
 //! |---|---|---|
 //! | `Prepare b` | b > promised | `Promise`, after the sync |
 //! | | b = promised, no vote in b | the same `Promise` again, after the sync |
 //! | | b = promised, already voted in b | none: the proposer of b is already elected |
-//! | | b < promised | `Refused`, at once |
+//! | | b < promised | `Refused`, immediately |
 //! | `Accept b v` | b ≥ promised | `Accepted`, after the sync |
-//! | | b < promised | `Refused`, at once |
+//! | | b < promised | `Refused`, immediately |
 //!
-//! Both a promise and a vote raise `promised` to b. In one ballot, an acceptor votes only for the first value that it
-//! receives. It does not answer an `Accept` with another value in the same ballot.
+//! Both a promise and a vote raise `promised` to b. Within a ballot, an acceptor votes only for the first value it
+//! receives, and ignores any `Accept` that carries a different value.
 //!
 //! # Messages for a log
 //!
-//! The acceptor receives or sends these messages, and ignores all others. The conditions are the same as above, with
-//! two additions. An `Accept` for a slot that is known to be chosen gets no answer. An acceptor that has lost its data
-//! answers nothing until it has recovered.
+//! The Multi-Paxos acceptor receives or sends the messages below and ignores all others. It applies the same conditions
+//! as above, with two additions: it doesn't reply to an `Accept` for a slot that is known to be chosen, and if it has
+//! lost its data, it doesn't reply to anything until it has recovered.
 //!
 //! | message | direction | meaning |
 //! |---|---|---|
-//! | `Prepare` | received | A proposer asks for a promise that covers all slots, and for the votes from one slot on. |
-//! | `Promise` | sent after the sync | The acceptor promises the ballot, and reports its vote in a slot. |
-//! | `Accept` | received | A leader asks for a vote for one value in one slot. |
+//! | `Prepare` | received | A proposer requests a promise for all slots, and the votes from a given slot onwards. |
+//! | `Promise` | sent after the sync | The acceptor promises the ballot and reports its vote in one slot. |
+//! | `Accept` | received | A leader asks the acceptor to vote for one value in one slot. |
 //! | `Accepted` | sent after the sync | The acceptor has voted for this value. |
-//! | `Refused` | sent at once | The acceptor has promised a higher ballot. |
+//! | `Refused` | sent immediately | The acceptor has promised a higher ballot. |
 //!
-//! `AcceptAll` and `AcceptedAll` are the same as `Accept` and `Accepted`, for neighbouring slots.
+//! `AcceptAll` and `AcceptedAll` are batched forms of `Accept` and `Accepted` that cover consecutive slots.
 //!
-//! An acceptor that has voted in several slots answers a `Prepare` with several `Promise` messages, called *pages*.
+//! An acceptor that has voted in several slots replies to a `Prepare` with several `Promise` messages, called *pages*.
 //!
-//! # On a machine of its own
+//! # Running on a separate machine
 //!
-//! The acceptor of a log needs no other role beside it. But its votes can then be the only copies of a chosen value on a
-//! disk: [`forget_below`](multi::Acceptor::forget_below) says when it may remove them.
-//! `examples/roles_apart/README.md` in the repository leads through a log whose roles are on seven machines.
+//! A Multi-Paxos acceptor can run without any other role on its machine. Its votes may then be the only durable copies
+//! of a chosen value, so read [`forget_below`](multi::Acceptor::forget_below) to find out when it may discard them.
+//! `examples/roles_apart/README.md` in the repository walks through a log whose roles are spread over seven machines.
 //!
 //! # What is proved
 //!
-//! `cargo xtask prove roles` in the repository proves from this source that acceptors and proposers of a log never choose
-//! two values in one slot. This holds in any node that has these duties:
+//! Running `cargo xtask prove roles` in the repository proves, directly from this source code, that the Multi-Paxos
+//! acceptors and proposers never choose two values in one slot. The guarantee carries over to any node that follows
+//! this contract:
 //!
-//! - It handles the effects and the restart as above, and never loses its disk.
-//! - It passes on only messages that were sent, with their true senders, and sends no promise or vote itself.
-//! - It calls `accept` and `accept_all` only with proposals that were sent.
-//! - All nodes have different IDs and the same quorums, which [never change](#the-set-of-acceptors-is-fixed).
+//! - It handles effects and restarts as described above, and never loses its disk.
+//! - It delivers only messages that were really sent, with their true senders, and never creates a promise or vote
+//!   itself.
+//! - It calls `accept` and `accept_all` only with proposals that were really sent.
+//! - All nodes have distinct IDs and the same quorums, which [never change](#the-set-of-acceptors-is-fixed).
 //!
-//! Even a wrong call of [`forget_below`](multi::Acceptor::forget_below) cannot break this, although it can lose a chosen
-//! value. `checkpoint` and the recovery from a lost disk are not proved for a log. `prove basic` covers the acceptor of
-//! one decision, but only inside `paxos-basic`.
+//! Even an incorrect call to [`forget_below`](multi::Acceptor::forget_below) can't break the guarantee, although it can
+//! lose a chosen value. For Multi-Paxos, the proof doesn't cover `checkpoint` or recovery from a lost disk.
+//! `prove basic` covers the single-decree acceptor, but only as part of `paxos-basic`.
 //!
 //! # The rules, and where they come from
 //!
-//! The acceptor implements these rules of Lamport's *Paxos Made Simple* (2001), in our words:
+//! The acceptor implements the following rules, paraphrased from Lamport's *Paxos Made Simple* (2001):
 //!
-//! - §2.2, phase 1b: answer a prepare request if its number is higher than the number of every request answered so far.
-//!   The answer promises to accept no proposal with a lower number, and reports the accepted proposal with the highest
-//!   number.
-//! - §2.2, phase 2b: accept a proposal unless a prepare request with a higher number has been answered.
+//! - §2.2, phase 1b: respond to a prepare request if its number is higher than that of every request responded to so
+//!   far. The response promises not to accept any lower-numbered proposal, and reports the highest-numbered proposal
+//!   that has been accepted.
+//! - §2.2, phase 2b: accept a proposal unless you have responded to a prepare request with a higher number.
 //! - §2.5: keep the highest accepted proposal and the highest promise in stable storage, and write them *before*
-//!   answering.
+//!   responding.
 //!
-//! The paper does not say explicitly that a vote also raises the promise, but it must. In Lamport's specification, the
-//! promise of an acceptor is the number `maxBal`, and a vote (`Phase2b`) also sets it. If an acceptor that has voted in
-//! ballot 2 could still vote in ballot 1, two values could be chosen. `paxos-mutants` contains this mistake and its
+//! The paper doesn't say explicitly that a vote also raises the promise, but it must. In Lamport's specification, an
+//! acceptor's promise is the number `maxBal`, which a vote (`Phase2b`) sets too. If an acceptor that has voted in
+//! ballot 2 could still vote in ballot 1, two values could be chosen. `paxos-mutants` contains this bug along with a
 //! counterexample.
 //!
 //! # Example
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]
@@ -134,9 +142,9 @@
 //!
 //! # What it does not do
 //!
-//! - It does not write to disk and does not send messages. The driver does both, by the rules in `paxos-process`.
-//! - It does not know the other nodes, and it answers every node that asks. The driver decides which nodes may connect.
-//! - It does not count votes, select values or find out which value is chosen.
+//! - It doesn't write to disk or send messages. The driver does both, following the rules in `paxos-process`.
+//! - It doesn't know the other nodes, and replies to any node that asks. The driver decides which nodes may connect.
+//! - It doesn't count votes, select values or find out which value is chosen.
 #![no_std]
 
 extern crate alloc;

@@ -1,12 +1,15 @@
-//! The acceptor of a log: one promise for all slots, and one vote in each slot.
+//! The Multi-Paxos acceptor, which makes one promise for all slots and casts a separate vote in each slot.
 //!
-//! The rules for promises and votes are the same as in [`single`](crate::single). Three things are new:
+//! It follows the same rules for promises and votes as the acceptor in [`single`](crate::single), with three
+//! differences:
 //!
-//! - A promise is valid in all slots. The answer to `Prepare` reports all votes, so it can have several pages.
-//! - A slot that is known to be chosen needs no vote. Call [`forget_below`](Acceptor::forget_below) to remove its vote.
-//! - An acceptor that has lost its data does not answer until it has recovered: see [`Acceptor::without_memory`].
+//! - A promise covers all slots. The reply to a `Prepare` reports all the votes, so it may be split into several
+//!   messages, called *pages*.
+//! - Once a slot is known to be chosen, its vote is no longer needed. Call [`forget_below`](Acceptor::forget_below) to
+//!   discard it.
+//! - An acceptor that has lost its data doesn't reply until it has recovered: see [`Acceptor::without_memory`].
 //!
-//! The [first page of this crate](crate#messages-for-a-log) explains the messages.
+//! The [crate documentation](crate#messages-for-a-log) describes the messages.
 
 mod joined;
 mod memory;
@@ -23,102 +26,108 @@ use paxos_process::{NodeId, NodeSet, OUT_OF_ORDER, Process, Value};
 
 pub use self::pages::PAGE;
 
-/// The durable state of an acceptor of a log.
+/// The durable state of a Multi-Paxos acceptor.
 ///
-/// # The methods that a node needs
+/// # Essential methods
 ///
-/// Besides `step`, `replay` and `checkpoint` of [`Process`], a node needs two methods:
+/// Besides `step`, `replay` and `checkpoint` from [`Process`], a node needs two methods:
 ///
 /// - [`new`](Self::new) creates the acceptor.
-/// - [`forget_below`](Self::forget_below) removes the votes in the slots that learners have stored.
+/// - [`forget_below`](Self::forget_below) discards the votes in slots whose values the learners have stored.
 ///
-/// `examples/multi_from_roles.rs` shows a whole node.
+/// `examples/multi_from_roles.rs` shows a complete node.
 ///
-/// # The other methods
+/// # Other methods
 ///
-/// They are for the extensions in `paxos-multi`, and for tools.
+/// The remaining methods support tools and the extensions in `paxos-multi`.
 ///
-/// - **Votes without `step`**, with their result: [`accept`](Self::accept), [`accept_all`](Self::accept_all).
-/// - **Recovery from a lost disk**: [`without_memory`](Self::without_memory), [`is_recovering`](Self::is_recovering),
+/// - **Voting without `step`**, which tells the caller whether the acceptor voted: [`accept`](Self::accept),
+///   [`accept_all`](Self::accept_all).
+/// - **Recovering from a lost disk**: [`without_memory`](Self::without_memory), [`is_recovering`](Self::is_recovering),
 ///   [`recall`](Self::recall).
-/// - **Detection of old copies of a disk**: [`own_past`](Self::own_past), [`past_of`](Self::past_of).
+/// - **Detecting a stale copy of a disk**: [`own_past`](Self::own_past), [`past_of`](Self::past_of).
 /// - **Inspection**: [`promised`](Self::promised), [`accepted`](Self::accepted), [`memory`](Self::memory),
 ///   [`memory_of`](Self::memory_of).
 // ANCHOR: acceptor
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Acceptor<V> {
-    /// The highest promised ballot. The promise is valid in every slot, also in slots that are not used yet.
+    /// The highest promised ballot. The promise covers every slot, including those that haven't been used yet.
     promised: Option<Ballot>,
-    /// The highest ballot in which this acceptor has voted. The election in this ballot is over, so a `Prepare` with it
-    /// gets no answer.
+    /// The highest ballot in which this acceptor has voted. That ballot's election is over, so the acceptor ignores any
+    /// further `Prepare` for it.
     voted: Option<Ballot>,
-    /// All slots below this one are known to be chosen, and their votes are removed.
+    /// All slots below this one are known to be chosen, and their votes have been discarded.
     from: Slot,
-    /// The highest vote in each slot from `from` on.
+    /// The highest vote in each slot, starting at `from`.
     votes: SharedSlots<Vote<Entry<V>>>,
-    /// True after a loss of data, until the recovery is complete. Until then the acceptor answers nothing, because any
-    /// answer could break an old promise.
+    /// True while the acceptor is recovering from data loss. It doesn't reply to anything during that time, because any
+    /// reply could break a promise that it no longer remembers.
     mute: bool,
 }
 // ANCHOR_END: acceptor
 
 impl<V: Value> Acceptor<V> {
-    /// Creates an acceptor without promises and votes. After a restart, replay its records before you use it.
+    /// Creates an acceptor that hasn't promised or voted. After a restart, replay its records before using it.
     #[must_use]
     pub const fn new() -> Self {
         Self { promised: None, voted: None, from: Slot(0), votes: SharedSlots::new(), mute: false }
     }
 
-    /// Creates an acceptor that has lost its data, so it does not know its promises. It does not answer until you call
-    /// [`recall`](Self::recall). `paxos-multi` has the recovery rule that finds out when this is safe.
+    /// Creates an acceptor that has lost its data and therefore doesn't know what it has promised. It won't reply until
+    /// you call [`recall`](Self::recall). `paxos-multi` implements the recovery rule that determines when that call is
+    /// safe.
     ///
-    /// Begin the new log with the [`checkpoint`](Process::checkpoint) of this acceptor. After a restart with an empty log,
-    /// the acceptor would vote like a new one.
+    /// Start the new log on disk with this acceptor's [`checkpoint`](Process::checkpoint). If the node restarted with
+    /// an empty log, the acceptor would vote as if it were new.
     #[must_use]
     pub const fn without_memory() -> Self {
         Self { promised: None, voted: None, from: Slot(0), votes: SharedSlots::new(), mute: true }
     }
 
-    /// The highest promised ballot. A vote is also a promise of its ballot.
+    /// The highest promised ballot. Voting in a ballot also counts as promising it.
     #[must_use]
     pub const fn promised(&self) -> Option<Ballot> {
         self.promised
     }
 
-    /// The vote with the highest ballot in `slot`. `None` if there is no vote, or if the vote was removed because the
-    /// slot is chosen.
+    /// The vote with the highest ballot in `slot`. Returns `None` if there is no vote, or if it was discarded because
+    /// the slot is chosen.
     #[must_use]
     pub fn accepted(&self, slot: Slot) -> Option<&Vote<Entry<V>>> {
         self.votes.get(slot)
     }
 
-    /// Whether this acceptor has lost its data and does not answer.
+    /// Whether this acceptor has lost its data and isn't replying yet.
     #[must_use]
     pub const fn is_recovering(&self) -> bool {
         self.mute
     }
 
-    /// Removes the votes in all slots below `slot`. These slots must be known to be chosen. The answer to a `Prepare`
-    /// then reports them as chosen, and the proposer must get their values from a learner. So the values must be safe there:
+    /// Discards the votes in all slots below `slot`, which must be known to be chosen. From then on, the reply to a
+    /// `Prepare` reports these slots as chosen, and the proposer has to get their values from a learner. The values
+    /// must therefore be safely stored by the learners:
     ///
-    /// - **With a learner on the same disk**, pass `Learner::learned`. Take the checkpoints of both roles together.
-    /// - **Without one**, pass only a slot below which enough learners have *synced* all values: two, if one of them may be
-    ///   lost. Do not pass the leader's `chosen`. A learner need not sync, so after a crash no node may have these values.
+    /// - **If a learner shares the acceptor's disk**, pass `Learner::learned`, and checkpoint both roles together.
+    /// - **Otherwise**, pass only a slot below which enough learners have *synced* every value: two learners, if you
+    ///   may lose one of them. Don't pass the leader's `chosen`. Learners aren't required to sync, so after a crash
+    ///   those values might not exist on any node.
     ///
-    /// **The leader must then get these values from the learners**, or the log stalls:
+    /// **The leader must then get these values from the learners**, or the log stalls. This requires two things:
     ///
-    /// - A new leader passes `Proposer::known_chosen` to `Learner::note_chosen_below`, and calls `Learner::fetch` or
-    ///   `Learner::fetch_again` at regular intervals, for all nodes that may have the values. If no value arrives for
-    ///   several intervals, it requests `Campaign` again: these nodes may be down, and other acceptors may still have
-    ///   their votes.
-    /// - The acceptor no longer answers an `Accept` for these slots. So answer it with a `Learn`.
+    /// - A new leader passes `Proposer::known_chosen` to `Learner::note_chosen_below`, and periodically calls
+    ///   `Learner::fetch` or `Learner::fetch_again` for all nodes that may have the values. If no value arrives for
+    ///   several intervals, it requests `Campaign` again, because those nodes may be down while other acceptors still
+    ///   have their votes.
+    /// - The acceptor no longer replies to an `Accept` for these slots, so your node must reply with a `Learn`.
     ///
-    /// If acceptors forget only what certain learners have reported to a leader, one duty is enough instead: the leader passes
-    /// these reports to `Learner::note_chosen_below`, and fetches from these learners.
+    /// There is a simpler alternative if acceptors forget only the slots that certain learners have reported to a
+    /// leader. In that case, it is enough for the leader to pass those reports to `Learner::note_chosen_below` and
+    /// fetch from those learners.
     ///
-    /// This call needs no record. A log that still has the removed votes restores them, and the acceptor reports them
-    /// again, which is safe. A [`checkpoint`](Process::checkpoint) has `slot` instead of the votes.
+    /// This call doesn't need to be recorded. If the log on disk still contains the discarded votes, replaying it
+    /// restores them and the acceptor reports them again, which is safe. A [`checkpoint`](Process::checkpoint) stores
+    /// `slot` in place of the votes.
     pub fn forget_below(&mut self, slot: Slot) {
         self.from = self.from.max(slot);
         self.votes.forget_below(self.from);
@@ -126,9 +135,9 @@ impl<V: Value> Acceptor<V> {
     }
 
     // ANCHOR: recall
-    /// Ends the recovery of an acceptor that has lost its data. `promised` must be at least as high as every ballot in
-    /// which a lost promise may count towards a quorum. Every slot in which a lost vote may count towards a quorum must
-    /// be below `from`, and this node must know the chosen values of all slots below `from`.
+    /// Completes the recovery of an acceptor that has lost its data. `promised` must be at least as high as every
+    /// ballot in which a lost promise may count towards a quorum. Every slot in which a lost vote may count towards a
+    /// quorum must be below `from`, and this node must know the chosen values of all slots below `from`.
     pub fn recall(&mut self, promised: Option<Ballot>, from: Slot, out: &mut Effects<V>) {
         if self.mute {
             out.persist(Record::Recalled(promised, from));
@@ -138,28 +147,28 @@ impl<V: Value> Acceptor<V> {
     // ANCHOR_END: recall
 
     // ANCHOR: prepare
-    /// Phase 1b, for every slot from `first` on. In *Paxos Made Simple*, §3, a new leader "executes phase 1 for
-    /// infinitely many instances", and an acceptor answers with "a single reasonably short message".
+    /// Phase 1b, for every slot from `first` onwards. In *Paxos Made Simple*, §3, a new leader "executes phase 1 for
+    /// infinitely many instances", and an acceptor replies with "a single reasonably short message".
     fn prepare(&mut self, from: NodeId, ballot: Ballot, first: Slot, out: &mut Effects<V>) {
         if let Some(promised) = self.promised.filter(|promised| ballot < *promised) {
             return refuse(from, ballot, promised, Phase::Elect, out);
         }
         if self.promised == Some(ballot) {
             if self.voted == Some(ballot) {
-                return; // the proposer is already elected, and a second promise would report other votes
+                return; // the proposer is already elected, and a second promise would report different votes
             }
         } else {
             self.promised = Some(ballot);
             out.persist(Record::Promised(ballot));
             self.check_invariants();
         }
-        // A repeated promise also waits for the disk, because the record of the first one may not be synced yet.
+        // A resent promise must also wait for the disk, because the original's record may not be synced yet.
         pages::send(&self.votes, self.from, (NodeSet::only(from), ballot, first), out);
     }
     // ANCHOR_END: prepare
 
     // ANCHOR: accept
-    /// Phase 2b, in one slot. Returns true if the acceptor votes for this value, or repeats its vote for it.
+    /// Phase 2b for one slot. Returns true if the acceptor votes for this value or resends its vote for it.
     pub fn accept(&mut self, from: NodeId, slot: Slot, ballot: Ballot, value: &Entry<V>, out: &mut Effects<V>) -> bool {
         if self.mute || slot < self.from || slot == Slot::END {
             return false; // the acceptor has lost its data, or no vote is needed in this slot
@@ -169,9 +178,9 @@ impl<V: Value> Acceptor<V> {
             return false;
         }
         match self.votes.get(slot) {
-            // The same request again: the vote is still valid, so the acceptor sends it again.
+            // A duplicate request. The vote still stands, so the acceptor resends it.
             Some(cast) if cast.ballot == ballot && cast.value == *value => {}
-            // A ballot has only one value in a slot. A request for a second one does not come from a correct proposer.
+            // A correct proposer never proposes two values for the same slot in the same ballot.
             Some(cast) if cast.ballot == ballot => return false,
             Some(_) | None => {
                 // A vote in one slot promises the ballot in all slots.
@@ -186,7 +195,7 @@ impl<V: Value> Acceptor<V> {
     }
     // ANCHOR_END: accept
 
-    /// A record shows a vote in this ballot.
+    /// Restores the fact that this acceptor voted in `ballot`.
     fn has_voted(&mut self, ballot: Ballot) {
         assert!(
             self.promised <= Some(ballot),
@@ -196,16 +205,16 @@ impl<V: Value> Acceptor<V> {
         (self.promised, self.voted) = (Some(ballot), Some(ballot));
     }
 
-    /// Every function that changes the state ends with this check, because a replica also calls these functions
-    /// directly.
+    /// Every function that changes the state ends with this check, because a replica may call those functions directly,
+    /// without going through `step`.
     fn check_invariants(&self) {
         debug_assert!(self.voted <= self.promised, "PromisesOnlyGrow: voted above the promise in {self:?}");
         debug_assert!(self.votes.iter().next().is_none_or(|(slot, _)| self.from <= slot), "a vote below {}", self.from);
     }
 }
 
-/// *Paxos Made Simple*, §2.2: inform a proposer that a higher ballot is promised. A refusal commits the acceptor to
-/// nothing, so it does not wait for the disk.
+/// Tells a proposer that a higher ballot has been promised (*Paxos Made Simple*, §2.2). A refusal doesn't commit the
+/// acceptor to anything, so it needn't wait for the disk.
 fn refuse<V>(from: NodeId, ballot: Ballot, promised: Ballot, phase: Phase, out: &mut Effects<V>) {
     out.send(NodeSet::only(from), Message::Refused { ballot, promised, phase });
 }
@@ -245,8 +254,9 @@ impl<V: Value> Process for Acceptor<V> {
 
     /// # Panics
     ///
-    /// If a promise or a vote has a lower ballot than the one before, or if a ballot is promised twice. Such a log is
-    /// damaged or belongs to another acceptor. An acceptor that continued with it could break its promises.
+    /// Panics if a promise or vote has a lower ballot than the one before it, or if a ballot is promised twice. Such a
+    /// log is corrupt or belongs to another acceptor, and continuing with it could make this acceptor break its
+    /// promises.
     fn replay(&mut self, record: Record<V>) {
         match record {
             Record::Promised(ballot) => {
@@ -274,20 +284,20 @@ impl<V: Value> Process for Acceptor<V> {
                 self.forget_below(from);
                 self.mute = false;
             }
-            _ => {} // records of other roles
+            _ => {} // other roles' records
         }
         self.votes.forget_below(self.from);
         self.check_invariants();
     }
 
-    /// The records of a checkpoint are, in this order:
+    /// The records of a checkpoint are, in order:
     ///
-    /// 1. The votes, in the order of their ballots.
-    /// 2. `Recalled`, in place of the removed votes. It has the ballot of the highest vote, and the first slot that is not
-    ///    known to be chosen. Without it, the acceptor would report a chosen slot as empty.
+    /// 1. The votes, sorted by ballot.
+    /// 2. `Recalled`, which stands in for the discarded votes. It holds the ballot of the highest vote and the first
+    ///    slot that isn't known to be chosen. Without it, the acceptor would report a chosen slot as empty.
     /// 3. The promise, if it is higher than all votes.
     /// 4. `Forgotten(0)`, if the acceptor is recovering. A node that numbers its starts writes its own `Forgotten`
-    ///    instead.
+    ///    record instead.
     fn checkpoint(&self) -> Vec<Record<V>> {
         let mut votes: Vec<_> = self.votes.iter().collect();
         votes.sort_by_key(|(slot, vote)| (vote.ballot, *slot));

@@ -1,4 +1,4 @@
-//! The acceptor of one decision.
+//! The acceptor for single-decree Paxos.
 
 mod past;
 
@@ -11,8 +11,8 @@ use paxos_messages::{
 use paxos_process::{NodeId, NodeSet, Process, Value};
 
 // ANCHOR: acceptor
-/// The durable state of an acceptor: its highest promise and its highest vote. The safety of Paxos depends on these two
-/// facts.
+/// An acceptor's durable state: its highest promise and its highest vote. The safety of Paxos depends on the acceptor
+/// remembering both.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Acceptor<V> {
@@ -22,13 +22,13 @@ pub struct Acceptor<V> {
 // ANCHOR_END: acceptor
 
 impl<V: Value> Acceptor<V> {
-    /// Creates an acceptor without promises and votes. After a restart, replay its records before you use it.
+    /// Creates an acceptor that hasn't promised or voted. After a restart, replay its records before using it.
     #[must_use]
     pub const fn new() -> Self {
         Self { promised: None, accepted: None }
     }
 
-    /// The highest promised ballot. A vote is also a promise of its ballot.
+    /// The highest promised ballot. Voting in a ballot also counts as promising it.
     #[must_use]
     pub const fn promised(&self) -> Option<Ballot> {
         self.promised
@@ -55,8 +55,8 @@ impl<V: Value> Acceptor<V> {
             return refuse(from, ballot, promised, Phase::Elect, out);
         }
         if self.promised == Some(ballot) {
-            // The same `Prepare` again. If this acceptor has voted in the ballot since, the proposer is already
-            // elected, and a second promise would report another vote than the first. So the acceptor does not answer.
+            // This is a duplicate `Prepare`. If the acceptor has since voted in the ballot, it doesn't reply: the
+            // proposer is already elected, and a second promise would report a different vote from the first.
             if self.accepted.as_ref().is_some_and(|vote| vote.ballot == ballot) {
                 return;
             }
@@ -65,7 +65,7 @@ impl<V: Value> Acceptor<V> {
             out.persist(Record::Promised(ballot));
             self.check_invariants();
         }
-        // A repeated promise also waits for the disk, because the record of the first one may not be synced yet.
+        // A resent promise must also wait for the disk, because the original's record may not be synced yet.
         out.send_after_sync(NodeSet::only(from), Message::Promise { ballot, accepted: self.accepted.clone() });
     }
     // ANCHOR_END: prepare
@@ -78,13 +78,13 @@ impl<V: Value> Acceptor<V> {
             return refuse(from, vote.ballot, promised, Phase::Decide, out);
         }
         match &self.accepted {
-            // The same request again: the vote is still valid, so the acceptor sends it again.
+            // A duplicate request. The vote still stands, so the acceptor resends it.
             Some(cast) if *cast == vote => {}
-            // A request for another value in the same ballot: the first vote stays. Correct proposers send such
+            // A request for a different value in the same ballot, so the first vote stands. Correct proposers send such
             // requests only in the fast ballot of Fast Paxos.
             Some(cast) if cast.ballot == vote.ballot => return,
             Some(_) | None => {
-                // A vote also promises its ballot: `Phase2b` of Lamport's `Paxos.tla` sets maxBal and maxVBal.
+                // A vote also promises its ballot: `Phase2b` in Lamport's `Paxos.tla` sets maxBal and maxVBal.
                 self.promised = Some(vote.ballot);
                 self.accepted = Some(vote.clone());
                 out.persist(Record::Accepted(vote.clone()));
@@ -106,7 +106,7 @@ impl<V: Value> Acceptor<V> {
 }
 
 /// An acceptor that has promised a higher ballot "should probably inform the proposer" (*Paxos Made Simple*, §2.2). A
-/// refusal commits the acceptor to nothing, so it does not wait for the disk.
+/// refusal doesn't commit the acceptor to anything, so it needn't wait for the disk.
 fn refuse<V>(from: NodeId, ballot: Ballot, promised: Ballot, phase: Phase, out: &mut Effects<V>) {
     out.send(NodeSet::only(from), Message::Refused { ballot, promised, phase });
 }
@@ -133,9 +133,9 @@ impl<V: Value> Process for Acceptor<V> {
 
     /// # Panics
     ///
-    /// If the ballots of the records do not increase. Only a vote may have the same ballot as the promise before it.
-    /// Any other log is damaged or belongs to another acceptor. An acceptor that continued with it could break its
-    /// promises.
+    /// Panics if the ballots in the records don't increase, except that a vote may have the same ballot as the promise
+    /// before it. Such a log is corrupt or belongs to another acceptor, and continuing with it could make this acceptor
+    /// break its promises.
     fn replay(&mut self, record: Record<V>) {
         match record {
             Record::Promised(ballot) => {
@@ -151,12 +151,12 @@ impl<V: Value> Process for Acceptor<V> {
                 self.promised = Some(vote.ballot);
                 self.accepted = Some(vote);
             }
-            Record::Round(_) => {} // a record of the proposer
+            Record::Round(_) => {} // the proposer's record
         }
         self.check_invariants();
     }
 
-    /// The vote, and the promise if it is higher.
+    /// Returns the vote, followed by the promise if its ballot is higher.
     fn checkpoint(&self) -> Vec<Record<V>> {
         let vote = self.accepted.clone().map(Record::Accepted);
         let voted = self.accepted.as_ref().map(|vote| vote.ballot);

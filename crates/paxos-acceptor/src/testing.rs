@@ -1,4 +1,4 @@
-//! Helpers for the tests of both acceptors.
+//! Test helpers shared by both acceptors.
 
 use alloc::vec::Vec;
 use core::fmt::Debug;
@@ -6,7 +6,7 @@ use core::fmt::Debug;
 use paxos_messages::Ballot;
 use paxos_process::{Effects, Event, EventOf, NodeId, NodeSet, Outgoing, Process};
 
-/// The node that sends all messages. It is not a member, but an acceptor answers every node.
+/// The sender of every message. It isn't a member, but an acceptor replies to any node.
 pub(crate) const SENDER: NodeId = NodeId(9);
 
 pub(crate) const fn ballot(round: u64, node: u8) -> Ballot {
@@ -27,14 +27,14 @@ pub(crate) fn receive<A: Process>(acceptor: &mut A, message: A::Message) -> Answ
     (out.records, messages(out.sends_after_sync), messages(out.sends))
 }
 
-/// The acceptor that these records restore.
+/// Restores an acceptor from these records.
 pub(crate) fn restored<A: Process + Default>(records: impl IntoIterator<Item = A::Record>) -> A {
     let mut acceptor = A::default();
     records.into_iter().for_each(|record| acceptor.replay(record));
     acceptor
 }
 
-/// Checks that an acceptor ignores these events in all of these states.
+/// Checks that an acceptor ignores each of these events in each of these states.
 pub(crate) fn check_ignored<A: Process + Clone + Debug + Eq>(states: &[A], events: &[EventOf<A>])
 where
     EventOf<A>: Clone + Debug,
@@ -46,8 +46,8 @@ where
     }
 }
 
-/// For all sequences of four of these messages, the records alone restore the acceptor after each message. This also
-/// holds when a checkpoint replaces the earlier records.
+/// Tries every sequence of four of these messages, and checks after each message that the records alone restore the
+/// acceptor, even when a checkpoint has replaced the earlier ones.
 pub(crate) fn check_restored<A: Process<Message: Clone, Record: Clone> + Default + Debug + Eq>(
     messages: &[A::Message],
 ) {

@@ -1,5 +1,5 @@
-//! Tests that an acceptor allocates no memory after its first steps. Its state has a fixed size, and the driver uses
-//! the same `Effects` value for all steps.
+//! Tests that an acceptor stops allocating memory after its first steps. Its state has a fixed size, and the driver
+//! reuses one `Effects` value for every step.
 
 use paxos_acceptor::single::Acceptor;
 use paxos_messages::{
@@ -8,7 +8,7 @@ use paxos_messages::{
 };
 use paxos_process::{NodeId, Process};
 
-/// In the ballot of each round, sends a `Prepare` and an `Accept`, and then clears the effects as a driver does.
+/// Sends a `Prepare` and an `Accept` for each round's ballot, and then clears the effects as a driver would.
 fn run(acceptor: &mut Acceptor<u64>, out: &mut Effects<u64>, rounds: std::ops::Range<u64>) {
     let from = NodeId(1);
     for round in rounds {

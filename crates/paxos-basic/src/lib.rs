@@ -1,39 +1,40 @@
-//! Basic Paxos: the nodes of a cluster choose one value.
+//! Basic Paxos, in which the nodes of a cluster agree on a single value.
 //!
-//! Only *one* value is chosen, and this never changes. This holds when messages are lost, repeated or reordered, and
-//! when nodes crash and restart. The protocol is the single-decree synod of Lamport's *The Part-Time Parliament*
-//! (1998), as described in *Paxos Made Simple* (2001).
+//! Only *one* value is ever chosen, and the choice is final, even if messages are lost, duplicated or reordered and
+//! nodes crash and restart. The protocol is the single-decree synod from Lamport's *The Part-Time Parliament* (1998),
+//! as described in *Paxos Made Simple* (2001).
 //!
 //! | phase | what happens | role |
 //! |---|---|---|
-//! | elect | The proposer sends `Prepare` to all acceptors. They answer `Promise` or `Refused`. | proposer, acceptors |
-//! | propose | With a quorum of promises, the proposer sends all acceptors `Accept` with the safe value. | proposer |
-//! | decide | Each acceptor votes and answers `Accepted`, or it answers `Refused`. | acceptors |
-//! | learn | After a quorum of votes in one ballot, the learner sends `Learn` to the other learners. | learners |
+//! | elect | The proposer sends `Prepare` to all acceptors, which reply `Promise` or `Refused`. | proposer, acceptors |
+//! | propose | After a quorum promises, the proposer asks all acceptors to `Accept` the safe value. | proposer |
+//! | decide | Each acceptor either votes and replies `Accepted`, or replies `Refused`. | acceptors |
+//! | learn | Once a quorum has voted in one ballot, the learner sends `Learn` to the other learners. | learners |
 //!
-//! No ballot is used twice, and only promises for the current ballot count. An acceptor refuses ballots below its
-//! promise, and a vote is also a promise. The safe value is that of the reported vote with the highest ballot, or the
-//! proposer's own if no vote is reported.
+//! A proposer never uses a ballot twice, and counts only promises for its current ballot. An acceptor refuses any
+//! ballot lower than the one it has promised, and voting in a ballot also counts as promising it. The *safe value* is
+//! the value of the highest-ballot vote that the promises report, or the proposer's own value if they report no votes.
 //!
 //! # How to use it
 //!
-//! [`Replica`] is one node: a proposer, an acceptor and a learner. It is a [`Process`](paxos_process::Process), so
-//! write and sync its `records` first, and send `sends_after_sync` only then.
+//! A [`Replica`] is one node, which combines a proposer, an acceptor and a learner. It is a
+//! [`Process`](paxos_process::Process), a state machine that leaves all I/O to its *driver*. The driver must write the
+//! `records` to disk and sync them (`fsync`) before it sends the messages in `sends_after_sync`.
 //!
-//! After a restart, create a new replica and call `replay` for each record on disk. The replica then knows its promises
-//! and votes, but not the chosen value. To find out the value, use [`Request::Learn`].
+//! After a restart, create a new replica and call `replay` for each record on disk. This restores the replica's
+//! promises and votes, but not its knowledge of the chosen value. Use [`Request::Learn`] to find that out again.
 //!
 //! # Example
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]
 //! paxos-basic = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
-//! This cluster has one node. The node also sends messages to itself, by the same rules as to other nodes:
+//! This example runs a one-node cluster. A node's messages to itself follow the same rules as those to other nodes:
 //!
 //! ```
 //! use paxos_basic::{
@@ -61,8 +62,8 @@
 //!
 //! # What it does not do
 //!
-//! It makes only one decision: for a log, use `paxos-multi`. It does not change its members, and it has no stable
-//! leader.
+//! It makes only one decision; use `paxos-multi` if you need a replicated log. It doesn't support membership changes,
+//! and it has no stable leader.
 //!
 //! [`Request::Learn`]: paxos_messages::single::Request::Learn
 #![no_std]

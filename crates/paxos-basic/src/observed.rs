@@ -1,4 +1,4 @@
-//! Translates the messages and outputs of a replica into facts for the checkers.
+//! Translates a replica's messages and outputs into facts for the checkers.
 
 use paxos_messages::{
     Fact, Memory, Observed, Phase,

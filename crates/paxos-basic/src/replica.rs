@@ -1,5 +1,5 @@
-//! A node with all three roles. This file only passes each event to the right role. The roles contain the rules of
-//! Paxos.
+//! A node that plays all three roles. The rules of Paxos are implemented in the roles, and this file only routes each
+//! event to the right one.
 
 use alloc::vec::Vec;
 
@@ -13,7 +13,7 @@ use paxos_process::{NodeId, Past, Process, Value};
 use paxos_proposer::single::Proposer;
 use paxos_quorums::Quorums;
 
-/// A node of Basic Paxos: a proposer, an acceptor and a learner that share one log on disk.
+/// A Basic Paxos node: a proposer, an acceptor and a learner that share one log on disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Replica<V> {
@@ -24,39 +24,38 @@ pub struct Replica<V> {
 }
 
 impl<V: Value> Replica<V> {
-    /// Creates node `id` of the cluster that `quorums` describes. After a restart, replay its records before you use
-    /// it.
+    /// Creates node `id` of the cluster that `quorums` describes. After a restart, replay its records before using it.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums) -> Self {
         Self { id, proposer: Proposer::new(id, quorums), acceptor: Acceptor::new(), learner: Learner::new(id, quorums) }
     }
 
-    /// The ID of this node.
+    /// This node's ID.
     #[must_use]
     pub const fn id(&self) -> NodeId {
         self.id
     }
 
-    /// The proposer of this node.
+    /// This node's proposer.
     #[must_use]
     pub const fn proposer(&self) -> &Proposer<V> {
         &self.proposer
     }
 
-    /// The acceptor of this node.
+    /// This node's acceptor.
     #[must_use]
     pub const fn acceptor(&self) -> &Acceptor<V> {
         &self.acceptor
     }
 
-    /// The learner of this node.
+    /// This node's learner.
     #[must_use]
     pub const fn learner(&self) -> &Learner<V> {
         &self.learner
     }
 
-    /// Passes a vote to the learner. If the vote completes a quorum, the proposer on this node learns the value and
-    /// stops.
+    /// Passes a vote to the learner. If the vote completes a quorum, also tells the local proposer the chosen value so
+    /// that it stops.
     fn accepted(&mut self, event: Event<V>, out: &mut Effects<V>) {
         let knew = self.learner.learned().is_some();
         self.learner.step(event, out);

@@ -1,4 +1,5 @@
-//! Tests that scripts cannot express: when the proposer of a node stops, and that one log on disk restores all roles.
+//! Tests for behaviour that scripts can't express: when a node's proposer stops, and how a single log on disk restores
+//! all roles.
 
 use alloc::{vec, vec::Vec};
 
@@ -34,7 +35,7 @@ fn a_quorum_of_votes_stops_the_proposer() {
     assert_eq!(out.sends.len(), 1);
     assert!(receive(&mut replica, 2, Message::Accepted { ballot: B, value: 'a' }).is_empty());
 
-    // The node answers later requests with the learned value, and opens no ballot.
+    // The node responds to later requests with the learned value, without opening a ballot.
     let mut out = Effects::new();
     replica.step(Event::Request(Request::Propose('b')), &mut out);
     assert_eq!((out.outputs, out.records), (vec![Output::Learned('a')], vec![]));

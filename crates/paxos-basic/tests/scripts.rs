@@ -1,6 +1,6 @@
-//! Golden scripts: runs of Basic Paxos, each stored with the lines that it must produce.
+//! Golden tests: scripted runs of Basic Paxos, each stored together with its expected output.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-basic` replaces the stored lines. Check the difference before you commit it.
+//! `UPDATE_GOLDEN=1 cargo test -p paxos-basic` regenerates the expected output. Review the diff before committing it.
 
 use paxos_basic::Replica;
 use paxos_sim::{World, golden};

@@ -1,29 +1,34 @@
-//! The learner: it counts votes and finds out which values are chosen.
+//! The Paxos learner, which counts votes to find out which values are chosen.
 //!
 //! # Which type to use
 //!
-//! - [`single::Learner`] is for one decision.
-//! - [`multi::Learner`] is for a log. It delivers the chosen values in slot order, and sends them to nodes that have
-//!   missed some.
+//! - [`single::Learner`] is for single-decree Paxos (Basic Paxos), which makes one decision.
+//! - [`multi::Learner`] is for Multi-Paxos, which builds a replicated log. It delivers the chosen values in slot order
+//!   and helps nodes that have missed some to catch up.
 //!
-//! Both are state machines with the three methods of [`Process`](paxos_process::Process): `step`, `replay` and
-//! `checkpoint`.
+//! Both are state machines that implement the three methods of [`Process`](paxos_process::Process): `step`, `replay`
+//! and `checkpoint`.
 //!
-//! # What to do with the effects
+//! # Handling the effects
 //!
-//! - Write `records` to disk. Only the learner of a log has some. If the node also has an acceptor, use one file for
-//!   the records of both, because the learner does not record a value again if a vote contains it.
-//! - Send the messages in `sends` to the other learners. They need not wait for the sync: if a crash destroys a record,
-//!   the learner only has to get the value again. But sync before you let acceptors on other machines forget a slot.
-//! - Deliver `outputs` to your application. These are the chosen values and, for a log, snapshots.
+//! A learner performs no I/O. Instead, `step` returns effects for the *driver*, the code that connects it to the disk,
+//! the network and your application:
+//!
+//! - Write the `records` to disk. Only the Multi-Paxos learner produces any. If the node also has an acceptor, store
+//!   both roles' records in one file, because the learner doesn't record a value that is already in a vote.
+//! - Send the messages in `sends` to the other learners. They needn't wait for the records to be synced (`fsync`),
+//!   because if a crash destroys a record, the learner only has to get the value again. However, you must sync before
+//!   you let acceptors on other machines forget a slot.
+//! - Deliver the `outputs` to your application. They are the chosen values and, in Multi-Paxos, snapshots.
 //!
 //! # After a restart
 //!
-//! The learner of one decision has no records. To find out the value again, send
-//! [`Request::Learn`](paxos_messages::single::Request::Learn) to a proposer: the acceptors still have their votes.
+//! The single-decree learner doesn't store anything. To find out the value again, send
+//! [`Request::Learn`](paxos_messages::single::Request::Learn) to a proposer, which recovers it from the acceptors'
+//! votes.
 //!
-//! For a log, call `replay` for each record on disk, in order, including the votes of the acceptor on the same node.
-//! Then call [`tell`](multi::Learner::tell), which delivers the restored values to the application.
+//! For the Multi-Paxos learner, call `replay` for each record on disk, in order, including the votes of the acceptor on
+//! the same node. Then call [`tell`](multi::Learner::tell) to deliver the restored values to the application.
 //!
 //! # Messages for one decision
 //!
@@ -32,9 +37,9 @@
 //! | `Accepted` | received | An acceptor has voted for this value in this ballot. |
 //! | `Learn` | sent and received | This value is chosen. |
 //!
-//! **The learner ignores all messages from nodes that are not acceptors**, which are the members of its quorums. So if
-//! the proposer has a machine of its own, the `Learn` of this machine informs no other learner. Let the acceptors send
-//! each `Accepted` to all learners instead:
+//! **The learner ignores all messages from nodes that aren't acceptors**, that is, members of its quorums. If the
+//! proposer runs on a separate machine, the other learners therefore ignore any `Learn` sent from there. In that case,
+//! have the acceptors send each `Accepted` to all learners instead:
 //!
 //! ```
 //! # use paxos_learner::{
@@ -59,7 +64,7 @@
 //!
 //! # Messages for a log
 //!
-//! The learner needs three messages to follow the log:
+//! The Multi-Paxos learner follows the log using three messages:
 //!
 //! | message | direction | meaning |
 //! |---|---|---|
@@ -67,27 +72,28 @@
 //! | `Accepted` | received | An acceptor has voted in this slot and ballot. Acceptors send it only to the leader. |
 //! | `Heartbeat` | received | All slots below `chosen` are chosen. No node needs the slots below `everywhere`. |
 //!
-//! It needs three more to get values that it has missed, and to send them to other nodes:
+//! Three more let it catch up on values that it has missed, and help other nodes do the same:
 //!
 //! | message | direction | meaning |
 //! |---|---|---|
-//! | `Fetch` | sent and received | A node asks for the values from this slot on. |
+//! | `Fetch` | sent and received | A node requests the values from this slot onwards. |
 //! | `Learn` | sent and received | This value is chosen in this slot. |
-//! | `Snapshot` | sent and received | A part of the application's state, which replaces the first slots of the log. |
+//! | `Snapshot` | sent and received | One part of a snapshot of the application, which replaces a prefix of the log. |
 //!
-//! `AcceptAll` and `AcceptedAll` are the same as `Accept` and `Accepted`, for neighbouring slots.
+//! `AcceptAll` and `AcceptedAll` are batched forms of `Accept` and `Accepted` that cover consecutive slots.
 //!
-//! The learner does not start to fetch by itself. Call [`fetch`](multi::Learner::fetch) when
-//! [`is_behind`](multi::Learner::is_behind) returns true. The learner then asks for one page after the other until it
-//! has all values. Messages can be lost, so also call [`fetch_again`](multi::Learner::fetch_again) at regular
-//! intervals.
+//! The learner doesn't start fetching by itself. Call [`fetch`](multi::Learner::fetch) when
+//! [`is_behind`](multi::Learner::is_behind) returns true. The learner then requests one *page* of values after another
+//! until it has caught up. Because messages can be lost, also call [`fetch_again`](multi::Learner::fetch_again) at
+//! regular intervals.
 //!
 //! # Heartbeats
 //!
-//! A follower receives no votes, so it learns that a value is chosen only from the next `Accept` or `Heartbeat`. That
-//! message confirms only proposals of its own ballot; other values must be fetched. No role sends `Heartbeat`: **the
-//! leader's node must send it** at regular intervals. Its field `chosen` is
-//! [`learned`](multi::Learner::learned) of the leader's learner. `examples/multi_from_roles.rs` shows a whole node.
+//! A follower doesn't receive votes, so it learns that a value is chosen only from the `chosen` field of the next
+//! `Accept` or `Heartbeat`. This field, the leader's *mark*, confirms only proposals from the same ballot; any other
+//! values must be fetched. None of the roles sends `Heartbeat`, so **the leader's node must send it** at regular
+//! intervals, with `chosen` set to what its own learner returns from [`learned`](multi::Learner::learned).
+//! `examples/multi_from_roles.rs` shows a complete node.
 //!
 //! ```
 //! # use paxos_learner::{
@@ -114,51 +120,51 @@
 //! # Ok::<(), paxos_learner::quorums::QuorumError>(())
 //! ```
 //!
-//! # On a machine of its own
+//! # Running on a separate machine
 //!
-//! The learner of a log needs no other role beside it, for example in a read replica. But **it ignores all nodes that are
-//! not acceptors**, unless you name them in [`with_peers`](multi::Learner::with_peers). The proposers must name it too, in
-//! `Proposer::with_learners`.
-//! `examples/roles_apart/README.md` in the repository leads through a log whose roles are on seven machines.
+//! A Multi-Paxos learner can run without any other role on its machine, for example in a read replica. However, **it
+//! ignores all nodes that aren't acceptors** unless you list them in [`with_peers`](multi::Learner::with_peers). The
+//! proposers must also list the learner in `Proposer::with_learners`. `examples/roles_apart/README.md` in the
+//! repository walks through a log whose roles are spread over seven machines.
 //!
 //! # What is proved
 //!
-//! `cargo xtask prove learner` in the repository proves from this source that the learner of a log delivers the slots in
-//! order and without gaps. It delivers, sends and restores only a proposal that has a quorum of votes, or a mark, in its
-//! ballot. By the proof of the other two roles, such a value is chosen. This holds in any node that follows this
-//! contract:
+//! Running `cargo xtask prove learner` in the repository proves, directly from this source code, that the Multi-Paxos
+//! learner delivers slots in order and without gaps. It also proves that the learner delivers, sends or restores a
+//! proposal only if a quorum of votes or a mark confirms it in the proposal's own ballot. The proof for the other two
+//! roles shows that such a value is chosen. These guarantees carry over to any node that follows this contract:
 //!
-//! - It reports only proposals, votes and marks that were sent, and each vote with its true sender. The vote of its own
-//!   acceptor counts only after the sync.
-//! - It passes to `learn_chosen` only what a learner has delivered or sent.
+//! - It reports only proposals, votes and marks that were really sent, and gives each vote's true sender. A vote from
+//!   its own acceptor counts only after it has been synced.
+//! - It passes to `learn_chosen` only values that a learner has delivered or sent.
 //! - If it sends a `Learn` itself, the value is the one that [`chosen`](multi::Learner::chosen) returns for that slot.
 //!   `Acceptor::forget_below` explains when a node needs to send one.
 //! - It replays only records that a learner or an acceptor has written, and then calls `tell`.
-//! - All nodes have the same quorums, and keep them across restarts.
+//! - All nodes have the same quorums and keep them across restarts.
 //!
-//! **With bare roles, the set of acceptors is fixed for the life of the log.** Replacing an acceptor can choose two
-//! values in one slot, even if every node restarts with the new set, because a new quorum may miss all the votes of an
-//! old one. If you need membership changes, use `paxos-multi`, which supports them.
+//! **When you use the role crates directly, the set of acceptors is fixed for the lifetime of the log.** Replacing an
+//! acceptor can cause two values to be chosen in one slot, even if every node restarts with the new set, because a new
+//! quorum may miss all the votes of an old one. If you need membership changes, use `paxos-multi`.
 //!
-//! Snapshots, `checkpoint`, `set_voters` and the record `Settled` are not proved. `prove basic` covers the learner of one
-//! decision, but only inside `paxos-basic`.
+//! The proof doesn't cover snapshots, `checkpoint`, `set_voters` or the `Settled` record. `prove basic` covers the
+//! single-decree learner, but only as part of `paxos-basic`.
 //!
 //! # The rules, and where they come from
 //!
-//! The learner implements these rules of Lamport's *Paxos Made Simple* (2001), in our words:
+//! The learner implements the following rules, paraphrased from Lamport's *Paxos Made Simple* (2001):
 //!
 //! - §2.3: a value is chosen when a quorum of acceptors has accepted it *in one ballot*. A learner finds this out from
-//!   the answers of the acceptors.
-//! - §2.3: acceptors may answer only one distinguished learner, which then informs the others. Here this is the learner
-//!   on the proposer's node, because the acceptors answer the proposer anyway.
+//!   the acceptors' responses.
+//! - §2.3: acceptors may respond to just one distinguished learner, which then informs the others. Here, that is the
+//!   learner on the proposer's node, because the acceptors respond to the proposer anyway.
 //!
-//! The learner counts *distinct acceptors for each vote*. Two messages of the same acceptor are one vote. Votes in
-//! different ballots are never added up, even if they are for the same value.
+//! The learner counts *distinct acceptors for each vote*, so two messages from the same acceptor count once. Votes from
+//! different ballots are never added together, even if they are for the same value.
 //!
 //! # Example
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]
@@ -190,8 +196,8 @@
 //!
 //! # What it does not do
 //!
-//! - The learner of one decision sends `Learn` only once. A node that misses this message must ask.
-//! - It does not execute commands. The application does.
+//! - The single-decree learner doesn't retransmit `Learn`. A node that misses the message has to ask for the value.
+//! - It doesn't execute commands. That is the application's job.
 #![no_std]
 
 extern crate alloc;

@@ -1,8 +1,10 @@
-//! The learner of a log: it delivers the chosen values in slot order, and sends them to nodes that have missed some.
+//! The Multi-Paxos learner, which delivers the chosen values in slot order and helps nodes that have missed some to
+//! catch up.
 //!
-//! The leader's node counts votes for each slot, as in [`single`](crate::single). The other nodes learn from the
-//! leader's *mark* in `Accept` and `Heartbeat`: "all slots below this one are chosen". A mark confirms only values that
-//! were proposed in its own ballot, because other ballots may have had other values. A node fetches all other values.
+//! The learner on the leader's node counts the votes in each slot, as in [`single`](crate::single). The other nodes
+//! learn from the leader's *mark*, a field in `Accept` and `Heartbeat` that means "all slots below this one are
+//! chosen". A mark confirms only values that were proposed in its own ballot, because other ballots may have proposed
+//! different values. A node has to fetch any value that the mark doesn't confirm.
 
 mod tally;
 
@@ -33,33 +35,35 @@ use self::{
     peers::Peers,
 };
 
-/// The learner of a log: the chosen values in slot order, and the votes for the slots after them.
+/// A Multi-Paxos learner, which holds the chosen values in slot order and the votes for later slots.
 ///
-/// # The methods that a node needs
+/// # Essential methods
 ///
-/// Besides `step`, `replay` and `checkpoint` of [`Process`], a node needs six methods:
+/// Besides `step`, `replay` and `checkpoint` from [`Process`], a node needs six methods:
 ///
 /// - [`new`](Self::new) creates the learner.
-/// - [`learned`](Self::learned) and [`chosen`](Self::chosen) return the log, for the proposer and for heartbeats.
-/// - [`fetch_again`](Self::fetch_again) asks for missing values. Call it at regular intervals.
-/// - [`note_chosen_below`](Self::note_chosen_below) tells the learner of a new leader which values are missing.
-/// - [`tell`](Self::tell) delivers the log to the application again, after a restart.
+/// - [`learned`](Self::learned) and [`chosen`](Self::chosen) expose the log to the proposer and for use in heartbeats.
+/// - [`fetch_again`](Self::fetch_again) requests missing values. Call it at regular intervals.
+/// - [`note_chosen_below`](Self::note_chosen_below) tells a new leader's learner which values it is missing.
+/// - [`tell`](Self::tell) redelivers the log to the application after a restart.
 ///
-/// `examples/multi_from_roles.rs` shows a whole node. If some proposers or learners are on nodes without an acceptor, also call
-/// [`with_peers`](Self::with_peers).
+/// `examples/multi_from_roles.rs` shows a complete node. If any proposers or learners run on nodes without an acceptor,
+/// also call [`with_peers`](Self::with_peers).
 ///
-/// # The other methods
+/// # Other methods
 ///
-/// They are for the extensions in `paxos-multi`, and for tools.
+/// The remaining methods support tools and the extensions in `paxos-multi`.
 ///
-/// - **Messages without `step`**: [`proposal`](Self::proposal), [`proposals`](Self::proposals), [`vote`](Self::vote),
-///   [`votes`](Self::votes), [`mark_chosen_below`](Self::mark_chosen_below), [`learn_chosen`](Self::learn_chosen).
-/// - **Faster catching up**: [`is_behind`](Self::is_behind), [`fetch`](Self::fetch), [`is_fetching`](Self::is_fetching),
-///   [`turn_page`](Self::turn_page), [`page_end`](Self::page_end), [`progress`](Self::progress),
-///   [`with_equal_snapshots`](Self::with_equal_snapshots), [`has_equal_snapshots`](Self::has_equal_snapshots).
-/// - **A shorter log**: [`first`](Self::first), [`learned_by_all`](Self::learned_by_all).
-/// - **Less work for a leader**: [`voters`](Self::voters), [`is_chosen_in`](Self::is_chosen_in).
-/// - **Changes of members**: [`set_voters`](Self::set_voters), [`receive`](Self::receive),
+/// - **Handling messages without `step`**: [`proposal`](Self::proposal), [`proposals`](Self::proposals),
+///   [`vote`](Self::vote), [`votes`](Self::votes), [`mark_chosen_below`](Self::mark_chosen_below),
+///   [`learn_chosen`](Self::learn_chosen).
+/// - **Catching up faster**: [`is_behind`](Self::is_behind), [`fetch`](Self::fetch),
+///   [`is_fetching`](Self::is_fetching), [`turn_page`](Self::turn_page), [`page_end`](Self::page_end),
+///   [`progress`](Self::progress), [`with_equal_snapshots`](Self::with_equal_snapshots),
+///   [`has_equal_snapshots`](Self::has_equal_snapshots).
+/// - **Log compaction**: [`first`](Self::first), [`learned_by_all`](Self::learned_by_all).
+/// - **Reducing the leader's work**: [`voters`](Self::voters), [`is_chosen_in`](Self::is_chosen_in).
+/// - **Membership changes**: [`set_voters`](Self::set_voters), [`receive`](Self::receive),
 ///   [`answer_fetch`](Self::answer_fetch), [`receive_snapshot`](Self::receive_snapshot).
 /// - **Inspection**: [`learned_in`](Self::learned_in).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -67,25 +71,25 @@ use self::{
 pub struct Learner<V> {
     quorums: Quorums,
     log: Log<V>,
-    /// The votes for the slots after the log.
+    /// The votes for the slots beyond the end of the log.
     open: OpenSlots,
-    /// The values of these slots: their proposals, or what other nodes have reported as chosen.
+    /// The values for those slots, either from proposals or as reported chosen by other nodes.
     proposed: SharedSlots<Vote<Entry<V>>>,
     /// All slots below this one are recorded as chosen.
     recorded: Slot,
     /// Another node has reported that all slots below this one are chosen, so their values can be fetched.
     goal: Slot,
-    /// The page that this node has requested, until it is complete.
+    /// The page that this node has requested and is still waiting for.
     fetching: Option<Fetching>,
     #[cfg_attr(feature = "serde", serde(skip))]
     peers: Peers,
 }
 
 impl<V: Value> Learner<V> {
-    /// Creates a learner. For nodes that are behind, it keeps at most `retain` slots that a snapshot already covers.
+    /// Creates a learner. To help nodes that are behind, it keeps up to `retain` slots that a snapshot already covers.
     ///
-    /// Its `step` ignores the messages of all nodes that are not members of `quorums`. Name other proposers and learners with
-    /// [`with_peers`](Self::with_peers).
+    /// Its `step` method ignores messages from nodes that aren't members of `quorums`. Add other proposers and learners
+    /// with [`with_peers`](Self::with_peers).
     #[must_use]
     pub const fn new(quorums: Quorums, retain: u64) -> Self {
         Self {
@@ -100,15 +104,16 @@ impl<V: Value> Learner<V> {
         }
     }
 
-    /// Declares whether all nodes make the same bytes for the snapshot of a slot, also after a restart. Only then can a transfer go on
-    /// with another sender, or after a restart. With `true` and other bytes, a node can install a mixture of two snapshots.
+    /// Declares whether every node produces a byte-identical snapshot for a given slot, even after a restart. Only then
+    /// can a transfer resume from a different sender or after a restart. If you pass `true` but the bytes differ, a
+    /// node can install a mixture of two snapshots.
     #[must_use]
     pub const fn with_equal_snapshots(mut self, are_equal: bool) -> Self {
         self.log.transfers.are_equal = are_equal;
         self
     }
 
-    /// Whether its snapshots are declared to be [equal](Self::with_equal_snapshots).
+    /// Whether snapshots have been declared [equal](Self::with_equal_snapshots).
     #[must_use]
     pub const fn has_equal_snapshots(&self) -> bool {
         self.log.transfers.are_equal
@@ -126,36 +131,37 @@ impl<V: Value> Learner<V> {
         self.log.first
     }
 
-    /// The chosen value of `slot`, if it is learned and still stored.
+    /// The chosen value of `slot`, if it has been learned and is still stored.
     #[must_use]
     pub fn chosen(&self, slot: Slot) -> Option<&Entry<V>> {
         self.log.value(slot)
     }
 
-    /// The ballot of the proposal from which this learner has the value of `slot`. `None` if another node has reported the
-    /// value, or if it is not stored.
+    /// The ballot of the proposal that gave this learner the value of `slot`. Returns `None` if the value was reported
+    /// by another node or isn't stored.
     #[must_use]
     pub fn learned_in(&self, slot: Slot) -> Option<Ballot> {
         self.log.values.get(slot).map(|vote| vote.ballot).filter(|ballot| *ballot != NO_BALLOT)
     }
 
-    /// Whether this learner knows from votes or marks of this ballot that the values from `slot` on are chosen.
+    /// Whether all the values learned from `slot` onwards are known to be chosen from votes or marks in this ballot.
     #[must_use]
     pub fn is_chosen_in(&self, ballot: Ballot, slot: Slot) -> bool {
         let mut lists = self.log.values.lists(slot..self.learned());
         self.first() <= slot && lists.all(|(_, votes)| votes.iter().all(|vote| vote.ballot == ballot))
     }
 
-    /// After a restart, delivers the stored snapshot and all values after it to the application again.
+    /// Redelivers the stored snapshot and all later values to the application after a restart.
     pub fn tell(&self, out: &mut Effects<V>) {
         self.log.tell(out);
     }
 
-    /// Another node reports that `value` is chosen in `slot`.
+    /// Handles another node's report that `value` is chosen in `slot`.
     ///
     /// # Panics
     ///
-    /// If another value was already learned in this slot. Then two values were chosen, and the node must stop.
+    /// Panics if a different value has already been learned in this slot. That means two values were chosen, so the
+    /// node must stop.
     pub fn learn_chosen(&mut self, slot: Slot, value: Entry<V>, out: &mut Effects<V>) {
         if let Some(learned) = self.log.value(slot) {
             assert!(*learned == value, "Agreement: {slot} is {learned:?}, but is now reported as {value:?}");
@@ -169,8 +175,8 @@ impl<V: Value> Learner<V> {
         }
     }
 
-    /// Handles a message like `step`, but also if its sender is not a voter. The leader of a log whose members change may
-    /// be a node that this learner does not know yet.
+    /// Handles a message as `step` does, even if the sender isn't a voter. When the membership can change, the leader
+    /// may be a node that this learner doesn't know about yet.
     pub fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         match message {
             Message::Accept { ballot, slot, value, chosen } => {
@@ -222,14 +228,14 @@ impl<V: Value> Learner<V> {
     }
 
     // ANCHOR: compact
-    /// `state` replaces all slots below `upto`. Some of them are kept for nodes that are behind: see `Log::truncate`.
+    /// Replaces all slots below `upto` with `state`. Some are kept for nodes that are behind: see `Log::truncate`.
     fn compact(&mut self, upto: Slot, state: Bytes) {
         if upto <= self.learned() {
             self.log.compact(upto, state);
         }
     }
 
-    /// All members have learned all slots below `slot`, so no node needs them any more.
+    /// Notes that all members have learned every slot below `slot`, so no node needs those slots any more.
     pub fn learned_by_all(&mut self, slot: Slot) {
         self.log.everywhere(slot);
     }
@@ -253,7 +259,8 @@ impl<V: Value> Process for Learner<V> {
         }
     }
 
-    /// Votes show what was proposed, and the stored marks show which of these values are chosen.
+    /// Rebuilds the log from the votes, which show what was proposed, and the stored marks, which show which of those
+    /// values are chosen.
     fn replay(&mut self, record: Record<V>) {
         let out = &mut Effects::new();
         match record {
@@ -263,11 +270,11 @@ impl<V: Value> Process for Learner<V> {
             Record::Learned(slot, value) => self.learn_chosen(slot, value, out),
             Record::Snapshot(part) | Record::SnapshotAndMembers(part, _) => {
                 if part.offset == 0 {
-                    self.log.forget_partial(); // the transfer has begun again
+                    self.log.forget_partial(); // the transfer has restarted
                 }
                 self.snapshot(part, Record::Snapshot, out);
             }
-            // A mark confirms the votes of one ballot. This record confirms the last vote in each slot.
+            // A mark confirms the votes of one ballot, whereas this record confirms the last vote in each slot.
             Record::Settled(upto) => {
                 while let Some(vote) = self.proposed.get(self.learned()).filter(|_| self.learned() < upto) {
                     self.learn_chosen(self.learned(), vote.value.clone(), out);
@@ -277,8 +284,8 @@ impl<V: Value> Process for Learner<V> {
         }
     }
 
-    /// The snapshot, the values after it, and the received parts of a newer snapshot. A value that is chosen after a
-    /// gap is left out. This is safe, because a node only reports slots that it has *learned*.
+    /// Returns the snapshot, the values after it, and any parts of a newer snapshot received so far. Values that are
+    /// chosen beyond a gap are omitted. This is safe because a node reports only slots that it has *learned*.
     fn checkpoint(&self) -> Vec<Record<V>> {
         self.log.checkpoint()
     }

@@ -1,4 +1,4 @@
-//! The learner of one decision.
+//! The learner for single-decree Paxos.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -9,20 +9,21 @@ use paxos_messages::{
 use paxos_process::{NodeId, NodeSet, Process, Value};
 use paxos_quorums::Quorums;
 
-/// The learner of one decision: it counts the votes until it knows the chosen value.
+/// A single-decree learner, which counts votes until it knows the chosen value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Learner<V> {
     id: NodeId,
     quorums: Quorums,
-    /// The distinct acceptors that have cast each vote. Empty after a value is learned.
+    /// The distinct acceptors that have cast each vote. Cleared once a value is learned.
     voters: BTreeMap<Vote<V>, NodeSet>,
     learned: Option<V>,
 }
 
 impl<V: Value> Learner<V> {
-    /// Creates the learner of node `id`. When it has counted enough votes for a value, it sends this value to the other
-    /// members of `quorums`. It [ignores all messages](crate#messages-for-one-decision) from nodes that are not members.
+    /// Creates the learner for node `id`. Once it has counted enough votes for a value, it sends that value to the
+    /// other members of `quorums`. It [ignores all messages](crate#messages-for-one-decision) from nodes that aren't
+    /// members.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums) -> Self {
         Self { id, quorums, voters: BTreeMap::new(), learned: None }
@@ -36,14 +37,14 @@ impl<V: Value> Learner<V> {
 
     // ANCHOR: vote
     /// "To learn that a value has been chosen, a learner must find out that a proposal has been accepted by a majority
-    /// of acceptors" (*Paxos Made Simple*, §2.3). A proposal has one ballot, so votes in different ballots are not
-    /// added up.
+    /// of acceptors" (*Paxos Made Simple*, §2.3). A proposal belongs to one ballot, so votes from different ballots are
+    /// never added together.
     fn vote(&mut self, from: NodeId, vote: Vote<V>, out: &mut Effects<V>) {
         let (value, is_fast) = (vote.value.clone(), vote.ballot == Ballot::FAST);
         let voters = self.voters.entry(vote).or_default();
         voters.insert(from);
-        // In the fast ballot of Fast Paxos, each node can propose. There may be votes for several values, so a value
-        // needs more votes.
+        // In the fast ballot of Fast Paxos, any node can propose. The votes may be split between several values, so
+        // choosing one takes a larger quorum.
         let chosen = if is_fast { self.quorums.is_fast(*voters) } else { self.quorums.is_phase2(*voters) };
         if chosen {
             let others = self.quorums.members().without(self.id);
@@ -58,7 +59,7 @@ impl<V: Value> Learner<V> {
 
     /// # Panics
     ///
-    /// If another value was learned before. Then two values were chosen, and the node must stop.
+    /// Panics if a different value was learned before. That means two values were chosen, so the node must stop.
     fn learn(&mut self, value: V, out: &mut Effects<V>) {
         match &self.learned {
             Some(learned) => assert!(*learned == value, "Agreement: learned {learned:?}, and now also {value:?}"),
@@ -86,7 +87,7 @@ impl<V: Value> Process for Learner<V> {
 
     /// # Panics
     ///
-    /// If a member reports another value than the one that was learned. Then `Agreement` is broken.
+    /// Panics if a member reports a value that differs from the learned one, which violates `Agreement`.
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Receive { from, message } if self.quorums.members().contains(from) => match message {
@@ -100,8 +101,7 @@ impl<V: Value> Process for Learner<V> {
                 | Message::Accept { .. }
                 | Message::Refused { .. } => {}
             },
-            // Every request is answered with the chosen value, if it is known. So a client can also ask for the value
-            // again.
+            // Once the chosen value is known, it is the response to every request, so a client can ask for it again.
             Event::Request(Request::Propose(_) | Request::Learn) => {
                 out.outputs.extend(self.learned.clone().map(Output::Learned));
             }

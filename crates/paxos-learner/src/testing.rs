@@ -1,4 +1,4 @@
-//! Helpers for the tests of both learners.
+//! Test helpers shared by both learners.
 
 use paxos_messages::Ballot;
 use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, Process};

@@ -1,4 +1,4 @@
-//! When a learner considers a value chosen, and in which ballot.
+//! Tests when a learner considers a value chosen, and in which ballot.
 
 use paxos_learner::{
     messages::{
@@ -10,8 +10,8 @@ use paxos_learner::{
     quorums::Quorums,
 };
 
-/// The sizes of the phase 1 and phase 2 quorums among five acceptors. With majorities, both phases have the same
-/// quorums, so only flexible quorums show whether a learner uses the right ones.
+/// The sizes of the phase 1 and phase 2 quorums among five acceptors. With majorities, both phases use the same
+/// quorums, so only flexible quorums can show whether a learner checks the right kind.
 const SIZES: [(u8, u8); 2] = [(4, 2), (2, 4)];
 const BALLOT: Ballot = ballot(2);
 

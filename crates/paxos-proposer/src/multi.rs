@@ -1,14 +1,16 @@
-//! The proposer of a log: it is elected once for all slots, and then proposes one value after the other.
+//! The Multi-Paxos proposer, which is elected once for all slots and then proposes one value after another.
 //!
-//! The rule for the value is the same as in [`single`](crate::single), for each slot separately. Three things are new:
+//! It selects each slot's value by the same rule as the proposer in [`single`](crate::single), with three differences:
 //!
-//! - An acceptor's answer can have several pages. It counts when no page is missing.
-//! - The elected proposer *stays* elected. First it proposes all values that may already be chosen, and a no-op in the
-//!   slots between them. Then it proposes new commands, without asking for promises again (*Paxos Made Simple*, §3).
-//! - It works on several slots at the same time, as many as its *window* allows.
+//! - An acceptor's reply may be split into several messages, called *pages*. It counts only once all of them have
+//!   arrived.
+//! - Once elected, the proposer *stays* elected. It first re-proposes every value that may already be chosen, filling
+//!   the gaps between them with no-ops. It then proposes new commands without asking for promises again (*Paxos Made
+//!   Simple*, §3).
+//! - It pipelines its proposals, working on as many slots concurrently as its *window* allows.
 //!
-//! The event `Request::Campaign` starts an election, `Request::Propose` proposes a command, and `Timer::Heartbeat`
-//! repeats proposals that have too few votes. The [first page of this crate](crate#messages-for-a-log) explains the
+//! `Request::Campaign` starts an election, `Request::Propose` proposes a command, and `Timer::Heartbeat` retransmits
+//! proposals that don't have enough votes yet. The [crate documentation](crate#messages-for-a-log) describes the
 //! messages.
 
 mod election;
@@ -27,32 +29,33 @@ use paxos_quorums::Quorums;
 
 use self::{election::Election, lead::Lead, voters::Voters};
 
-/// The proposer of a log: its current ballot, and the highest ballot that it has used.
+/// A Multi-Paxos proposer, which tracks its current ballot and the highest ballot it has used.
 ///
-/// # The methods that a node needs
+/// # Essential methods
 ///
-/// Besides `step`, `replay` and `checkpoint` of [`Process`], a node needs six methods:
+/// Besides `step`, `replay` and `checkpoint` from [`Process`], a node needs six methods:
 ///
 /// - [`new`](Self::new) creates the proposer.
-/// - [`learned`](Self::learned) passes on what the learner has learned. Call it after each step.
-/// - [`leads`](Self::leads) says whether the node must send [heartbeats](crate#heartbeats).
-/// - [`known_chosen`](Self::known_chosen) says up to which slot a new leader must fetch values.
-/// - [`is_electing`](Self::is_electing) and [`ask_again`](Self::ask_again) let a [long election](crate#long-elections)
-///   finish.
+/// - [`learned`](Self::learned) tells the proposer what the learner has learned. Call it after each step.
+/// - [`leads`](Self::leads) tells you whether the node must send [heartbeats](crate#heartbeats).
+/// - [`known_chosen`](Self::known_chosen) returns the slot up to which a new leader must fetch values.
+/// - [`is_electing`](Self::is_electing) and [`ask_again`](Self::ask_again) allow a
+///   [long election](crate#long-elections) to finish.
 ///
-/// `examples/multi_from_roles.rs` shows a whole node. If some learners are on nodes without an acceptor, also call
+/// `examples/multi_from_roles.rs` shows a complete node. If any learners run on nodes without an acceptor, also call
 /// [`with_learners`](Self::with_learners).
 ///
-/// # The other methods
+/// # Other methods
 ///
-/// They are optional. Most serve the extensions in `paxos-multi`, or tools.
+/// The remaining methods are optional. Most of them support tools or the extensions in `paxos-multi`.
 ///
-/// - **Elections by a failure detector**: [`open`](Self::open), [`heard_of`](Self::heard_of), [`stop`](Self::stop).
-/// - **Batches and speed**: [`has_room`](Self::has_room), [`propose_all`](Self::propose_all),
+/// - **Elections driven by a failure detector**: [`open`](Self::open), [`heard_of`](Self::heard_of),
+///   [`stop`](Self::stop).
+/// - **Batching and performance**: [`has_room`](Self::has_room), [`propose_all`](Self::propose_all),
 ///   [`learned_own`](Self::learned_own), [`again`](Self::again).
 /// - **Reads**: [`serves_from`](Self::serves_from).
-/// - **Thrifty leaders**: [`spare`](Self::spare), [`selected`](Self::selected).
-/// - **Changes of members**: [`set_voters`](Self::set_voters), [`voters`](Self::voters),
+/// - **Thrifty leaders**, which send proposals only to a quorum: [`spare`](Self::spare), [`selected`](Self::selected).
+/// - **Membership changes**: [`set_voters`](Self::set_voters), [`voters`](Self::voters),
 ///   [`known_voters`](Self::known_voters), [`nodes`](Self::nodes), [`may_propose`](Self::may_propose).
 /// - **Inspection**: [`opened`](Self::opened), [`promised_by`](Self::promised_by), [`proposed`](Self::proposed).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -60,11 +63,11 @@ use self::{election::Election, lead::Lead, voters::Voters};
 pub struct Proposer<V> {
     id: NodeId,
     voters: Voters,
-    /// The maximum number of slots in progress: proposed, but not known to this node to be chosen.
+    /// The maximum number of slots in flight, that is, proposed but not yet known to this node to be chosen.
     window: u64,
-    /// The highest ballot that this proposer has ever opened. It is recorded, so that no ballot is opened twice.
+    /// The highest ballot that this proposer has ever opened. It is written to disk so that no ballot is opened twice.
     opened: Option<Ballot>,
-    /// The highest ballot that was reported to this proposer.
+    /// The highest ballot that has been reported to this proposer.
     outbid: Option<Ballot>,
     /// This node knows that all slots below this one are chosen.
     chosen: Slot,
@@ -77,21 +80,22 @@ pub struct Proposer<V> {
 enum Stage<V> {
     /// There is no current ballot.
     Idle,
-    /// Phase 1, with the promises so far.
+    /// Phase 1, with the promises received so far.
     Electing(Election<V>),
-    /// Phase 2. It ends when a higher ballot replaces this one, or when the node steps down.
+    /// Phase 2, which lasts until a higher ballot replaces this one or the node steps down.
     Leading(Lead<V>),
 }
 
 impl<V: Value> Proposer<V> {
-    /// Creates the proposer of node `id`. It asks the members of `quorums`, and works on at most `window` slots at the
-    /// same time. After a restart, replay its records before you use it.
+    /// Creates the proposer for node `id`. It uses the members of `quorums` as its acceptors, and keeps at most
+    /// `window` slots in flight. After a restart, replay its records before using it.
     ///
-    /// Only the members of `quorums` get its proposals. Name other learners with [`with_learners`](Self::with_learners).
+    /// Only the members of `quorums` receive its proposals. Add other learners with
+    /// [`with_learners`](Self::with_learners).
     ///
     /// # Panics
     ///
-    /// If `window` is 0, because the proposer could never propose anything.
+    /// Panics if `window` is 0, because the proposer could never propose anything.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums, window: u64) -> Self {
         assert!(window > 0, "a window holds at least one slot");
@@ -135,10 +139,11 @@ impl<V: Value> Proposer<V> {
         }
     }
 
-    /// All slots below this one are chosen. For a leader, this is the state at its election, including the reports of the
-    /// acceptors. So a new leader must fetch the values below this slot that it does not have.
+    /// A slot below which all slots are known to be chosen. For a leader, it reflects what was known at the time of the
+    /// election, including what the acceptors reported. A new leader must therefore fetch any values below this slot
+    /// that it doesn't have.
     ///
-    /// The slot **does not advance** while this proposer leads. For the field `chosen` of a `Heartbeat`, use
+    /// This slot **doesn't advance** while the proposer leads. For the `chosen` field of a `Heartbeat`, use
     /// `Learner::learned` instead: see [Heartbeats](crate#heartbeats).
     #[must_use]
     pub const fn known_chosen(&self) -> Slot {
@@ -146,9 +151,9 @@ impl<V: Value> Proposer<V> {
     }
 
     // ANCHOR: open
-    /// Opens a ballot that is higher than all known ones, and asks for all slots that are not known to be chosen. To be
-    /// elected, the proposer needs a quorum that contains all nodes in `needed`. `needed` is empty, except when a node
-    /// recovers after it has lost its disk.
+    /// Opens a ballot higher than any known one, and requests the votes in all slots that aren't known to be chosen. To
+    /// be elected, the proposer needs a quorum that includes every node in `needed`. That set is empty except when a
+    /// node is recovering from a lost disk.
     pub fn open(&mut self, needed: NodeSet, out: &mut Effects<V>) {
         let Some(ballot) = Ballot::above(self.opened.max(self.outbid), self.id) else {
             return self.stop(); // there is no higher round
@@ -160,8 +165,9 @@ impl<V: Value> Proposer<V> {
     }
     // ANCHOR_END: open
 
-    /// During an election: sends `Prepare` again to each acceptor whose answer is incomplete, from its first missing
-    /// slot on. Otherwise it does nothing. Call it at regular intervals, because pages can be lost.
+    /// Resends `Prepare` to each acceptor whose reply is incomplete, starting at the first slot missing from that
+    /// reply. Does nothing unless an election is in progress. Call this at regular intervals, because pages can be
+    /// lost.
     pub fn ask_again(&self, out: &mut Effects<V>) {
         let (Stage::Electing(election), Some(ballot)) = (&self.stage, self.opened) else { return };
         for acceptor in self.voters.quorums.members().iter() {
@@ -171,21 +177,21 @@ impl<V: Value> Proposer<V> {
         }
     }
 
-    /// Call this when a node has promised or opened `ballot`. The next ballot of this proposer will be higher.
+    /// Call this when any node has promised or opened `ballot`, so that this proposer's next ballot will be higher.
     pub fn heard_of(&mut self, ballot: Option<Ballot>) {
         self.outbid = self.outbid.max(ballot);
     }
 
-    /// Stops using the current ballot. Values that were proposed in it can still be chosen.
+    /// Abandons the current ballot. Values that were proposed in it can still be chosen.
     pub fn stop(&mut self) {
         self.stage = Stage::Idle;
     }
 
     // ANCHOR: elected
-    /// Phase 1b. The proposer is elected when a quorum has sent complete answers.
+    /// Handles a phase 1b message. The proposer is elected once it has complete replies from a quorum.
     fn promise(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         let (Stage::Electing(election), Some(ballot)) = (&mut self.stage, self.opened) else {
-            return; // elected or stopped already: more promises change nothing
+            return; // already elected or stopped, so further promises change nothing
         };
         if let Some(rest) = election.promise(from, message) {
             out.send(NodeSet::only(from), Message::Prepare { ballot, from: rest });
@@ -199,9 +205,9 @@ impl<V: Value> Proposer<V> {
     }
     // ANCHOR_END: elected
 
-    /// An acceptor has promised a higher ballot. An election continues, because a quorum of other acceptors may still
-    /// answer. A leader stops: the proposer of the higher ballot has also asked the other acceptors, and will probably
-    /// be elected.
+    /// Handles a refusal from an acceptor that has promised a higher ballot. An election continues, because the other
+    /// acceptors may still form a quorum. A leader steps down, because its rival has asked the other acceptors too and
+    /// will probably be elected.
     fn refused(&mut self, promised: Ballot) {
         self.heard_of(Some(promised));
         if self.opened < Some(promised) && self.leads().is_some() {
@@ -211,12 +217,12 @@ impl<V: Value> Proposer<V> {
 
     fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         if !self.voters.quorums.members().contains(from) {
-            return; // only answers of members count
+            return; // only replies from members count
         }
         match message {
             Message::Promise { ballot, .. } if Some(ballot) == self.opened => self.promise(from, message, out),
             Message::Refused { ballot, promised, .. } if Some(ballot) == self.opened => self.refused(promised),
-            _ => {} // answers to an older ballot, and messages for other roles
+            _ => {} // replies to an older ballot, and messages for other roles
         }
     }
 }
@@ -241,8 +247,8 @@ impl<V: Value> Process for Proposer<V> {
 
     /// # Panics
     ///
-    /// If a ballot belongs to another node, or is not higher than the one before. Then the log is damaged or belongs to
-    /// another proposer.
+    /// Panics if a ballot belongs to another node or isn't higher than the one before it. Such a log is corrupt or
+    /// belongs to another proposer.
     fn replay(&mut self, record: Record<V>) {
         match record {
             Record::Round(ballot) => {
@@ -255,11 +261,12 @@ impl<V: Value> Process for Proposer<V> {
                 self.opened = Some(ballot);
             }
             Record::Recalled(highest, _) => self.heard_of(highest),
-            _ => {} // records of other roles
+            _ => {} // other roles' records
         }
     }
 
-    /// The ballot of this node before its next one. A lost disk may have had any ballot up to the one in `Recalled`.
+    /// Records this node's ballot just below the one it would open next. That can be higher than `opened`, because a
+    /// lost disk may have held any ballot up to the one in `Recalled`.
     fn checkpoint(&self) -> Vec<Record<V>> {
         let round = Ballot::above(self.opened.max(self.outbid), self.id).map_or(u64::MAX, |b| b.round.max(1) - 1);
         (0 < round).then_some(Record::Round(Ballot { round, node: self.id })).into_iter().collect()

@@ -1,4 +1,4 @@
-//! The proposer of one decision.
+//! The proposer for single-decree Paxos.
 
 use alloc::vec::Vec;
 
@@ -9,15 +9,15 @@ use paxos_messages::{
 use paxos_process::{NodeId, NodeSet, Process, Value};
 use paxos_quorums::Quorums;
 
-/// The proposer of one decision: the request that it works on, its current ballot, and the highest ballot that it has
-/// used.
+/// A single-decree proposer. Its state consists of the request it is working on, its current ballot, and the highest
+/// ballot it has used.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Proposer<V> {
     id: NodeId,
     quorums: Quorums,
-    /// The highest ballot that this proposer has ever opened. It is recorded, so that no ballot is opened twice. Unless
-    /// the stage is `Idle`, this is the current ballot.
+    /// The highest ballot that this proposer has ever opened. It is written to disk so that no ballot is opened twice.
+    /// Unless the stage is `Idle`, it is also the current ballot.
     opened: Option<Ballot>,
     /// The highest ballot that a refusal has reported, if it is above `opened`.
     outbid: Option<Ballot>,
@@ -25,18 +25,18 @@ pub struct Proposer<V> {
     stage: Stage<V>,
 }
 
-/// The request of the application that is not answered yet.
+/// The application's request that is still waiting for a response.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 enum PendingRequest<V> {
     Nothing,
     /// Find out which value is chosen. `again` is true if another request has arrived since the ballot was opened. A
-    /// value may have been chosen between the first promises and the later request. So if the promises report no value,
-    /// they do not answer the later request, and the proposer opens another ballot.
+    /// value may have been chosen after the first promises were made but before that request arrived, so if the
+    /// promises report no value, the proposer must open another ballot to answer it.
     Learn {
         again: bool,
     },
-    /// Have this value chosen, unless another value may already be chosen.
+    /// Get this value chosen, unless another value may already be chosen.
     Propose(V),
 }
 
@@ -48,13 +48,13 @@ enum Stage<V> {
     Idle,
     /// Phase 1: the acceptors that have promised, and the highest vote that they have reported.
     Electing { promised_by: NodeSet, highest: Option<Vote<V>> },
-    /// Phase 2: the acceptors that have elected this proposer. The value of this ballot has been proposed.
+    /// Phase 2: the acceptors that elected this proposer, which has now proposed the ballot's value.
     Proposing { elected_by: NodeSet },
 }
 
 impl<V: Value> Proposer<V> {
-    /// Creates the proposer of node `id`, which asks the members of `quorums`. After a restart, replay its records
-    /// before you use it.
+    /// Creates the proposer for node `id`, with the members of `quorums` as its acceptors. After a restart, replay its
+    /// records before using it.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums) -> Self {
         Self { id, quorums, opened: None, outbid: None, pending: PendingRequest::Nothing, stage: Stage::Idle }
@@ -79,7 +79,7 @@ impl<V: Value> Proposer<V> {
 
     fn request(&mut self, request: Request<V>, out: &mut Effects<V>) {
         self.pending = match (&self.pending, request) {
-            (PendingRequest::Propose(_), _) => return, // there is only one decision, so the first requested value stays
+            (PendingRequest::Propose(_), _) => return, // there is only one decision, so keep the first value
             (_, Request::Propose(value)) => PendingRequest::Propose(value),
             (_, Request::Learn) => PendingRequest::Learn { again: self.stage != Stage::Idle },
         };
@@ -92,7 +92,7 @@ impl<V: Value> Proposer<V> {
     /// Phase 1a: "A proposer selects a proposal number n and sends a prepare request with number n" (*Paxos Made
     /// Simple*, §2.2).
     ///
-    /// The ballot is on disk before any other node receives it, so the proposer cannot use it again after a restart.
+    /// The ballot reaches the disk before any other node sees it, so the proposer can't reuse it after a restart.
     fn open(&mut self, out: &mut Effects<V>) {
         let Some(ballot) = Ballot::above(self.opened.max(self.outbid), self.id) else {
             return; // there is no higher round
@@ -111,13 +111,13 @@ impl<V: Value> Proposer<V> {
     // ANCHOR_END: open
 
     // ANCHOR: promise
-    /// Collects the answers to phase 1, one from each acceptor.
+    /// Collects the phase 1 replies, counting each acceptor once.
     fn promise(&mut self, from: NodeId, reported: Option<Vote<V>>, out: &mut Effects<V>) {
         let Stage::Electing { promised_by, highest } = &mut self.stage else {
-            return; // elected already: more promises change nothing
+            return; // already elected, so further promises change nothing
         };
         if !promised_by.insert(from) {
-            return; // a repeated message
+            return; // a duplicate message
         }
         // Votes are compared by their ballots. It does not matter how many acceptors report a value.
         if reported.as_ref().map(|vote| vote.ballot) > highest.as_ref().map(|vote| vote.ballot) {
@@ -136,14 +136,14 @@ impl<V: Value> Proposer<V> {
     fn propose(&mut self, elected_by: NodeSet, highest: Option<Vote<V>>, out: &mut Effects<V>) {
         let ballot = self.opened.expect("an election has a ballot");
         let value = match (highest, &self.pending) {
-            // The reported value may already be chosen, so this ballot must not propose another one. A quorum that
-            // chose it shares an acceptor with the quorum of this ballot, and that acceptor has reported it (Lamport,
+            // The reported value may already be chosen, so this ballot must not propose a different one. Any quorum
+            // that chose it shares an acceptor with this ballot's quorum, and that acceptor has reported it (Lamport,
             // *Paxos Made Simple*, §2.2).
             (Some(vote), _) => vote.value,
             (None, PendingRequest::Propose(value)) => value.clone(),
             (None, PendingRequest::Learn { again: true }) => return self.open(out),
             (None, PendingRequest::Learn { again: false } | PendingRequest::Nothing) => {
-                // A quorum has promised, and none of its acceptors has voted. So no lower ballot has chosen a value, or
+                // A quorum has promised and none of its acceptors has voted, so no lower ballot has chosen a value or
                 // ever will (§2.2, P2c).
                 out.emit(Output::NothingChosen { below: ballot });
                 return self.stop(out);
@@ -155,8 +155,8 @@ impl<V: Value> Proposer<V> {
     }
     // ANCHOR_END: propose
 
-    /// An acceptor has promised a higher ballot. This ballot continues, because a quorum of other acceptors may still
-    /// answer. The next ballot will be higher than both.
+    /// Handles a refusal from an acceptor that has promised a higher ballot. The current ballot continues, because the
+    /// other acceptors may still form a quorum. The next ballot will be higher than both.
     fn refused(&mut self, promised: Ballot, out: &mut Effects<V>) {
         if Some(promised) > self.opened.max(self.outbid) {
             self.outbid = Some(promised);
@@ -175,9 +175,9 @@ impl<V: Value> Proposer<V> {
 
     fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         if !self.quorums.members().contains(from) {
-            return; // only messages of members count
+            return; // only messages from members count
         }
-        // Only answers to the current ballot count.
+        // Only replies to the current ballot count.
         let current = self.opened.filter(|_| self.stage != Stage::Idle);
         match message {
             Message::Promise { ballot, accepted } if Some(ballot) == current => self.promise(from, accepted, out),
@@ -219,8 +219,8 @@ impl<V: Value> Process for Proposer<V> {
 
     /// # Panics
     ///
-    /// If a ballot belongs to another node, or is not higher than the one before. Then the log is damaged or belongs to
-    /// another proposer.
+    /// Panics if a ballot belongs to another node or isn't higher than the one before it. Such a log is corrupt or
+    /// belongs to another proposer.
     fn replay(&mut self, record: Record<V>) {
         match record {
             Record::Round(ballot) => {
@@ -228,11 +228,11 @@ impl<V: Value> Process for Proposer<V> {
                 assert!(self.opened < Some(ballot), "opened {ballot} after {:?}: ballots are used once", self.opened);
                 self.opened = Some(ballot);
             }
-            Record::Promised(_) | Record::Accepted(_) => {} // records of the acceptor
+            Record::Promised(_) | Record::Accepted(_) => {} // the acceptor's records
         }
     }
 
-    /// The highest ballot that was opened.
+    /// Returns a record of the highest ballot opened so far.
     fn checkpoint(&self) -> Vec<Record<V>> {
         self.opened.map(Record::Round).into_iter().collect()
     }

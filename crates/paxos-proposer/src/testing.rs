@@ -1,11 +1,11 @@
-//! Helpers for the tests of both proposers.
+//! Test helpers shared by both proposers.
 
 use paxos_messages::Ballot;
 use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
 
 pub(crate) const ME: NodeId = NodeId(2);
-/// The ballot that the proposers in the tests open after [`ME`] has used b1.2.
+/// The ballot that the proposers under test open after [`ME`] has used b1.2 (round 1 of node 2).
 pub(crate) const CURRENT: Ballot = ballot(2, 2);
 
 pub(crate) const fn ballot(round: u64, node: u8) -> Ballot {

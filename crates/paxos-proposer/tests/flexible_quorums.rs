@@ -1,5 +1,5 @@
-//! A proposer needs promises from a phase 1 quorum. With majorities, both phases have the same quorums, so only
-//! flexible quorums show whether it uses the right ones.
+//! A proposer needs promises from a phase 1 quorum. With majorities, both phases use the same quorums, so only flexible
+//! quorums can show whether it checks the right kind.
 
 use paxos_proposer::{
     messages::{Ballot, Slot},

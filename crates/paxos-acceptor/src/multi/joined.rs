@@ -1,4 +1,4 @@
-//! Votes for neighbouring slots, whose proposals have arrived in one message.
+//! Voting on a batch of proposals for consecutive slots, which arrive in one message.
 
 use core::ops::Range;
 
@@ -11,11 +11,12 @@ use paxos_process::{NodeId, NodeSet, Value};
 use super::Acceptor;
 
 impl<V: Value> Acceptor<V> {
-    /// Phase 2b, in many slots. Returns true if the acceptor votes for all these values, or repeats its votes. Slots that
-    /// are known to be chosen do not matter.
+    /// Phase 2b for a batch of slots. Returns true if the acceptor votes for all of the values or resends its votes for
+    /// them. Slots that are known to be chosen are skipped.
     ///
-    /// In a slot without a vote, the rule of [`accept`](Self::accept) depends only on the ballot. So if no slot from the
-    /// first one on has a vote, the answer is the same in all slots, and one record and one message are enough.
+    /// In a slot that has no vote yet, the outcome of [`accept`](Self::accept) depends only on the ballot. If the
+    /// acceptor has no votes from the batch's first slot onwards, the outcome is therefore the same in every slot, and
+    /// one record and one message cover the whole batch.
     pub fn accept_all(&mut self, from: NodeId, proposals: &Proposals<V>, out: &mut Effects<V>) -> bool {
         let (Range { start, end }, ballot) = (proposals.slots(), proposals.ballot());
         let is_new = self.votes.end() <= start && self.from <= start;
@@ -27,7 +28,7 @@ impl<V: Value> Acceptor<V> {
             out.send_after_sync(NodeSet::only(from), Message::AcceptedAll { ballot, from: start, until: end });
             return true;
         }
-        // If the acceptor refuses the ballot, it does so in all slots, and one answer is enough.
+        // A ballot that is refused in one slot is refused in all of them, so one reply is enough.
         let answers = if self.refuses(ballot) { 1 } else { usize::MAX };
         let (first, mut voted) = (self.from, self.from < end);
         for (slot, value) in proposals.iter().skip_while(|(slot, _)| *slot < first).take(answers) {

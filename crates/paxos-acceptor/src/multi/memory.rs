@@ -1,4 +1,4 @@
-//! The durable state of an acceptor of a log, as checkers see it.
+//! The Multi-Paxos acceptor's durable state, as the checkers see it.
 
 use alloc::vec::Vec;
 
@@ -14,7 +14,7 @@ impl<V: Value> Acceptor<V> {
         self.memory_of(Slot(0), Slot::END)
     }
 
-    /// Like [`memory`](Self::memory), but only with the votes in the slots from `first` to `last`.
+    /// Like [`memory`](Self::memory), but includes only the votes in slots `first` to `last`, inclusive.
     #[must_use]
     pub fn memory_of(&self, first: Slot, last: Slot) -> Memory<Entry<V>> {
         let votes = self.votes.from(first).take_while(|(slot, _)| *slot <= last);

@@ -1,4 +1,4 @@
-//! The answer to a `Prepare` for all slots, page by page.
+//! Splits the reply to a `Prepare`, which covers all slots, into pages.
 
 use paxos_messages::{
     Ballot, SharedSlots, Slot, Vote,
@@ -7,8 +7,8 @@ use paxos_messages::{
 use paxos_process::{NodeSet, Value};
 
 // ANCHOR: pages
-/// Sends the votes from slot `first` on. There is one page for each vote, and one more at the beginning if the first
-/// slots have no vote. After [`PAGE`] votes the answer stops, and the proposer must ask for the rest.
+/// Sends the votes from slot `first` onwards, one per page. If there is no vote in the first slots, an extra page at
+/// the start covers them. The reply stops after [`PAGE`] votes, and the proposer must ask for the rest.
 pub(super) fn send<V: Value>(
     votes: &SharedSlots<Vote<Entry<V>>>,
     chosen: Slot,
@@ -32,6 +32,6 @@ pub(super) fn send<V: Value>(
 }
 // ANCHOR_END: pages
 
-/// The maximum number of votes in one answer to `Prepare`. Each vote has its own page. The number is small, so that an
-/// answer with large values fits into the queue of a connection.
+/// The maximum number of votes in one reply to a `Prepare`. Each vote is sent as a separate page. The limit is low so
+/// that a reply with large values still fits in a connection's queue.
 pub const PAGE: usize = 8;

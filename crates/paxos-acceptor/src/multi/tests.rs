@@ -1,8 +1,8 @@
-//! Tests every message in every state of a small acceptor. The tests of `Prepare` and `Accept` contain the rules as a
-//! table, which gives the expected results.
+//! Tests every message in every state of a small acceptor. The tests for `Prepare` and `Accept` restate the rules as a
+//! table of expected results.
 //!
-//! In these states, slot 0 is known to be chosen. So the tests cover slots below, at and above the first slot with
-//! votes.
+//! In all of these states, slot 0 is known to be chosen, so the tests cover slots below, at and above the first slot
+//! that holds votes.
 
 use alloc::{vec, vec::Vec};
 
@@ -15,8 +15,8 @@ use paxos_process::Past;
 use super::*;
 use crate::testing::{SENDER, ballot, check_ignored, check_restored, receive, restored};
 
-/// Three ballots are enough for all cases: a message can have a lower, an equal or a higher ballot than the promise and
-/// the vote of the acceptor.
+/// Three ballots cover every case: a message's ballot can be lower than, equal to or higher than the acceptor's promise
+/// and vote.
 const BALLOTS: [Ballot; 3] = [ballot(1, 1), ballot(1, 2), ballot(2, 1)];
 const FROM: Slot = Slot(1);
 
@@ -24,15 +24,15 @@ const fn vote(ballot: Ballot, command: char) -> Vote<Entry<char>> {
     Vote { ballot, value: Entry::Command(command) }
 }
 
-/// No vote, and every vote up to the promised ballot.
+/// Every possible vote up to the promised ballot, including no vote at all.
 fn votes(promised: Option<Ballot>) -> Vec<Option<Vote<Entry<char>>>> {
     let ballots = BALLOTS.into_iter().filter(|ballot| Some(*ballot) <= promised);
     let cast = ballots.flat_map(|ballot| [Some(vote(ballot, 'a')), Some(vote(ballot, 'b'))]);
     core::iter::once(None).chain(cast).collect()
 }
 
-/// All states: every promise, with all votes up to its ballot in slots 1 and 2. The highest vote can also have been in
-/// slot 0, whose votes are removed. Each of these states occurs with and without `mute`.
+/// Every state: each promise, combined with every vote up to its ballot in slots 1 and 2. The highest vote may also
+/// have been cast in slot 0, whose votes are discarded. Each state occurs both with and without `mute`.
 fn states() -> Vec<Acceptor<char>> {
     let mut states = Vec::new();
     for promised in [None, Some(BALLOTS[0]), Some(BALLOTS[1]), Some(BALLOTS[2])] {
@@ -50,7 +50,7 @@ fn states() -> Vec<Acceptor<char>> {
     states
 }
 
-/// The expected answer to a `Prepare` from slot `first` on. A new page begins at each vote.
+/// The expected reply to a `Prepare` that starts at slot `first`. Each vote starts a new page.
 fn pages(acceptor: &Acceptor<char>, ballot: Ballot, first: Slot) -> Vec<Message<char>> {
     let votes: Vec<_> = acceptor.votes.iter().filter(|(slot, _)| first <= *slot).collect();
     let mut begins: Vec<Slot> = votes.iter().map(|(slot, _)| *slot).collect();
@@ -120,12 +120,12 @@ fn accept_in_every_state() {
     assert!(!cases.contains(&0), "a case was not tested: {cases:?}");
 }
 
-/// The parts of a joined message or record, or else the item itself.
+/// Splits a batched message or record into its parts. Any other item is returned unchanged.
 fn parts<T: Clone, I: Iterator<Item = T>>(joined: &T, parts: Option<I>) -> Vec<T> {
     parts.map_or_else(|| vec![joined.clone()], Iterator::collect)
 }
 
-/// Joined proposals have the same effect as their parts, but a refusal is sent only once.
+/// A batch has the same effect as its individual proposals, except that a refusal is sent only once.
 #[test]
 fn accept_all_in_every_state() {
     let mut joined_votes = 0;
@@ -178,8 +178,8 @@ fn an_acceptor_ignores_messages_for_other_roles() {
     check_ignored(&states(), &events);
 }
 
-/// A proposer that asks again at each `Ask` gets every vote once, in pages without a gap, and at most `PAGE` votes at a
-/// time.
+/// A proposer that follows up on each `Ask` receives every vote exactly once, in contiguous pages, with at most `PAGE`
+/// votes per reply.
 #[test]
 fn a_proposer_gets_every_vote_of_a_long_answer_once() {
     for count in [0, 1, PAGE - 1, PAGE, PAGE + 1, 2 * PAGE, 2 * PAGE + 1] {
@@ -241,7 +241,8 @@ fn an_acceptor_without_its_data_does_not_answer_until_it_has_recovered() {
     }
 }
 
-/// Other nodes know what the acceptor has promised before it lost its disk. This must not stop it as an old copy.
+/// Other nodes know what the acceptor promised before it lost its disk. That must not cause it to be stopped as a stale
+/// copy.
 #[test]
 fn a_recovering_acceptor_lacks_no_past() {
     assert_eq!(Acceptor::<char>::without_memory().own_past(), Past::ALL);

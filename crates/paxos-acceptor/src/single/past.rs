@@ -1,4 +1,4 @@
-//! What an acceptor shows about its own disk, and about the disks of the proposers: see [`Past`].
+//! What an acceptor knows about its own disk and the proposers' disks, for detecting stale copies: see [`Past`].
 
 use paxos_messages::{Ballot, Slot};
 use paxos_process::{NodeId, Past, Value};
@@ -6,7 +6,7 @@ use paxos_process::{NodeId, Past, Value};
 use super::Acceptor;
 
 impl<V: Value> Acceptor<V> {
-    /// The promise of this acceptor, and whether it has voted in this ballot.
+    /// This acceptor's promise, and whether it has voted in that ballot.
     #[must_use]
     pub fn own_past(&self) -> Past {
         let voted = self.accepted.as_ref().map_or(Past::NONE, |vote| vote.ballot.as_voted(Slot::END));

@@ -1,16 +1,16 @@
-//! Tests every message in every state of a small acceptor. The tests of `Prepare` and `Accept` contain the rules as a
-//! table, which gives the expected results.
+//! Tests every message in every state of a small acceptor. The tests for `Prepare` and `Accept` restate the rules as a
+//! table of expected results.
 
 use alloc::{vec, vec::Vec};
 
 use super::*;
 use crate::testing::{SENDER, ballot, check_ignored, check_restored, receive, restored};
 
-/// Four ballots are enough for all cases: a message can have a lower, an equal or a higher ballot than the promise and
-/// the vote of the acceptor.
+/// Four ballots cover every case: a message's ballot can be lower than, equal to or higher than the acceptor's promise
+/// and vote.
 const BALLOTS: [Ballot; 4] = [ballot(1, 1), ballot(1, 2), ballot(2, 1), ballot(2, 2)];
 
-/// All states of an acceptor: every promise, without a vote and with every vote up to the promised ballot.
+/// Every acceptor state: each promise, combined with no vote and with every vote up to the promised ballot.
 fn states() -> Vec<Acceptor<char>> {
     let mut states = vec![Acceptor::new()];
     for promised in BALLOTS {

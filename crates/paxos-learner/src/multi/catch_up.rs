@@ -1,4 +1,4 @@
-//! Fetches missing values from other nodes, page by page.
+//! Catching up: fetches missing values from other nodes, one page at a time.
 
 use paxos_messages::{
     Slot,
@@ -20,7 +20,7 @@ pub(super) struct Fetching {
 }
 
 impl<V: Value> Learner<V> {
-    /// Whether another node has reported slots as chosen that this node has not learned.
+    /// Whether another node has reported chosen slots that this node hasn't learned yet.
     #[must_use]
     pub fn is_behind(&self) -> bool {
         self.learned() < self.goal
@@ -34,13 +34,13 @@ impl<V: Value> Learner<V> {
     // ANCHOR: fetch
     /// If this node is behind, asks the nodes in `whom` for the next missing values.
     ///
-    /// It may already know later values, for example from proposals that it has received since it returned. So it asks
-    /// only for the values up to the first one that is known.
+    /// The node may already know some later values, for example from proposals that it has received since it came back.
+    /// It therefore asks only for the values before the first one that it knows.
     pub fn fetch(&mut self, whom: NodeSet, out: &mut Effects<V>) {
         let patience = self.fetching.take().map_or_else(Patience::default, |page| page.patience);
         if self.is_behind() && !whom.is_empty() {
             if self.log.is_foreign_to(whom) {
-                self.log.forget_partial(); // another node can have other bytes for the same snapshot
+                self.log.forget_partial(); // another node's copy of the snapshot may have different bytes
             }
             let (until, progress) = (self.learned(), self.progress());
             self.fetching = Some(Fetching { until, bytes: progress.1, progress, patience });
@@ -61,20 +61,20 @@ impl<V: Value> Learner<V> {
         out.send(whom, Message::Fetch { from, partial: held.to_field() });
     }
 
-    /// The slot after the values with which this node would answer a `Fetch` with these fields.
+    /// The end (exclusive) of the range of slots that this node would send in reply to a `Fetch` with these fields.
     #[must_use]
     pub fn page_end(&self, from: Slot, partial: Option<(Slot, u64)>) -> Slot {
         self.log.page_end(from, partial)
     }
 
-    /// Whether an answer to [`fetch`](Self::fetch) is still incomplete.
+    /// Whether the reply to a [`fetch`](Self::fetch) is still incomplete.
     #[must_use]
     pub const fn is_fetching(&self) -> bool {
         self.fetching.is_some()
     }
 
-    /// Asks the nodes in `whom` for missing values, unless the rest of an answer may still arrive. Call this at regular
-    /// intervals: see [`Patience`].
+    /// Asks the nodes in `whom` for missing values, unless the rest of a reply may still be on its way (see
+    /// [`Patience`]). Call this at regular intervals.
     pub fn fetch_again(&mut self, whom: NodeSet, out: &mut Effects<V>) {
         let progress = self.progress();
         let is_lost = self.fetching.as_mut().is_none_or(|page| {
@@ -88,13 +88,13 @@ impl<V: Value> Learner<V> {
     }
     // ANCHOR_END: fetch
 
-    /// Asks `from` for the next page before all requested ones have arrived, so that the link is never idle. If no values
-    /// are missing any more, ends the transfer.
+    /// Asks `from` for the next page before the earlier ones have fully arrived, so that the link is never idle. Ends
+    /// the transfer once no values are missing.
     pub fn turn_page(&mut self, from: NodeId, out: &mut Effects<V>) {
         let Some(page) = self.fetching else { return };
         let ((learned, bytes), whom) = (self.progress(), NodeSet::only(from));
         if self.is_behind() && self.log.is_foreign_to(whom) {
-            return; // a late answer must not end the transfer from another node
+            return; // a late reply must not end a transfer from another node
         }
         if !self.is_behind() || page.until <= learned || page.bytes <= bytes {
             return self.fetch(whom, out);
@@ -110,7 +110,7 @@ impl<V: Value> Learner<V> {
         }
     }
 
-    /// Handles a part of a snapshot by the rules of `transfers.rs`.
+    /// Handles one part of a snapshot, following the rules in `transfers.rs`.
     pub(super) fn receive_part(
         &mut self,
         from: NodeId,
@@ -119,7 +119,7 @@ impl<V: Value> Learner<V> {
         out: &mut Effects<V>,
     ) {
         if part.offset == 0 && !Incoming::new().take(&part) {
-            return; // a part that can begin no snapshot must not end a transfer
+            return; // a part that can't start a snapshot must not end a transfer
         }
         let (sender, is_opening) = (NodeSet::only(from), is_opening(&part));
         if is_opening && part.part.is_empty() {
@@ -140,8 +140,8 @@ impl<V: Value> Learner<V> {
         if is_opening { self.fetch(sender, out) } else { self.turn_page(from, out) }
     }
 
-    /// Adds a part of a snapshot. After the last part, the snapshot replaces all slots below its `upto`. `record` wraps
-    /// the part for the disk.
+    /// Adds one part of a snapshot. Once the last part arrives, the snapshot replaces all slots below its `upto`.
+    /// `record` wraps the part so that it can be written to disk.
     pub(super) fn snapshot(
         &mut self,
         part: SnapshotPart,
@@ -167,13 +167,13 @@ impl<V: Value> Learner<V> {
         self.fetching.iter_mut().for_each(|page| page.until = learned);
     }
 
-    /// The progress of this learner: the number of learned slots, and the received bytes of a new snapshot.
+    /// This learner's progress: the number of slots learned, and the number of bytes received of a new snapshot.
     pub fn progress(&self) -> (Slot, u64) {
         (self.learned(), self.log.partial().map_or(0, |(_, bytes)| bytes))
     }
 }
 
-/// The number of bytes of a snapshot in the answer to one `Fetch`.
+/// The number of snapshot bytes in the reply to one `Fetch`.
 const PAGE_BYTES: u64 = (PART * PARTS) as u64;
-/// The next bytes of a snapshot are requested as soon as at most this many are on their way.
+/// The learner requests more of a snapshot as soon as no more than this many bytes are in flight.
 const AHEAD: u64 = 3 * PAGE_BYTES;

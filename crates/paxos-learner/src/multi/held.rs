@@ -1,14 +1,14 @@
-//! The meanings of the field `partial` in a `Fetch`.
+//! Interprets the `partial` field of a `Fetch`.
 
 use paxos_messages::Slot;
 
-/// What the sender of a `Fetch` already has, so that the answer can leave it out.
+/// What the sender of a `Fetch` already has, so that the reply can omit it.
 #[derive(Clone, Copy)]
 pub(super) enum Held {
     Nothing,
-    /// The chosen value of this later slot. The answer ends before it.
+    /// The chosen value of this later slot. The reply stops just before it.
     Value(Slot),
-    /// The first `bytes` bytes of the snapshot of all slots below `upto`. The answer continues after them.
+    /// The first `bytes` bytes of the snapshot that covers all slots below `upto`. The reply resumes after them.
     Snapshot {
         upto: Slot,
         bytes: u64,

@@ -1,9 +1,9 @@
-//! The learned part of the log: a snapshot, and the values after it. Some values in the snapshot are also kept.
+//! The learned part of the log: a snapshot, the values after it, and some of the values that the snapshot covers.
 //!
-//! A slot can be removed when a snapshot of the application covers it. It is still *kept* for members that have not
-//! learned it, but only if it is one of the last `retain` slots, and not for longer than `Snapshots` decides. Members that
-//! need older slots get the snapshot. (`paxos-mutants` contains a node that removes a slot as soon as it has executed the
-//! command: M21.)
+//! A slot can be removed once a snapshot of the application covers it. It is still *kept* for members that haven't
+//! learned it, but only while it is among the last `retain` slots, and no longer than `Snapshots` allows. Members that
+//! need older slots receive the snapshot instead. (Mutant M21 in `paxos-mutants` is a node that removes a slot as soon
+//! as it has executed the command.)
 
 use alloc::vec::Vec;
 
@@ -20,7 +20,7 @@ use super::{held::Held, transfers::Transfers};
 pub(super) struct Log<V> {
     /// The first slot whose value is still stored.
     pub(super) first: Slot,
-    /// The learned values from `first` on.
+    /// The learned values, starting at `first`.
     pub(super) values: SharedSlots<Vote<Entry<V>>>,
     /// If `first` is not 0, the newest snapshot covers all slots below `first`.
     snapshots: Snapshots<Slot>,
@@ -54,12 +54,12 @@ impl<V: Value> Log<V> {
         self.values.get(slot).map(|vote| &vote.value)
     }
 
-    /// The learned values from `slot` on.
+    /// The learned values from `slot` onwards.
     fn values_from(&self, slot: Slot) -> impl Iterator<Item = (Slot, Entry<V>)> {
         self.values.from(slot).map(|(slot, vote)| (slot, vote.value.clone()))
     }
 
-    /// The proposed values of the slots below `end` are chosen. `recorded` is true if there are records of them.
+    /// Learns the proposed values below `end`, which are now chosen. `recorded` is true if they are already recorded.
     pub(super) fn learn(
         &mut self,
         end: Slot,
@@ -90,7 +90,7 @@ impl<V: Value> Log<V> {
         out.outputs.extend(self.values_from(self.covered()).map(|(slot, value)| Output::Chosen { slot, value }));
     }
 
-    /// The first slot that is not in the snapshot.
+    /// The first slot that the snapshot doesn't cover.
     fn covered(&self) -> Slot {
         self.snapshots.covered()
     }
@@ -111,7 +111,7 @@ impl<V: Value> Log<V> {
     }
 
     // ANCHOR: truncate
-    /// Removes slots that the newest snapshot covers, if all members have learned them or if they are no longer kept for
+    /// Removes slots that the newest snapshot covers, once all members have learned them or they are no longer kept for
     /// slow members.
     fn truncate(&mut self) {
         let covered = self.covered();
@@ -123,8 +123,8 @@ impl<V: Value> Log<V> {
     }
     // ANCHOR_END: truncate
 
-    /// Every function that adds or removes a value ends with this check: the values reach from `first` to `end`, and
-    /// the snapshot covers all slots before them.
+    /// Every function that adds or removes a value ends with this check that the values extend from `first` to `end`
+    /// and that the snapshot covers all earlier slots.
     fn check_invariants(&self) {
         let is_stored = |slot| self.end <= slot || self.values.get(slot).is_some();
         let last = Slot(self.end.0.saturating_sub(1));
@@ -133,8 +133,8 @@ impl<V: Value> Log<V> {
     }
 
     // ANCHOR: page
-    /// Answers a `Fetch` with values, or with parts of a snapshot if the log starts later. The size of an answer is
-    /// limited, so the other node must ask again for the rest. `message` wraps a part of a snapshot.
+    /// Replies to a `Fetch` with values, or with parts of a snapshot if the log starts after the requested slot.
+    /// Replies are limited in size, so the other node must ask again for the rest. `message` wraps a snapshot part.
     pub(super) fn page(
         &mut self,
         receiver: NodeId,
@@ -162,7 +162,7 @@ impl<V: Value> Log<V> {
     }
     // ANCHOR_END: page
 
-    /// The slot after the page of values that begins at `from`.
+    /// The slot after the page of values that starts at `from`.
     pub(super) fn page_end(&self, from: Slot, partial: Option<(Slot, u64)>) -> Slot {
         let end = match Held::from_field(partial) {
             Held::Value(slot) => slot,
@@ -176,13 +176,13 @@ impl<V: Value> Log<V> {
         self.incoming.partial()
     }
 
-    /// Drops the received parts.
+    /// Discards the parts received so far.
     pub(super) fn forget_partial(&mut self) {
         self.incoming = Incoming::new();
         self.transfers.set_sender(None);
     }
 
-    /// Whether there are received parts that none of `nodes` may continue.
+    /// Whether there is a partly received snapshot that none of `nodes` may continue.
     pub(super) fn is_foreign_to(&self, nodes: NodeSet) -> bool {
         self.partial().is_some() && !self.transfers.may_continue(nodes)
     }
@@ -192,14 +192,14 @@ impl<V: Value> Log<V> {
         self.incoming.total()
     }
 
-    /// Adds `part` if this node needs the snapshot and the part continues the parts before it. Returns whether it was
-    /// added.
+    /// Adds `part` if this node needs the snapshot and the part follows on from the previous ones. Returns whether it
+    /// was added.
     pub(super) fn take(&mut self, part: &SnapshotPart) -> bool {
         self.end < part.upto && self.incoming.take(part)
     }
 
-    /// If the received snapshot is complete, it replaces the old snapshot and all values. Returns whether it was
-    /// complete.
+    /// If the incoming snapshot is complete, installs it in place of the old snapshot and all values. Returns whether
+    /// it was complete.
     pub(super) fn install(&mut self) -> bool {
         let Some((upto, state)) = self.incoming.complete() else { return false };
         self.snapshots = Snapshots::new();
@@ -210,8 +210,8 @@ impl<V: Value> Log<V> {
         true
     }
 
-    /// The checkpoint also contains the received parts of an incomplete snapshot. Later records contain only the parts
-    /// after them.
+    /// The checkpoint includes the parts of an incomplete snapshot received so far, because later records contain only
+    /// the remaining parts.
     pub(super) fn checkpoint(&self) -> Vec<Record<V>> {
         let snapshot = self.snapshots.newest().into_iter();
         let parts = snapshot.flat_map(|(upto, state)| SnapshotPart::cut(*upto, state, 0, PART));
@@ -221,6 +221,6 @@ impl<V: Value> Log<V> {
     }
 }
 
-/// The maximum number of slots in the answer to one `Fetch`. By default, a leader works on the same number of slots at
-/// a time, so a node that fetches page by page keeps up with it.
+/// The maximum number of slots in the reply to one `Fetch`. By default, a leader keeps the same number of slots in
+/// flight, so a node that fetches one page at a time can keep up with it.
 pub const PAGE: u64 = 64;

@@ -1,4 +1,5 @@
-//! Snapshots of a log whose members change. Their parts carry the members, as bytes that the learner does not read.
+//! Snapshots for a log whose membership can change. Each part carries the membership as bytes that are opaque to the
+//! learner.
 
 use paxos_messages::{
     Bytes, Slot,
@@ -9,8 +10,9 @@ use paxos_process::{NodeId, Value};
 use super::Learner;
 
 impl<V: Value> Learner<V> {
-    /// Answers the [`Message::Fetch`] of node `to`, which has the fields `from` and `partial`. `members` returns the members
-    /// for a snapshot that ends at a slot. If there are any, the parts are sent as [`Message::SnapshotAndMembers`].
+    /// Replies to a [`Message::Fetch`] from node `to`, given the message's `from` and `partial` fields. `members`
+    /// returns the membership for a snapshot that ends at a given slot. If it returns one, the parts are sent as
+    /// [`Message::SnapshotAndMembers`].
     pub fn answer_fetch(
         &mut self,
         to: NodeId,
@@ -26,7 +28,8 @@ impl<V: Value> Learner<V> {
         self.log.page(to, from, partial, message, out);
     }
 
-    /// Handles a [`Message::SnapshotAndMembers`] like [`receive`](Self::receive), but the record keeps the members.
+    /// Handles a [`Message::SnapshotAndMembers`] as [`receive`](Self::receive) does, but also stores the membership in
+    /// the record.
     pub fn receive_snapshot(&mut self, from: NodeId, part: SnapshotPart, members: Bytes, out: &mut Effects<V>) {
         self.receive_part(from, part, |part| Record::SnapshotAndMembers(part, members), out);
     }

@@ -1,7 +1,7 @@
-//! The slots that are not learned yet: their votes, and the leader's report of how far the log is chosen.
+//! The slots that haven't been learned yet, with their votes and the leader's report of how much of the log is chosen.
 //!
-//! `tally.rs` has the rule for counting votes. Neighbouring slots share a tally while their messages travel together, and
-//! this file divides the tally when a message concerns only some of them.
+//! The rule for counting votes is in `tally.rs`. Consecutive slots share a tally as long as their messages are batched
+//! together, and this module splits the tally when a message concerns only some of them.
 
 use core::ops::Range;
 
@@ -15,7 +15,7 @@ use super::tally::Tally;
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(super) struct OpenSlots {
     tallies: Slots<Tally>,
-    /// The mark of the highest ballot. Its leader has reported that all slots below this slot are chosen.
+    /// The mark from the highest ballot, whose leader has reported that all slots below this one are chosen.
     mark: Option<(Ballot, Slot)>,
 }
 
@@ -25,12 +25,12 @@ impl OpenSlots {
     }
 
     // ANCHOR: mark
-    /// The leader of `ballot` reports that all slots below `upto` are chosen. If it has proposed a value in such a
-    /// slot, this is the chosen value: otherwise the leader would have stopped.
+    /// Handles a report from the leader of `ballot` that all slots below `upto` are chosen. If that leader proposed a
+    /// value in one of these slots, it must be the chosen value, because the leader would otherwise have stepped down.
     ///
-    /// The mark does not confirm values of other ballots. A lower ballot may have had another value. A higher ballot
-    /// may have had one too: the leader also marks slots whose values it has learned from other nodes, and such a value
-    /// may have been chosen in a ballot that is even higher.
+    /// The mark doesn't confirm values from other ballots. A lower ballot may have proposed a different value, and so
+    /// may a higher one: the leader also marks slots whose values it learned from other nodes, and such a value may
+    /// have been chosen in a ballot that is higher still.
     pub(super) fn mark(&mut self, ballot: Ballot, upto: Slot) {
         match &mut self.mark {
             Some((leader, marked)) if *leader == ballot => *marked = upto.max(*marked),
@@ -43,7 +43,7 @@ impl OpenSlots {
         }
     }
 
-    /// The mark confirms the values of this tally in all slots below the returned one.
+    /// Returns the slot below which the mark confirms this tally's values.
     fn marked(mark: Option<(Ballot, Slot)>, tally: &Tally) -> Slot {
         match mark {
             Some((leader, upto)) if leader == tally.ballot && tally.known => upto,
@@ -61,8 +61,8 @@ impl OpenSlots {
         }
     }
 
-    /// Adds proposals. `voted` is true if the acceptor on this node has a record of them. Calls `add` for the slots
-    /// whose values this node needs.
+    /// Adds proposals, and calls `add` for the slots whose values this node needs. `voted` is true if the local
+    /// acceptor has already recorded them.
     pub(super) fn proposals(
         &mut self,
         slots: Range<Slot>,
@@ -79,8 +79,8 @@ impl OpenSlots {
     }
 
     // ANCHOR: vote
-    /// Counts the votes of an acceptor in this ballot. The values are those that were proposed there. Calls `forget` for
-    /// slots without such a value. They may have one of a lower ballot.
+    /// Counts an acceptor's votes for the values proposed in this ballot. Calls `forget` for slots where no such value
+    /// is known, because they may still hold a value from a lower ballot.
     pub(super) fn votes(
         &mut self,
         from: NodeId,
@@ -105,20 +105,20 @@ impl OpenSlots {
         tally.map_or(NodeSet::EMPTY, |(_, tally)| tally.voters)
     }
 
-    /// Another node has learned a value in this slot. Returns whether this node needs it.
+    /// Notes that another node has learned this slot's value. Returns whether this node needs the value.
     pub(super) fn learned(&mut self, slot: Slot) -> bool {
         let mut is_needed = false;
         self.change(slot..slot.next(), NO_BALLOT, |_, tally| is_needed |= tally.on_learn());
         is_needed
     }
 
-    /// Calls `change` for the tallies of exactly these slots. If `ballot` is higher than the ballot of a tally, a new
-    /// tally replaces the old one first, unless its values are chosen.
+    /// Calls `change` on the tallies for exactly these slots. A tally with a ballot lower than `ballot` is first
+    /// replaced by a new one, unless its values are chosen.
     fn change(&mut self, slots: Range<Slot>, ballot: Ballot, mut change: impl FnMut(Slot, &mut Tally)) {
         if slots.is_empty() {
             return;
         }
-        // Nearly always, there is already a tally for the same slots, or none at all.
+        // Fast path: nearly always, there is either a tally for exactly these slots or none at all.
         match self.tallies.last_mut() {
             Some((first, tally)) if first == slots.start && tally.end == slots.end && tally.ballot == ballot => {
                 return change(first, tally);
@@ -138,9 +138,9 @@ impl OpenSlots {
         }
     }
 
-    /// Divides tallies and adds new ones, so that there are tallies for exactly these slots.
+    /// Splits tallies and adds new ones until there are tallies that cover exactly these slots.
     fn divide(&mut self, slots: Range<Slot>, ballot: Ballot) {
-        // The mark can be between the two ends. Then it applies only to the first part.
+        // If the mark falls inside the range, it applies only to the first part.
         let mark = self.mark.map_or(Slot(0), |(_, upto)| upto);
         [slots.start, slots.end, mark].into_iter().for_each(|slot| self.cut(slot));
         let mut gap = slots.start;
@@ -154,7 +154,7 @@ impl OpenSlots {
         }
     }
 
-    /// Divides a tally, so that none contains both `slot` and the slot before it.
+    /// Splits a tally if necessary, so that none contains both `slot` and the slot before it.
     fn cut(&mut self, slot: Slot) {
         if let Some((first, tally)) = self.tallies.at_or_before_mut(slot)
             && first < slot
@@ -166,8 +166,8 @@ impl OpenSlots {
         }
     }
 
-    /// If the values of the first open slots are chosen, removes their tally. Returns the slot after them, and whether
-    /// there are records of the values. `learned` is the first slot that is not learned.
+    /// Removes the tally for the first open slots if their values are chosen. Returns the slot after them, and whether
+    /// their values are already recorded. `learned` is the first slot that hasn't been learned.
     pub(super) fn take(&mut self, learned: Slot) -> Option<(Slot, bool)> {
         let (_, tally) = self.tallies.first_mut().filter(|(first, _)| *first == learned)?;
         let upto = Self::marked(self.mark, tally);
@@ -192,13 +192,13 @@ impl OpenSlots {
         self.tallies.iter().find(is_chosen).map(|(slot, _)| slot)
     }
 
-    /// Removes all slots below `slot`. The node has received a snapshot of them.
+    /// Removes all slots below `slot`, after the node has received a snapshot that covers them.
     pub(super) fn forget_below(&mut self, slot: Slot) {
         self.cut(slot);
         self.tallies.forget_below(slot);
     }
 }
 
-/// A ballot below those of all proposers. It is used for values that other nodes report as chosen, because their ballot
-/// does not matter.
+/// A ballot lower than any proposer's. It is a placeholder for values that other nodes report as chosen, whose ballot
+/// doesn't matter.
 pub(super) const NO_BALLOT: Ballot = Ballot { round: 0, node: NodeId(0) };

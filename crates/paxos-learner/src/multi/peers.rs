@@ -6,7 +6,7 @@ use paxos_process::{NodeId, NodeSet, Value};
 
 use super::Learner;
 
-/// The proposers and learners of the log that need not be acceptors.
+/// The log's proposers and learners, which need not be acceptors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Peers(NodeSet);
 
@@ -15,23 +15,23 @@ impl Peers {
 }
 
 impl<V: Value> Learner<V> {
-    /// Handles the messages of `peers` too, although they are no acceptors. This learner then follows them when they lead, and
-    /// exchanges chosen values with them. Only the votes of acceptors count.
+    /// Also handles messages from `peers`, even though they aren't acceptors. The learner then follows them when they
+    /// lead and exchanges chosen values with them, but still counts only the votes of acceptors.
     ///
-    /// Name all nodes with a proposer or a learner. This includes the node of this learner, if it has a proposer.
+    /// List every node that has a proposer or a learner, including this learner's own node if it has a proposer.
     #[must_use]
     pub const fn with_peers(mut self, peers: NodeSet) -> Self {
         self.peers = Peers(self.peers.0.union(peers));
         self
     }
 
-    /// Whether `step` handles the messages of `node`.
+    /// Whether `step` handles messages from `node`.
     pub(super) const fn listens_to(&self, node: NodeId) -> bool {
         self.quorums.members().contains(node) || self.peers.0.contains(node)
     }
 }
 
-/// Adds nothing, because the peers never change, and saved searches contain hashes of learners.
+/// Leaves the hash unchanged, because the peers never change and saved searches contain hashes of learners.
 impl Hash for Peers {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }

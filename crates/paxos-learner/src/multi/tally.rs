@@ -1,28 +1,29 @@
-//! The rule of the learner in one slot: a value is chosen when a quorum has voted for it in one ballot (*Paxos Made
+//! The learner's rule for a single slot: a value is chosen when a quorum has voted for it in one ballot (*Paxos Made
 //! Simple*, §2.3).
 //!
-//! A vote in a log names only its slot and ballot. So the learner also needs the proposal, which has the value, and the
-//! two can arrive in any order. `open_slots.rs` finds the tally of a slot.
+//! A Multi-Paxos vote specifies only its slot and ballot, so the learner also needs the proposal to know the value. The
+//! two can arrive in either order. `open_slots.rs` finds the tally for a given slot.
 
 use paxos_messages::{Ballot, Slot};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 
-/// What this node knows about one slot, or about neighbouring slots whose proposals and votes travel together.
+/// What this node knows about one slot, or about consecutive slots whose proposals and votes are batched together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(super) struct Tally {
-    /// The slot after the last one. The rule does not depend on it.
+    /// The slot after the last one that this tally covers. The counting rule doesn't depend on it.
     pub(super) end: Slot,
     /// The highest ballot with a proposal or a vote.
     pub(super) ballot: Ballot,
-    /// Whether this node knows the values that were proposed in this ballot, or that another node has reported as chosen.
+    /// Whether this node knows the values, either from this ballot's proposals or because another node reported them as
+    /// chosen.
     pub(super) known: bool,
     /// The acceptors that have voted in this ballot.
     pub(super) voters: NodeSet,
     /// Whether the values are chosen.
     pub(super) chosen: bool,
-    /// Whether this node has records with the values, such as the votes of its acceptor.
+    /// Whether this node has already recorded the values, for example in its acceptor's votes.
     pub(super) recorded: bool,
 }
 
@@ -31,7 +32,8 @@ impl Tally {
         Self { end, ballot, known: false, voters: NodeSet::EMPTY, chosen: false, recorded: false }
     }
 
-    /// Votes in different ballots are never added up, so a higher ballot begins a new count. A chosen value stays chosen.
+    /// Restarts the count if `ballot` is higher, because votes from different ballots are never added together. A
+    /// chosen value stays chosen.
     #[inline]
     pub(super) fn raise_to(&mut self, ballot: Ballot) {
         if self.ballot < ballot && !self.chosen {
@@ -39,7 +41,7 @@ impl Tally {
         }
     }
 
-    /// The leader of `ballot` has proposed a value. Returns whether the learner must keep this value.
+    /// Handles a proposal from the leader of `ballot`. Returns whether the learner must keep its value.
     #[inline]
     pub(super) fn on_accept(&mut self, ballot: Ballot, recorded: bool, quorums: &Quorums) -> bool {
         let is_needed = !self.chosen && self.ballot == ballot;
@@ -50,7 +52,7 @@ impl Tally {
         is_needed
     }
 
-    /// An acceptor has voted in `ballot`. The voters are a set, so a repeated vote counts once.
+    /// Counts an acceptor's vote in `ballot`. The voters are a set, so a duplicate vote counts only once.
     #[inline]
     pub(super) fn on_accepted(&mut self, from: NodeId, ballot: Ballot, quorums: &Quorums) {
         if self.ballot == ballot {
@@ -59,7 +61,7 @@ impl Tally {
         }
     }
 
-    /// Another node reports the chosen value. Returns whether the learner must keep this value.
+    /// Handles another node's report of the chosen value. Returns whether the learner must keep that value.
     pub(super) const fn on_learn(&mut self) -> bool {
         let is_needed = !self.chosen;
         if is_needed {

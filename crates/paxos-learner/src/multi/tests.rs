@@ -28,12 +28,12 @@ fn learner() -> Learner<u64> {
     Learner::new(quorums(), 0)
 }
 
-/// The proposal of command n for slot n.
+/// A proposal of command n for slot n.
 const fn accept(ballot: Ballot, slot: u64) -> Message<u64> {
     Message::Accept { ballot, slot: Slot(slot), value: command(slot), chosen: Slot(0) }
 }
 
-/// The leader reports that command n is chosen in slot n, for each of these slots.
+/// Has the leader report that command n is chosen in slot n, for each of these slots.
 fn learn(learner: &mut Learner<u64>, slots: impl IntoIterator<Item = u64>) {
     for slot in slots {
         receive(learner, LEADER, Message::Learn { slot: Slot(slot), value: command(slot) });
@@ -48,7 +48,7 @@ fn knowing(slots: u64) -> Learner<u64> {
     learner
 }
 
-/// The learner that these records restore.
+/// Restores a learner from these records.
 fn restored(records: impl IntoIterator<Item = Record<u64>>) -> Learner<u64> {
     let mut learner = learner();
     records.into_iter().for_each(|record| learner.replay(record));
@@ -59,7 +59,7 @@ fn values(learner: &Learner<u64>) -> Vec<Option<Entry<u64>>> {
     (0..learner.learned().0).map(|slot| learner.chosen(Slot(slot)).cloned()).collect()
 }
 
-/// The outputs with which a learner reports all that it knows.
+/// The outputs that a learner produces when it redelivers everything it knows.
 fn told(learner: &Learner<u64>) -> Vec<Output<u64>> {
     let mut out = Effects::new();
     learner.tell(&mut out);
@@ -74,7 +74,7 @@ const fn heartbeat(ballot: Ballot, chosen: Slot) -> Message<u64> {
     Message::Heartbeat { ballot, round: 0, chosen, everywhere: Slot(0) }
 }
 
-/// Proposals, votes and marks for two slots in two ballots. The second ballot proposes other values.
+/// Proposals, votes and marks for two slots in two ballots. The second ballot proposes different values.
 fn messages() -> Vec<(NodeId, Message<u64>)> {
     let mut messages = Vec::new();
     for ballot in BALLOTS {
@@ -135,8 +135,8 @@ fn a_learner_learns_only_chosen_values_in_slot_order() {
     assert!(exact > 0 && marks_not_believed > 0, "a case was not tested");
 }
 
-/// A mark of a lower ballot does not replace that of a higher one. A mark of a higher ballot replaces that of a lower
-/// one, which confirmed nothing.
+/// A mark from a lower ballot doesn't replace one from a higher ballot. A mark from a higher ballot does replace one
+/// from a lower ballot that confirmed nothing.
 #[test]
 fn the_mark_of_the_highest_ballot_counts() {
     let [low, high] = BALLOTS;
@@ -206,13 +206,13 @@ fn a_learner_stops_at_a_second_value_in_a_slot() {
     receive(&mut knowing(1), LEADER, Message::Learn { slot: Slot(0), value: command(9) });
 }
 
-/// The state after all slots below `upto`: five bytes that are all different.
+/// The state after applying all slots below `upto`: five distinct bytes.
 fn state(upto: Slot) -> [u8; 5] {
     core::array::from_fn(|index| 10 * upto.0 as u8 + index as u8)
 }
 
-/// After a crash, a learner knows no other values than before. When the leader repeats its mark, the learner knows all
-/// of them again. This also holds when a checkpoint replaces the earlier records.
+/// After a crash, a learner knows only values that it knew before, and it knows all of them again once the leader
+/// resends its mark. This holds even when a checkpoint replaces the earlier records.
 #[test]
 fn a_restarted_learner_knows_all_values_after_the_next_mark() {
     for seed in 0..500 {
@@ -271,7 +271,7 @@ fn a_checkpoint_delivers_the_same_values() {
     }
 }
 
-/// Extreme slots and sizes in messages cannot make a learner panic, send unlimited answers or store too much.
+/// Extreme slots and sizes in messages can't make a learner panic, send unbounded replies or store too much.
 #[test]
 fn a_learner_survives_a_wrong_member() {
     let far = [Slot(0), Slot(5), Slot(u64::MAX - 1), Slot(u64::MAX)];
@@ -304,7 +304,7 @@ fn a_learner_survives_a_wrong_member() {
     }
 }
 
-/// Only votes in the highest known ballot of a slot count. A vote in a lower ballot changes nothing.
+/// Only votes in a slot's highest known ballot count. A vote in a lower ballot changes nothing.
 #[test]
 fn a_learner_knows_the_voters_of_the_highest_ballot() {
     let mut learner = learner();
@@ -332,7 +332,7 @@ fn a_learner_records_a_mark_once() {
     assert!(hears(heartbeat(BALLOTS[0], Slot(5))).contains(&mark(2)), "the learner does not know the other slots");
 }
 
-/// The leader of this ballot may have proposed a losing value in a slot that it has not marked.
+/// This ballot's leader may have proposed a losing value in a slot that it hasn't marked.
 #[test]
 fn a_learner_records_no_longer_mark_than_it_has_received() {
     let out = receive(&mut knowing(3), LEADER, heartbeat(BALLOTS[0], Slot(1)));

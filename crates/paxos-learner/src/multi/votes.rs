@@ -1,4 +1,4 @@
-//! How a learner finds out which values are chosen: from proposals, votes and the leader's mark.
+//! How a learner works out which values are chosen from proposals, votes and the leader's mark.
 
 use core::ops::Range;
 
@@ -24,7 +24,7 @@ impl<V: Value> Learner<V> {
         }
     }
 
-    /// Adds proposals for neighbouring slots.
+    /// Adds a batch of proposals for consecutive slots.
     pub fn proposals(&mut self, proposals: &Proposals<V>, voted: bool) {
         let slots = self.still_open(proposals.slots());
         let values = &mut self.proposed;
@@ -34,21 +34,22 @@ impl<V: Value> Learner<V> {
         self.check_invariants();
     }
 
-    /// An acceptor has voted for the proposal in this slot and ballot.
+    /// Counts an acceptor's vote for the proposal in this slot and ballot.
     pub fn vote(&mut self, from: NodeId, slot: Slot, ballot: Ballot, out: &mut Effects<V>) {
         if self.is_open(slot) {
             self.votes(from, slot..slot.next(), ballot, out);
         }
     }
 
-    /// An acceptor has voted in this ballot, in each of these slots.
+    /// Counts an acceptor's votes in this ballot, one for each of `slots`.
     pub fn votes(&mut self, from: NodeId, slots: Range<Slot>, ballot: Ballot, out: &mut Effects<V>) {
         let (slots, values) = (self.still_open(slots), &mut self.proposed);
         self.open.votes(from, slots, ballot, &self.quorums, |slots| values.forget(slots));
         self.advance(out);
     }
 
-    /// From now on, votes are counted with these quorums. Pass only votes for slots that have these voters.
+    /// Counts votes against these quorums from now on. After this call, pass only votes for slots that have these
+    /// voters.
     pub const fn set_voters(&mut self, quorums: Quorums) {
         self.quorums = quorums;
     }
@@ -59,12 +60,12 @@ impl<V: Value> Learner<V> {
         self.open.voters(slot, ballot)
     }
 
-    /// The leader of `ballot` reports that all slots below `upto` are chosen.
+    /// Handles a report from the leader of `ballot` that all slots below `upto` are chosen.
     pub fn mark_chosen_below(&mut self, ballot: Ballot, upto: Slot, out: &mut Effects<V>) {
         self.goal = self.goal.max(upto);
         self.open.mark(ballot, upto);
         self.advance(out);
-        // No message waits for this record. If it is lost, the node only has to get the report again after a restart.
+        // No message waits for this record. If a crash loses it, the node only has to receive the report again.
         let known = upto.min(self.learned());
         if self.recorded < known {
             self.recorded = known;
@@ -73,7 +74,7 @@ impl<V: Value> Learner<V> {
         self.check_invariants();
     }
 
-    /// Leaves out the slots that are already learned.
+    /// Trims the slots that have already been learned from the range.
     fn still_open(&self, slots: Range<Slot>) -> Range<Slot> {
         slots.start.max(self.learned())..slots.end
     }

@@ -14,7 +14,7 @@ fn learner() -> Learner<char> {
     Learner::new(ME, Quorums::majority(NodeSet::first(3)).unwrap())
 }
 
-/// All votes of three acceptors, and of a node that is not a member, for two values in two ballots.
+/// Every vote for two values in two ballots, from three acceptors and one non-member.
 fn votes() -> Vec<(u8, Vote<char>)> {
     [1, 2, 3, 9]
         .into_iter()
@@ -25,8 +25,8 @@ fn votes() -> Vec<(u8, Vote<char>)> {
 
 #[test]
 fn a_learner_learns_when_a_quorum_has_cast_the_same_vote() {
-    // The test tries all sequences of three votes. The expected result counts the distinct members that have cast each
-    // vote.
+    // Try every sequence of three votes, and compute the expected result by counting the distinct members that have
+    // cast each vote.
     let votes = votes();
     for number in 0..votes.len().pow(3) {
         let sequence = [0, 1, 2].map(|turn| votes[number / votes.len().pow(turn) % votes.len()].clone());
@@ -56,7 +56,7 @@ fn each_ballot_needs_its_quorum() {
         assert_eq!(learned, Some(enough), "{quorums}");
     }
     let mut learner = Learner::new(ME, fast);
-    // Votes for different values are not added up.
+    // Votes for different values aren't added together.
     for (from, value) in [(1, 'a'), (2, 'a'), (3, 'a'), (4, 'b'), (5, 'b')] {
         assert!(receive(&mut learner, NodeId(from), Message::Accepted { ballot: Ballot::FAST, value }).is_empty());
     }

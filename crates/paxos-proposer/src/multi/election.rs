@@ -1,14 +1,14 @@
-//! An election for all slots at once: the promises and votes that have arrived so far.
+//! An election for all slots at once, which collects the promises and votes as they arrive.
 //!
-//! An acceptor sends its answer in pages, which can arrive in any order. The answer is complete when its pages reach
-//! from the first requested slot to the end without a gap:
+//! An acceptor sends its reply in pages, which can arrive in any order. The reply is complete once its pages cover
+//! everything from the first requested slot to the end, without gaps (`s3` means slot 3):
 //!
 //! ```text
 //! s0..s3  s3..s7  s7..    complete
 //! s0..s3          s7..    incomplete: the gap begins at s3
 //! ```
 //!
-//! An incomplete answer does not count, because the missing page could contain the vote that decides a slot.
+//! An incomplete reply doesn't count, because the missing page could contain the vote that decides a slot.
 
 use alloc::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ pub(super) struct Election<V> {
     from: Slot,
     /// Nodes that must be among the acceptors that elect the proposer.
     pub(super) needed: NodeSet,
-    /// The answer of each acceptor: its pages, and the first slot that it does not know to be chosen.
+    /// Each acceptor's reply: its pages, and the first slot that it doesn't know to be chosen.
     answers: BTreeMap<NodeId, Answer>,
     /// For each slot and acceptor, the reported vote with the highest ballot.
     reports: BTreeMap<(Slot, NodeId), Vote<Entry<V>>>,
@@ -36,7 +36,7 @@ pub(super) struct Election<V> {
 struct Answer {
     pages: BTreeMap<Slot, Until>,
     chosen: Option<Slot>,
-    /// The first slot that is missing. `None` if the answer is complete.
+    /// The first missing slot, or `None` if the reply is complete.
     gap: Option<Slot>,
 }
 
@@ -60,17 +60,17 @@ impl Answer {
 }
 
 impl<V: Value> Election<V> {
-    /// Creates an election without answers.
+    /// Creates an election that has no replies yet.
     pub(super) const fn new(from: Slot, needed: NodeSet) -> Self {
         Self { from, needed, answers: BTreeMap::new(), reports: BTreeMap::new() }
     }
 
-    /// Adds one page of an answer. If the acceptor must be asked for the rest, returns the first slot of the rest.
+    /// Adds one page of a reply. If the acceptor must be asked for more, returns the slot at which to continue.
     pub(super) fn promise(&mut self, acceptor: NodeId, page: Message<V>) -> Option<Slot> {
         let Message::Promise { from, until, chosen, accepted, .. } = page else { return None };
         let answer = self.answers.entry(acceptor).or_insert_with(|| Answer::new(self.from));
         if !answer.take(from, until) {
-            return None; // a repeated message
+            return None; // a duplicate message
         }
         answer.chosen = answer.chosen.max(Some(chosen));
         if let Some(vote) = accepted.filter(|_| from < Slot::END) {
@@ -86,23 +86,22 @@ impl<V: Value> Election<V> {
         }
     }
 
-    /// The first slot that is missing in the answer of an acceptor. `None` if its answer is complete.
+    /// The first slot missing from an acceptor's reply, or `None` if the reply is complete.
     pub(super) fn gap(&self, acceptor: NodeId) -> Option<Slot> {
         self.answers.get(&acceptor).map_or(Some(self.from), |answer| answer.gap)
     }
 
-    /// The acceptors with a complete answer.
+    /// The acceptors whose replies are complete.
     pub(super) fn complete(&self) -> NodeSet {
         self.answers.iter().filter(|(_, answer)| answer.gap.is_none()).map(|(acceptor, _)| *acceptor).collect()
     }
 
     // ANCHOR: outcome
-    /// Returns the values that must be proposed again, and the first slot that needs a proposal.
+    /// Returns the values that must be re-proposed, and the first slot that needs a proposal.
     ///
-    /// In each slot, the value is "the value of the highest-numbered proposal among the responses" (*Paxos Made
-    /// Simple*, §2.2). Slots between these values can have no reported value. The leader fills them with no-ops. If an
-    /// acceptor in `quorum` knows that a slot is chosen, this slot needs no proposal: the leader will learn its value
-    /// from that acceptor.
+    /// Each slot gets "the value of the highest-numbered proposal among the responses" (*Paxos Made Simple*, §2.2). The
+    /// leader fills any gaps between these slots with no-ops. A slot that an acceptor in `quorum` knows to be chosen
+    /// doesn't need a proposal, because the leader will learn its value from that acceptor.
     ///
     /// ```text
     ///                      s0      s1      s2        s3     s4        s5
@@ -120,9 +119,9 @@ impl<V: Value> Election<V> {
             }
         }
         let mut values = Slots::new();
-        // The reported value may already be chosen, so this ballot must not propose another one. A quorum that chose it
-        // shares an acceptor with the quorum of this ballot, and that acceptor has reported it (Lamport, *Paxos Made
-        // Simple*, §2.2).
+        // The reported value may already be chosen, so this ballot must not propose a different one. Any quorum that
+        // chose it shares an acceptor with this ballot's quorum, and that acceptor has reported it (Lamport, *Paxos
+        // Made Simple*, §2.2).
         highest.into_iter().for_each(|(slot, vote)| values.insert(slot, vote.value.clone()));
         (values, first)
     }

@@ -1,4 +1,4 @@
-//! The state of an elected proposer: the values that it must propose again, and the proposals in progress.
+//! The state of an elected proposer: the values that it must re-propose, and its proposals in flight.
 
 use paxos_messages::{
     Ballot, SharedSlots, Slot, Slots, Vote,
@@ -12,26 +12,26 @@ use super::{Proposer, Stage};
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(super) struct Lead<V> {
     pub(super) elected_by: NodeSet,
-    /// All slots below this one are chosen. This node or an acceptor that has elected it knows their values.
+    /// All slots below this one are chosen. Their values are known to this node or to an acceptor that elected it.
     pub(super) chosen: Slot,
-    /// Values that may have been chosen in lower ballots, and that this leader has not proposed again yet.
+    /// Values that may have been chosen in lower ballots and that this leader hasn't re-proposed yet.
     recovered: Slots<Entry<V>>,
     /// The first slot after the recovered values.
     serves_from: Slot,
     /// The slot for the next proposal.
     next: Slot,
-    /// Values that this leader has proposed, and that it does not know to be chosen.
+    /// Values that this leader has proposed but doesn't yet know to be chosen.
     proposed: SharedSlots<Vote<Entry<V>>>,
-    /// Proposals in slots below this one were already in progress at the last heartbeat.
+    /// Proposals below this slot were already in flight at the last heartbeat.
     stale: Slot,
     /// The first slot that was not known to be chosen at the last heartbeat.
     progress: Slot,
     patience: Patience,
-    /// Acceptors that the leader does not ask for votes, because the other acceptors are a quorum and answer.
+    /// Acceptors that the leader doesn't ask to vote, because the others form a quorum and are responding.
     pub(super) spared: NodeSet,
 }
 
-/// What all proposals of a leader have in common: the ballot, the progress of the log, and the receivers.
+/// The parameters that all of a leader's proposals share: the ballot, the log's progress and the recipients.
 #[derive(Clone, Copy)]
 pub(super) struct Terms {
     pub(super) ballot: Ballot,
@@ -42,18 +42,19 @@ pub(super) struct Terms {
     pub(super) to: NodeSet,
 }
 
-/// Which of its proposals in progress a leader repeats at a heartbeat.
+/// Which of its proposals in flight a leader retransmits at a heartbeat.
 #[derive(Clone, Copy)]
 enum Repeat {
     /// The first [`AGAIN`] proposals whose votes are overdue.
     Overdue,
-    /// All proposals, because the acceptors that were left out have not received them.
+    /// All proposals, because the spared acceptors haven't received any of them.
     All,
 }
 
 impl<V: Value> Lead<V> {
-    /// Creates a leader without proposals. All slots below `chosen` are chosen, and `recovered` contains no slots below
-    /// it. If the voters change at `switch`, the leader fills all slots before it, so that the old voters can stop soon.
+    /// Creates a leader that hasn't proposed anything yet. All slots below `chosen` are chosen, and none of them
+    /// appears in `recovered`. If the voters change at `switch`, the leader fills all earlier slots so that the old
+    /// voters can retire soon.
     pub(super) fn new(elected_by: NodeSet, recovered: Slots<Entry<V>>, chosen: Slot, switch: Option<Slot>) -> Self {
         let serves_from = recovered.last().map_or(chosen, |(slot, _)| slot.next()).max(switch.unwrap_or(Slot(0)));
         Self {
@@ -71,8 +72,8 @@ impl<V: Value> Lead<V> {
     }
 
     // ANCHOR: overtaken
-    /// All slots below `slot` are known to be chosen. Returns false if this leader has proposed a value in one of these
-    /// slots, and the chosen value is another one or unknown. Then a leader with a higher ballot has replaced this one.
+    /// Checks this leader's proposals below `slot`, where all slots are known to be chosen. Returns false if the chosen
+    /// value for any of them is different or unknown, which means that a leader with a higher ballot has taken over.
     fn stands<'a>(&self, slot: Slot, chosen: impl Fn(Slot) -> Option<&'a Entry<V>>) -> bool
     where
         V: 'a,
@@ -82,7 +83,8 @@ impl<V: Value> Lead<V> {
     }
     // ANCHOR_END: overtaken
 
-    /// All slots below `slot` are chosen, with the values that this leader has proposed there. Returns whether it still recovers.
+    /// Notes that all slots below `slot` are chosen, with the values that this leader proposed for them. Returns
+    /// whether the leader is still recovering.
     fn learned(&mut self, slot: Slot) -> bool {
         self.recovered.forget_below(slot);
         self.next = self.next.max(slot);
@@ -92,8 +94,8 @@ impl<V: Value> Lead<V> {
     }
 
     // ANCHOR: recovered
-    /// Proposes again the values that may already be chosen, as far as the window allows. In a slot without a reported
-    /// vote it proposes a no-op (*Paxos Made Simple*, §3). Otherwise the values after this slot could not be delivered.
+    /// Re-proposes the values that may already be chosen, as far as the window allows. Slots without a reported vote
+    /// are filled with no-ops (*Paxos Made Simple*, §3), because a gap would block the delivery of all later values.
     fn recover(&mut self, terms: &Terms, out: &mut Effects<V>) {
         while self.next < self.serves_from && 0 < self.room(terms) {
             let reported = self.recovered.first().is_some_and(|(slot, _)| slot == self.next);
@@ -109,13 +111,14 @@ impl<V: Value> Lead<V> {
         terms.end.0.min(u64::MAX - 1).saturating_sub(self.next.0)
     }
 
-    /// Whether a command can be proposed in the next slot: all recovered values are chosen, and the window has room.
+    /// Whether the leader can propose a command, which requires all recovered values to be chosen and the window to
+    /// have room.
     fn serves(&self, terms: &Terms) -> bool {
         self.serves_from <= terms.chosen && 0 < self.room(terms)
     }
 
     // ANCHOR: propose
-    /// Phase 2a, in the next slot.
+    /// Phase 2a for the next slot.
     fn propose(&mut self, value: Entry<V>, terms: &Terms, out: &mut Effects<V>) {
         let (slot, Terms { ballot, chosen, to, .. }) = (self.next, *terms);
         self.next = slot.next();
@@ -125,7 +128,7 @@ impl<V: Value> Lead<V> {
     }
     // ANCHOR_END: propose
 
-    /// Phase 2a, in the next slots, with one message.
+    /// Phase 2a for a batch of slots, using a single message.
     fn propose_all(&mut self, values: impl Iterator<Item = Entry<V>>, terms: &Terms, out: &mut Effects<V>) {
         let Terms { ballot, chosen, to, .. } = *terms;
         let Some(proposals) = Proposals::new(self.next, ballot, values) else { return };
@@ -143,9 +146,9 @@ impl<V: Value> Lead<V> {
     }
 
     // ANCHOR: silence
-    /// A leader can leave out some acceptors. If a proposal has waited for votes since before the last heartbeat, one
-    /// of the selected acceptors does not answer. Then the leader sends its proposals to all acceptors again, also the
-    /// proposals in progress.
+    /// A thrifty leader sends its proposals to only some of the acceptors. If a proposal has been waiting for votes
+    /// since before the last heartbeat, one of those acceptors isn't responding. The leader then goes back to sending
+    /// all proposals to all acceptors, including the proposals already in flight.
     fn ask_all_in_silence(&mut self) -> Repeat {
         let silence = self.proposed.first().is_some_and(|slot| slot < self.stale);
         if silence && !self.spared.is_empty() {
@@ -157,8 +160,8 @@ impl<V: Value> Lead<V> {
     // ANCHOR_END: silence
 
     // ANCHOR: again
-    /// Repeats the proposals that have waited for votes since before the last heartbeat, unless the votes may still
-    /// arrive: see [`Patience`]. Each goes only to the acceptors that have not voted for it.
+    /// Retransmits the proposals that have been waiting since before the last heartbeat, unless their votes may still
+    /// be on the way (see [`Patience`]). Each proposal goes only to the acceptors that haven't voted for it.
     fn again(&mut self, repeat: Repeat, voted: impl Fn(Slot) -> NodeSet, terms: &Terms, out: &mut Effects<V>) {
         let Terms { ballot, chosen, to, .. } = *terms;
         let has_progressed = core::mem::replace(&mut self.progress, chosen) != chosen;
@@ -185,12 +188,12 @@ impl<V: Value> Lead<V> {
 /// The methods for phase 2.
 impl<V: Value> Proposer<V> {
     // ANCHOR: learned
-    /// Call this when all slots below `slot` are known to be chosen. It makes room in the window. `chosen` returns the
-    /// chosen value of a slot. It returns `None` if a snapshot has replaced the value.
+    /// Call this when all slots below `slot` are known to be chosen, to free up room in the window. The `chosen`
+    /// closure returns a slot's chosen value, or `None` if a snapshot has replaced it.
     ///
-    /// If a chosen value is not the one that this leader has proposed, or if it is unknown, a leader with a higher
-    /// ballot has replaced this one. Then this leader stops before it sends another message. Otherwise it would report
-    /// the slot as chosen in its own ballot, and other nodes would learn its proposal instead of the chosen value.
+    /// If a chosen value is unknown or differs from this leader's proposal, a leader with a higher ballot has taken
+    /// over, and this one steps down before sending another message. Otherwise it would report the slot as chosen in
+    /// its own ballot, and other nodes would learn its proposal instead of the chosen value.
     pub fn learned<'a>(&mut self, slot: Slot, chosen: impl Fn(Slot) -> Option<&'a Entry<V>>, out: &mut Effects<V>)
     where
         V: 'a,
@@ -204,8 +207,8 @@ impl<V: Value> Proposer<V> {
     }
     // ANCHOR_END: learned
 
-    /// The same as [`learned`](Self::learned), if all slots in which this leader has proposed values were chosen in its
-    /// ballot. Then there is nothing to compare, because a ballot has only one value in each slot.
+    /// Like [`learned`](Self::learned), for the case where all the slots in which this leader proposed values were
+    /// chosen in its own ballot. A ballot has only one value per slot, so there is nothing to compare.
     #[inline(always)]
     pub fn learned_own(&mut self, slot: Slot, out: &mut Effects<V>) {
         self.chosen = slot;
@@ -223,8 +226,8 @@ impl<V: Value> Proposer<V> {
         if let Stage::Leading(lead) = &self.stage { lead.proposed.get(slot).map(|vote| &vote.value) } else { None }
     }
 
-    /// The first slot for new commands. All values that may have been chosen in lower ballots are in slots below it.
-    /// The leader accepts commands when it knows that all these slots are chosen.
+    /// The first slot available for new commands. Every value that may have been chosen in a lower ballot lies below
+    /// it, and the leader accepts commands once it knows that all of those slots are chosen.
     #[must_use]
     pub const fn serves_from(&self) -> Option<Slot> {
         if let Stage::Leading(lead) = &self.stage { Some(lead.serves_from) } else { None }
@@ -236,7 +239,7 @@ impl<V: Value> Proposer<V> {
         matches!((self.terms(), &self.stage), (Some(terms), Stage::Leading(lead)) if lead.serves(&terms))
     }
 
-    /// Proposes a command in the next slot, or refuses it if this is not possible now.
+    /// Proposes a command in the next slot, or rejects it if that isn't currently possible.
     pub(super) fn request(&mut self, value: V, out: &mut Effects<V>) {
         let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage) else {
             return out.emit(Output::Refused { value, why: Refusal::NotLeader(None) });
@@ -248,7 +251,7 @@ impl<V: Value> Proposer<V> {
         }
     }
 
-    /// Proposes commands in the next slots, with one message. A command is refused if this is not possible now.
+    /// Proposes commands in the next slots, using a single message. Any command that can't be proposed now is rejected.
     pub fn propose_all(&mut self, commands: impl IntoIterator<Item = V>, out: &mut Effects<V>) {
         let mut commands = commands.into_iter();
         if let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage)
@@ -260,8 +263,9 @@ impl<V: Value> Proposer<V> {
         commands.for_each(|command| self.request(command, out));
     }
 
-    /// Repeats proposals that have waited for votes since before the last heartbeat, because messages can be lost.
-    /// `voted` returns the acceptors that are known to have voted in a slot. They do not receive the proposal again.
+    /// Retransmits proposals that have been waiting for votes since before the last heartbeat, in case messages were
+    /// lost. `voted` returns the acceptors that are known to have voted in a slot, which don't receive the proposal
+    /// again.
     pub fn again(&mut self, voted: impl Fn(Slot) -> NodeSet, out: &mut Effects<V>) {
         if let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage) {
             let repeat = lead.ask_all_in_silence();
@@ -269,16 +273,16 @@ impl<V: Value> Proposer<V> {
         }
     }
 
-    /// The nodes that still get the proposals, if this leader [spares](Self::spare) the others.
+    /// The nodes that still receive proposals, if this leader [spares](Self::spare) the others.
     #[must_use]
     pub fn selected(&self) -> Option<NodeSet> {
         let Stage::Leading(lead) = &self.stage else { return None };
         (!lead.spared.is_empty()).then(|| self.nodes().difference(lead.spared))
     }
 
-    /// Sends no more proposals to `nodes`. The other acceptors must be a quorum. If one of them does not vote for
-    /// longer than a heartbeat interval, the leader sends its proposals to all acceptors again. Until then, further
-    /// calls have no effect.
+    /// Stops sending proposals to `nodes`. The remaining acceptors must form a quorum. If one of them fails to vote for
+    /// longer than a heartbeat interval, the leader goes back to sending its proposals to all acceptors. Until then,
+    /// further calls have no effect.
     pub fn spare(&mut self, nodes: NodeSet) {
         if let Stage::Leading(lead) = &mut self.stage
             && lead.spared.is_empty()
@@ -288,5 +292,5 @@ impl<V: Value> Proposer<V> {
     }
 }
 
-/// The usual maximum number of proposals that are repeated at one heartbeat.
+/// The usual limit on the number of proposals retransmitted at one heartbeat.
 pub(super) const AGAIN: usize = 16;

@@ -1,5 +1,5 @@
-//! Tests every message in every stage of a small proposer, and the rule that selects the value of each slot, for every
-//! pair of answers.
+//! Tests every message in every stage of a small proposer, and checks the rule that selects each slot's value against
+//! every pair of replies.
 
 mod receivers;
 
@@ -29,14 +29,14 @@ fn propose(proposer: &mut Proposer<char>) -> Effects<char> {
     step(proposer, Event::Request(Request::Propose('m')))
 }
 
-/// The proposer learns that its own proposals are chosen in all slots below `slot`. Returns the messages that it sends.
+/// Tells the proposer that its own proposals below `slot` are chosen, and returns the messages that it sends.
 fn learned(proposer: &mut Proposer<char>, slot: u64) -> Vec<Message<char>> {
     let (mut out, before) = (Effects::new(), proposer.clone());
     proposer.learned(Slot(slot), |slot| before.proposed(slot), &mut out);
     out.sends.into_iter().map(|sent| sent.message).collect()
 }
 
-/// A proposer that has opened b1.2 before a restart, and now opens b2.2.
+/// A proposer that opened b1.2 (round 1 of node 2) before a restart and is now opening b2.2.
 fn electing(window: u64) -> Proposer<char> {
     let mut proposer = Proposer::new(ME, quorums(), window);
     proposer.replay(Record::Round(ballot(1, 2)));
@@ -48,14 +48,14 @@ fn electing(window: u64) -> Proposer<char> {
     proposer
 }
 
-/// A proposer in b2.2 that has the promise of node 1, which reports no vote.
+/// A proposer in b2.2 that has received a promise, with no votes, from node 1.
 fn with_one_promise(window: u64) -> Proposer<char> {
     let mut proposer = electing(window);
     assert_eq!(receive_all(&mut proposer, 1, answer(&[], 0)), []);
     proposer
 }
 
-/// A leader without values to recover.
+/// A leader that has no values to recover.
 fn leading(window: u64) -> Proposer<char> {
     let mut proposer = with_one_promise(window);
     assert_eq!(receive_all(&mut proposer, 3, answer(&[], 0)), []);
@@ -63,7 +63,7 @@ fn leading(window: u64) -> Proposer<char> {
     proposer
 }
 
-/// One page of an answer. The acceptor knows no chosen slot.
+/// One page of a reply from an acceptor that doesn't know of any chosen slots.
 const fn page(from: Slot, until: Until, accepted: Option<Vote<Entry<char>>>) -> Message<char> {
     Message::Promise { ballot: CURRENT, from, until, chosen: Slot(0), accepted }
 }
@@ -79,7 +79,7 @@ fn proposals(sent: impl IntoIterator<Item = Message<char>>) -> Vec<(u64, Entry<c
 
 type Votes = Vec<(Slot, Vote<Entry<char>>)>;
 
-/// The answer of an acceptor that has cast `votes`, and that knows that all slots below `chosen` are chosen.
+/// The reply of an acceptor that has cast `votes` and knows that all slots below `chosen` are chosen.
 fn answer(votes: &[(Slot, Vote<Entry<char>>)], chosen: u64) -> Vec<Message<char>> {
     let mut begins: Vec<_> = votes.iter().map(|(slot, vote)| (*slot, Some(vote.clone()))).collect();
     if begins.first().is_none_or(|(first, _)| *first != Slot(0)) {
@@ -93,7 +93,7 @@ fn answer(votes: &[(Slot, Vote<Entry<char>>)], chosen: u64) -> Vec<Message<char>
     (0..begins.len()).map(page).collect()
 }
 
-/// No vote, and all votes in a lower ballot.
+/// Every possible vote in a lower ballot, including no vote at all.
 fn reports() -> Vec<Option<Vote<Entry<char>>>> {
     let votes = LOWER.iter().flat_map(|ballot| ['a', 'b'].map(|value| (*ballot, command(value))));
     core::iter::once(None).chain(votes.map(|(ballot, value)| Some(Vote { ballot, value }))).collect()
@@ -112,8 +112,8 @@ fn a_leader_proposes_the_highest_vote_or_a_noop_in_each_slot() {
             let mut proposer = electing(WINDOW);
             assert_eq!(receive_all(&mut proposer, 1, answer(&one, chosen_one)), [], "one promise is not a quorum");
             let sent = receive_all(&mut proposer, 3, answer(&two, chosen_two));
-            // This repeats the rule in another form. In a real run, equal ballots have equal values, so either value is
-            // right.
+            // This restates the rule in a different form. In a real run, equal ballots carry equal values, so either
+            // value is correct.
             let first = Slot(chosen_one.max(chosen_two));
             let votes = || one.iter().chain(&two).filter(|(slot, _)| first <= *slot);
             let end = votes().map(|(slot, _)| slot.next()).max().unwrap_or(first);
@@ -134,7 +134,7 @@ fn a_leader_proposes_the_highest_vote_or_a_noop_in_each_slot() {
     }
 }
 
-/// A promise counts only when none of its pages is missing, for every order of pages and with repeated pages.
+/// A promise counts only once all of its pages have arrived, regardless of their order and of duplicates.
 #[test]
 fn a_proposer_counts_only_complete_answers() {
     let vote = |ballot, value| Vote { ballot, value: command(value) };
@@ -155,7 +155,7 @@ fn a_proposer_counts_only_complete_answers() {
     }
 }
 
-/// Node 1 has answered up to slot 7, node 3 completely, and node 2 not at all. The proposer asks for the rest.
+/// Node 1 has replied up to slot 7, node 3 in full, and node 2 not at all. The proposer asks for the rest.
 #[test]
 fn a_proposer_asks_for_the_rest_of_an_answer() {
     let mut proposer = electing(WINDOW);
@@ -174,8 +174,8 @@ fn a_proposer_asks_for_the_rest_of_an_answer() {
     assert_eq!((proposer.leads(), proposer.serves_from()), (Some(CURRENT), Some(Slot(8))));
 }
 
-/// The acceptor has answered twice, and has forgotten its votes below s5 in between. The page of the second answer has no
-/// votes in these slots. So they must count as chosen, also if a page of the first answer arrives later.
+/// The acceptor has replied twice, and forgot its votes below slot 5 in between. The second reply contains no votes for
+/// those slots, so they must count as chosen even if a page from the first reply arrives later.
 #[test]
 fn the_highest_chosen_slot_of_all_pages_counts() {
     let vote = Some(Vote { ballot: LOWER[0], value: command('a') });
@@ -197,7 +197,7 @@ fn a_leader_knows_the_slots_for_which_it_has_not_asked_to_be_chosen() {
     assert_eq!((proposer.known_chosen(), proposer.serves_from()), (Slot(4), Some(Slot(4))));
 }
 
-/// In every stage, only answers of members to the current ballot count.
+/// In every stage, a reply counts only if it comes from a member and is for the current ballot.
 #[test]
 fn a_proposer_counts_only_answers_of_members_to_its_ballot() {
     let stages = [Proposer::new(ME, quorums(), WINDOW), electing(WINDOW), leading(WINDOW)];
@@ -253,8 +253,8 @@ fn a_proposer_waits_for_the_promise_of_a_needed_node() {
     assert_eq!(proposer.promised_by(), NodeSet::first(3));
 }
 
-/// A leader accepts commands until its window is full, and refuses further commands. When it learns slots, the window
-/// has room again.
+/// A leader accepts commands until its window is full and then rejects them. Learning that slots are chosen frees up
+/// room in the window.
 #[test]
 fn a_leader_refuses_commands_when_its_window_is_full() {
     for window in 1..5 {
@@ -279,7 +279,8 @@ fn a_leader_refuses_commands_when_its_window_is_full() {
     }
 }
 
-/// A leader first proposes the recovered values, within the same window. It accepts no command before they are chosen.
+/// A leader proposes the recovered values first, within the same window, and doesn't accept commands until they are
+/// chosen.
 #[test]
 fn a_leader_proposes_recovered_values_first() {
     for window in 1..6 {
@@ -306,8 +307,8 @@ fn a_leader_does_not_propose_learned_slots_again() {
     assert_eq!(proposals(learned(&mut proposer, 3)), [(3, command('a'))], "s1 and s2 are already learned");
 }
 
-/// A leader stops if the chosen value of a slot is unknown or is not the one that it has proposed there. Then a leader
-/// with a higher ballot has replaced it.
+/// A leader steps down if a slot's chosen value is unknown or differs from its own proposal, because a leader with a
+/// higher ballot has then replaced it.
 #[test]
 fn a_replaced_leader_stops() {
     let cases = [(1, 0, true), (2, 0, true), (2, 1, true), (1, 1, false), (2, 2, false), (0, 0, false)];
@@ -335,7 +336,7 @@ fn a_proposer_that_does_not_lead_refuses_commands() {
     }
 }
 
-/// A proposal is repeated only to acceptors that have not voted for it, so not at all if all have voted.
+/// A proposal is retransmitted only to acceptors that haven't voted for it, and not at all if they all have.
 #[test]
 fn a_leader_repeats_a_proposal_to_acceptors_without_a_vote() {
     let mut proposer = leading(WINDOW);
@@ -351,8 +352,8 @@ fn a_leader_repeats_a_proposal_to_acceptors_without_a_vote() {
     assert_eq!(receivers, [members, NodeSet::only(NodeId(3))]);
 }
 
-/// A proposal is repeated only if it was already in progress at the heartbeat before, and if no slot was learned for some
-/// time: on a slow link, the votes may still arrive.
+/// A proposal is retransmitted only if it was already in flight at the previous heartbeat and no slot has been learned
+/// for some time. On a slow link, the votes may still be on their way.
 #[test]
 fn a_leader_repeats_proposals_after_two_heartbeats() {
     let heartbeat = |proposer: &mut Proposer<char>| {
@@ -374,7 +375,7 @@ fn a_leader_repeats_proposals_after_two_heartbeats() {
     assert_eq!(most, Some(AGAIN), "the number of repeated proposals is limited");
 }
 
-/// A member that reports wrong slots can keep this leader from accepting commands, but it can do no other harm.
+/// A member that reports wrong slots can keep this leader from accepting commands, but can't do any other harm.
 #[test]
 fn a_proposer_survives_a_wrong_acceptor() {
     let far = [Slot(0), Slot(1 << 40), Slot(u64::MAX - 1), Slot(u64::MAX)];
@@ -444,7 +445,7 @@ fn a_proposer_counts_the_higher_of_two_votes_in_a_slot() {
     }
 }
 
-/// The documentation warns against `known_chosen` in a heartbeat, and says that the node must send this message.
+/// Backs up the documentation, which says that the node must send heartbeats and must not put `known_chosen` in them.
 #[test]
 fn a_leader_sends_no_heartbeat_and_known_chosen_stays_as_at_its_election() {
     let (mut proposer, mut out) = (Proposer::new(ME, Quorums::majority(NodeSet::only(ME)).unwrap(), 1), Effects::new());

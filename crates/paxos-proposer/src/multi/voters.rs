@@ -1,5 +1,5 @@
-//! Whose promises count, which nodes get the proposals, and in which slots a leader may propose. This changes only if the members
-//! of the log do.
+//! Tracks whose promises count, which nodes receive proposals, and in which slots a leader may propose. These change
+//! only when the membership does.
 
 use paxos_messages::Slot;
 use paxos_process::{NodeSet, Value};
@@ -10,13 +10,13 @@ use super::{Proposer, Stage, lead::Terms};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(super) struct Voters {
-    /// The voters of the slots that are not known to be chosen.
+    /// The voters for the slots that aren't known to be chosen.
     pub(super) quorums: Joint,
-    /// If there are two sets of voters, the first slot of the second one.
+    /// If there are two sets of voters, the first slot in which the second set votes.
     pub(super) switch: Option<Slot>,
-    /// The nodes that get the proposals.
+    /// The nodes that receive proposals.
     nodes: NodeSet,
-    /// False if the members can change, and this node does not vote in the first slot that is not known to be chosen.
+    /// False if the membership can change and this node isn't a voter in the first slot not known to be chosen.
     may_propose: bool,
 }
 
@@ -27,22 +27,23 @@ impl Voters {
 }
 
 impl<V: Value> Proposer<V> {
-    /// Sends each proposal to `learners` too. They do not vote, and the proposer ignores their messages.
+    /// Also sends each proposal to `learners`. These nodes don't vote, and the proposer ignores their messages.
     ///
-    /// A vote does not contain its value, so a learner needs the proposal. If the node of this proposer has a learner and no
-    /// acceptor, name this node too. [`set_voters`](Self::set_voters) replaces all receivers.
+    /// Learners need the proposals because a vote doesn't include the value. If the proposer's own node has a learner
+    /// but no acceptor, list that node too. [`set_voters`](Self::set_voters) replaces the whole set of recipients.
     #[must_use]
     pub const fn with_learners(mut self, learners: NodeSet) -> Self {
         self.voters.nodes = self.voters.nodes.union(learners);
         self
     }
 
-    /// Call this when the members change. `quorums` are the voters of the first slot that is not known to be chosen, and
-    /// `next` those from a later slot on. `nodes` get the proposals.
+    /// Call this when the membership changes. `quorums` describes the voters for the first slot that isn't known to be
+    /// chosen, and `next` those that take over at a later slot. Proposals are sent to `nodes`.
     ///
-    /// An election needs a quorum of both sets, and the leader fills the slots of the first set. It proposes only in
-    /// slots of the first set, and only if it belongs to this set and a quorum of this set has elected it. So after a
-    /// change, call [`open`](Self::open), and call this method again when the slots of the first set are chosen.
+    /// An election requires a quorum from each set of voters, and the leader then fills the first set's slots. It
+    /// proposes only in those slots, and only if it belongs to the first set and was elected by a quorum of that set.
+    /// After a change, you must therefore call [`open`](Self::open), and then call this method again once the first
+    /// set's slots are chosen.
     pub fn set_voters(&mut self, quorums: Quorums, next: Option<(Slot, Quorums)>, nodes: NodeSet) {
         if let (true, Stage::Leading(lead)) = (quorums != self.voters.quorums.first, &mut self.stage) {
             lead.spared = NodeSet::EMPTY;
@@ -52,7 +53,7 @@ impl<V: Value> Proposer<V> {
         self.voters.may_propose = quorums.members().contains(self.id);
     }
 
-    /// The voters of the slots that are not known to be chosen.
+    /// The voters for the slots that aren't known to be chosen.
     #[must_use]
     pub const fn voters(&self) -> Joint {
         self.voters.quorums
@@ -64,19 +65,19 @@ impl<V: Value> Proposer<V> {
         Slot(self.chosen.0.saturating_add(self.window)).min(self.voters.switch.unwrap_or(Slot::END))
     }
 
-    /// The nodes that get the proposals.
+    /// The nodes that receive proposals.
     #[must_use]
     pub const fn nodes(&self) -> NodeSet {
         self.voters.nodes
     }
 
-    /// Whether this proposer may propose when it is elected: see [`set_voters`](Self::set_voters).
+    /// Whether this proposer may propose once it is elected: see [`set_voters`](Self::set_voters).
     #[must_use]
     pub const fn may_propose(&self) -> bool {
         self.voters.may_propose
     }
 
-    /// What all proposals have in common. `None` if no ballot was ever opened.
+    /// The parameters that all proposals share, or `None` if no ballot has ever been opened.
     pub(super) fn terms(&self) -> Option<Terms> {
         let is_elected = self.voters.may_propose && self.voters.quorums.first.is_phase1(self.promised_by());
         let end = if is_elected { self.known_voters() } else { Slot(0) };

@@ -1,5 +1,5 @@
-//! Tests every message in every stage of a small proposer, and the rule that selects the value, for every pair of
-//! reports.
+//! Tests every message in every stage of a small proposer, and checks the rule that selects the value against every
+//! pair of reports.
 
 use alloc::{vec, vec::Vec};
 
@@ -11,7 +11,7 @@ use crate::testing::{CURRENT, ME, ballot, quorums, receive, step};
 
 const BALLOTS: [Ballot; 4] = [ballot(1, 1), ballot(1, 2), ballot(2, 1), ballot(2, 2)];
 
-/// A proposer that has opened b1.2 before a restart, and now opens b2.2.
+/// A proposer that opened b1.2 (round 1 of node 2) before a restart and is now opening b2.2.
 fn electing(request: Request<char>) -> Proposer<char> {
     let mut proposer = Proposer::new(ME, quorums());
     proposer.replay(Record::Round(ballot(1, 2)));
@@ -34,7 +34,8 @@ fn elect(proposer: &mut Proposer<char>, ballot: Ballot, accepted: Option<Vote<ch
     receive(proposer, 2, Message::Promise { ballot, accepted })
 }
 
-/// All stages: new, stopped, electing without and with a promise, proposing, and electing to find out the chosen value.
+/// A proposer in each stage: new, stopped, electing with and without a promise, proposing, and electing in order to
+/// find out the chosen value.
 fn stages() -> Vec<Proposer<char>> {
     let fresh = Proposer::new(ME, quorums());
     let mut stopped = electing(Request::Propose('m'));
@@ -60,8 +61,8 @@ fn a_proposer_takes_the_value_of_the_highest_vote() {
             let mut proposer = electing(Request::Propose('m'));
             assert!(receive(&mut proposer, 1, promise(first.clone())).is_empty(), "one promise is not a quorum");
             let out = receive(&mut proposer, 3, promise(second.clone()));
-            // This repeats the rule by sorting. In a real run, equal ballots have equal values, so either value is
-            // right.
+            // This restates the rule by sorting. In a real run, equal ballots carry equal values, so either value is
+            // correct.
             let mut votes: Vec<Vote<char>> = [first.clone(), second].into_iter().flatten().collect();
             votes.sort_by_key(|vote| vote.ballot);
             let highest = votes.last().map(|vote| vote.ballot);
@@ -76,7 +77,7 @@ fn a_proposer_takes_the_value_of_the_highest_vote() {
     }
 }
 
-/// In every stage, messages of other nodes, for other roles and for other ballots have no effect.
+/// In every stage, the proposer ignores messages from non-members, for other roles or for other ballots.
 #[test]
 fn a_proposer_ignores_messages_that_it_does_not_need() {
     let refused = |ballot, phase| Message::Refused { ballot, promised: self::ballot(9, 1), phase };

@@ -44,7 +44,7 @@ fn a_node_can_make_its_roles_in_each_way() {
 #[test]
 #[ignore = "long"]
 fn the_output_names_each_public_function_that_the_node_never_calls() {
-    let old = "/// A record shows a vote in this ballot.";
+    let old = "/// Restores the fact that this acceptor voted in `ballot`.";
     let new = "pub fn blank(&self) -> Self { Self::new() }";
     let report = with("roles", &[(ACCEPTOR, old, new), (ACCEPTOR, "fn has_voted(", "pub fn has_voted(")]);
     assert!(report.text().contains("calls of Acceptor::blank, Acceptor::has_voted,"), "{}", report.text());

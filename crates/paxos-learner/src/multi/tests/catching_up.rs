@@ -1,11 +1,11 @@
-//! Tests of learners that lack values: they fetch pages and snapshots from other nodes.
+//! Tests for learners that are missing values and catch up by fetching pages and snapshots from other nodes.
 
 extern crate std;
 
 use super::*;
 
-/// Runs a transfer from `ahead` to `behind` until no message is left. `lose` selects the answers that are lost. Returns
-/// the number of answers.
+/// Runs a transfer from `ahead` to `behind` until no messages are left, dropping the replies that `lose` selects.
+/// Returns the number of replies.
 fn exchange(behind: &mut Learner<u64>, ahead: &mut Learner<u64>, mut lose: impl FnMut(usize) -> bool) -> usize {
     let mut out = Effects::new();
     behind.note_chosen_below(ahead.learned());
@@ -26,7 +26,7 @@ fn exchange(behind: &mut Learner<u64>, ahead: &mut Learner<u64>, mut lose: impl 
     sent
 }
 
-/// A learner that has learned `slots` slots, and has a snapshot of those below `upto`. Its snapshots are declared equal.
+/// A learner that has learned `slots` slots and has a snapshot of those below `upto`. Its snapshots are declared equal.
 fn compacted(slots: u64, upto: u64, state: Bytes) -> Learner<u64> {
     let mut learner = knowing(slots).with_equal_snapshots(true);
     step(&mut learner, Event::Request(Request::Compact { upto: Slot(upto), state }));
@@ -82,7 +82,7 @@ fn a_learner_that_is_far_behind_gets_a_snapshot() {
     }
 }
 
-/// With equal snapshots, an interrupted transfer continues with the missing parts and repeats no others, wherever it was interrupted.
+/// With equal snapshots, a transfer resumes wherever it was interrupted, and only the missing parts are sent.
 #[test]
 fn an_interrupted_transfer_continues() {
     let (parts, state) = (2 * PARTS + 3, Bytes::from(vec![7; PART * (2 * PARTS + 3)]));
@@ -98,7 +98,7 @@ fn an_interrupted_transfer_continues() {
     }
 }
 
-/// A learner with a snapshot of three parts with this byte. Other nodes can have other bytes.
+/// A learner whose three-part snapshot is filled with this byte. Other nodes' snapshots may contain different bytes.
 fn unlike(byte: u8) -> Learner<u64> {
     compacted(5, 5, Bytes::from(vec![byte; 3 * PART])).with_equal_snapshots(false)
 }
@@ -107,7 +107,7 @@ fn has_installed(learner: &Learner<u64>, byte: u8) -> bool {
     told(learner) == [Output::Installed { upto: Slot(5), state: vec![byte; 3 * PART].into() }]
 }
 
-/// The sender restarts, and makes its snapshot again with other bytes. Each of its first answers can be lost.
+/// The sender restarts and recreates its snapshot with different bytes. Any of its first replies may be lost.
 #[test]
 fn a_sender_that_has_restarted_continues_no_transfer() {
     for lost in 0..=5 {
@@ -119,7 +119,8 @@ fn a_sender_that_has_restarted_continues_no_transfer() {
     }
 }
 
-/// The restarted sender gets a late copy of the first request, and its answer is lost. Parts from before the restart are late too.
+/// The restarted sender receives a delayed copy of the first request, and its reply is lost. Parts from before the
+/// restart arrive late too.
 #[test]
 fn late_messages_from_before_a_restart_join_no_parts() {
     let (mut behind, mut earlier, mut restarted) = (learner(), unlike(1), unlike(2));
@@ -209,8 +210,8 @@ fn a_receiver_that_has_restarted_begins_again() {
     assert_eq!(exchange(&mut restored(behind.checkpoint()), &mut ahead, |_| false), 4);
 }
 
-/// If the sender has another snapshot than before, newer or older, the transfer starts again with this snapshot. The
-/// rest of the first one is no longer available.
+/// If the sender now has a different snapshot, whether newer or older, the transfer restarts with that one, because the
+/// rest of the original is no longer available.
 #[test]
 fn a_transfer_starts_again_with_another_snapshot() {
     let state = |upto: u64| Bytes::from(vec![upto as u8; 3 * PART]);
@@ -242,8 +243,8 @@ fn a_snapshot_replaces_only_its_own_slots() {
     assert_eq!(learner.chosen(Slot(0)), None);
 }
 
-/// A part is accepted only if it continues the part before it and fits into the snapshot. With equal snapshots, a
-/// repeated first part does not start the transfer again.
+/// A part is accepted only if it follows on from the previous part and fits within the snapshot. With equal snapshots,
+/// a duplicate first part doesn't restart the transfer.
 #[test]
 fn a_learner_accepts_only_the_next_part_of_a_snapshot() {
     let taken = |learner: &mut Learner<u64>, total, offset, bytes: &[u8]| {
@@ -283,7 +284,7 @@ fn a_learner_repeats_a_request_without_an_answer() {
     assert_eq!(asks(&mut behind) + asks(&mut behind), 0, "no value is missing");
 }
 
-/// A node that has returned receives new proposals at once. So it fetches only the values that it has missed.
+/// A node that comes back receives new proposals immediately, so it fetches only the values that it missed.
 #[test]
 fn a_learner_fetches_no_value_that_it_knows() {
     let (mut behind, mut ahead) = (learner(), knowing(9));
@@ -294,8 +295,8 @@ fn a_learner_fetches_no_value_that_it_knows() {
     assert_eq!(values(&behind), values(&ahead));
 }
 
-/// A learner keeps all slots that no snapshot covers. It keeps a slot in a snapshot only if a member may need it and if
-/// it is one of the last `retain` slots.
+/// A learner keeps every slot that no snapshot covers. It keeps a covered slot only if a member may need it and it is
+/// among the last `retain` slots.
 #[test]
 fn a_learner_keeps_slots_that_a_member_may_need() {
     for (retain, upto, everywhere) in
@@ -314,7 +315,7 @@ fn a_learner_keeps_slots_that_a_member_may_need() {
     }
 }
 
-/// A slow node could otherwise never catch up, because each new snapshot removes what it needs next.
+/// Otherwise a slow node might never catch up, because each new snapshot would remove the slots that it needs next.
 #[test]
 fn a_learner_keeps_the_slots_that_a_node_is_fetching_until_all_have_them() {
     let mut learner = Learner::new(quorums(), 4);
@@ -347,8 +348,8 @@ fn a_learner_refuses_snapshots_above_one_gibibyte() {
     }
 }
 
-/// A node returns and lacks many slots, while the leader goes on. The time for each missing value must not depend on the
-/// number of slots that are already open. Usually, this takes less than a hundredth of the limit.
+/// A node comes back having missed many slots, while the leader keeps proposing. The time to learn each missing value
+/// must not depend on how many slots are already open. The test usually takes less than a hundredth of its time limit.
 #[test]
 fn a_returning_node_learns_as_fast_with_many_open_slots() {
     let (count, began, mut learner) = (150_000, std::time::Instant::now(), learner());

@@ -1,4 +1,4 @@
-//! Tests of neighbouring slots that share a tally, because their proposals or votes have arrived in one message.
+//! Tests for consecutive slots that share a tally because their proposals or votes arrived in one message.
 
 use core::ops::Range;
 
@@ -6,12 +6,12 @@ use paxos_messages::multi::Proposals;
 
 use super::*;
 
-/// Each ballot proposes other values.
+/// Each ballot proposes different values.
 fn proposals(ballot: Ballot, slots: Range<u64>) -> Proposals<u64> {
     Proposals::new(Slot(slots.start), ballot, slots.map(|slot| command(100 * ballot.round + slot))).unwrap()
 }
 
-/// A message about some of the first eight slots. It reports no value for a slot below `learned`.
+/// A message about some of the first eight slots. It never reports a value for a slot below `learned`.
 fn any_message(rng: &mut ChaCha8Rng, learned: Slot) -> Message<u64> {
     let ballot = BALLOTS[rng.random_range(0..2)];
     let (from, chosen) = (rng.random_range(0..6), Slot(rng.random_range(0..7)));
@@ -41,7 +41,7 @@ fn a_joined_message_has_the_effect_of_its_parts() {
     }
 }
 
-/// The mark confirms s1 and not s2. This stays so when a higher ballot replaces the mark, or proposes in these slots.
+/// The mark confirms slot 1 but not slot 2, even after a higher ballot replaces the mark or proposes in these slots.
 #[test]
 fn a_mark_inside_a_joined_proposal_confirms_only_the_slots_below_it() {
     let [low, high] = BALLOTS;

@@ -1,4 +1,4 @@
-//! Tests which nodes get which proposals: with learners, joined proposals, spared acceptors and other voters.
+//! Tests which nodes receive which proposals, covering learners, batches, spared acceptors and changes of voters.
 
 use paxos_messages::multi::Proposals;
 
@@ -6,12 +6,12 @@ use super::*;
 
 const THIRD: NodeSet = NodeSet::only(NodeId(3));
 
-/// The receivers of the messages that a leader repeats at its next heartbeat.
+/// The recipients of the messages that a leader retransmits at its next heartbeat.
 fn repeats_to(proposer: &mut Proposer<char>) -> Vec<NodeSet> {
     step(proposer, Event::Timeout(Timer::Heartbeat)).sends.iter().map(|sent| sent.to).collect()
 }
 
-/// The majorities of n2, n3 and n4.
+/// Majority quorums over nodes 2, 3 and 4.
 fn other_voters() -> Quorums {
     Quorums::majority(NodeSet::first(4).without(NodeId(1))).unwrap()
 }
@@ -42,7 +42,7 @@ fn joined_proposals_fill_the_window_and_further_commands_are_refused() {
     assert!(matches!(propose(&mut proposer).sends[0].message, Message::Accept { slot: Slot(2), .. }));
 }
 
-/// The proposals include the last one, which is not overdue, and they are more than a leader usually repeats.
+/// The leader resends even the last proposal, which isn't overdue, and exceeds its usual limit on retransmissions.
 #[test]
 fn after_a_silence_all_acceptors_get_all_proposals() {
     let mut proposer = leading(WINDOW);
@@ -64,7 +64,8 @@ fn a_leader_is_patient_only_while_proposals_are_overdue() {
     assert_eq!([1, 2].map(|_| repeats_to(&mut proposer).len()), [0, 1]);
 }
 
-/// The voters change at s2. The old ones know nothing about later slots, and the new ones nothing about earlier ones.
+/// The voters change at slot 2. The old ones know nothing about later slots, and the new ones know nothing about
+/// earlier slots.
 #[test]
 fn before_a_change_a_leader_needs_both_quorums_and_fills_the_old_slots() {
     let mut proposer = electing(WINDOW);
