@@ -180,9 +180,9 @@ pub enum Protocol {
     Basic,
     /// Fast Paxos for each slot, without a leader
     Fast,
-    /// CASPaxos: registers without a log. Ranges of keys are not supported
+    /// CASPaxos: replicated registers without a log. Range queries are not supported
     Cas,
-    /// Egalitarian Paxos: no leader, and an order only between commands on the same key
+    /// Egalitarian Paxos: leaderless, and orders commands only if they use the same key
     Epaxos,
 }
 

@@ -13,7 +13,7 @@ use paxos_server::{
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// A node of a coordination service on Multi-Paxos, for etcdctl and the clients of etcd
+/// Run a node of a coordination service built on Multi-Paxos, for etcdctl and other etcd clients
 #[derive(Parser)]
 #[command(version = env!("PAXOS_VERSION"), max_term_width = 100)]
 struct Program {

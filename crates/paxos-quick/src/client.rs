@@ -19,14 +19,14 @@ use crate::output::{self, Reported, invalid, tell};
 /// A client of a node that decides a [`Decree`].
 pub(crate) type Asker = paxos_node::Client<Request<Decree>, Output<Decree>>;
 
-/// Propose a value to the nodes of `node basic`, and print the chosen value
+/// Propose a value to a `node basic` cluster and print the chosen value
 ///
-/// The cluster chooses exactly one value, which never changes. It is your value, or a value that another client
-/// proposed. The nodes of `paxos cluster` have a store instead: use `paxos kv put` for them.
+/// The cluster chooses exactly one value, which never changes. It may be your value or one that another client
+/// proposed. The nodes started by `paxos cluster` run a key-value store instead, so use `paxos kv put` with them.
 #[derive(clap::Args)]
 #[command(after_help = PROPOSE_EXAMPLES)]
 pub(crate) struct Propose {
-    /// Address of the node to ask, as HOST:PORT
+    /// Address of the node to contact, as HOST:PORT
     #[arg(long, value_name = "ADDR")]
     to: Address,
     /// Value to propose, at most 64 KiB; - reads it from stdin
@@ -35,13 +35,13 @@ pub(crate) struct Propose {
     asking: Asking,
 }
 
-/// Print the value that the nodes of `node basic` have chosen, without proposing one
+/// Print the value that a `node basic` cluster has chosen, without proposing one
 ///
-/// If the node that you ask does not know the chosen value, it asks the other nodes for their votes.
+/// If the node you contact doesn't know the chosen value, it asks the other nodes for their votes.
 #[derive(clap::Args)]
 #[command(after_help = LEARN_EXAMPLES)]
 pub(crate) struct Learn {
-    /// Address of the node to ask, as HOST:PORT
+    /// Address of the node to contact, as HOST:PORT
     #[arg(long = "to", alias = "from", value_name = "ADDR")]
     from: Address,
     #[command(flatten)]
@@ -51,16 +51,16 @@ pub(crate) struct Learn {
 /// The options of both commands.
 #[derive(clap::Args)]
 struct Asking {
-    /// How long to wait for the answer, such as 500ms, 5s or 2m
+    /// How long to wait for a reply, such as 500ms, 5s or 2m
     #[arg(long = "deadline", alias = "timeout", default_value = "5s", value_name = "TIME", value_parser = args::duration)]
     timeout: Duration,
     /// Name of the cluster
     #[arg(long = "name", alias = "cluster", default_value = "paxos", value_name = "NAME")]
     cluster: String,
-    /// File with the cluster key, if the cluster has one
+    /// File containing the cluster key, if the cluster has one
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
-    /// Print the answer as one JSON object
+    /// Print the reply as one JSON object
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -73,16 +73,16 @@ const PROPOSE_EXAMPLES: &str = "Examples:
   cargo paxos propose --to 127.0.0.1:7001 --deadline 500ms --json blue
   printf blue | cargo paxos propose --to 127.0.0.1:7001 -
 
-Exit code: 0 a value is chosen, yours or another one; 2 invalid arguments; 3 no answer: the outcome is unknown; 4 the \
-command failed: the request was not sent.";
+Exit code: 0 a value was chosen, either yours or another; 2 invalid arguments; 3 no reply, so the outcome is unknown; \
+4 the command failed and the request was not sent.";
 
 const LEARN_EXAMPLES: &str = "Examples:
   cargo paxos node basic --help    shows how to start the nodes
   cargo paxos learn --to 127.0.0.1:7003
   cargo paxos learn --to 127.0.0.1:7003 --json
 
-Exit code: 0 the node answered, with a value or that none is chosen yet; 2 invalid arguments; 3 no answer: it is \
-unknown whether a value is chosen; 4 the command failed: the request was not sent.";
+Exit code: 0 the node replied with a value, or reported that none has been chosen yet; 2 invalid arguments; 3 no \
+reply, so it is unknown whether a value has been chosen; 4 the command failed and the request was not sent.";
 
 impl Propose {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {

@@ -18,51 +18,52 @@ use crate::output::{called, invalid, quoted};
 
 pub(crate) mod etcd;
 
-/// Run a cluster of node processes on this machine, and restart nodes that fail
+/// Run a cluster of node processes on this machine and restart any that fail
 ///
-/// Each node is a `paxos node` process with its own data directory. The directory of the cluster also stores the
-/// members, their addresses and the cluster key, so that you can start the same cluster again.
+/// Each node is a `paxos node` process with its own data directory. The cluster directory also stores the members,
+/// their addresses and the cluster key, so you can start the same cluster again later.
 ///
-/// A node that fails is restarted, also after SIGKILL. A node that you stop with SIGTERM stays down. Ctrl-C stops all
-/// nodes, and no data is lost. `paxos members` adds and removes nodes while the cluster runs.
+/// A node that fails is restarted, even after SIGKILL, but a node that you stop with SIGTERM stays down. Ctrl-C stops
+/// all nodes without losing data. Use `paxos members` to add and remove nodes while the cluster is running.
 ///
-/// With TLS, all nodes use the same certificate, which must name 127.0.0.1. These options are stored in cluster.toml.
+/// With TLS, all nodes share one certificate, which must be valid for 127.0.0.1. The TLS options are saved in
+/// cluster.toml.
 #[derive(Default, clap::Args)]
 // The environment usually has the certificate of a client.
 #[command(after_help = EXAMPLES, mut_args(|option| option.env(None::<&str>)))]
 pub(crate) struct Cluster {
-    /// Number of nodes of a new cluster [default: 3]
+    /// Number of nodes in a new cluster [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_NODES)))]
     pub(crate) nodes: Option<u8>,
-    /// Protocol of a new cluster [default: multi]
+    /// Protocol for a new cluster [default: multi]
     #[arg(long, value_enum, value_name = "PROTOCOL")]
     protocol: Option<Protocol>,
-    /// Directory of the cluster. A new cluster needs a new or empty directory
+    /// Cluster directory. For a new cluster, it must be new or empty
     #[arg(long = "cluster", alias = "data", default_value = STORE_DIRECTORY, value_name = "DIR", value_parser = cluster_directory())]
     pub(crate) data: PathBuf,
-    /// Port of the first node of a new cluster. The other nodes use the next ports [default: free ports]
+    /// Port of the first node in a new cluster. The other nodes use the following ports [default: free ports]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
-    /// Quorums of a new cluster: majority, flexible:P1,P2, grid:COLUMNS, weighted:P1,P2:W,W,... or fast [default: what
-    /// the protocol needs]
+    /// Quorum system for a new cluster: majority, flexible:P1,P2, grid:COLUMNS, weighted:P1,P2:W,W,... or fast
+    /// [default: whatever the protocol requires]
     #[arg(long, value_name = "RULE", value_parser = any_case::<Rule>)]
     quorums: Option<Rule>,
-    /// The leader asks only as many nodes for votes as it needs. Only with Multi-Paxos
+    /// Have the leader request votes from only as many nodes as it needs. Multi-Paxos only
     #[arg(long)]
     thrifty: bool,
-    #[arg(long, help = needs_leader("The leader answers most reads without asking other nodes"))]
+    #[arg(long, help = needs_leader("Let the leader serve most reads without contacting other nodes"))]
     leases: bool,
-    /// Each node serves its counters over HTTP at a free port, in the Prometheus text format
+    /// Serve each node's metrics over HTTP on a free port, in the Prometheus text format
     #[arg(long)]
     pub(crate) metrics: bool,
-    /// Record the run of each node in this directory, for `cargo paxos trace`. The files are n1.run, n2.run, … in the
-    /// format paxos-run/1. Use this option from the first start of a new cluster
+    /// Record each node's run in this directory, for `cargo paxos trace`. The files are named n1.run, n2.run, … and use
+    /// the paxos-run/1 format. Use this option from the first time you start a new cluster
     #[arg(long, value_name = "DIR", alias = "trace")]
     record: Option<PathBuf>,
     /// Print each event as one JSON object
     #[arg(long)]
     pub(crate) json: bool,
-    /// Stop when stdin is closed, so that the cluster ends together with the program that started it
+    /// Stop when stdin is closed, so that the cluster exits with the program that started it
     #[arg(long)]
     pub(crate) stop_with_stdin: bool,
     #[command(flatten)]
@@ -83,10 +84,10 @@ const EXAMPLES: &str = "Examples:
   cargo paxos cluster --cluster five                  start the same five nodes again
   cargo paxos kv put --cluster five colour blue
   cargo paxos cluster --cluster raft --protocol raft  use Raft
-  cargo paxos cluster --cluster cas --protocol cas    use no log and no leader: any node answers
+  cargo paxos cluster --cluster cas --protocol cas    no log or leader: any node serves requests
   cargo paxos cluster --cluster two --nodes 5 --quorums flexible:4,2 --thrifty
                                                       two nodes decide, and four elect a leader
-  cargo paxos cluster --cluster here --record runs    record the run. When it has stopped:
+  cargo paxos cluster --cluster here --record runs    record the run. After it stops:
   cargo paxos trace runs/*.run --format script -o here.script
 
 Exit code: 0 stopped on request; 2 invalid arguments; 4 the command failed.";

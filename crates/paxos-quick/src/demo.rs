@@ -17,15 +17,15 @@ mod basic;
 
 mod screen;
 
-/// Show that a replicated store loses no write when its leader is killed
+/// Show that a replicated store loses no writes when its leader is killed
 ///
-/// Three node processes store their data on disk, and clients write and read all the time. The leader is killed with
-/// SIGKILL. The other nodes elect a new leader, and the killed node is restarted and catches up. Then all nodes are
-/// stopped and started again.
+/// The demo starts three node processes that store their data on disk, while clients read and write continuously. It
+/// then kills the leader with SIGKILL. The other nodes elect a new leader, and the killed node is restarted and catches
+/// up. Finally, all nodes are stopped and restarted.
 ///
-/// At the end, the command checks that every acknowledged write is still there, that all nodes have the same state, and
-/// that the client history is linearizable: the clients got the answers that a single store would give if it executed
-/// one operation at a time.
+/// At the end, the demo checks that every acknowledged write has survived, that all nodes have the same state, and that
+/// the client history is linearizable. This means that the clients saw the results they would get from a single store
+/// executing one operation at a time.
 #[derive(clap::Args)]
 #[command(after_help = include_str!("demo/multi.txt"), args_conflicts_with_subcommands = true)]
 pub(crate) struct Demo {
@@ -37,7 +37,7 @@ pub(crate) struct Demo {
 
 #[derive(clap::Subcommand)]
 enum Protocol {
-    #[command(about = "Show the same demonstration with Raft", after_help = include_str!("demo/raft.txt"))]
+    #[command(about = "Run the same demo with Raft", after_help = include_str!("demo/raft.txt"))]
     Raft(log::Log),
     Basic(basic::Basic),
 }

@@ -17,44 +17,45 @@ use crate::{
     output::invalid,
 };
 
-/// Run a coordination service on Multi-Paxos, for etcdctl and the clients of etcd
+/// Run a coordination service on Multi-Paxos, for etcdctl and other etcd clients
 ///
-/// The nodes serve keys with revisions, transactions, watches, leases, locks and elections, in version 3 of etcd's gRPC
-/// API. Each node answers all requests. A node that fails is restarted. Ctrl-C stops all nodes, and no data is lost.
+/// The nodes provide keys with revisions, transactions, watches, leases, locks and elections through version 3 of
+/// etcd's gRPC API. Any node can serve any request, and a node that fails is restarted. Ctrl-C stops all nodes without
+/// losing data.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
 pub(crate) struct Etcd {
     #[command(subcommand)]
     command: Option<Commands>,
-    /// Directory of the cluster. A new cluster needs a new or empty directory
+    /// Cluster directory. For a new cluster, it must be new or empty
     #[arg(long = "cluster", alias = "data", default_value = ETCD_DIRECTORY, value_name = "DIR", value_parser = cluster_directory())]
     data: PathBuf,
-    /// Number of nodes of a new cluster [default: 3]
+    /// Number of nodes in a new cluster [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_NODES)))]
     nodes: Option<u8>,
-    /// Port at which the first node serves clients. The other nodes use the next ports [default: as at the last start, or
-    /// 2379, 22379, 32379, …]
+    /// Client port of the first node. The other nodes use the following ports [default: the same as last time, or 2379,
+    /// 22379, 32379, …]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65_000))]
     port: Option<u16>,
-    /// Build the nodes with optimisation. They are then many times as fast, but the first build takes a few minutes. An
-    /// installed `paxos` contains optimised nodes, and ignores this option
+    /// Build the nodes with optimisations. They run many times faster, but the first build takes a few minutes. An
+    /// installed `paxos` already contains optimised nodes and ignores this option
     #[arg(long)]
     release: bool,
-    /// Never compact the history without a request of a client. The store can then become full. Later starts keep this
-    /// option, until you remove it from options.toml
+    /// Compact the history only when a client requests it, which means that the store can fill up. This option stays in
+    /// effect on later starts until you remove it from options.toml
     #[arg(long)]
     keep_history: bool,
     #[command(flatten)]
     compaction: Compaction,
     #[command(flatten)]
     progress: Progress,
-    /// Each node serves its counters over HTTP at a free port, in the Prometheus text format
+    /// Serve each node's metrics over HTTP on a free port, in the Prometheus text format
     #[arg(long)]
     metrics: bool,
     /// Print each event as one JSON object
     #[arg(long)]
     json: bool,
-    /// Stop when stdin is closed, so that the cluster ends together with the program that started it
+    /// Stop when stdin is closed, so that the cluster exits with the program that started it
     #[arg(long)]
     stop_with_stdin: bool,
 }
@@ -65,8 +66,8 @@ const EXAMPLES: &str = "Examples:
   etcdctl --endpoints 127.0.0.1:22379 watch colour
   etcdctl lock printer echo mine
   etcdctl endpoint status --cluster -w table
-  cargo paxos etcd --release                 the same nodes with optimisation, for measurements
-  cargo paxos etcd --cluster two --port 4001  a second cluster, at the ports 4001 to 4003
+  cargo paxos etcd --release                 the same nodes, optimised for benchmarking
+  cargo paxos etcd --cluster two --port 4001  a second cluster, on ports 4001 to 4003
 
 Exit code: 0 stopped on request; 2 invalid arguments; 4 the command failed.";
 

@@ -9,24 +9,24 @@ use crate::{First, Laboratory, Lens, Store, protocol, version::VERSION};
 
 const EXAMPLES: &str = "\
 Examples:
-  cargo paxos demo                        kill the leader of a replicated store: no write is lost
-  cargo paxos demo basic                  choose one value with three processes, and kill one
-  cargo paxos play                        play Paxos in the browser: crash the leader, or move each message
-  cargo paxos lab next                    write a rule of Paxos, and let the checker try to break it
+  cargo paxos demo                        kill a store's leader without losing a write
+  cargo paxos demo basic                  choose one value while one of three nodes is killed
+  cargo paxos play                        step through Paxos in the browser
+  cargo paxos lab next                    write a Paxos rule and let the checker try to break it
   cargo paxos run crates/paxos-basic/tests/scripts/refused_and_retry.script
   cargo paxos cluster                     run three nodes on this machine
   cargo paxos kv put colour blue
   cargo paxos members add 4
-  cargo paxos etcd                        run three nodes for etcdctl and the clients of etcd
-  cargo paxos check basic                 search every run of three acceptors and two proposers
-  cargo paxos mutants M2                  break one rule of Paxos, and see what goes wrong
-  cargo paxos bench run --quick           compare the protocols, and write a report
+  cargo paxos etcd                        run three nodes for etcdctl and other etcd clients
+  cargo paxos check basic                 check every run of three acceptors and two proposers
+  cargo paxos mutants M2                  break one Paxos rule and see what goes wrong
+  cargo paxos bench run --quick           compare the protocols and write a report
 
-To see the options and examples of a command, add --help to it.
+Add --help to any command to see its options and examples.
 
 Exit code: 0 all checks passed; 1 a check failed, or the answer is no; 2 invalid arguments; 3 undecided: a search was \
 stopped or reached a limit, or the outcome of a write is unknown; 4 the command could not finish, for example because \
-a file cannot be written or too few nodes run.";
+a file cannot be written or too few nodes are running.";
 
 /// The command line, with all subcommands.
 #[must_use]

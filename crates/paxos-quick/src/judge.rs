@@ -15,11 +15,11 @@ use serde_json::json;
 
 use crate::output::{UNDECIDED, invalid, tell};
 
-/// Check a client history, or a trace of what the nodes did
+/// Check a client history for linearizability, or a trace against the Paxos specification
 #[derive(Args)]
 #[command(after_help = include_str!("judge.txt"))]
 pub(crate) struct Judge {
-    /// File to check, in the format paxos-history/1 or paxos-trace/1
+    /// File to check, in the paxos-history/1 or paxos-trace/1 format
     file: PathBuf,
     /// Print the result as one JSON object
     #[arg(long)]

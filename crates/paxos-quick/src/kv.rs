@@ -38,9 +38,9 @@ pub(crate) use paxos_server::tools::target::{Named, Target, client};
 
 /// Read and write a replicated key-value store
 ///
-/// Without options, this is the store that `paxos cluster` runs in the current directory. For another store, give its
-/// directory with --cluster, or the addresses of its nodes with --to. One
-/// running node is enough. With Multi-Paxos and Raft, it names the others.
+/// By default, these commands use the store that `paxos cluster` runs in the current directory. To use another store,
+/// give its directory with --cluster or its nodes' addresses with --to. One running node is enough, and with
+/// Multi-Paxos and Raft it tells the client about the others.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Kv {
@@ -56,14 +56,15 @@ enum What {
   cargo paxos kv get --stale colour
   cargo paxos kv get --raw licence > LICENSE-MIT
 
-Exit code: 0 the key has a value; 1 it has none; 2 invalid arguments; 4 the command failed: no answer.")]
+Exit code: 0 the key has a value; 1 it has none; 2 invalid arguments; 4 the command failed: no reply.")]
     Get {
         /// The key
         key: String,
-        /// Read from one node, also without a leader. The value can be old: a warning and --json say how old
+        /// Read from a single node, even if there is no leader. The value may be stale; a warning and --json report its
+        /// age
         #[arg(long)]
         stale: bool,
-        /// Print exactly the bytes of the value. Without this option, a newline follows
+        /// Print the exact bytes of the value, without a trailing newline
         #[arg(long, conflicts_with = "json")]
         raw: bool,
         #[command(flatten)]
@@ -78,13 +79,13 @@ Exit code: 0 done; 2 invalid arguments; 3 the outcome is unknown; 4 the command 
     Put {
         /// The key
         key: String,
-        /// New value; - reads all bytes of stdin
+        /// New value; - reads it from stdin, byte for byte
         #[arg(allow_negative_numbers = true)]
         value: String,
         #[command(flatten)]
         target: Target,
     },
-    /// Set the value of a key if the key has the expected value
+    /// Set a key only if it has the expected value (compare-and-swap)
     #[command(after_help = "Examples:
   cargo paxos kv cas colour green --expect blue
   cargo paxos kv cas lock me --absent
@@ -98,10 +99,10 @@ unknown; 4 the command failed: nothing was written.")]
         /// New value
         #[arg(allow_negative_numbers = true)]
         value: String,
-        /// Value that the key must have now
+        /// Value that the key must currently have
         #[arg(long, group = "now")]
         expect: Option<String>,
-        /// The key must have no value now
+        /// Require that the key currently has no value
         #[arg(long, group = "now")]
         absent: bool,
         #[command(flatten)]
@@ -125,7 +126,7 @@ Exit code: 0 done; 2 invalid arguments; 3 the outcome is unknown; 4 the command 
     #[command(after_help = "Examples:
   cargo paxos kv delete colour
 
-Exit code: 0 the key has no value now, whether it had one before or not; 2 invalid arguments; 3 the outcome is \
+Exit code: 0 the key now has no value, whether or not it had one before; 2 invalid arguments; 3 the outcome is \
 unknown; 4 the command failed: nothing was deleted.")]
     Delete {
         /// The key
@@ -149,9 +150,9 @@ const EXAMPLES: &str = "Examples:
   cargo paxos kv load --clients 64 --seconds 5
   cargo paxos kv range --cluster here    for `cargo paxos cluster --cluster here`
 
-Exit code: 0 done; 1 the answer is no: the key has no value, or not the expected one, or there is no leader; 2 invalid \
-arguments; 3 the outcome is unknown: the write may have been done, or may still be done; 4 the command failed: nothing \
-was written.";
+Exit code: 0 done; 1 the answer is no: the key has no value or an unexpected one, or there is no leader; 2 invalid \
+arguments; 3 the outcome is unknown: the write may have been applied, or may be applied later; 4 the command failed: \
+nothing was written.";
 
 impl Kv {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {

@@ -19,17 +19,17 @@ mod change;
 mod moving;
 mod show;
 
-/// Show the members of a replicated store, and add, replace or remove nodes while clients work
+/// Show a store's members, or add, replace and remove nodes while it serves clients
 ///
-/// A new node first gets the log as a learner, and votes when it has caught up. Each
-/// node needs a new ID: that of a removed node is never used again. The leader refuses a change after which too few
-/// nodes would run for a quorum.
-/// It is harmless to interrupt a command, and to repeat it.
+/// A new node first receives the log as a learner and starts voting once it has caught up. Every node needs a new ID,
+/// because the ID of a removed node is never reused. The leader rejects any change that would leave too few running
+/// nodes for a quorum. It is safe to interrupt a command and run it again.
 ///
-/// Without --to, the command writes the new members to cluster.toml. If `paxos cluster` runs there, it starts the new
-/// nodes of this machine. After the first change, version 0.2.0 and earlier cannot open the data.
+/// Without --to, the command writes the new membership to cluster.toml. If `paxos cluster` is running there, it starts
+/// any new nodes that belong on this machine. After the first membership change, versions 0.2.0 and earlier can no
+/// longer open the data.
 #[derive(clap::Args)]
-#[command(after_help = format!("{}.\n\n{EXAMPLES}", needs_leader("A change needs a leader")), args_conflicts_with_subcommands = true)]
+#[command(after_help = format!("{}.\n\n{EXAMPLES}", needs_leader("Membership changes require a leader")), args_conflicts_with_subcommands = true)]
 pub(crate) struct Members {
     #[command(subcommand)]
     what: Option<What>,
@@ -39,19 +39,19 @@ pub(crate) struct Members {
 
 #[derive(clap::Subcommand)]
 enum What {
-    /// Add a node. It is a learner until it has caught up, and then a voter
+    /// Add a node. It joins as a learner and becomes a voter once it has caught up
     #[command(after_help = EXAMPLES)]
     Add {
         /// The new node. Without --to, a node on this machine needs no address
         #[arg(value_name = "ID[=HOST:PORT]", value_parser = new_node)]
         new: New,
-        /// The node stays a learner: it gets the log, but its votes do not count
+        /// Keep the node as a learner, which receives the log but whose votes don't count
         #[arg(long)]
         learner: bool,
         #[command(flatten)]
         how: How,
     },
-    /// Make a learner a voter, when it has caught up
+    /// Promote a learner to a voter once it has caught up
     #[command(after_help = EXAMPLES)]
     Promote {
         /// The learner
@@ -60,10 +60,10 @@ enum What {
         #[command(flatten)]
         how: How,
     },
-    /// Replace a node, such as a dead one. It leaves in the same change in which the new node becomes a voter
+    /// Replace a node, such as one that has failed. A single change removes it and makes the new node a voter
     #[command(after_help = EXAMPLES)]
     Replace {
-        /// The node that leaves
+        /// The node to replace
         #[arg(value_name = "ID", value_parser = args::node_id)]
         old: NodeId,
         /// The new node. Without --to, a node on this machine needs no address
@@ -72,19 +72,19 @@ enum What {
         #[command(flatten)]
         how: How,
     },
-    /// Change the address of a member. Start the node at its new address first, or stop it
+    /// Change a member's address. First start the node at its new address, or stop it
     #[command(after_help = EXAMPLES)]
     Move {
-        /// The member and its new address. Several members move in one change
+        /// The member and its new address. If you list several, they move in a single change
         #[arg(value_name = "ID=HOST:PORT", required = true, value_parser = reachable)]
         members: Vec<Member>,
         #[command(flatten)]
         how: How,
     },
-    /// Remove a node. It stops by itself when the log no longer needs it
+    /// Remove a node. It shuts itself down once the log no longer needs it
     #[command(after_help = EXAMPLES)]
     Remove {
-        /// The node that leaves
+        /// The node to remove
         #[arg(value_name = "ID", value_parser = args::node_id)]
         node: NodeId,
         #[command(flatten)]
@@ -95,12 +95,12 @@ enum What {
 /// The options of all these commands.
 #[derive(clap::Args)]
 struct How {
-    /// Change the quorums to this rule: majority, flexible:P1,P2, grid:COLUMNS or weighted:P1,P2:W,W,... [default: the same
-    /// rule as before]
+    /// Switch to this quorum system: majority, flexible:P1,P2, grid:COLUMNS or weighted:P1,P2:W,W,... [default:
+    /// unchanged]
     #[arg(long, value_name = "RULE", value_parser = any_case::<Rule>)]
     quorums: Option<Rule>,
-    /// How long a change may take, including the time in which a new node starts and catches up. --deadline is the time
-    /// for each answer of the leader
+    /// Time limit for the whole change, including the time a new node takes to start and catch up. --deadline limits
+    /// the wait for each reply from the leader
     #[arg(long, default_value = "2m", value_name = "TIME", value_parser = args::duration)]
     wait: Duration,
     #[command(flatten)]
@@ -121,10 +121,10 @@ const EXAMPLES: &str = "Examples:
   cargo paxos members replace --to 10.0.0.1:7001,10.0.0.2:7001 3 4=10.0.0.4:7001
                                                       prints the command that starts n4
 
-With --json, the result is one object on stdout, and the steps are on stderr.
+With --json, the result is printed to stdout as one object, and progress is printed to stderr.
 
-Exit code: 0 done; 1 the change is refused, or there is no leader to show; 2 invalid arguments; 3 the outcome is unknown: \
-repeating the command is harmless; 4 the command failed: nothing has changed.";
+Exit code: 0 done; 1 the change was rejected, or there is no leader to show; 2 invalid arguments; 3 the outcome is \
+unknown, and it is safe to run the command again; 4 the command failed: nothing has changed.";
 
 impl Members {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {

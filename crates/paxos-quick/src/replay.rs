@@ -18,7 +18,7 @@ use crate::{
     worlds::{InWorld, Kind, enter},
 };
 
-/// Replay a script, and draw the run as a space-time diagram
+/// Replay a script and draw the run as a space-time diagram
 #[derive(Args)]
 #[command(after_help = crate::flags::with_protocols(include_str!("replay.txt")))]
 pub struct Run {
@@ -26,7 +26,7 @@ pub struct Run {
     pub file: PathBuf,
     /// Replay a mutant's script with the correct protocol
     ///
-    /// Choices that are not possible there are left out. At the end, all messages are delivered.
+    /// Choices that are impossible in the correct protocol are skipped. At the end, all messages are delivered.
     #[arg(long)]
     pub correct: bool,
     /// Print only the lines of the script, without the diagram

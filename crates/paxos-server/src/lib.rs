@@ -102,14 +102,15 @@ use start::host::Host;
 /// measurements come with a warning.
 pub const IS_OPTIMISED: bool = !matches!(env!("OPT_LEVEL").as_bytes(), b"0" | b"1");
 
-/// Run one node of a replicated key-value store or other state machine, or of a single decision
+/// Run one node of a replicated key-value store, another state machine or Basic Paxos
 ///
-/// The nodes of a cluster elect a leader and agree on one log of commands. Each node applies this log to its store, so
-/// all stores are the same. A node stores its promises and votes in its data directory, and runs until it is stopped by
-/// Ctrl-C or SIGTERM. It writes its log to stderr. RUST_LOG=debug shows every message with its phase, slot and ballot.
+/// The nodes of a cluster elect a leader and agree on a single log of commands. Each node applies this log to its own
+/// copy of the store, which keeps all copies identical. A node persists its promises and votes in its data directory
+/// and runs until you stop it with Ctrl-C or SIGTERM. It logs to stderr, and RUST_LOG=debug shows every message with
+/// its phase, slot and ballot.
 ///
-/// Options can come from the command line, from environment variables, and from the file that --config names. The
-/// command line overrides the environment, and the environment overrides the file.
+/// You can set options on the command line, in environment variables, or in the file given by --config. The command
+/// line overrides the environment, which overrides the file.
 #[derive(clap::Args)]
 #[command(after_help = tools::command_line::as_called(EXAMPLES), subcommand_negates_reqs = true)]
 pub struct Node {
@@ -126,7 +127,7 @@ enum Other {
 }
 
 const EXAMPLES: &str = "Examples:
-  To start a new cluster of three nodes on one machine, set this in each of three terminals:
+  To start a new three-node cluster on one machine, set this in each of three terminals:
     PEERS=1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003
   Then start one of these nodes in each terminal:
     cargo paxos node --new-cluster --id 1 --peers $PEERS --data n1
@@ -134,21 +135,21 @@ const EXAMPLES: &str = "Examples:
     cargo paxos node --new-cluster --id 3 --peers $PEERS --data n3
   In a fourth terminal, write a value:
     cargo paxos kv put --to 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 colour blue
-  To start a stopped node of `cargo paxos cluster`, use its file:
+  To restart a stopped node of `cargo paxos cluster`, use the cluster's configuration file:
     cargo paxos node --config paxos-cluster/cluster.toml --id 2
-  To start a fourth node, first add it, and then start it in another terminal:
+  To start a fourth node, add it to the cluster and then run it in another terminal:
     cargo paxos members add --to 127.0.0.1:7001 4=127.0.0.1:7004
     cargo paxos node --join --id 4 --peers $PEERS,4=127.0.0.1:7004 --data n4
   Options can come from the environment:
     PAXOS_ID=1 PAXOS_CONFIG=paxos-cluster/cluster.toml cargo paxos node --metrics 127.0.0.1:9001
   To use the same store with Raft, add this to each node:
     --protocol raft                        (or PAXOS_PROTOCOL=raft, or `protocol` in the file)
-  For a single decision, see:
+  For single-decree Paxos, see:
     cargo paxos node basic --help
-  With a state machine of your own, use the name of your program instead of `cargo paxos`.
+  With your own state machine, use your program's name instead of `cargo paxos`.
 
-A file for --config is written in TOML. Its paths are relative to the file. Without `data`, a node stores its data \
-beside the file, in n1, n2, …:
+The --config file is written in TOML, and paths in it are relative to the file. If it doesn't set `data`, nodes store \
+their data next to the file, in n1, n2, …:
   cluster = \"shop\"
   protocol = \"multi\"
   key = \"key\"

@@ -9,7 +9,7 @@ use crate::{
     report, scenario, scenarios, validity, write,
 };
 
-/// Compare the protocols of this program with others, in the simulator. Each run is checked
+/// Compare this program's protocols with others in the simulator, checking each run for correctness
 #[derive(Parser)]
 #[command(after_help = "\
 Examples:
@@ -18,30 +18,31 @@ Examples:
   cargo run --release -- --protocols raft --set nodes=3,5,7
   cargo run --release -- --set length=4s --schedule faults.txt --json
 
-Exit code: 0 every run is valid; 1 a run is void; 2 invalid arguments; 4 the report cannot be written.")]
+Exit code: 0 every run is valid; 1 a run is void (it failed a check); \
+2 invalid arguments; 4 the report cannot be written.")]
 struct Flags {
     /// Scenario to run: see `paxos bench list`
     #[arg(default_value = "custom")]
     scenario: String,
-    /// The other protocols, separated by commas
+    /// Protocols to compare against, separated by commas
     #[arg(long, value_delimiter = ',', default_value = "multi,raft", value_name = "NAMES")]
     protocols: Vec<String>,
-    /// Change a setting, as with `paxos bench compare`. You can repeat this option
+    /// Override a setting, as with `paxos bench compare`. You can repeat this option
     #[arg(long = "set", value_name = "KEY=VALUE")]
     changes: Vec<String>,
-    /// File that says what fails and when, with lines such as `500ms power-off-leader` and `2s restart`
+    /// Fault schedule: a file that says what fails and when, in lines such as `500ms power-off-leader` and `2s restart`
     #[arg(long, alias = "faults", value_name = "FILE")]
     schedule: Option<PathBuf>,
     /// Print the results as one JSON object, as `paxos bench compare` does
     #[arg(long)]
     json: bool,
-    /// Use fewer points and fewer runs
+    /// Use fewer data points and fewer runs
     #[arg(long)]
     quick: bool,
-    /// Number of runs for each point [default: as many as the scenario needs]
+    /// Number of runs per data point [default: as many as the scenario needs]
     #[arg(long = "runs", alias = "seeds", value_name = "RUNS", value_parser = clap::value_parser!(u64).range(1..=10_000))]
     seeds: Option<u64>,
-    /// Also write a report with figures and CSV files into this directory
+    /// Also write a report with figures and CSV files to this directory
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 }

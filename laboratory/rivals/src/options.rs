@@ -12,16 +12,16 @@ use crate::load::Cell;
 /// The command line of a benchmark.
 #[derive(Parser)]
 pub struct Options {
-    /// Fewer rounds, fewer commands
+    /// Use fewer rounds and fewer commands
     #[arg(long)]
     quick: bool,
-    /// The only library to measure
+    /// Measure only this library
     #[arg(long, value_name = "LIBRARY")]
     only: Option<String>,
-    /// The only load: nodes, bytes of a command, and commands in flight
+    /// Measure only this workload: the number of nodes, the bytes per command and the commands in flight
     #[arg(long)]
     cell: Option<String>,
-    /// How often each row is measured
+    /// Number of times to measure each row
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
     rounds: Option<u32>,
     /// `cargo bench` adds this option, and `cargo test` does not

@@ -32,26 +32,26 @@ mod tally;
 use cluster::{Answer, Cluster, STEP_TIMEOUT, asked_by, deadline};
 use tally::{Progress, Tally, Verdict};
 
-/// Show how three nodes choose one value, while one of them is killed
+/// Show how three nodes choose one value even though one of them is killed
 ///
-/// Three node processes store their data on disk. Two clients propose different values at the same time. One node is
-/// killed in the middle and started again. At the end, all nodes are restarted. Every message is shown with its phase
-/// when it is sent.
+/// The demo starts three node processes that store their data on disk, and two clients propose different values
+/// concurrently. One node is killed partway through and restarted, and at the end all nodes are restarted. Each message
+/// is printed with its phase as it is sent.
 ///
-/// Then the command checks that exactly one value was chosen, and that all nodes know it, also after the restart.
+/// The demo then checks that exactly one value was chosen and that every node knows it, even after the restart.
 #[derive(clap::Args)]
 #[command(after_help = include_str!("basic.txt"))]
 pub(crate) struct Basic {
-    /// Values to propose, one for each client; - reads one per line from stdin [default: blue green]
+    /// Values to propose, one per client; - reads one per line from stdin [default: blue green]
     #[arg(value_name = "VALUES")]
     values: Vec<String>,
-    /// Keep the data of the nodes at the end, and print where it is
+    /// Keep the nodes' data afterwards and print its location
     #[arg(long)]
     keep: bool,
-    /// Keep the data of the nodes in this new or empty directory
+    /// Keep the nodes' data in this new or empty directory
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Delay of each message between nodes. With a longer delay, the messages are easier to follow on the screen
+    /// Delay for each message between nodes. A longer delay makes the messages easier to follow on screen
     #[arg(long, default_value = "120ms", value_name = "TIME", value_parser = args::duration)]
     delay: Duration,
     /// Print only the verdict, as one JSON object

@@ -33,25 +33,24 @@ use verdict::Verdict;
 /// The options of the demonstration.
 #[derive(clap::Args)]
 pub(super) struct Log {
-    /// File with commands for the clients, one on each line; - reads them from stdin. When they are done, the clients
-    /// run generated commands. The clients share the file, so neighbouring commands can run at the same time. With
-    /// --clients 1, they run one after the other. A value with spaces can have quotes around it, and a comment begins
-    /// with ` # `
+    /// File of client commands, one per line; - reads them from stdin. Once these are done, the clients run generated
+    /// commands. The clients share the file, so neighbouring commands may run concurrently; use --clients 1 to run them
+    /// in order. You can put quotes around a value that contains spaces, and ` # ` starts a comment
     #[arg(value_name = "FILE")]
     commands: Option<PathBuf>,
     /// Number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(3..=9))]
     nodes: u8,
-    /// How many times a leader is killed
+    /// Number of times to kill the leader
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(0..=20))]
     kills: u8,
-    /// Number of clients that write and read at the same time
+    /// Number of clients that read and write concurrently
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=64))]
     clients: u64,
-    /// Keep the data of the nodes and the client history at the end, and print where they are
+    /// Keep the nodes' data and the client history afterwards and print their location
     #[arg(long)]
     keep: bool,
-    /// Keep the data of the nodes and the client history in this new or empty directory
+    /// Keep the nodes' data and the client history in this new or empty directory
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// Print only the verdict, as one JSON object

@@ -10,15 +10,15 @@ use super::names::{is_measured, name_of};
 const EXAMPLES: &str = "\
 Examples:
   cargo paxos bench list                       list the scenarios and the protocols
-  cargo paxos bench run --quick                run all scenarios, with few runs. The report is
+  cargo paxos bench run --quick                run each scenario a few times. The report is
                                                paxos-bench/report.html
   cargo paxos bench compare --protocols multi,raft --scenario rate
-  cargo paxos bench place rtt.csv              find the best place for the leader
+  cargo paxos bench place rtt.csv              find the best location for the leader
   cargo paxos bench run outage                 how long clients wait when a machine fails
-  cargo paxos bench reproduce partial > partial.svg     draw the same figure again
+  cargo paxos bench reproduce partial > partial.svg     regenerate the same figure
 
-Exit code: 0 every run is valid, and all expected results appeared; 1 a run is void, or an expected result is missing; \
-2 invalid arguments; 3 stopped before the end; 4 the command could not finish.";
+Exit code: 0 every run is valid and all expected results appeared; 1 a run is void (it failed a check), or an \
+expected result is missing; 2 invalid arguments; 3 stopped early; 4 the command could not finish.";
 
 const LIST: &str = "\
 Examples:
@@ -29,31 +29,32 @@ Exit code: 0 the list was printed; 2 there is no such scenario.";
 
 const RUN: &str = "\
 Examples:
-  cargo paxos bench run --quick               run all scenarios, with few runs
+  cargo paxos bench run --quick               run each scenario a few times
   cargo paxos bench run crash partial         two scenarios, with enough runs for reliable results
   cargo paxos bench run machine               compare real processes with the simulator
 
-Exit code: 0 every run is valid, and all expected results appeared; 1 a run is void, or an expected result is missing; \
-2 invalid arguments; 3 stopped before the end; 4 the command could not finish.";
+Exit code: 0 every run is valid and all expected results appeared; 1 a run is void (it failed a check), or an \
+expected result is missing; 2 invalid arguments; 3 stopped early; 4 the command could not finish.";
 
 const COMPARE: &str = "\
 Examples:
   cargo paxos bench compare --protocols multi,raft --scenario rate
   cargo paxos bench compare --protocols multi,cas --scenario reads --on processes
   cargo paxos bench compare --protocols multi,forgetful --scenario rate
-                                               a store that loses data gets no numbers
+                                               a store that loses data gets no measurements
   cargo paxos bench compare --protocols multi --scenario crash --set workload.clients=10 --from-sending
                                                run this with and without --from-sending: the
                                                difference is what coordinated omission hides
   cargo paxos bench compare --protocols multi --scenario crash --set workload.payload=4000 --set timing.election=1s..2s
   cargo paxos bench compare --protocols multi,epaxos --set network=regions --set leader=best
-                                               leader= takes a node, the name of a place, or best
+                                               leader= takes a node, a location name or best
 
-Exit code: 0 every run is valid; 1 a run is void; 2 invalid arguments; 3 stopped before the end; 4 the command could \
-not finish.";
+Exit code: 0 every run is valid; 1 a run is void (it failed a check); 2 invalid arguments; 3 stopped early; 4 the \
+command could not finish.";
 
 const PLACE: &str = "\
-The file is a table of round trips in milliseconds, or has a line such as `Oslo,Rome,42` for each pair:
+The file gives round-trip times in milliseconds, either as one line per pair of locations, such as `Oslo,Rome,42`, or \
+as a table:
   ,Oslo,Rome,Lima
   Oslo,0,42,205
   Rome,42,0,215
@@ -63,27 +64,28 @@ Examples:
   cargo paxos bench place rtt.csv
   cargo paxos bench place rtt.csv --nodes-at Oslo,Oslo,Rome --clients-at Lima --out lima.svg
 
-Exit code: 0 the places were ranked; 2 invalid arguments, or an invalid file; 4 the figure cannot be written.";
+Exit code: 0 the locations were ranked; 2 invalid arguments or an invalid file; 4 the figure could not be written.";
 
 const REPORT: &str = "\
 Examples:
   cargo paxos bench report paxos-bench
 
-Exit code: 0 the report was written; 4 there is no report in the directory, or it cannot be written.";
+Exit code: 0 the report was written; 4 the directory contains no report, or the report could not be written.";
 
 const REPRODUCE: &str = "\
 Examples:
   cargo paxos bench reproduce partial > partial.svg
   cargo paxos bench reproduce partial --same-as partial.svg   check that the file is identical
 
-Exit code: 0 the figure was written, or it is identical to the file; 1 the figure differs from the file; 2 invalid \
-arguments; 3 stopped before the end; 4 the command could not finish.";
+Exit code: 0 the figure was written, or is identical to the file; 1 the figure differs from the file; 2 invalid \
+arguments; 3 stopped early; 4 the command could not finish.";
 
-/// Compare protocols: their throughput, latency, cost, and behaviour when something fails
+/// Compare the throughput, latency and cost of protocols, and how they handle failures
 ///
-/// All protocols run unchanged with the same store, clients and faults, in virtual time or as real processes. Each run
-/// is checked: the client history must be linearizable, no slot may have two chosen values, and every acknowledged
-/// write must still be there after all nodes have crashed. If a check fails, the run is void: it has no numbers.
+/// Every protocol runs unmodified with the same store, clients and faults, either in virtual time or as real processes.
+/// Each run is also checked for correctness: the client history must be linearizable, no slot may have two chosen
+/// values, and every acknowledged write must survive a crash of all nodes. A run that fails a check is void, and no
+/// measurements are reported for it.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Bench {
@@ -97,7 +99,7 @@ pub enum Action {
     /// List the scenarios and the protocols, or the settings of one scenario
     #[command(after_help = LIST)]
     List {
-        /// Show the settings at the first point of this scenario, with the names that --set uses
+        /// Show the settings for this scenario's first data point, under the names that --set accepts
         #[arg(value_name = "SCENARIO", value_parser = name_of("scenario"))]
         scenario: Option<String>,
         /// Print the list as one JSON object
@@ -107,53 +109,53 @@ pub enum Action {
     /// Run scenarios and write a report
     #[command(after_help = RUN)]
     Run(Run),
-    /// Compare protocols in one scenario, and print a table
+    /// Compare protocols in one scenario and print a table
     #[command(after_help = COMPARE)]
     Compare {
         /// Protocols to compare, separated by commas
         #[arg(long, alias = "protocol", value_delimiter = ',', required = true, value_name = "NAMES")]
         #[arg(value_parser = listed(name_of("protocol")))]
         protocols: Vec<Option<String>>,
-        /// Scenario to run. `custom` has no question of its own, only what you change with --set
+        /// Scenario to run. `custom` has no experiment of its own and measures only what you configure with --set
         #[arg(long, default_value = "custom", value_name = "NAME", value_parser = name_of("scenario"))]
         scenario: String,
-        /// Measure latency from the time when a request was sent, as many benchmarks do, and not from the time when it
-        /// was due. This hides the requests that were due while no node answered (coordinated omission): try --scenario
-        /// crash
+        /// Measure latency from when a request was sent, as many benchmarks do, instead of from when it was due. This
+        /// hides the requests that fell due while no node was responding (coordinated omission). To see the effect,
+        /// try --scenario crash
         #[arg(long)]
         from_sending: bool,
-        /// Also write a report into this directory, as `bench run` does
+        /// Also write a report to this directory, as `bench run` does
         #[arg(long, value_name = "DIR")]
         out: Option<PathBuf>,
         #[command(flatten)]
         how: How,
     },
-    /// Rank the places for a leader, from the round trip times between them
+    /// Rank possible leader locations using the round-trip times between them
     #[command(after_help = PLACE)]
     Place(Place),
-    /// Write a report again from its data, in the same directory
+    /// Regenerate a report from its data, in the same directory
     #[command(after_help = REPORT)]
     Report {
-        /// Directory of the report, as given to `bench run --out`
+        /// Report directory, as given to `bench run --out`
         #[arg(value_name = "DIR")]
         directory: PathBuf,
-        /// Also write each figure without its title and notes, for a paper: figures/NAME-bare.svg
+        /// Also write each figure without its title and notes to figures/NAME-bare.svg, for use in a paper
         #[arg(long)]
         bare: bool,
     },
-    /// Draw one figure again, and write it to standard output as SVG
+    /// Regenerate one figure and write it to standard output as SVG
     #[command(after_help = REPRODUCE)]
     Reproduce {
         /// Name of the figure: its file name without .svg
         #[arg(value_name = "FIGURE", value_parser = name_of("figure"))]
         figure: String,
-        /// Write nothing, and check that the figure is identical to this file
+        /// Check that the figure is identical to this file instead of writing it
         #[arg(long = "same-as", alias = "check", value_name = "FILE")]
         check: Option<PathBuf>,
-        /// Use fewer points and fewer runs, as `run --quick` does
+        /// Use fewer data points and fewer runs, as `run --quick` does
         #[arg(long)]
         quick: bool,
-        /// Draw the figure without its title and notes, for a paper
+        /// Draw the figure without its title and notes, for use in a paper
         #[arg(long, conflicts_with = "check")]
         bare: bool,
     },
@@ -162,23 +164,23 @@ pub enum Action {
 /// The options of `paxos bench place`.
 #[derive(Args)]
 pub struct Place {
-    /// File with the round trip times, as a person or a spreadsheet writes it
+    /// File of round-trip times, written by hand or exported from a spreadsheet
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// Places with a node, separated by commas. Name a place twice for two nodes [default: all]
+    /// Locations of the nodes, separated by commas. List a location twice to put two nodes there [default: all]
     #[arg(long = "nodes-at", alias = "nodes", value_delimiter = ',', value_name = "NAMES")]
     pub nodes: Vec<String>,
-    /// Places with clients, separated by commas. Name a place twice to give it twice the weight [default: all that
-    /// have a round trip to each node]
+    /// Locations of the clients, separated by commas. List a location twice to double its weight [default: all that
+    /// have a round-trip time to every node]
     #[arg(long = "clients-at", alias = "clients", value_delimiter = ',', value_name = "NAMES")]
     pub clients: Vec<String>,
-    /// Protocol with a leader
+    /// Leader-based protocol to use
     #[arg(long, default_value = "multi", value_name = "PROTOCOL", value_parser = name_of("protocol"))]
     pub protocol: String,
-    /// File for the figure, which is in SVG
+    /// File to write the SVG figure to
     #[arg(long = "out", alias = "figure", default_value = "place.svg", value_name = "FILE")]
     pub figure: PathBuf,
-    /// Draw the figure without its title and notes, for a paper
+    /// Draw the figure without its title and notes, for use in a paper
     #[arg(long)]
     pub bare: bool,
     /// Print the ranking as one JSON object
@@ -194,7 +196,7 @@ pub struct Run {
     pub scenarios: Vec<String>,
     #[command(flatten)]
     pub how: How,
-    /// Run only these protocols, separated by commas. The expected results are not checked then
+    /// Run only these protocols, separated by commas. This skips the check for expected results
     #[arg(long, alias = "protocol", value_delimiter = ',', value_name = "NAMES", value_parser = listed(name_of("protocol")))]
     pub protocols: Option<Vec<Option<String>>>,
     /// Directory for the report. It is created if it does not exist
@@ -205,30 +207,32 @@ pub struct Run {
 /// The options that change how a scenario is run.
 #[derive(Args, Default)]
 pub struct How {
-    /// Use fewer points and fewer runs: this takes seconds instead of minutes
+    /// Use fewer data points and fewer runs, to finish in seconds instead of minutes
     #[arg(long)]
     pub quick: bool,
-    /// Number of runs for each point, each with different random numbers [default: as many as the scenario needs]
+    /// Number of runs per data point, each with a different random seed [default: as many as the scenario needs]
     #[arg(long = "runs", alias = "seeds", value_name = "RUNS", value_parser = clap::value_parser!(u64).range(1..=10_000))]
     pub seeds: Option<u64>,
-    /// Seed of the first run. Runs with other seeds are added to those that the report already has
+    /// Seed for the first run. Runs with new seeds are added to those already in the report
     #[arg(long = "seed", alias = "first-seed", value_name = "SEED", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=1 << 32))]
     pub first_seed: u64,
-    /// Where the protocols run [default: sim; for the scenario `machine`: processes]
+    /// Where to run the protocols [default: sim, or processes for the `machine` scenario]
     #[arg(long, value_enum, value_name = "WHERE")]
     pub on: Option<On>,
-    /// Keep the files of the processes in memory. Nothing is durable then, and every caption says so
+    /// Keep the processes' files in memory. This gives up durability, and every caption says so
     #[arg(long)]
     pub not_durable: bool,
-    /// Change a setting at every point, such as network=10ms, loss=5 or delay=1-2:20ms. With several values, such as
-    /// batch=1,16,256, each of them is measured. `bench list SCENARIO` shows the names. You can repeat this option
+    /// Override a setting at every data point, such as network=10ms, loss=5 or delay=1-2:20ms. If you give several
+    /// values, such as batch=1,16,256, each one is measured. `bench list SCENARIO` lists the settings. You can repeat
+    /// this option
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = change)]
     pub changes: Vec<String>,
-    /// File that says what fails at every point, and when. It has lines such as `500ms crash-leader`, `1s restart`,
-    /// `1s power-off 2`, `1s cut 1 2`, `2s heal`, `2s slow 3 10`, `2s slow-disk 3 10`, `1s loss 1 2 5%`, `1s delay 1 2 20ms`
+    /// Fault schedule to apply at every data point. The file says what fails and when, in lines such as
+    /// `500ms crash-leader`, `1s restart`, `1s power-off 2`, `1s cut 1 2`, `2s heal`, `2s slow 3 10`,
+    /// `2s slow-disk 3 10`, `1s loss 1 2 5%`, `1s delay 1 2 20ms`
     #[arg(long = "schedule", alias = "faults", value_name = "FILE")]
     pub faults: Option<PathBuf>,
-    /// Compare each point with the results in this directory of an earlier report
+    /// Compare each data point with the earlier report in this directory
     #[arg(long, value_name = "DIR")]
     pub baseline: Option<PathBuf>,
     /// Print the results as one JSON object
@@ -241,7 +245,7 @@ pub struct How {
 pub enum On {
     /// In the simulator, in virtual time
     Sim,
-    /// On threads of this program, with loopback connections and without disks
+    /// As threads in this process, with loopback connections and no disks
     Threads,
     /// As processes on this machine, with loopback connections and files on disk
     Processes,

@@ -13,7 +13,7 @@ use paxos_sim::{Disk, Invariant, Loopback, Setting};
 pub use self::epaxos::Epaxos;
 use super::names::{self, Mutant, name_of};
 
-/// Search all runs within given limits, the shortest runs first
+/// Model-check a protocol: search all runs within given bounds, shortest first
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Check {
@@ -25,13 +25,13 @@ pub struct Check {
 #[derive(Subcommand)]
 pub enum What {
     Basic(Basic),
-    /// Search all runs of Fast Paxos, or of a mutant
+    /// Search all runs of Fast Paxos or one of its mutants
     #[command(after_help = format!("{FAST_EXAMPLES}{EXIT_CODES}"))]
     Fast(Basic),
     Multi(Multi),
-    #[command(about = "Search all runs of Multi-Paxos in one file", after_help = format!("{SMALL_EXAMPLES}{LIMITS}{EXIT_CODES}"))]
+    #[command(about = "Search all runs of the single-file Multi-Paxos", after_help = format!("{SMALL_EXAMPLES}{LIMITS}{EXIT_CODES}"))]
     Small(Multi),
-    #[command(about = "Search all runs of a replicated log with Raft", after_help = format!("{RAFT_EXAMPLES}{LIMITS}{EXIT_CODES}"))]
+    #[command(about = "Search all runs of a Raft replicated log", after_help = format!("{RAFT_EXAMPLES}{LIMITS}{EXIT_CODES}"))]
     Raft(Multi),
     Epaxos(Epaxos),
     Lamport(Lamport),
@@ -41,14 +41,14 @@ pub enum What {
 
 const EXAMPLES: &str = "\
 Examples:
-  cargo paxos check basic                           one decision: 3 acceptors, 2 proposers
+  cargo paxos check basic                           single-decree: 3 acceptors, 2 proposers
   cargo paxos check multi --leaders 2 --steps 12    a replicated log: two nodes try to lead
   cargo paxos check epaxos --own at-once            Egalitarian Paxos: two commands on one key
-  cargo paxos check members                         the member changes of Raft
-  cargo paxos check claims --quick                  the numbers in the documentation
+  cargo paxos check members                         membership changes in Raft
+  cargo paxos check claims --quick                  verify the documented state counts
 
-Exit code: 0 all invariants hold, or all numbers are as documented; 1 otherwise; 2 invalid arguments; 3 undecided; 4 \
-the command could not finish.";
+Exit code: 0 all invariants hold, or all counts match the documentation; 1 otherwise; 2 invalid arguments; 3 \
+undecided; 4 the command could not finish.";
 
 const BASIC_EXAMPLES: &str = "\
 Examples:
@@ -62,12 +62,12 @@ Examples:
   cargo paxos check basic --mutant M10 --save m10.script; cargo paxos run m10.script
   cargo paxos check basic --crashes 1 --state-file crash.states
                                                     16,498,949 states. You can stop the search:
-                                                    the same command continues it";
+                                                    the same command resumes it";
 
 const FAST_EXAMPLES: &str = "\
 Examples:
   cargo paxos check fast                            two nodes propose different values
-  cargo paxos check fast --retries 1 --own at-once  the same, and one of them tries again
+  cargo paxos check fast --retries 1 --own at-once  the same, but one of them retries
   cargo paxos check fast --nodes 4 --own at-once";
 
 const MULTI_EXAMPLES: &str = "\
@@ -78,7 +78,7 @@ Examples:
                                                     choices, so the exit code is 3
   cargo paxos check multi --leaders 2 --crashes 1 --max-states 2000000
   cargo paxos check multi --leaders 2 --mutant L4 --own at-once
-                                                    the shortest run that shows this mistake";
+                                                    the shortest run that exposes this bug";
 
 const SMALL_EXAMPLES: &str = "\
 Examples:
@@ -93,12 +93,13 @@ Examples:
                                                     choices, so the exit code is 3
   cargo paxos check raft --crashes 1 --own at-once  one crash of any node, at any moment
   cargo paxos check raft --leaders 2 --mutant R2 --own at-once
-                                                    the shortest run that shows this mistake";
+                                                    the shortest run that exposes this bug";
 
 /// The end of the help of each search of a log.
 const LIMITS: &str = "
 
-A log has far more runs than one decision, so a search often reaches a limit. The result says whether it was exhaustive.";
+A replicated log has far more possible runs than single-decree Paxos, so the search often reaches a limit. The result \
+tells you whether it was exhaustive.";
 
 /// The end of the help of each search.
 const EXIT_CODES: &str = "
@@ -124,20 +125,20 @@ impl Check {
     }
 }
 
-/// Search all runs of Basic Paxos, or of a mutant
+/// Search all runs of Basic Paxos or one of its mutants
 #[derive(Args)]
 #[command(after_help = format!("{BASIC_EXAMPLES}{EXIT_CODES}"))]
 pub struct Basic {
     /// Number of nodes. Each node is an acceptor and a learner
     #[arg(long = "nodes", alias = "acceptors", value_name = "NODES", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
     pub acceptors: u8,
-    /// Number of nodes that also propose a value, each its own
+    /// Number of nodes that also act as proposers, each with its own value
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=9))]
     pub proposers: u8,
-    /// Number of retries in a run, of all proposers together. A retry opens a higher ballot
+    /// Total number of retries in a run, across all proposers. Each retry starts a higher ballot
     #[arg(long, default_value_t = 0)]
     pub retries: u8,
-    /// Run a mutant, which has one wrong rule, instead of the protocol: see `cargo paxos mutants`
+    /// Run a mutant (a variant with one deliberate bug) instead of the correct protocol: see `cargo paxos mutants`
     #[arg(long)]
     pub mutant: Option<Mutant>,
     #[command(flatten)]
@@ -161,26 +162,26 @@ impl Basic {
     }
 }
 
-/// Search all runs of a replicated log with Multi-Paxos
+/// Search all runs of a Multi-Paxos replicated log
 #[derive(Args)]
 #[command(after_help = format!("{MULTI_EXAMPLES}{LIMITS}{EXIT_CODES}"))]
 pub struct Multi {
-    /// Number of nodes. Each node has all three roles
+    /// Number of nodes. Each node is a proposer, an acceptor and a learner
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
     pub nodes: u8,
-    /// Number of nodes that try to lead
+    /// Number of nodes that try to become leader
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=9))]
     pub leaders: u8,
-    /// Number of commands that each of these nodes must propose
+    /// Number of commands that each would-be leader must propose
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(..=9))]
     pub commands: u8,
-    /// Number of timers that can fire in a run, on all nodes together
+    /// Total number of timers that can fire in a run, across all nodes
     #[arg(long, default_value_t = 0)]
     pub timeouts: u8,
     /// Number of disks that can be lost in a run. A node can lose its disk only after a crash
     #[arg(long, default_value_t = 0)]
     pub losses: u8,
-    /// Run a mutant, which has one wrong rule, instead of the log: see `cargo paxos mutants`
+    /// Run a mutant (a variant with one deliberate bug) instead of the correct log: see `cargo paxos mutants`
     #[arg(long)]
     pub mutant: Option<Mutant>,
     #[command(flatten)]
@@ -210,24 +211,24 @@ impl Multi {
 /// The options of every search.
 #[derive(Args)]
 pub struct Search {
-    /// Number of crashes in a run. Any node can crash at any moment, and restart
+    /// Number of crashes in a run. Any node can crash and restart at any moment
     #[arg(long, default_value_t = 0)]
     pub crashes: u8,
-    /// Number of messages that can arrive twice
+    /// Number of messages that can be delivered twice
     #[arg(long, default_value_t = 0)]
     pub duplicates: u8,
-    /// Quorums: majority, flexible:P1,P2, grid:COLUMNS, weighted:P1,P2:W,W,... or fast [default: majority, or fast for
-    /// Fast Paxos]
+    /// Quorum system: majority, flexible:P1,P2, grid:COLUMNS, weighted:P1,P2:W,W,... or fast [default: majority, or
+    /// fast for Fast Paxos]
     #[arg(long, value_name = "RULE", value_parser = any_case::<Rule>)]
     pub quorums: Option<Rule>,
-    /// When a node receives its own messages. With at-once, the search is smaller and finds most bugs. With in-flight,
-    /// it misses none
+    /// When a node receives the messages it sends to itself. With at-once, the search is smaller and still finds most
+    /// bugs. With in-flight, it misses none
     #[arg(long, default_value = "in-flight")]
     pub own: Own,
     /// Check only this invariant. You can repeat this option
     #[arg(long = "invariant", value_name = "NAME", value_parser = invariant)]
     pub invariants: Vec<Invariant>,
-    /// Search only runs with at most this many choices (steps)
+    /// Search only runs of at most this many choices (steps)
     #[arg(long = "steps", alias = "depth", value_name = "STEPS")]
     pub depth: Option<usize>,
     /// Stop after this many states
@@ -238,12 +239,12 @@ pub struct Search {
     pub max_memory: usize,
     #[command(flatten)]
     pub threads: Threads,
-    /// Save the progress of the search in this file, and continue from it if it exists. After Ctrl-C, a kill or a
-    /// limit, the same command continues where it stopped. The file needs 14 bytes for each state
+    /// Save the search's progress to this file, and resume from it if it exists. If the search is interrupted by
+    /// Ctrl-C, killed or stopped by a limit, run the same command to resume it. The file takes 14 bytes per state
     #[arg(long, value_name = "FILE")]
     pub state_file: Option<PathBuf>,
-    /// Save the counterexample in this file, as a script for `cargo paxos run` and `cargo paxos play` [default: PROTOCOL.script
-    /// or MUTANT.script, or no file with --json]
+    /// Save the counterexample to this file, as a script for `cargo paxos run` and `cargo paxos play` [default:
+    /// PROTOCOL.script or MUTANT.script, or no file with --json]
     #[arg(long, value_name = "FILE")]
     pub save: Option<PathBuf>,
     /// Print the result as one JSON object
@@ -288,31 +289,32 @@ impl Own {
     }
 }
 
-/// Compare the roles with Lamport's specification: both must have the same number of states
+/// Check that the Paxos roles reach the same number of states as Lamport's specification
 #[derive(Args)]
 #[command(after_help = "Examples:
   cargo paxos check lamport
   cargo paxos check lamport --json
 
-Exit code: 0 the numbers are the same; 1 they differ; 2 invalid arguments.")]
+Exit code: 0 the state counts match; 1 they differ; 2 invalid arguments.")]
 pub struct Lamport {
     /// Print the result as one JSON object
     #[arg(long)]
     pub json: bool,
 }
 
-/// Check that no committed entry is lost when Raft changes its members
+/// Check that Raft loses no committed entries during a membership change
 #[derive(Args)]
 #[command(after_help = "Examples:
   cargo paxos check members                         2 nodes, 2 terms, 1 crash: nothing is lost
   cargo paxos check members --without-the-rule      the shortest run that can lose an entry
 
-This command searches the real replicas of Raft, with joint consensus. The rule was added to Raft in 2015: a leader \
-may change the members only after an entry of its own term is committed. Without it, the replicas are the mutant J1.
+This command checks the full Raft replicas, which use joint consensus. The rule in question was added to Raft in \
+2015: a leader may start a membership change only after an entry from its own term has been committed. Without the \
+rule, the replicas are mutant J1.
 
 Exit code: 0 no committed entry is lost; 1 an entry can be lost; 2 invalid arguments.")]
 pub struct Members {
-    /// Let a leader change the members immediately after its election
+    /// Let a leader start a membership change immediately after its election
     #[arg(long)]
     pub without_the_rule: bool,
     /// Print the result as one JSON object
@@ -320,7 +322,7 @@ pub struct Members {
     pub json: bool,
 }
 
-/// Repeat the searches that the documentation describes, and compare their numbers of states
+/// Rerun the searches described in the documentation and compare their state counts
 #[derive(Args)]
 #[command(after_help = "Examples:
   cargo paxos check claims                          all searches but the largest
@@ -330,35 +332,36 @@ pub struct Members {
                                                     two searches, with one thread
   cargo paxos check claims log-rivals-quiet --state-file rivals.states
                                                     a long search. You can stop it: the same
-                                                    command continues it
+                                                    command resumes it
   cargo paxos check claims --large --update docs/src/claims.md
-                                                    all searches. Each result is written into
-                                                    the table of the book
+                                                    all searches, writing each result to
+                                                    the table in the book
 
-Exit code: 0 all numbers are as documented; 1 a number differs; 2 invalid arguments; 3 undecided: stopped, or a limit \
-was reached; 4 the command could not finish.")]
+Exit code: 0 all counts match the documentation; 1 a count differs; 2 invalid arguments; 3 undecided: the search was \
+stopped or reached a limit; 4 the command could not finish.")]
 pub struct Claims {
-    /// Searches to repeat [default: all but the largest]. `check claims --list` prints the names
+    /// Searches to run [default: all but the largest]. `check claims --list` prints their names
     #[arg(value_parser = name_of("claim"))]
     pub names: Vec<String>,
-    /// Repeat only the searches that take a few seconds
+    /// Run only the searches that take a few seconds
     #[arg(long)]
     pub quick: bool,
-    /// Repeat the largest searches too, which take a long time
+    /// Include the largest searches, which take a long time
     #[arg(long, conflicts_with = "quick")]
     pub large: bool,
-    /// List the searches, and run none
+    /// List the searches without running them
     #[arg(long, conflicts_with_all = ["json", "markdown"])]
     pub list: bool,
-    /// Print the results as the table of the book
+    /// Print the results in the format of the book's table
     #[arg(long, conflicts_with = "json")]
     pub markdown: bool,
-    /// Write the new measurements into the table in this file. A search with an unexpected result changes no row
+    /// Write the new measurements to the table in this file. If a search gives an unexpected result, its row is left
+    /// unchanged
     #[arg(long, value_name = "FILE", conflicts_with = "list")]
     pub update: Option<PathBuf>,
     #[command(flatten)]
     pub threads: Threads,
-    /// With one search: save its progress in this file, and continue from it if it exists
+    /// Save the progress of a single search to this file, and resume from it if it exists
     #[arg(long, value_name = "FILE", requires = "names", conflicts_with = "list")]
     pub state_file: Option<PathBuf>,
     /// Print the results as one JSON object
@@ -369,7 +372,7 @@ pub struct Claims {
 /// The number of threads for a search.
 #[derive(Args)]
 pub struct Threads {
-    /// Number of threads [default: one for each core]. The result does not depend on it
+    /// Number of threads [default: one per core]. This doesn't affect the result
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=4096))]
     pub threads: Option<u16>,
 }

@@ -14,30 +14,30 @@ Examples:
   cargo paxos fuzz wal_bytes --input crash-wal_bytes-1    test a saved input again
   cargo paxos fuzz --list
 
-The same seed generates the same inputs. If a check fails, the command writes the input to a file and prints how to \
-repeat the test. An input that ends the whole process, for example with a stack overflow, is not saved. To save such \
-inputs too, use libFuzzer, in the folder `fuzz`. Ctrl-C stops the command, which then prints the results that it has.
+The same seed generates the same inputs. If a check fails, the command saves the input to a file and prints how to \
+reproduce the failure. It can't save an input that kills the whole process, for example by overflowing the stack. To \
+capture those inputs too, use libFuzzer in the `fuzz` folder. Ctrl-C stops the command and prints the results so far.
 
 Exit code: 0 all checks passed; 1 a check failed; 2 invalid arguments; 3 stopped early; 4 the command could not \
-finish: the input cannot be written.";
+finish because the input could not be saved.";
 
-/// Send generated input to code that reads external data, and check that its rules hold
+/// Fuzz the code that parses external data and check that its invariants hold
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Fuzz {
-    /// Target to test [default: all targets, one after the other]
+    /// Target to fuzz [default: each target in turn]
     #[arg(value_parser = name_of("target"))]
     pub target: Option<String>,
-    /// Time for each target, in seconds
+    /// Time to spend on each target, in seconds
     #[arg(long, default_value_t = 5, value_parser = seconds(1..=604_800))]
     pub seconds: u64,
-    /// Seed of the random numbers
+    /// Seed for the random number generator
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
     /// Test only the input in this file
     #[arg(long, value_name = "FILE", requires = "target", conflicts_with_all = ["seconds", "seed"])]
     pub input: Option<PathBuf>,
-    /// Directory for inputs that make a check fail
+    /// Directory in which to save failing inputs
     #[arg(long = "out", alias = "crashes", value_name = "DIR", default_value = ".")]
     pub crashes: PathBuf,
     /// List all targets

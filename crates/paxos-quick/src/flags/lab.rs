@@ -9,34 +9,35 @@ use super::play::Page;
 
 const EXAMPLES: &str = "\
 Examples:
-  cargo paxos lab                    list the labs, and show how far you are
-  cargo paxos lab next               begin the next lab: copy its starter into your folder
-  cargo paxos lab next choose        begin a certain lab
+  cargo paxos lab                    list the labs and show your progress
+  cargo paxos lab next               start the next lab: copy its starter file to your folder
+  cargo paxos lab next choose        start a specific lab
   cargo paxos lab check              search for a run that breaks your rule
-  cargo paxos lab play               play the run that breaks it, and any other run, with your rule
+  cargo paxos lab play               play that run, or any other, with your rule
   cargo paxos lab watch              check again each time you save the file
-  cargo paxos lab hint               the first of three hints; the next call prints the next one
+  cargo paxos lab hint               print the first of three hints; repeat for the next one
   cargo paxos lab solution vote      print a solution with its explanation
-  cargo paxos lab reset promise      begin again; a copy of your file stays in the folder `old`
-  cargo paxos lab cluster            run your own log as three real processes, and kill its leader
-  cargo paxos lab replay             lab 13: repeat the run that has failed, with your prints
+  cargo paxos lab reset promise      start again, keeping a copy of your file in `old`
+  cargo paxos lab cluster            run your own log as three real processes and kill its leader
+  cargo paxos lab replay             lab 13: replay the failed run with your debug output
   cargo paxos lab compare            lab 13: compare your node with Multi-Paxos and Raft
   cargo paxos lab grade answers --json
                                      grade a folder of answers
 
-In the labs 1 to 4, you write one rule of Paxos. In lab 5, you write how the parts of a node work together. The model \
-checker searches for the shortest run that breaks your answer. In lab 6, you write tests. In the labs 7 to 12, you \
-write the rules of a log: Multi-Paxos. In lab 13, the project, you write a whole node. Your files are in the folder \
-`paxos-labs` in the current directory. Inside a cargo workspace, this folder is beside the workspace, so that your files \
-and those of the workspace do not meet.
+In each of labs 1 to 4, you write one rule of Paxos, and in lab 5 you connect the parts of a node. The model checker \
+searches for the shortest run that breaks your answer. In lab 6 you write tests, and in labs 7 to 12 you write the \
+rules of a Multi-Paxos replicated log. Lab 13 is the project, in which you write a whole node.
 
-Exit code: 0 the rule has passed; 1 the rule is broken, or does not compile; 2 invalid arguments; 4 the command failed.";
+Your files are kept in the `paxos-labs` folder in the current directory. If you are inside a cargo workspace, the \
+folder is placed next to the workspace to keep your files separate from it.
 
-/// Write a rule of Paxos, and let the model checker try to break it
+Exit code: 0 the rule passed; 1 the rule is broken or does not compile; 2 invalid arguments; 4 the command failed.";
+
+/// Write a Paxos rule and let the model checker try to break it
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Lab {
-    /// Folder with your files [default: paxos-labs, outside any cargo workspace]
+    /// Folder containing your files [default: paxos-labs, outside any cargo workspace]
     #[arg(long, global = true, value_name = "DIR")]
     pub dir: Option<PathBuf>,
     /// What to do [default: list the labs]
@@ -46,93 +47,94 @@ pub struct Lab {
 
 const NEXT: &str = "\
 Examples:
-  cargo paxos lab next               begin the first lab that you have not begun
-  cargo paxos lab next choose        begin this lab
+  cargo paxos lab next               start the first lab that you haven't started yet
+  cargo paxos lab next choose        start this lab
 
 Exit code: 0 done; 2 invalid arguments; 4 the command failed.";
 
 const CHECK: &str = "\
 Examples:
-  cargo paxos lab check              judge the lab whose file you saved last
+  cargo paxos lab check              check the lab whose file you saved last
   cargo paxos lab check promise
   cargo paxos lab check project --seed 4711
-                                     lab 13: all runs of a teacher who grades with this seed
+                                     lab 13: include the runs a teacher gets with this seed
 
-The first check builds the judge, which takes about half a minute. In the lab `decide`, the conformance suite is built when \
-your answer passes the search for the first time. This takes about a minute more. So does the first check of one of the \
-labs 7 to 12, and that of lab 13. The run that breaks your rule is saved in the folder `runs`.
+The first check builds the grader, which takes about half a minute. In the `decide` lab, the conformance suite is \
+built the first time your answer passes the search, which takes about another minute. So does your first check of any \
+of labs 7 to 12, and your first check of lab 13. If a run breaks your rule, it is saved in the `runs` folder.
 
-The judge reads only the file of this lab, and uses the solutions of all other labs. `grade` does the same, so your teacher \
-gets the same verdict.
+The grader reads only this lab's file and uses the reference solutions for all other labs. `grade` does the same, so \
+your teacher gets the same verdict as you.
 
-Exit code: 0 the rule has passed; 1 the rule is broken, or does not compile; 2 invalid arguments; 4 the command failed.";
+Exit code: 0 the rule passed; 1 the rule is broken or does not compile; 2 invalid arguments; 4 the command failed.";
 
 const PLAY: &str = "\
 Examples:
   cargo paxos lab play               play with the rule that you saved last
-  cargo paxos lab play vote --json   print the address, and open no browser
+  cargo paxos lab play vote --json   print the address without opening a browser
 
-The page first shows the run that breaks your rule. Then you can play any other run: each node follows your rule. The first \
-use builds the page, which takes about half a minute. After each change of your rule, run the command again.
+The page starts by showing the run that breaks your rule. You can then play any other run, with every node following \
+your rule. The page is built on first use, which takes about half a minute. Run the command again whenever you change \
+your rule.
 
 Exit code: 0 stopped with Ctrl-C; 1 the rule does not compile; 2 invalid arguments; 4 the command failed.";
 
 const HINT: &str = "\
 Examples:
-  cargo paxos lab hint               the first hint is a question, and the third one is nearly the answer
+  cargo paxos lab hint               the first hint is a question; the third is almost the answer
   cargo paxos lab hint vote
 
 Exit code: 0 done; 2 invalid arguments; 4 the command failed.";
 
 const WATCH: &str = "\
 Examples:
-  cargo paxos lab watch              Ctrl-C ends it
+  cargo paxos lab watch              press Ctrl-C to stop
 
-Exit code: 0 the rule has passed; 2 invalid arguments; 4 the command failed.";
+Exit code: 0 the rule passed; 2 invalid arguments; 4 the command failed.";
 
 const SOLUTION: &str = "\
 Examples:
   cargo paxos lab solution
-  cargo paxos lab solution count     also before you have begun this lab
+  cargo paxos lab solution count     works even before you start this lab
 
 Exit code: 0 done; 2 invalid arguments; 4 the command failed.";
 
 const RESET: &str = "\
 Examples:
-  cargo paxos lab reset promise      your answer is then in `old/promise-1.rs`, and one that has passed before is in
-                                     `old/promise-1-passed.rs`
+  cargo paxos lab reset promise      saves your answer as `old/promise-1.rs`, and one that passed
+                                     earlier as `old/promise-1-passed.rs`
 
 Exit code: 0 done; 2 invalid arguments; 4 the command failed.";
 
 /// What `paxos lab` does.
 #[derive(Subcommand)]
 pub enum Task {
-    /// Begin the next lab: copy its starter into your folder
+    /// Start the next lab by copying its starter file into your folder
     #[command(after_help = NEXT)]
     Next(Name),
-    /// Judge your rule, and show the shortest run that breaks it
+    /// Check your rule and show the shortest run that breaks it
     #[command(after_help = CHECK)]
     Check(Check),
-    /// Play a run in the browser, with your rule in each node
+    /// Play a run in the browser, with every node following your rule
     #[command(after_help = PLAY)]
     Play(Play),
     /// Print the next of three hints
     #[command(after_help = HINT)]
     Hint(Name),
-    /// Judge your rule each time you save it
+    /// Check your rule each time you save it
     #[command(after_help = WATCH)]
     Watch(Name),
     /// Print a solution with its explanation
     #[command(after_help = SOLUTION)]
     Solution(Name),
-    /// Replace your file with the starter. A copy of your file stays in the folder `old`
+    /// Replace your file with the starter file, keeping a copy of yours in the `old` folder
     #[command(after_help = RESET)]
     Reset(Name),
-    /// Run your log as three real processes, and kill the leader
+    /// Run your log as three real processes and kill the leader
     Cluster(Cluster),
-    /// Repeat a saved run of lab 13, with your prints or in a debugger
+    /// Replay a saved run of lab 13, with your debug output or in a debugger
     Replay(Replay),
-    /// Compare your node of lab 13 with Multi-Paxos and Raft, in the simulator
+    /// Compare your lab 13 node with Multi-Paxos and Raft in the simulator
     Compare(Compare),
     /// Grade a folder of answers
     Grade(Grade),
@@ -150,7 +152,7 @@ pub struct Name {
 pub struct Check {
     #[command(flatten)]
     pub name: Name,
-    /// Seed that adds runs to lab 13, as with `grade`
+    /// Seed for additional runs in lab 13, as with `grade`
     #[arg(long, default_value_t = 0)]
     pub seed: u64,
 }
@@ -167,32 +169,32 @@ pub struct Play {
 const CLUSTER: &str = "\
 Examples:
   cargo paxos lab cluster              with your six answers
-  cargo paxos lab cluster --solutions  before you have begun all six labs
-  cargo paxos lab cluster --project    with your node of lab 13
+  cargo paxos lab cluster --solutions  if you haven't started all six labs
+  cargo paxos lab cluster --project    with your lab 13 node
   cargo paxos lab cluster --json
 
-Each node is a process with its own log on disk and a TCP port on 127.0.0.1. Three clients append letters to a text, and read \
-it. The command kills the leader during the writes and restarts it, and later does the same with all nodes. Each acknowledged \
-letter must be in the text exactly once, and the history of the clients must be linearizable. The history and the disks stay \
-in `runs/cluster` in your folder, until the next run.
+Each node is a process with its own log on disk and a TCP port on 127.0.0.1. Three clients append letters to a string \
+and read it back. While they write, the command kills and restarts the leader, and later all the nodes. Each \
+acknowledged letter must appear in the string exactly once, and the client history must be linearizable. The history \
+and the disks are kept under `runs/cluster` in your folder until the next run.
 
-The first use builds the node, which takes about half a minute. This is only one run, without snapshots and changes of voters. \
-So a wrong answer can pass here, although `lab check` finds its mistake.
+The node is built on first use, which takes about half a minute. This is a single run without snapshots or membership \
+changes, so a wrong answer can pass here even though `lab check` finds its bug.
 
-Exit code: 0 your log has passed; 1 it has given a wrong answer, has stopped, or does not compile; 2 invalid arguments, or a lab \
-is not begun; 4 the command failed, or Ctrl-C has stopped it.";
+Exit code: 0 your log passed; 1 it returned a wrong result, stopped or does not compile; 2 invalid arguments, or you \
+haven't started one of the labs; 4 the command failed or was stopped with Ctrl-C.";
 
 /// Run the log of a student as a real cluster.
 #[derive(Args)]
 #[command(after_help = CLUSTER)]
 pub struct Cluster {
-    /// Use the solution of each lab that you have not begun
+    /// Use the reference solution for each lab that you haven't started
     #[arg(long)]
     pub solutions: bool,
-    /// Run your node of lab 13, instead of your answers to the labs 7 to 12 [default: if you have begun only lab 13]
+    /// Run your lab 13 node instead of your answers to labs 7 to 12 [default: on if you have started only lab 13]
     #[arg(long)]
     pub project: bool,
-    /// Time after which a request without an answer ends the run
+    /// End the run if a request gets no reply within this time
     #[arg(long = "deadline", alias = "patience", value_name = "TIME", default_value = "20s", value_parser = seconds(1..=86_400))]
     pub patience: u64,
     /// Print the result as one JSON object
@@ -202,21 +204,21 @@ pub struct Cluster {
 
 const REPLAY: &str = "\
 Examples:
-  cargo paxos lab replay                 the run that `check` has shown last
+  cargo paxos lab replay                 the run that `check` showed last
   cargo paxos lab replay > run.txt
   cargo paxos lab replay project.run     a run from your teacher
 
-The run has the same commands and faults as before, and the node in your file `project.rs`. Each event is printed before your \
-node handles it, so your own prints follow it. The command also prints how to start the same run in a debugger. Ctrl-C ends a \
-step that has no end.
+The replay applies the same commands and faults as before to the node in your `project.rs`. Each event is printed \
+before your node handles it, so your own debug output appears after the event. The command also prints how to start \
+the same run in a debugger. If a step never finishes, press Ctrl-C.
 
-Exit code: 0 the run has no mistake; 1 it fails, or your node does not compile; 2 invalid arguments; 4 the command failed.";
+Exit code: 0 the run passed; 1 it failed, or your node does not compile; 2 invalid arguments; 4 the command failed.";
 
 /// Repeat a saved run of the project.
 #[derive(Args)]
 #[command(after_help = REPLAY)]
 pub struct Replay {
-    /// File of the run [default: runs/project.run in your folder]
+    /// Saved run to replay [default: runs/project.run in your folder]
     pub file: Option<PathBuf>,
 }
 
@@ -226,12 +228,14 @@ Examples:
   cargo paxos lab compare crash --out report                the leader crashes; also write report/report.html
   cargo paxos lab compare --set nodes=3,5
 
-All three logs get the same store, clients and faults, and each run is checked. The scenarios run with few points, as with \
-`bench compare --quick`. Your timers keep their own lengths. A scenario with reads needs `--set read=logged`.
+All three logs run with the same store, clients and faults, and each run is checked for correctness. Scenarios use \
+only a few data points, as with `bench compare --quick`. Your timers keep the durations that you gave them. Scenarios \
+that include reads require `--set read=logged`.
 
-The first use builds the comparison from the repository of this program, which takes a few minutes.
+On first use, the comparison is built from this program's repository, which takes a few minutes.
 
-Exit code: 0 every run is valid; 1 a run is void, or your node does not compile; 2 invalid arguments; 4 the command failed.";
+Exit code: 0 every run is valid; 1 a run is void (it failed a check), or your node does not compile; 2 invalid \
+arguments; 4 the command failed.";
 
 /// Compare the node of the project with other logs.
 #[derive(Args)]
@@ -240,10 +244,10 @@ pub struct Compare {
     /// Scenario to run: see `paxos bench list`
     #[arg(default_value = "custom")]
     pub scenario: String,
-    /// Change a setting, as with `paxos bench compare`. You can repeat this option
+    /// Override a setting, as with `paxos bench compare`. You can repeat this option
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub changes: Vec<String>,
-    /// Also write a report with figures and CSV files into this directory
+    /// Also write a report with figures and CSV files to this directory
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
 }
@@ -253,44 +257,51 @@ Examples:
   cargo paxos lab grade answers
   cargo paxos lab grade answers --json > grades.json
   cargo paxos lab grade answers --csv > grades.csv
-  cargo paxos lab grade answers --seed 4711     lab 13: also with runs that the students have not seen
+  cargo paxos lab grade answers --seed 4711     lab 13: add runs the students haven't seen
   cargo paxos lab grade submission --gradescope promise,vote > results.json
 
-The name of a file says which lab it answers: `promise.rs` in the folder of a student, or `NAME-promise.rs`. Capital letters, \
-the number of an upload and `.rs.txt` are accepted. With another name, the imports of the file show its lab. Of several \
-uploads, the one with the highest number is graded, and the field `note` says so. Files can be in UTF-8, UTF-16 or Latin-1, \
-and in up to four nested folders. A student can also hand in the whole folder of `cargo paxos lab`: only its `src` is read. \
-An answer is one file, so it cannot bring its own manifest or build script. Hidden files and `__MACOSX` are ignored. Archives \
-and symbolic links are not read: the result of their student names the cause.
+A file's name identifies the lab it answers: either `promise.rs` in a student's folder, or `NAME-promise.rs`. Capital \
+letters, an upload number and the extension `.rs.txt` are accepted. If a file has any other name, its imports \
+identify the lab. When there are several uploads, the one with the highest number is graded, and the `note` field \
+says so.
 
-The run that breaks an answer is saved in the folder `graded` of the judge. The judge must be in another folder than the \
-answers: --dir sets its folder. A student repeats a run of lab 13 with `cargo paxos lab replay FILE`. The field `copied` marks \
-a copy of the solution, and in lab 13 a call of `paxos-small`.
+Files can be encoded in UTF-8, UTF-16 or Latin-1 and nested up to four folders deep. A student can also submit the \
+whole `cargo paxos lab` folder, in which case only its `src` is read. An answer is a single file, so it can't include \
+its own manifest or build script. Hidden files and `__MACOSX` are ignored. Archives and symbolic links are not read, \
+and the student's result gives this as the reason.
 
-A lab counts as missing only if another student has answered it. The labs 1 to 6 count together: with an answer to one of \
-them, all six are expected. Lab 13 is missing only if most students have answered it. It gives one point for each of its \
-five stages that passes, but for stage 4 only together with stage 3, and for stage 5 only together with stage 2. Its field \
-`suspicious` lists words with which an answer may avoid the simulated disk or network, or use another file.
+If a run breaks an answer, it is saved under `graded` in the grader's folder. That folder, which you set with --dir, \
+must be separate from the answers. A student can reproduce a lab 13 run with `cargo paxos lab replay FILE`. The \
+`copied` field flags a copy of the reference solution or, in lab 13, a call to `paxos-small`.
 
-An answer fails if a call does not end, or if it needs more than 2 GiB of memory on Linux. In the labs 1 to 12, it also fails \
-after 120 seconds of processor time on Unix. It is not judged if a stage of lab 13 needs this time, if the compiler takes 300 \
-seconds or a run 600, or if the machine ends one of them. The same holds if no file can be read as the answer. Then `judged` \
-and `passed` are false, and there are no points. The memory of the compiler is not limited.
+A lab is reported as missing only if another student has answered it. Labs 1 to 6 count as a group: if there is an \
+answer to one of them, all six are expected. Lab 13 is reported as missing only if most students have answered it. It \
+awards one point for each of its five stages that passes, but stage 4 counts only if stage 3 passes too, and stage 5 \
+only if stage 2 does. Its `suspicious` field lists words suggesting that an answer may bypass the simulated disk or \
+network, or use another file.
 
-With --gradescope, each lab or stage is a test with one point. A lab without a readable answer gets none. If the machine \
-cannot judge an answer, the command fails and prints no results, because their score would be 0. So give the \
-container more than 2 GiB of memory, and let its setup grade a solution of each lab: this builds the judge.
+An answer fails if a call never returns or, on Linux, if it needs more than 2 GiB of memory. In labs 1 to 12, it also \
+fails after 120 seconds of CPU time on Unix. An answer is reported as not judged if a stage of lab 13 reaches that \
+CPU limit, if compilation takes 300 seconds or a run takes 600, if the machine kills the compiler or the run, or if \
+no file can be read as the answer. In these cases, `judged` and `passed` are false and no points are awarded. The \
+compiler's memory is not limited.
 
-An answer is a program that runs as your user. It cannot use `unsafe`, but it can read your files and use the network, also \
-while it is compiled. If you do not trust the answers, run this command in a container or on a machine without secrets.
+With --gradescope, each lab or stage is a test worth one point, and a lab without a readable answer scores nothing. \
+If the machine is unable to grade an answer, the command fails without printing results, because they would show a \
+score of 0. To avoid this, give the container more than 2 GiB of memory, and have its setup step grade a solution to \
+each lab, which builds the grader.
 
-Exit code: 0 every answer has passed; 1 an answer has failed, or is not judged; 2 invalid arguments; 4 the command failed.";
+An answer is a program that runs with your user's permissions. It can't use `unsafe`, but it can read your files and \
+access the network, even during compilation. If you don't trust the answers, run this command in a container or on a \
+machine that holds no secrets.
+
+Exit code: 0 every answer passed; 1 an answer failed or was not judged; 2 invalid arguments; 4 the command failed.";
 
 /// Grade a folder of answers.
 #[derive(Args)]
 #[command(after_help = GRADE)]
 pub struct Grade {
-    /// Folder with the answers
+    /// Folder containing the answers
     pub answers: PathBuf,
     /// Print the results as one JSON object
     #[arg(long)]
@@ -298,10 +309,10 @@ pub struct Grade {
     /// Print the results as a table for a spreadsheet
     #[arg(long, conflicts_with = "json")]
     pub csv: bool,
-    /// Print Gradescope's results.json for these labs. The folder has the files of one student
+    /// Print Gradescope's results.json for these labs. The folder must contain one student's files
     #[arg(long, value_name = "LABS", value_delimiter = ',', conflicts_with_all = ["json", "csv"])]
     pub gradescope: Vec<String>,
-    /// Seed that adds runs to the stages 3 and 4 of lab 13. The runs of the seed 0 always count
+    /// Seed for additional runs in stages 3 and 4 of lab 13. The runs for seed 0 always count
     #[arg(long, default_value_t = 0)]
     pub seed: u64,
 }

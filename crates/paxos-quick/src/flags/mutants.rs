@@ -6,26 +6,26 @@ use super::names::Mutant;
 
 const EXAMPLES: &str = "\
 Examples:
-  cargo paxos mutants                  test all mutants, and the correct protocols, in all layers
+  cargo paxos mutants                  test all mutants and the correct protocols in every layer
   cargo paxos mutants M16              show one mutant: its rule, its script and its results
   cargo paxos mutants --layer unit     run only the unit tests, which is fast
   cargo paxos mutants --quick          use fewer seeds, as the project's own tests do
   cargo paxos run laboratory/paxos-mutants/scripts/M2.script
 
-A mutant is a version of a protocol with one wrong rule. A layer of tests kills a mutant if it finds the mistake. The \
-correct protocols are the references: they must survive all layers.
+A mutant is a variant of a protocol with one deliberately wrong rule. A layer of tests kills a mutant if it detects \
+the bug. The correct protocols serve as references and must survive every layer.
 
-The whole table takes several minutes. With --json, it is printed at the end. Ctrl-C stops the command, which then \
-prints the results that it has.
+Producing the whole table takes several minutes. With --json, it is printed at the end. Ctrl-C stops the command and \
+prints the results so far.
 
-Exit code: 0 every mutant is killed by all layers that must find it, and the references survive; 1 a mutant survives, \
-or a reference is killed; 2 invalid arguments; 3 stopped before all tests were run.";
+Exit code: 0 every mutant was killed by all the layers that must detect it, and the references survived; 1 a mutant \
+survived or a reference was killed; 2 invalid arguments; 3 stopped before all tests had run.";
 
-/// Check that the tests find the mistake in every mutant: a version of Paxos with one wrong rule
+/// Check that the tests catch every mutant, a variant of Paxos with one deliberate bug
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Mutants {
-    /// Test only this mutant, and print its rule, its explanation and its script
+    /// Test only this mutant, and print its rule, explanation and script
     pub mutant: Option<Mutant>,
     /// Run only this layer of tests
     #[arg(long, value_enum)]
@@ -41,7 +41,7 @@ pub struct Mutants {
 /// A layer of tests.
 #[derive(Clone, Copy, ValueEnum)]
 pub enum Layer {
-    /// One node, a few messages, one rule
+    /// Unit tests that check one rule by sending a few messages to one node
     Unit,
     /// One saved run, replayed from its script
     Script,

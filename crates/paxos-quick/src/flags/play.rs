@@ -8,16 +8,15 @@ const EXAMPLES: &str = "\
 Examples:
   cargo paxos play                                               a running cluster: crash its leader
   cargo paxos play laboratory/paxos-mutants/scripts/M2.script    a counterexample, step by step
-  cargo paxos play --json                                        print the address, and open no browser
+  cargo paxos play --json                                        print the address without opening a browser
 
-The page runs the protocol PROTOCOLS. It opens the scripts of \
-`cargo paxos run`, with up to 7 nodes and 20,000 commands. It has lessons, and the model checker finds runs that break a rule. \
-Each click is a command of a script, and the page copies the script for `cargo paxos run`. Only programs of this machine can \
-open the page.
+The page runs PROTOCOLS. It can open `cargo paxos run` scripts with up to 7 nodes and 20,000 commands. It also \
+includes lessons and a model checker that finds runs that break a rule. Each click corresponds to a script command, \
+and you can copy the resulting script for `cargo paxos run`. The page is accessible only from this machine.
 
 Exit code: 0 stopped with Ctrl-C; 2 invalid arguments; 4 the command failed.";
 
-/// Play a run in the browser: watch a fail-over, or deliver each message yourself
+/// Play a run in the browser: watch a failover, or deliver each message yourself
 #[derive(Args)]
 #[command(after_help = super::with_protocols(EXAMPLES))]
 pub struct Play {
@@ -30,13 +29,13 @@ pub struct Play {
 /// How the page is served and opened.
 #[derive(Args)]
 pub struct Page {
-    /// Port of the page [default: 7290, or a free port if it is in use]
+    /// Port to serve the page on [default: 7290, or a free port if that one is in use]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     pub port: Option<u16>,
-    /// Print the address, and open no browser
+    /// Print the address without opening a browser
     #[arg(long)]
     pub no_browser: bool,
-    /// Print the address as one JSON object, and open no browser
+    /// Print the address as one JSON object, without opening a browser
     #[arg(long)]
     pub json: bool,
 }

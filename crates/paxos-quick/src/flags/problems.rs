@@ -12,16 +12,17 @@ Examples:
   cargo paxos problems --seed 80417253 --out exam   other problems, in the directory exam
   cargo paxos run problems-1/1.script               replay the run behind an answer
 
-The command writes problems.md, answers.md with the reasons, and the scripts that the answers name. There are four \
-kinds of problems, each for one decision and for a log: what is chosen, what must be proposed, can these votes arise, \
-and which step breaks a rule.
+The command writes problems.md, answers.md with explanations, and the scripts that the answers refer to. There are \
+four kinds of problem, each posed for both single-decree Paxos and a replicated log: what is chosen, what must be \
+proposed, whether a set of votes can arise, and which step breaks a rule.
 
-The same seed gives the same files on every machine. So for an exam, take a long seed, and hand out only problems.md, \
-which does not name the seed.
+The same seed produces the same files on every machine. For an exam, pick a long seed and hand out only problems.md, \
+which doesn't reveal the seed.
 
-Exit code: 0 the files are written; 2 invalid arguments, or the directory is not empty; 4 a file cannot be written.";
+Exit code: 0 the files were written; 2 invalid arguments, or the directory is not empty; 4 a file could not be \
+written.";
 
-/// Write a sheet of problems for students, and a separate sheet of answers
+/// Generate a problem sheet for students and a separate answer sheet
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Problems {

@@ -10,7 +10,7 @@ use super::{
     trace::{NO_PAXOS, has_traces},
 };
 
-/// Simulate random runs: the same seed always gives the same run, byte for byte
+/// Run deterministic simulations: the same seed always gives the same run, byte for byte
 #[derive(Args)]
 #[command(after_help = format!("{EXAMPLES}{OF_CHECKS}"))]
 pub struct Sim {
@@ -34,7 +34,7 @@ pub enum What {
 
 const EXAMPLES: &str = "\
 Examples:
-  cargo paxos sim basic --seed 1 --runs 1000               one decision, a thousand times
+  cargo paxos sim basic --seed 1 --runs 1000               Basic Paxos, a thousand times
   cargo paxos sim multi --seed 1 --runs 200                a replicated log, two hundred times
   cargo paxos sim kv --seed 1 --runs 100                   a store and its clients, a hundred times";
 
@@ -82,10 +82,10 @@ Examples:
 pub struct Basic {
     #[command(flatten)]
     pub options: Options,
-    /// Number of nodes that propose a value, each its own
+    /// Number of nodes that act as proposers, each with its own value
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=26))]
     pub proposers: u8,
-    /// Run a mutant, which has one wrong rule, instead of the protocol: see `cargo paxos mutants`
+    /// Run a mutant (a variant with one deliberate bug) instead of the correct protocol: see `cargo paxos mutants`
     #[arg(long)]
     pub mutant: Option<Mutant>,
 }
@@ -102,25 +102,25 @@ impl Basic {
 /// The options of every simulation.
 #[derive(Args)]
 pub struct Options {
-    /// Seed of the first run
+    /// Seed for the first run
     #[arg(long)]
     pub seed: u64,
-    /// Number of runs. Each further run uses the next seed
+    /// Number of runs. Each subsequent run uses the next seed
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     pub runs: u64,
     /// Number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=26))]
     pub nodes: u8,
-    /// Maximum number of choices (steps) in a run [default: 400 for one decision, 3000 for a log]
+    /// Maximum number of choices (steps) in a run [default: 400 for a single-decree protocol, 3000 for a log]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     pub steps: Option<u32>,
-    /// Write all promises, proposals, votes and learned values to this file, in the format paxos-trace/1
+    /// Write all promises, proposals, votes and learned values to this file, in the paxos-trace/1 format
     #[arg(long, value_name = "FILE")]
     pub trace: Option<PathBuf>,
-    /// Record one run in this file, in the format paxos-run/1, for `cargo paxos trace`
+    /// Record one run in this file, in the paxos-run/1 format, for `cargo paxos trace`
     #[arg(long, value_name = "FILE", conflicts_with = "runs")]
     pub record: Option<PathBuf>,
-    /// Save a run that violates an invariant in this file, for `cargo paxos run` and `cargo paxos play` [default:
+    /// If a run violates an invariant, save it to this file for `cargo paxos run` and `cargo paxos play` [default:
     /// PROTOCOL-SEED.script, or no file with --json]
     #[arg(long, value_name = "FILE")]
     pub save: Option<PathBuf>,
@@ -154,7 +154,7 @@ Examples:
   cargo paxos sim raft --seed 1 --runs 50 --history h.ndjson
                                                            simulate clients too, as `sim kv` does";
 
-/// Simulate Multi-Paxos, with the faults of `basic`, cut links and lost disks
+/// Simulate Multi-Paxos, with the same faults as `basic` plus cut links and lost disks
 #[derive(Args)]
 #[command(after_help = format!("{MULTI_EXAMPLES}{OF_CHECKS}"))]
 pub struct Log {
@@ -166,11 +166,11 @@ pub struct Log {
     /// Maximum number of slots that a leader has in flight
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=1 << 32))]
     pub window: u64,
-    /// Run a mutant, which has one wrong rule, instead of the log: see `cargo paxos mutants`
+    /// Run a mutant (a variant with one deliberate bug) instead of the correct log: see `cargo paxos mutants`
     #[arg(long, conflicts_with = "window")]
     pub mutant: Option<Mutant>,
-    /// Write the client history to this file, in the format paxos-history/1. A log alone has no clients, so the command
-    /// then simulates a key-value store on this log, as `sim kv` does
+    /// Write the client history to this file, in the paxos-history/1 format. A log on its own has no clients, so this
+    /// option simulates a key-value store on top of the log, as `sim kv` does
     #[arg(long, value_name = "FILE", conflicts_with_all = ["commands", "window", "mutant", "steps", "record"])]
     pub history: Option<PathBuf>,
 }
@@ -181,18 +181,18 @@ Examples:
   cargo paxos sim epaxos --seed 1 --runs 2000 --nodes 5 --mutant E3
                                                            see how many runs it takes to find a bug
   cargo paxos sim kv --seed 1 --runs 100 --protocol epaxos
-                                                           the store on it, with clients";
+                                                           a store on top of it, with clients";
 
-/// Simulate Egalitarian Paxos, with the faults of `basic`, cut links, recoveries and snapshots
+/// Simulate Egalitarian Paxos, with the same faults as `basic` plus cut links, recoveries and snapshots
 #[derive(Args)]
 #[command(after_help = format!("{EPAXOS_EXAMPLES}{OF_INVARIANTS}"))]
 pub struct Epaxos {
     #[command(flatten)]
     pub options: Options,
-    /// Number of commands. The nodes propose them in turn, and most of them conflict
+    /// Number of commands. The nodes take turns proposing them, and most of them conflict
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(..=100_000))]
     pub commands: u32,
-    /// Run a mutant, which has one wrong rule, instead of the protocol: see `cargo paxos mutants`
+    /// Run a mutant (a variant with one deliberate bug) instead of the correct protocol: see `cargo paxos mutants`
     #[arg(long)]
     pub mutant: Option<Mutant>,
 }
@@ -206,34 +206,34 @@ Examples:
   cargo paxos sim kv --seed 1 --runs 50 --history h.ndjson && cargo paxos judge h.ndjson
   cargo paxos sim kv --seed 1 --runs 50 --trace t.ndjson && cargo paxos judge t.ndjson
 
-Three to five clients append, put, swap, delete and read. Each client has its own session. If it gets no answer, it \
-sends the request again to another node. Meanwhile messages are lost, duplicated and late, links are cut, nodes pause \
-and crash, and disks fail. Then all faults end, and the store must answer again. The client history must be \
-linearizable, and nodes that have applied the same slots must have the same state.
+Three to five clients issue appends, puts, compare-and-swaps, deletes and reads. Each client has its own session and \
+retries a request on another node if it gets no reply. Meanwhile, messages are lost, duplicated and delayed, links \
+are cut, nodes pause and crash, and disks fail. Then all faults stop, and the store must become available again. The \
+client history must be linearizable, and nodes that have applied the same slots must have the same state.
 
 Exit code: 0 all checks passed in every run; 1 a check failed; 2 invalid arguments; 3 undecided: stopped before the \
 last run, or a client history was too hard to check; 4 the command could not finish.";
 
-/// Simulate a store and its clients, with slow links and failing disks, and check the client history
+/// Simulate a store and its clients with slow links and failing disks, then check the client history
 #[derive(Args)]
 #[command(after_help = KV_EXAMPLES)]
 pub struct Kv {
-    /// Protocol of the store
+    /// Protocol that replicates the store
     #[arg(long, value_enum, value_name = "PROTOCOL", default_value_t)]
     pub protocol: Protocol,
-    /// Seed of the first run
+    /// Seed for the first run
     #[arg(long)]
     pub seed: u64,
-    /// Number of runs. Each further run uses the next seed
+    /// Number of runs. Each subsequent run uses the next seed
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     pub runs: u64,
     /// Number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=26))]
     pub nodes: u8,
-    /// Write the client history to this file, in the format paxos-history/1. Each run has its own clients and keys
+    /// Write the client history to this file, in the paxos-history/1 format. Each run has its own clients and keys
     #[arg(long, value_name = "FILE")]
     pub history: Option<PathBuf>,
-    /// Write all promises, proposals, votes and learned values to this file, in the format paxos-trace/1
+    /// Write all promises, proposals, votes and learned values to this file, in the paxos-trace/1 format
     #[arg(long, value_name = "FILE")]
     pub trace: Option<PathBuf>,
     /// Print the results as one JSON object

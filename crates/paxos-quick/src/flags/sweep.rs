@@ -17,15 +17,15 @@ use super::{
 
 const EXAMPLES: &str = "\
 Examples:
-  cargo paxos sweep --seeds 0..1000                        each seed draws a service, its features and its faults
+  cargo paxos sweep --seeds 0..1000                        each seed picks a service, features and faults
   cargo paxos sweep --protocol multi --seeds 0..1000       run a log a thousand times, on all cores
-  cargo paxos sweep --protocol kv --seeds 0..1000          run a store, and check its answers
+  cargo paxos sweep --protocol kv --seeds 0..1000          run a store and check its replies
   cargo paxos sweep --protocol kv --seeds 7..8 --history h.ndjson --trace t.ndjson
                                                            save the client history and the trace
   cargo paxos sweep --protocol kv --seeds 0..1000 --with leases,members
                                                            use exactly these features in every run
-  cargo paxos sweep --protocol host --seeds 0..1000        run whole nodes, and an operator who makes slips
-  cargo paxos sweep --protocol basic --seeds 42..43        repeat one run
+  cargo paxos sweep --protocol host --seeds 0..1000        run whole nodes, with operator errors
+  cargo paxos sweep --protocol basic --seeds 42..43        reproduce one run
   cargo paxos sweep --protocol multi --seeds 0..1000 --mutant L6
                                                            see how many runs it takes to find a bug
   cargo paxos sweep --protocol multi --seeds 0..1000 --faults lost,one-way
@@ -33,74 +33,80 @@ Examples:
   cargo paxos sweep --protocol multi --seeds 0..100000 --shard 0/4 --out 0.json
                                                            run a quarter of the seeds, for `merge`
 
-The seed of a run selects all that no flag fixes: the service, the number of nodes, the features, and the faults. \
-Random faults are lost, duplicated and late messages, partitions of every shape, congested links, slow and paused nodes, \
-clocks that drift, crashes between any two effects, incomplete writes, and damaged or lost disks. Seven faults aim at rare \
-moments: a node that is away while the members change (away), a leader that pauses for longer than its lease (stall), \
-nodes that pause together (freeze), a start with an old copy of a disk (old-copy), a power cut while the disk of a \
-leader is behind (power-cut), answers that reach a leader after the next election (held-answers), and disks that stall \
-together (disk-stall). Whenever no fault lasts, a log with a leader must decide again within an ordinary election. At last \
-all faults end, and the whole cluster must make progress again in time.
+Each run's seed selects everything that you haven't fixed with an option: the service, the number of nodes, the \
+features and the faults. The random faults are lost, duplicated and delayed messages, partitions of every shape, \
+congested links, slow and paused nodes, clock drift, crashes between any two effects, incomplete writes, and \
+corrupted or lost disks.
 
-The first violation ends the sweep, which prints the combination of this seed. The command then looks for a smaller run \
-with the same violation: first with fewer features and kinds of faults, then with fewer choices. It saves this run, and \
-the last lines of the output show how to repeat it. Ctrl-C ends this search too, and the smallest run that was found is \
-saved.
+Seven more faults target rare situations: a node that is absent during a membership change (away), a leader that \
+pauses for longer than its lease (stall), nodes that pause at the same time (freeze), a restart from an old copy of a \
+disk (old-copy), a power cut while the leader's disk is lagging (power-cut), replies that reach a leader after the \
+next election (held-answers), and disks that stall at the same time (disk-stall).
+
+Whenever no fault is active, a leader-based log must resume deciding within the time of an ordinary election. At the \
+end, all faults stop, and the whole cluster must make progress again within a time limit.
+
+The sweep stops at the first violation and prints the combination that the seed selected. It then shrinks the failure \
+by looking for a smaller run with the same violation, first with fewer features and kinds of fault, then with fewer \
+choices. It saves that run, and the last lines of output show how to reproduce it. You can also interrupt the \
+shrinking with Ctrl-C, which saves the smallest run found so far.
 
 Exit code: 0 all checks passed in every run; 1 a check failed; 2 invalid arguments; 3 undecided: stopped before the \
 last run, all runs of the host ended early, or a client history was too hard to check; 4 the command could not finish.";
 
-/// Simulate many seeds on all cores, with faults in clocks, links and disks
+/// Simulate many seeds on all cores, injecting clock, network and disk faults
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Sweep {
-    /// Protocol or service to simulate [default: that of the mutant, or each seed draws one]
+    /// Protocol or service to simulate [default: the mutant's protocol, otherwise each seed picks one]
     #[arg(long, value_parser = one_of(protocols()))]
     pub protocol: Option<String>,
     /// Seeds to run, from A to B - 1
     #[arg(long, value_name = "A..B", value_parser = seeds)]
     pub seeds: (u64, u64),
-    /// Number of nodes [default: each seed draws 3, 4 or 5; with --with, as few as possible]
+    /// Number of nodes [default: each seed picks 3, 4 or 5, or as few as possible if you use --with]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=26))]
     pub nodes: Option<u8>,
-    /// Number of further nodes. An operator then adds, replaces and removes members during the faults. For logs with a leader
-    /// and their services [default: each seed draws 0, 2 or 3]
+    /// Number of spare nodes, which a simulated operator uses to add, replace and remove members during the faults.
+    /// Applies to leader-based logs and their services [default: each seed picks 0, 2 or 3]
     #[arg(long, value_name = "NODES", value_parser = clap::value_parser!(u8).range(0..=26))]
     pub spare: Option<u8>,
-    /// Use exactly these features, separated by commas, or `none`: leases, members, quorums (other than majorities), thrifty,
-    /// joined (messages), snapshots, uneven (election timeouts), updates (of a state machine), slips (wrong options and
-    /// old files), clusters (others at the same addresses), untuned (replicas without the switches of a real node), unlike (snapshots with other bytes on each node)
-    /// [default: each seed draws some]
+    /// Use exactly these features, separated by commas, or `none`: leases, members, quorums (other than majorities),
+    /// thrifty, joined (combined messages), snapshots, uneven (election timeouts), updates (state machine upgrades),
+    /// slips (wrong options and old files), clusters (other clusters at the same addresses), untuned (replicas without
+    /// the settings that a real node uses), unlike (snapshots whose bytes differ between nodes) [default: each seed
+    /// picks some]
     #[arg(long, value_name = "FEATURES", value_parser = any_case::<Features>)]
     pub with: Option<Features>,
-    /// Number of runs at the same time [default: one on each core]
+    /// Number of runs to simulate in parallel [default: one per core]
     #[arg(long = "threads", alias = "jobs", value_name = "N", value_parser = clap::value_parser!(u8).range(1..))]
     pub jobs: Option<u8>,
-    /// Divide the seeds into N parts, and run only part I. The first part is 0
+    /// Split the seeds into N shards and run only shard I, counting from 0
     #[arg(long, value_name = "I/N", value_parser = shard)]
     pub shard: Option<(u64, u64)>,
-    /// Run a mutant, which has one wrong rule, instead of the protocol: see `cargo paxos mutants`. Only a sweep has
-    /// X1 (leases and members), X2 (an overdue lease), X3 (an old copy), and X4 to X6 (the host)
+    /// Run a mutant (a variant with one deliberate bug) instead of the correct protocol: see `cargo paxos mutants`.
+    /// Some are available only in a sweep, including X1 (leases and members), X2 (an overdue lease), X3 (an old copy)
+    /// and X4 to X6 (the host)
     #[arg(long, value_parser = Mutant::of_sweep)]
     pub mutant: Option<Mutant>,
-    /// Allow only these kinds of faults, separated by commas, or `none` [default: all that the seed selects]
+    /// Allow only these kinds of fault, separated by commas, or `none` [default: all that the seed selects]
     #[arg(long, value_name = "FAULTS", value_parser = any_case::<Faults>)]
     pub faults: Option<Faults>,
-    /// How long faults happen, such as 500ms [default and maximum: 2s for one decision, 8s for etcd, up to 20s for
-    /// the host, 4s for all others]
+    /// How long to inject faults, such as 500ms [default and maximum: 2s for single-decree protocols, 8s for etcd, up
+    /// to 20s for the host, 4s for all others]
     #[arg(long, value_name = "TIME", value_parser = args::duration)]
     pub failing: Option<Duration>,
-    #[arg(help = format!("Write the client history to this file, in the format paxos-history/1. Only for {}", those(has_history)))]
+    #[arg(help = format!("Write the client history to this file, in the paxos-history/1 format. Only for {}", those(has_history)))]
     #[arg(long, value_name = "FILE")]
     pub history: Option<PathBuf>,
-    /// Write all promises, proposals, votes and learned values to this file, in the format paxos-trace/1
+    /// Write all promises, proposals, votes and learned values to this file, in the paxos-trace/1 format
     #[arg(long, value_name = "FILE")]
     pub trace: Option<PathBuf>,
     /// Write the results to this file, for `cargo paxos merge`
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-    /// Save a run that fails to this file, as a script [default: PROTOCOL-SEED.script]. For the host, the file gets the
-    /// steps of the operator, and there is no default
+    /// Save a failing run to this file as a script [default: PROTOCOL-SEED.script]. For the host, the file lists the
+    /// operator's steps instead, and there is no default
     #[arg(long = "save", alias = "script", value_name = "FILE")]
     pub script: Option<PathBuf>,
     /// Print the results as one JSON object
@@ -158,9 +164,9 @@ fn protocols() -> Vec<(&'static str, String)> {
 }
 
 const SERVICES: [(&str, &str); 4] = [
-    ("etcd", "The coordination service, and clients with watches and leases"),
-    ("own", "A state machine of an application, on Multi-Paxos"),
-    ("host", "Whole nodes of Multi-Paxos, with their starts, handshakes and an operator who makes slips"),
+    ("etcd", "The coordination service, with clients that use watches and leases"),
+    ("own", "An application's own state machine on Multi-Paxos"),
+    ("host", "Whole Multi-Paxos nodes, including startup, handshakes and operator errors"),
     ("host-raft", "The same with Raft"),
 ];
 
@@ -245,16 +251,17 @@ Examples:
   cargo paxos merge 0.json 1.json 2.json 3.json
   cargo paxos merge *.json --out all.json --json
 
-All files must come from the same protocol, version and commit. Otherwise one seed can mean different runs.
+All files must come from the same protocol, version and commit, because otherwise the same seed can produce different \
+runs.
 
 Exit code: 0 all checks passed in every run; 1 a check failed; 2 invalid arguments, or the files do not belong \
 together; 3 undecided: seeds are missing; 4 the command could not finish.";
 
-/// Combine the results of several sweeps, and list the seeds that are missing or were run twice
+/// Merge the results of several sweeps and list any missing or duplicate seeds
 #[derive(Args)]
 #[command(after_help = MERGE_EXAMPLES)]
 pub struct Merge {
-    /// Files that `cargo paxos sweep --out` has written
+    /// Files written by `cargo paxos sweep --out`
     #[arg(required = true)]
     pub files: Vec<PathBuf>,
     /// Write the combined results to this file

@@ -11,63 +11,63 @@ use paxos_server::{
     tools::command_line::{any_case, needs_leader, protocols},
 };
 
-/// Inject faults into a replicated store of real processes, and check what its clients saw
+/// Inject faults into a cluster of real processes and check what its clients observed
 ///
-/// The command starts node processes with data on disk, a proxy on every link between two nodes, and clients that write
-/// and read all the time. The seed selects some of these faults: messages are delayed and lost, the network is
-/// partitioned, processes are killed and paused, disks fail, stored data is damaged, and nodes are added,
-/// replaced and removed. The seed also selects the features of the cluster, except those that you set.
+/// The command starts node processes that store their data on disk, a proxy on every link between two nodes, and
+/// clients that read and write continuously. The seed selects some of the following faults: delayed and lost messages,
+/// network partitions, killed and paused processes, disk failures, corrupted data, and membership changes that add,
+/// replace and remove nodes. It also selects any cluster features that you haven't set yourself.
 ///
-/// Then all faults end, and the command checks the run. The client history must be linearizable, and no acknowledged
-/// write may be lost. All nodes must have the same state. No node may have ended unexpectedly or used too much memory.
-/// The cluster must accept writes again. Ctrl-C ends the faults early, and the run is still checked.
+/// The command then stops all faults and checks the run. The client history must be linearizable, no acknowledged write
+/// may be lost, and all nodes must have the same state. No node may have exited unexpectedly or used too much memory,
+/// and the cluster must accept writes again. Ctrl-C stops the faults early, and the run is still checked.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Torture {
     /// Number of nodes
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(3..=9))]
     pub nodes: u8,
-    /// Protocol of the store. Stored data is damaged only with multi, because only Multi-Paxos can recover a node that
-    /// has lost its data [default: multi with --faults or --record, otherwise the seed selects it]
+    /// Protocol that replicates the store. Stored data is corrupted only with multi, because only Multi-Paxos can
+    /// recover a node that has lost its data [default: multi with --faults or --record, otherwise selected by the seed]
     #[arg(long, value_enum, value_name = "PROTOCOL")]
     pub protocol: Option<Protocol>,
     /// The features that the seed must not select.
     #[command(flatten)]
     pub features: Features,
-    /// How long faults are injected, in seconds
+    /// How long to inject faults, in seconds
     #[arg(long, default_value_t = 60, value_parser = seconds(1..=86_400))]
     pub seconds: u64,
-    /// Seed that selects the features and the faults [default: random]. The same seed gives the same faults at the same times, but the
-    /// result can differ, because the timing of real processes varies
+    /// Seed that selects the features and faults [default: random]. The same seed injects the same faults at the same
+    /// times, but the result can differ because the timing of real processes varies
     #[arg(long)]
     pub seed: Option<u64>,
     /// Inject all of these fault types. Without this option, the seed selects a random subset of all types except `lie`
     #[arg(long, value_delimiter = ',', value_parser = listed(EnumValueParser::<Fault>::new()))]
     pub faults: Vec<Option<Fault>>,
-    /// Number of clients that write and read at the same time
+    /// Number of clients that read and write concurrently
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=10))]
     pub clients: u64,
-    /// Write the client history to this file, in the format paxos-history/1
+    /// Write the client history to this file, in the paxos-history/1 format
     #[arg(long, value_name = "FILE")]
     pub history: Option<PathBuf>,
-    /// Record the run of every node in this new or empty directory, and replay all of them at the end. The files are
-    /// n1.run, n2.run, … in the format paxos-run/1, and for Multi-Paxos also trace.ndjson in the format paxos-trace/1.
-    /// A minute with five nodes takes about 300 MB. With this option, stored data is not damaged and logs are not
-    /// compacted, because a recorded run does not show which data was lost, or what a compacted log contains
+    /// Record every node's run in this new or empty directory, and replay them all at the end. The files are n1.run,
+    /// n2.run, … in the paxos-run/1 format, plus trace.ndjson in the paxos-trace/1 format for Multi-Paxos. One minute
+    /// with five nodes takes about 300 MB. This option disables data corruption and log compaction, because a recording
+    /// doesn't show which data was lost or what a compacted log contains
     #[arg(long = "record", alias = "trace", value_name = "DIR")]
     pub trace: Option<PathBuf>,
-    /// With --record: end the faults early, and check the run, when the recorded runs are larger than this many MiB. The
-    /// replay needs nine times as much memory
+    /// With --record, stop the faults early and check the run once the recordings exceed this many MiB. Replaying them
+    /// takes nine times as much memory
     #[arg(long = "max-record", alias = "trace-most", default_value_t = 512, value_name = "MIB", requires = "trace", value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
     pub trace_most: u64,
-    /// Keep the data and the logs of the nodes, the client history and the list of faults in this new or empty
-    /// directory. Without this option, they are removed if all checks pass
+    /// Keep the nodes' data and logs, the client history and the list of faults in this new or empty directory. Without
+    /// this option, they are deleted if all checks pass
     #[arg(long = "data", alias = "keep", value_name = "DIR")]
     pub keep: Option<PathBuf>,
     /// Maximum memory that a node may use, in MiB
     #[arg(long = "max-memory", alias = "memory", default_value_t = 512, value_name = "MIB")]
     pub memory: u64,
-    /// Print each fault when it happens
+    /// Print each fault as it happens
     #[arg(long, short, conflicts_with = "json")]
     pub verbose: bool,
     /// Print only the verdict, as one JSON object
@@ -78,25 +78,27 @@ pub struct Torture {
 /// The features that the user has set. The seed selects all others.
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub struct Features {
-    #[arg(help = needs_leader("The leader answers most reads without asking other nodes")
-        + ". As with the next options, =false turns this off, and without the option, the seed decides")]
+    #[arg(help = needs_leader("Let the leader serve most reads without contacting other nodes")
+        + ". For this and the following options, =false turns the feature off, and by default the seed decides")]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     #[arg(value_parser = any_case::<bool>)]
     pub leases: Option<bool>,
-    /// The leader asks only as many nodes for votes as it needs. Only with multi
+    /// Have the leader request votes from only as many nodes as it needs. Only with multi
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     #[arg(value_parser = any_case::<bool>)]
     pub thrifty: Option<bool>,
-    /// All clients share one connection. Their requests then arrive together, and a node joins them in one message
+    /// Make all clients share one connection, so that their requests arrive together and a node combines them into one
+    /// message
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     #[arg(value_parser = any_case::<bool>)]
     pub joined: Option<bool>,
-    /// One more client writes large values, so that the nodes make snapshots and send them. Only with a log, and not with
-    /// --record
+    /// Add a client that writes large values, so that the nodes create and send snapshots. Requires a protocol with a
+    /// log, and can't be used with --record
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     #[arg(value_parser = any_case::<bool>)]
     pub snapshots: Option<bool>,
-    /// Quorums: majority, flexible:P1,P2, grid:COLUMNS, weighted:P1,P2:W,W,... or fast [default: the seed selects them]
+    /// Quorum system: majority, flexible:P1,P2, grid:COLUMNS, weighted:P1,P2:W,W,... or fast [default: selected by the
+    /// seed]
     #[arg(long, value_name = "RULE", value_parser = any_case::<Rule>)]
     pub quorums: Option<Rule>,
 }
@@ -167,10 +169,10 @@ const EXAMPLES: &str = "Examples:
   paxos torture --nodes 3 --seconds 10 --seed 7 --verbose
   paxos torture --faults kill,pause               only kill and pause nodes
   paxos torture --faults members,kill,cut         also add, replace and remove nodes
-  paxos torture --faults stall,away --leases      rare moments of a leader with a lease
+  paxos torture --faults stall,away --leases      rare cases for a leader that holds a lease
   paxos torture --protocol raft --seconds 20      use Raft
   paxos torture --protocol cas --seconds 20       use registers, without a log
-  paxos torture --faults lie,kill --seconds 3     no disk syncs: the verdict must be VIOLATED
+  paxos torture --faults lie,kill --seconds 3     disks skip syncs: the verdict must be VIOLATED
   paxos torture --history h.ndjson; paxos judge h.ndjson
   paxos torture --record runs                     to see it: paxos trace runs/n*.run --steps 40
   paxos torture --json | jq .counts
@@ -181,34 +183,35 @@ check; 4 the command could not finish; 130 interrupted twice.";
 /// A kind of fault, with the name that the command line uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 pub enum Fault {
-    /// Messages are delayed, or a link has little bandwidth
+    /// Messages are delayed, or a link's bandwidth is limited
     Delay,
     /// Bytes are lost, and connections are reset in the middle of a frame
     Drop,
-    /// The network is partitioned: into two parts, around one node, or into a chain
+    /// The network is split in two, partitioned around one node, or reduced to a chain
     Cut,
     /// A node can send but not receive, or receive but not send
     #[value(name = "oneway", alias = "one-way")]
     OneWay,
     /// Nodes are killed and restarted: one node, the leader, or all nodes at once
     Kill,
-    /// Nodes are paused, and then continue as if nothing had happened
+    /// Nodes are paused and then resume as if nothing had happened
     Pause,
-    /// Disks are slow or full, syncs fail, writes are incomplete, and stored bytes change
+    /// Disks are slow or full, syncs fail, writes are incomplete, and stored bytes are corrupted
     Disk,
-    /// Every disk reports a sync that it has not done. No protocol can tolerate this, so the verdict must be VIOLATED
+    /// Every disk acknowledges syncs without performing them. No protocol can tolerate this, so the verdict must be
+    /// VIOLATED
     Lie,
-    /// Nodes are added, replaced and removed. Only with a leader, and not with --record. A new node has the faults of
-    /// a first one: with five nodes, n6 and n11 have those of n1
+    /// Nodes are added, replaced and removed. Requires a leader, and can't be used with --record. A new node inherits
+    /// the faults of an original one: with five nodes, n6 and n11 get the faults of n1
     Members,
-    /// A follower is down during several changes of members, and cannot reach the leader when it returns. This includes
+    /// A follower is down during several membership changes and can't reach the leader when it returns. Implies
     /// `members`
     Away,
     /// The leader is paused for longer than its lease and cut off, all nodes are paused together, and syncs hang
     Stall,
-    /// A node loses its data directory. Only with multi, and not with --record
+    /// A node loses its data directory. Requires multi, and can't be used with --record
     Wipe,
-    /// The leader starts with an old copy of its data. It must stop, and then gets its real data back. Only with a
-    /// leader, and not with --record
+    /// The leader restarts from an old copy of its data. It must stop, after which its real data is restored. Requires
+    /// a leader, and can't be used with --record
     Copy,
 }

@@ -9,17 +9,17 @@ Examples:
   cargo paxos sim basic --seed 7 --record seven.run && cargo paxos trace seven.run
   cargo paxos trace seven.run --format script > seven.script  a script for `cargo paxos run`
   cargo paxos trace seven.run --format test > seven.rs       a Rust test
-  cargo paxos trace seven.run --format svg -o seven.svg      a picture; also with --format mermaid
+  cargo paxos trace seven.run --format svg -o seven.svg      a diagram; or use --format mermaid
   cargo paxos trace docs/scripts/phases.script --format run  a script, converted to a recorded run
-  cargo paxos cluster --cluster here --record here-runs      record real nodes. When they have ended:
+  cargo paxos cluster --cluster here --record here-runs      record real nodes. After they stop:
   cargo paxos trace here-runs/*.run --format tla > t.ndjson
 
-Give one of these: the recorded run of a simulation, in the format paxos-run/1; such a file for each node of a \
-cluster; or a script. The command replays the run in a simulated cluster. There, every node must do what it did in the \
-recorded run, and all invariants are checked.
+The input is a recorded simulation run in the paxos-run/1 format, one such file for each node of a cluster, or a \
+script. The command replays the run in a simulated cluster, where every node must behave as it did in the recording, \
+and checks all invariants.
 
-Exit code: 0 all invariants held; 1 an invariant was violated; 2 invalid arguments, or a file is not a run or a \
-script; 4 the command could not finish, for example because a node cannot have done what was recorded.";
+Exit code: 0 all invariants held; 1 an invariant was violated; 2 invalid arguments, or a file is neither a run nor a \
+script; 4 the command could not finish, for example because a node could not have done what was recorded.";
 
 /// Whether a trace of this protocol can be checked against Lamport's specification of Paxos.
 ///
@@ -39,23 +39,23 @@ pub const NO_PAXOS: &str = "a trace is checked against the specification of Paxo
      Raft, Fast Paxos, CASPaxos, Egalitarian Paxos or a log without a leader. Runs of these protocols, and of the small log, are \
      checked by the invariants only";
 
-/// Replay a recorded run, check it, and write it in another format
+/// Replay a recorded run, check it and convert it to another format
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct TraceCommand {
-    /// The recorded run of a simulation, the recorded runs of all nodes of a cluster, or a script
+    /// A recorded simulation run, the recorded runs of all nodes in a cluster, or a script
     #[arg(required = true)]
     pub files: Vec<PathBuf>,
     /// Replay a mutant's script with the correct protocol, as in `run --correct`
     #[arg(long)]
     pub correct: bool,
-    /// Format to write
+    /// Output format
     #[arg(long = "format", alias = "to", value_name = "FORMAT", value_enum, default_value_t = Form::Text)]
     pub to: Form,
-    /// File to write [default: standard output]
+    /// Output file [default: standard output]
     #[arg(short, long = "out", alias = "output", value_name = "FILE")]
     pub output: Option<PathBuf>,
-    /// Replay only this many choices (steps) from the beginning of the run
+    /// Replay only this many choices (steps) from the start of the run
     #[arg(long = "steps", alias = "first", value_name = "STEPS", value_parser = clap::value_parser!(u32).range(1..))]
     pub first: Option<u32>,
 }
@@ -69,9 +69,9 @@ pub enum Form {
     Script,
     /// A Rust test that replays the run
     Test,
-    /// A sequence diagram for Mermaid, which draws at most 50,000 characters
+    /// A sequence diagram for Mermaid, which renders at most 50,000 characters
     Mermaid,
-    /// A space-time diagram as a picture, without routine heartbeats
+    /// A space-time diagram as an image, omitting routine heartbeats
     Svg,
     /// A trace (paxos-trace/1) for `paxos judge` and for tools that check Lamport's specification
     Tla,

@@ -20,34 +20,34 @@ use crate::{
     progress::{stop_on_interrupt, styled_bar},
 };
 
-/// Let many clients write and read at the same time, and measure the latency
+/// Generate read and write load from many concurrent clients and measure the latency
 #[derive(clap::Args)]
 #[command(after_help = include_str!("load.txt"))]
 pub(super) struct LoadCommand {
-    /// Number of clients. Each client runs one operation after the other
+    /// Number of clients. Each client runs one operation at a time
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u64).range(1..=4096))]
     clients: u64,
-    /// Number of connections to each node. The clients share them, and each one has its own session [default: one for
-    /// every 256 clients]
+    /// Number of connections to each node. The clients share them, and each one has its own session [default: one per
+    /// 256 clients]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=4096))]
     connections: Option<u64>,
-    /// Duration of the load, in seconds
+    /// How long to generate load, in seconds
     #[arg(long, default_value_t = 5, value_parser = seconds(1..=86_400))]
     seconds: u64,
-    /// Size of a value, in bytes
+    /// Size of each value, in bytes
     #[arg(long, default_value_t = 256, value_parser = clap::value_parser!(u32).range(1..=262_144))]
     value_size: u32,
     /// Number of keys
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..))]
     keys: u64,
-    /// Write only with puts of --value-size bytes: no appends, deletes or swaps
+    /// Make every write a put of --value-size bytes, with no appends, deletes or swaps
     #[arg(long)]
     puts: bool,
-    /// Percentage of the operations that read
+    /// Percentage of operations that are reads
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=100))]
     reads: u64,
-    /// Write the client history to this file, in the format paxos-history/1. The keys then begin with `run-` and a
-    /// random number. So they have no values at first, and the history can be checked, whatever was written before
+    /// Write the client history to this file, in the paxos-history/1 format. Keys are then prefixed with `run-` and a
+    /// random number so that they start without values, and the history can be checked regardless of earlier writes
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
     #[command(flatten)]

@@ -19,31 +19,31 @@ use serde_json::json;
 use super::{Target, bytes, client, insert, stale};
 use crate::{knowledge, load::runtime, output::on_stderr};
 
-/// Print keys and their values, in the order of the keys
+/// Print keys and their values in key order
 ///
-/// Without --limit, this prints all keys of the range. Each key has a line of its own: the key, a tab, and the value.
-/// In keys and values, \t stands for a tab, \n for a newline, \r for a carriage return, \\ for a backslash, and \xHH
-/// for any other byte that is not printable text. So each line has exactly one tab. In bash, `printf %b` restores a
-/// value.
+/// Without --limit, this prints every key in the range. Each line contains a key, a tab and the value. Within keys and
+/// values, \t stands for a tab, \n for a newline, \r for a carriage return, \\ for a backslash, and \xHH for any other
+/// byte that isn't printable text, so each line contains exactly one tab. In bash, `printf %b` decodes a value.
 ///
-/// With --json, bytes that are not valid text are replaced in `key` and `value`. Then `key_hex` and `value_hex` have
-/// all bytes in hexadecimal form.
+/// With --json, bytes that aren't valid text are replaced in `key` and `value`. In that case, `key_hex` and `value_hex`
+/// give the exact bytes in hexadecimal.
 ///
-/// The store can change while this command reads it, page by page. A key that is written or deleted in the meantime can
-/// be missing or have either value, even if a later change of another key is already visible. All other keys are
-/// printed exactly once.
+/// The command reads the store one page at a time, and the store can change between pages. A key that is written or
+/// deleted meanwhile may be missing or show either its old or its new value, even if a later change to another key is
+/// already visible. All other keys are printed exactly once.
 #[derive(clap::Args)]
 #[command(after_help = include_str!("range.txt"))]
 pub(super) struct RangeCommand {
-    /// Start of the range (included)
+    /// Start of the range (inclusive)
     #[arg(default_value = "")]
     start: String,
-    /// End of the range (not included) [default: after the last key]
+    /// End of the range (exclusive) [default: after the last key]
     end: Option<String>,
     /// Maximum number of keys [default: all]
     #[arg(long)]
     limit: Option<u32>,
-    /// Read from one node, also without a leader. The values can be old: a warning on stderr says how old
+    /// Read from a single node, even if there is no leader. The values may be stale; a warning on stderr reports their
+    /// age
     #[arg(long)]
     stale: bool,
     #[command(flatten)]

@@ -33,47 +33,48 @@ use behind::{Behind, behind};
 use table::table;
 use warnings::{Warning, alarm, not_compared, warnings};
 
-/// Show the state of each node: its log, its queues and its disk, and which node leads
+/// Show which node is the leader, and the state of each node's log, queues and disk
 #[derive(clap::Args)]
 #[command(after_help = format!("Examples:
   cargo paxos kv status
   cargo paxos kv status --json | jq '.nodes[].applied'
 
 Columns:
-  node     A star marks the leader. A question mark means that no node answered at this address.
+  node     A star marks the leader. A question mark means that no node replied at this address.
   chosen   The first slot that is not known to be chosen.
-  applied  The first slot that is not applied.
-  queue    Commands that wait + batches in flight + reads that wait.
-  sync     The average and the longest time of a disk sync.
-  digest   Nodes with equal digests at the same slot have the same state. With a state machine of your own, the
-           digest is that of the last comparison. If this was at another slot, the slot follows.
+  applied  The first slot that has not been applied.
+  queue    Waiting commands + batches in flight + waiting reads.
+  sync     The average and maximum duration of a disk sync (fsync).
+  digest   Nodes with equal digests at the same slot have the same state. With your own state machine, the
+           digest comes from the last comparison, and is followed by its slot if that differs.
 
-With {}, there is no leader. With cas, there is no log, so there are no slots and no digests. \
-With epaxos, chosen and applied count the executed commands, and a node has a digest only while all nodes run and are idle.
+With {}, there is no leader. With cas, there is no log, and therefore no slots or digests. With epaxos, chosen and \
+applied count executed commands, and a node has a digest only while all nodes are running and idle.
 
-The last lines name nodes that cannot vote now, and how long those that catch up still need. Without a leader, they say \
-how old the state of each node may be. They also name nodes that have lost their \
-data, and say what to do. Nodes with different states at the same slot are an alarm. While writes go on, the \
-states are compared at a recent slot. With a state machine of your own, a line names the version in effect, and the nodes \
-that still need an update.
+The last lines list the nodes that currently can't vote, and how much longer those that are catching up will take. If \
+there is no leader, they show how stale each node's state may be. They also list any nodes that have lost their data \
+and tell you what to do. Nodes with different states at the same slot raise an alarm; while writes are in progress, \
+the states are compared at a recent slot. With your own state machine, one line shows the version in effect and the \
+nodes that still need upgrading.
 
-Exit code: 0 a leader serves clients, or the store needs no leader and most nodes answer; 1 neither of these, or nodes \
-have different states; 2 invalid arguments; 4 the command failed: it does not know the nodes of the cluster.", protocols(|protocol| !protocol.has_leader())))]
+Exit code: 0 a leader serves clients, or the store needs no leader and most nodes reply; 1 neither is true, or nodes \
+have different states; 2 invalid arguments; 4 the command failed: it does not know the cluster's nodes.", protocols(|protocol| !protocol.has_leader())))]
 pub(super) struct StatusCommand {
     #[command(flatten)]
     target: Target,
 }
 
-/// Make another node the leader
+/// Transfer leadership to another node
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   cargo paxos kv transfer 2
 
-A node that cannot lead is refused at once: a learner, or a node that is down or catching up.
+The transfer is rejected immediately if the node can't lead because it is a learner, is down or is catching up.
 
-Exit code: 0 the node is the leader; 2 invalid arguments; 4 the command failed: another node is the leader, or none.")]
+Exit code: 0 the node is the leader; 2 invalid arguments; 4 the command failed: another node is the leader, or there \
+is no leader.")]
 pub(super) struct Transfer {
-    /// Number of the new leader
+    /// ID of the new leader
     #[arg(value_parser = args::node_id)]
     node: NodeId,
     #[command(flatten)]

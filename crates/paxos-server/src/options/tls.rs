@@ -14,13 +14,13 @@ use crate::options::problem::Problem;
 /// The certificates of a client.
 #[derive(Clone, Default, clap::Args)]
 pub struct ClientFlags {
-    /// Use TLS with this certificate, in the PEM format. Intermediate certificates can follow it
+    /// Enable TLS with this PEM certificate, which may be followed by intermediate certificates
     #[arg(long, env = "PAXOS_CERT_FILE", value_name = "FILE", alias = "cert", help_heading = "TLS")]
     pub(crate) cert_file: Option<PathBuf>,
-    /// Private key of the certificate
+    /// Private key for the certificate
     #[arg(id = "private_key", long = "key-file", env = "PAXOS_KEY_FILE", value_name = "FILE", help_heading = "TLS")]
     key_file: Option<PathBuf>,
-    /// Authorities that may sign the certificate of the other side
+    /// Certificate authorities trusted to sign the other side's certificate
     #[arg(long, env = "PAXOS_TRUSTED_CA_FILE", value_name = "FILE", alias = "cacert", help_heading = "TLS")]
     trusted_ca_file: Option<PathBuf>,
 }
@@ -30,28 +30,28 @@ pub struct ClientFlags {
 pub struct NodeFlags {
     #[command(flatten)]
     pub(crate) clients: ClientFlags,
-    /// Certificate for links between nodes [default: --cert-file]
+    /// Certificate for connections between nodes [default: --cert-file]
     #[arg(long, env = "PAXOS_PEER_CERT_FILE", value_name = "FILE", help_heading = "TLS")]
     pub(crate) peer_cert_file: Option<PathBuf>,
-    /// Private key of this certificate [default: --key-file]
+    /// Private key for the peer certificate [default: --key-file]
     #[arg(long, env = "PAXOS_PEER_KEY_FILE", value_name = "FILE", help_heading = "TLS")]
     peer_key_file: Option<PathBuf>,
-    /// Authorities that may sign the certificates of other nodes [default: --trusted-ca-file]
+    /// Certificate authorities trusted to sign other nodes' certificates [default: --trusted-ca-file]
     #[arg(long, env = "PAXOS_PEER_TRUSTED_CA_FILE", value_name = "FILE", help_heading = "TLS")]
     peer_trusted_ca_file: Option<PathBuf>,
     /// Accept another node only if its certificate has one of these common names
     #[arg(long, env = "PAXOS_PEER_CERT_ALLOWED_CN", value_name = "NAME,NAME", help_heading = "TLS")]
     peer_cert_allowed_cn: Option<String>,
-    /// Require certificates of clients. With TLS, a node always does this
+    /// Require client certificates. A node that uses TLS always requires them
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_parser = ["true"])]
     #[arg(value_name = "true", hide_possible_values = true, help_heading = "TLS")]
     client_cert_auth: Option<String>,
-    /// Require certificates of other nodes. With TLS, a node always does this
+    /// Require certificates from other nodes. A node that uses TLS always requires them
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_parser = ["true"])]
     #[arg(value_name = "true", hide_possible_values = true, help_heading = "TLS")]
     peer_client_cert_auth: Option<String>,
-    /// Also use connections without TLS. To turn TLS on in a running cluster, restart each node with certificates and this
-    /// option. When all nodes log that all connections use TLS, restart each node without this option
+    /// Also allow connections without TLS. To enable TLS in a running cluster, restart each node with certificates and
+    /// this option. Once every node logs that all its connections use TLS, restart each node without this option
     #[arg(long, env = "PAXOS_ALLOW_PLAINTEXT", value_parser = BoolishValueParser::new(), help_heading = "TLS")]
     allow_plaintext: bool,
 }

@@ -14,9 +14,9 @@ use crate::os::lines::{Log, on_stderr, set_json};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {
-    /// Text for people
+    /// Human-readable text
     Text,
-    /// One JSON object on each line, for programs
+    /// One JSON object per line, for other programs to read
     Json,
 }
 

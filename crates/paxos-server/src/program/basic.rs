@@ -24,23 +24,23 @@ mod log;
 
 /// Run one node of a Basic Paxos cluster
 ///
-/// The nodes of the cluster choose one value. Each node stores its promises and votes in its data directory, and runs
-/// until it is stopped by Ctrl-C or SIGTERM. Its log on stderr shows every message with its phase. RUST_LOG sets the
-/// log level, such as RUST_LOG=debug or RUST_LOG=warn.
+/// The nodes of the cluster choose a single value. Each node persists its promises and votes in its data directory and
+/// runs until you stop it with Ctrl-C or SIGTERM. It logs every message and its phase to stderr. RUST_LOG sets the log
+/// level, for example RUST_LOG=debug or RUST_LOG=warn.
 ///
-/// Do not start a node again that has lost its data: it could vote again, and another value could be chosen.
+/// Never restart a node that has lost its data. It could vote again, and a second value could be chosen.
 #[derive(clap::Args)]
 #[command(after_help = as_called(include_str!("basic.txt")), mut_args(adapted_option), mut_args(for_one_decision))]
 pub(crate) struct Basic {
     #[command(flatten)]
     common: Common,
-    /// Protocol of the decision. It must be the same on every node
+    /// Single-decree protocol to run. It must be the same on every node
     #[arg(long, default_value = "basic", value_parser = one_of(protocols()))]
     protocol: String,
     /// The released spelling of --protocol fast
     #[arg(long, hide = true, conflicts_with = "protocol")]
     fast: bool,
-    /// How long to wait for a decision before trying again: a random time in this range
+    /// How long to wait for a decision before retrying, picked at random from this range
     #[arg(long, default_value = "150ms..300ms", value_name = "MIN..MAX", value_parser = args::milliseconds)]
     retry: RangeInclusive<Duration>,
 }

@@ -43,22 +43,22 @@ mod progress;
 #[derive(clap::Subcommand)]
 #[non_exhaustive]
 pub enum Commands {
-    /// Run one node that serves the API of etcd
+    /// Run one node that serves the etcd API
     ///
-    /// Nodes reach each other at the addresses in --peers, and clients reach this node at --listen-clients. Without --trusted-ca-file,
-    /// every program that reaches that address can read and change all keys.
+    /// Nodes connect to each other at the addresses in --peers, and clients connect to this node at --listen-clients.
+    /// Without --trusted-ca-file, any program that can reach that address can read and modify every key.
     #[command(after_help = NODE)]
     Node(Box<Node>),
     #[expect(missing_docs, reason = "clap takes the help from `Save`")]
     #[command(after_help = SAVE.replace("paxos backup", "paxos etcd backup").replace("cluster/n3", "etcd/n3   "))]
-    #[command(mut_arg("cluster", |it| it.help("Directory of the cluster, or its cluster.toml [default: paxos-etcd]")))]
+    #[command(mut_arg("cluster", |it| it.help("Cluster directory, or its cluster.toml [default: paxos-etcd]")))]
     Backup(Box<Save>),
-    /// Create the data of a new cluster from a backup, before its nodes run
+    /// Create a new cluster's data from a backup, before starting its nodes
     ///
-    /// The keys keep their revisions and leases. New revisions continue far above all old ones, which count as compacted.
-    /// With --cluster and --new-cluster, this creates a whole cluster on this machine.
-    /// For several machines, run the command on each with its
-    /// --id and --data, and with the same file, --peers and --name. If the command is interrupted, repeat it.
+    /// Keys keep their revisions and leases. New revisions start far above all the old ones, which are treated as
+    /// compacted. With --cluster and --new-cluster, this creates a whole cluster on this machine. For a cluster on
+    /// several machines, run the command on each machine with its own --id and --data, and with the same file, --peers
+    /// and --name. If the command is interrupted, run it again.
     #[command(after_help = RESTORE)]
     #[command(mut_arg("port", |it| it.long("peer-port").alias("port")))] // --port is always where clients connect
     Restore(Box<Restore>),
@@ -67,24 +67,24 @@ pub enum Commands {
 /// The commands of the first release. [`Commands`] has all.
 #[derive(clap::Subcommand)]
 pub enum Command {
-    /// Run one node that serves the API of etcd
+    /// Run one node that serves the etcd API
     Node(Box<Node>),
-    /// Load a file of `etcdctl snapshot save` into a new cluster
+    /// Load a file written by `etcdctl snapshot save` into a new cluster
     Restore {
         /// The saved file
         file: PathBuf,
-        /// Directory of the cluster, with its cluster.toml
+        /// Cluster directory, containing cluster.toml
         #[arg(long, value_name = "DIR")]
         cluster: PathBuf,
     },
 }
 
 const NODE: &str = "Examples:
-  To start a stopped node of `cargo paxos etcd`, use its file:
+  To restart a stopped node of `cargo paxos etcd`, use the cluster's configuration file:
     cargo paxos etcd node --config paxos-etcd/cluster.toml --id 2
   To start the first of three machines for the first time:
     cargo paxos etcd node --config cluster.toml --id 1 --new-cluster
-  Each machine has this cluster.toml, and the same key from `openssl rand -hex 32`:
+  Each machine needs this cluster.toml and the same key from `openssl rand -hex 32`:
     cluster = \"shop\"
     machine = \"etcd/1\"
     key = \"key\"
@@ -100,8 +100,8 @@ or a key, certificate or host in its options is not available yet.";
 const RESTORE: &str = "Examples:
   cargo paxos etcd restore backup --cluster new --new-cluster
   cargo paxos etcd --cluster new                   start these three nodes on this machine
-  cargo paxos etcd restore backup --cluster empty  into a new cluster that already runs
-  On the first of three machines (the program paxos-etcd has the same two commands):
+  cargo paxos etcd restore backup --cluster empty  into a new cluster that is already running
+  On the first of three machines (the paxos-etcd binary has the same two commands):
     PEERS=1=10.0.0.1:2380,2=10.0.0.2:2380,3=10.0.0.3:2380
     cargo paxos etcd restore backup --data n1 --id 1 --peers $PEERS --name shop-2
     cargo paxos etcd node --data n1 --id 1 --peers $PEERS --name shop-2 --key key
@@ -112,22 +112,22 @@ Exit code: 0 restored; 2 invalid arguments, or a damaged file for a running clus
 #[derive(clap::Args)]
 #[group(id = "etcd-node")]
 #[command(mut_arg("protocol", |it| it.hide(true)), mut_arg("record", |it| it.hide(true)))]
-#[command(mut_arg("cert_file", |it| it.help("Serve clients only with TLS, with this certificate in the PEM format")))]
+#[command(mut_arg("cert_file", |it| it.help("Serve clients only over TLS, using this PEM certificate")))]
 #[command(mut_arg("trusted_ca_file", |it| it.help("Accept only clients with a certificate from these authorities")))]
-#[command(mut_arg("client_cert_auth", |it| it.value_parser(["true", "false"]).help("Do not start without --trusted-ca-file")))]
-#[command(mut_arg("peer_cert_file", |it| it.help("Use TLS between nodes, with this certificate")))]
-#[command(mut_arg("peer_key_file", |it| it.help("Private key of this certificate")))]
-#[command(mut_arg("peer_trusted_ca_file", |it| it.help("Authorities that may sign the certificates of other nodes")))]
+#[command(mut_arg("client_cert_auth", |it| it.value_parser(["true", "false"]).help("Refuse to start without --trusted-ca-file")))]
+#[command(mut_arg("peer_cert_file", |it| it.help("Use TLS between nodes with this certificate")))]
+#[command(mut_arg("peer_key_file", |it| it.help("Private key for the peer certificate")))]
+#[command(mut_arg("peer_trusted_ca_file", |it| it.help("Authorities trusted to sign other nodes' certificates")))]
 pub struct Node {
-    /// Serve clients at this address. With HOST:PORT+, node 2 uses the next port, and so on [default: port 2379 of
+    /// Serve clients at this address. With HOST:PORT+, node 2 uses the next port, and so on [default: port 2379 on
     /// 127.0.0.1; if the peers are on this machine, node 2 uses 22379, node 3 uses 32379, …]
     #[arg(long = "listen-clients", alias = "clients", env = "PAXOS_CLIENTS", value_name = "ADDR")]
     clients: Option<NamedClients>,
-    /// Tell clients to use this address or URL, for example that of a proxy [default: that of --listen-clients; instead of 0.0.0.0, the
-    /// host in --peers]
+    /// Address or URL to advertise to clients, such as that of a proxy [default: the --listen-clients address, with
+    /// 0.0.0.0 replaced by the host in --peers]
     #[arg(long, env = "PAXOS_ADVERTISE", value_name = "URL")]
     advertise: Option<String>,
-    /// Never compact the history without a request of a client. The store can then become full
+    /// Compact the history only when a client requests it, which means that the store can fill up
     #[arg(long)]
     keep_history: bool,
     #[command(flatten)]

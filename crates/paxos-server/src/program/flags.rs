@@ -35,55 +35,57 @@ use file::{Written, WrittenId, in_file, members, or_written, read};
 #[derive(Default, clap::Args)]
 #[command(mut_args(adapted_option))]
 pub(crate) struct Flags {
-    /// File with options, in TOML
+    /// Configuration file, in TOML
     #[arg(long, env = "PAXOS_CONFIG", value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Protocol of the store. It must be the same on every node, and it can never change [default: multi]
+    /// Protocol that replicates the store. It must be the same on every node and can never be changed [default: multi]
     #[arg(long, env = "PAXOS_PROTOCOL", value_enum, value_name = "PROTOCOL")]
     protocol: Option<Protocol>,
     #[command(flatten)]
     pub(crate) common: Common,
-    /// Start this node as a member of a new cluster. Use this option only for the first start. Without it, a node with an
-    /// empty directory has lost its data. With Multi-Paxos, it votes again after all other nodes have reported what it may
-    /// have promised. With another protocol, it does not start
+    /// Start this node as a member of a new cluster. Use this option only for the first start. Without it, a node with
+    /// an empty directory assumes that it has lost its data. With Multi-Paxos, such a node resumes voting once all
+    /// other nodes have reported what it may have promised. With any other protocol, it refuses to start
     #[arg(long)]
     new_cluster: bool,
-    /// Start this node as one that `cargo paxos members` adds to a running cluster. --peers must name this node, and at
-    /// least one member. The option can stay after the first start: a node that loses its data later is recognised
+    /// Start this node as a new member that `cargo paxos members` adds to a running cluster. --peers must list this
+    /// node and at least one existing member. You can leave the option set after the first start, because a later loss
+    /// of data is still detected
     #[arg(long, conflicts_with = "new_cluster")]
     join: bool,
-    /// When this node leads, it asks only as many nodes for votes as it needs. It sends fewer messages, but it must
-    /// wait for the slowest of these nodes. Only with Multi-Paxos
+    /// As leader, request votes from only as many nodes as necessary. The leader sends fewer messages, but must wait
+    /// for the slowest of those nodes. Multi-Paxos only
     #[arg(long)]
     thrifty: bool,
     #[arg(long, help = needs_leader(
-        "A leader answers most reads at once, without asking other nodes. This is only correct if no clock runs more than \
-         a quarter faster than another, and if no machine is suspended. Use this option on every node: while a node \
-         without it is connected, the leader asks a quorum for each read"
+        "Let the leader serve most reads without contacting other nodes. Reads are then correct only if no clock runs \
+         more than 25% faster than another and no machine is suspended. Use this option on every node: while a node \
+         without it is connected, the leader contacts a quorum for each read"
     ))]
     leases: bool,
     /// Maximum number of batches in progress. `paxos bench` sets it
     #[arg(long, hide = true, value_parser = clap::value_parser!(u8).range(1..=64))]
     pipeline: Option<u8>,
-    /// Serve counters at this address over HTTP, in the Prometheus text format. The path is /metrics, and /ready reports
-    /// whether the node can vote now
+    /// Serve metrics over HTTP at this address, in the Prometheus text format. The metrics are at /metrics, and /ready
+    /// reports whether the node can currently vote
     #[arg(long, env = "PAXOS_METRICS", value_name = "ADDR")]
     metrics: Option<Address>,
-    /// Time between two heartbeats of the leader. With --protocol cas: the minimum time before a change is tried again
+    /// Interval between the leader's heartbeats. With --protocol cas, the minimum delay before a change is retried
     /// [default: 40ms]
     #[arg(long, env = "PAXOS_HEARTBEAT", value_name = "TIME", value_parser = args::duration)]
     heartbeat: Option<Duration>,
-    /// How long to wait for a leader before this node tries to lead: a random time in this range. Use several times the
-    /// heartbeat. It grows on slow links and disks. Without leases, it is shorter after a crash of the leader [default: 200ms..400ms]
+    /// Election timeout: how long this node waits to hear from a leader before trying to become leader, picked at
+    /// random from this range. Set it to several times the heartbeat interval. It grows on slow links and disks and,
+    /// without leases, shrinks after the leader crashes [default: 200ms..400ms]
     #[arg(long, env = "PAXOS_ELECTION", value_name = "MIN..MAX", value_parser = args::milliseconds)]
     election: Option<RangeInclusive<Duration>>,
-    /// Compact the log on disk when it is larger than this many MiB
+    /// Compact the on-disk log when it exceeds this many MiB
     #[arg(long, default_value_t = 64, value_name = "MIB", value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
     checkpoint_past: u64,
-    /// Inject disk faults for tests: fsync:P,full:P,short:P,slow:P,lie:P,seed:N, where P is a probability for each
-    /// sync. With fsync, a sync fails. With full, the disk is full. With short, it becomes full in the middle of a
-    /// write. With slow, a sync takes up to half a second. With lie, the disk reports a sync that it has not done, and
-    /// data can be lost
+    /// Inject disk faults for testing: fsync:P,full:P,short:P,slow:P,lie:P,seed:N, where P is the probability per sync.
+    /// With fsync, the sync fails. With full, the disk is full. With short, it fills up in the middle of a write. With
+    /// slow, the sync takes up to half a second. With lie, the disk acknowledges a sync without performing it, so data
+    /// can be lost
     #[arg(long, value_name = "FAULTS", value_parser = any_case::<DiskFaults>)]
     disk_faults: Option<DiskFaults>,
 }
@@ -91,51 +93,51 @@ pub(crate) struct Flags {
 /// The options of every node: of a store, and of a single decision.
 #[derive(Default, clap::Args)]
 pub(crate) struct Common {
-    /// Number of this node, which must be in --peers
+    /// Numeric ID of this node, which must appear in --peers
     #[arg(long, env = "PAXOS_ID", value_parser = args::node_id)]
     id: Option<NodeId>,
-    /// The first nodes of the cluster, including this one: ID=HOST:PORT,ID=HOST:PORT,... Host names are resolved again for
-    /// each connection
+    /// Initial members of the cluster, including this node: ID=HOST:PORT,ID=HOST:PORT,... Host names are resolved again
+    /// for each connection
     #[arg(long, env = "PAXOS_PEERS", value_delimiter = ',', value_name = "ID=ADDR")]
     #[arg(value_parser = args::listed(Member::from_str))]
     peers: Vec<Option<Member>>,
-    /// Data directory of this node. It is created if it does not exist. Each node has its own directory, and must
-    /// always use the same one, with the same first members and quorums. Addresses can change
+    /// This node's data directory, which is created if it doesn't exist. Each node needs its own directory and must
+    /// always use the same one, with the same initial members and quorums. Addresses may change
     #[arg(long, env = "PAXOS_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
-    /// End with an error if the data directory is empty, for example because its disk is not mounted. Use this option in
-    /// service files
+    /// Exit with an error if the data directory is empty, for example because its disk isn't mounted. Use this option
+    /// in service files
     #[arg(long, env = "PAXOS_EXPECT_DATA", value_parser = BoolishValueParser::new())]
     expect_data: bool,
-    /// Listen at this address instead of the address in --peers
+    /// Listen on this address instead of the one in --peers
     #[arg(long, env = "PAXOS_LISTEN", value_name = "ADDR")]
     listen: Option<Address>,
-    /// Quorums: majority, flexible:P1,P2 (number of nodes in each phase), grid:COLUMNS or weighted:P1,P2:W,W,...
-    /// (weight in each phase, and the weight of each node). The same on every node [default: majority, or fast for
-    /// Fast Paxos]
+    /// Quorum system: majority, flexible:P1,P2 (the number of nodes for each phase), grid:COLUMNS or
+    /// weighted:P1,P2:W,W,... (the weight required for each phase, then each node's weight). It must be the same on
+    /// every node [default: majority, or fast for Fast Paxos]
     #[arg(long, env = "PAXOS_QUORUMS", value_name = "RULE", value_parser = any_case::<Rule>)]
     pub(crate) quorums: Option<Rule>,
-    /// Name of the cluster. Nodes and clients of other clusters are refused [default: paxos]
+    /// Name of the cluster. Nodes and clients of other clusters are rejected [default: paxos]
     #[arg(long = "name", alias = "cluster", env = "PAXOS_CLUSTER", value_name = "NAME")]
     cluster: Option<String>,
-    /// File with the cluster key, 64 hexadecimal digits. Nodes and clients without this key are refused
+    /// File containing the cluster key as 64 hexadecimal digits. Nodes and clients without this key are rejected
     #[arg(long, env = "PAXOS_KEY", value_name = "FILE")]
     key: Option<PathBuf>,
-    /// Record the run of this node at the end of this file, in the format paxos-run/1, for `cargo paxos trace`. Use
-    /// this option from the first start of the node. The file grows without limit
+    /// Append a recording of this node's run to this file, in the paxos-run/1 format, for `cargo paxos trace`. Use this
+    /// option from the first time you start the node. The file grows without limit
     #[arg(long, env = "PAXOS_RECORD", value_name = "FILE", alias = "trace")]
     record: Option<PathBuf>,
     /// Format of the log, and of the line that the node prints when it is ready [default: text] [env:
     /// PAXOS_LOG_FORMAT]
     #[arg(long, value_enum, value_name = "FORMAT")]
     pub(crate) log_format: Option<LogFormat>,
-    /// The same as --log-format json
+    /// Shorthand for --log-format json
     #[arg(long, conflicts_with = "log_format")]
     pub(crate) json: bool,
-    /// Delay each message to another node by this time, to simulate a slow network on one machine
+    /// Delay each message to another node by this long, to simulate a slow network on one machine
     #[arg(long, default_value = "0ms", value_name = "TIME", value_parser = args::duration)]
     delay: Duration,
-    /// Stop when stdin is closed, so that the node ends together with the program that started it
+    /// Stop when stdin is closed, so that the node exits with the program that started it
     #[arg(long)]
     pub(crate) stop_with_stdin: bool,
     #[command(flatten)]

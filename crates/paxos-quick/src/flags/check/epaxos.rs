@@ -15,38 +15,40 @@ const EXAMPLES: &str = "\
 Examples:
   cargo paxos check epaxos --own at-once            two commands on one key: every run
   cargo paxos check epaxos --commands 1 --crashes 1 --own at-once
-                                                    one command, a crash, and the recovery after it
+                                                    one command, a crash and its recovery
   cargo paxos check epaxos --recoveries 1 --own at-once --mutant E2
-                                                    the shortest run that shows this mistake
+                                                    the shortest run that exposes this bug
   cargo paxos check epaxos --from begun.script --request 'n2 recover c1.1'
-                                                    all ways in which this script can continue
+                                                    every way this script can continue
 
-A validation can fail only with five nodes or more. They have too many runs, so write the first steps as a script.";
+A validation can fail only with five or more nodes. A cluster of that size has too many runs to search from the \
+start, so write the first steps as a script.";
 
-/// Search all runs of Egalitarian Paxos, or of a mutant
+/// Search all runs of Egalitarian Paxos or one of its mutants
 #[derive(Args)]
 #[command(after_help = format!("{EXAMPLES}{EXIT_CODES}"))]
 pub struct Epaxos {
     /// Number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
     pub nodes: u8,
-    /// Number of nodes that append to the key x, each once
+    /// Number of nodes that each append once to the key x
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(..=9))]
     pub commands: u8,
-    /// Number of these commands that the next node recovers, at any moment
+    /// Number of these commands that the next node recovers. A recovery can start at any moment
     #[arg(long, default_value_t = 0)]
     pub recoveries: u8,
-    /// Number of timers that can fire in a run, on all nodes together
+    /// Total number of timers that can fire in a run, across all nodes
     #[arg(long, default_value_t = 0)]
     pub timeouts: u8,
-    /// Begin at the end of this script. Its head sets the nodes, the disks and the mutant. Cut links stay cut
+    /// Start the search where this script ends. Its header sets the nodes, the disks and the mutant. Links that it cuts
+    /// stay cut
     #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "commands", "recoveries", "mutant", "own", "quorums"])]
     pub from: Option<PathBuf>,
-    /// A further request that can come at any moment, as in a script: 'n2 recover c1.1', 'n3 y get' or 'n1 compact'. You can
-    /// repeat this option
+    /// An extra request that can arrive at any moment, in script syntax: 'n2 recover c1.1', 'n3 y get' or 'n1 compact'.
+    /// You can repeat this option
     #[arg(long = "request", value_name = "REQUEST", value_parser = request)]
     pub requests: Vec<(NodeId, String)>,
-    /// Run a mutant, which has one wrong rule, instead of the protocol: see `cargo paxos mutants`
+    /// Run a mutant (a variant with one deliberate bug) instead of the correct protocol: see `cargo paxos mutants`
     #[arg(long)]
     pub mutant: Option<Mutant>,
     #[command(flatten)]

@@ -7,8 +7,8 @@ use crate::{cluster::DESCRIPTION, program::flags::file};
 /// The option `--watch-progress-notify-interval`.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct Progress {
-    /// Time between the reports of progress to a quiet watch that has asked for them, such as 5s or 1m30s. It is rounded up
-    /// to a multiple of 100ms [default, also for 0: 10m]
+    /// Interval between progress notifications to an idle watch that has requested them, such as 5s or 1m30s. It is
+    /// rounded up to a multiple of 100ms [default, also used for 0: 10m]
     #[arg(long, env = "PAXOS_WATCH_PROGRESS_NOTIFY_INTERVAL", value_name = "TIME", value_parser = crate::options::args::interval)]
     #[arg(visible_alias = "experimental-watch-progress-notify-interval")]
     pub(super) watch_progress_notify_interval: Option<Duration>,

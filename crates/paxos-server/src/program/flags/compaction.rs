@@ -14,8 +14,8 @@ use crate::{
 /// The options `--auto-compaction-retention` and `--auto-compaction-mode`.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Compaction {
-    /// Keep the history of this time, such as 30m, instead of the last 64 MiB. A number alone means hours, and 0 means all
-    /// history. The store can then become full
+    /// Keep the history for this long, such as 30m, instead of keeping the last 64 MiB. A number without a unit means
+    /// hours, and 0 keeps all history. With this option, the store can fill up
     #[arg(long, env = "PAXOS_AUTO_COMPACTION_RETENTION", value_name = "TIME")]
     auto_compaction_retention: Option<String>,
     /// With `revision`, --auto-compaction-retention is a number of revisions [default: periodic]

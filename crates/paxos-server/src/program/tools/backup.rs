@@ -37,26 +37,27 @@ use crate::{
     os::lines::on_stderr,
 };
 
-/// Save a store in a file, from a running cluster or from one node, or check such a file
+/// Back up a store from a running cluster or a single node, or verify a backup file
 ///
-/// This works for the key-value store, for your own state machines, and for the coordination service. A backup of a running
-/// cluster has every write that was acknowledged before it began. If the majority is lost, use --node or --data: the
-/// backup then has what this one node knows, and the command says what may be missing.
+/// This works for the key-value store, your own state machines and the coordination service. A backup of a running
+/// cluster contains every write that was acknowledged before the backup started. If you have lost a majority of the
+/// nodes, use --node or --data. The backup then contains only what that node knows, and the command reports what may be
+/// missing.
 #[derive(clap::Args)]
-#[command(after_help = format!("{}.\n\n{SAVE}", needs_leader("A backup needs a log with a leader")))]
+#[command(after_help = format!("{}.\n\n{SAVE}", needs_leader("Backups require a leader-based log")))]
 pub struct Save {
-    /// File of the backup, which is never replaced, or a pipe. With -, the backup goes to standard output and the report to
-    /// standard error, or --check reads standard input
+    /// Backup file or pipe. An existing file is never overwritten. With -, the backup goes to standard output and the
+    /// report to standard error, and --check reads from standard input
     file: PathBuf,
     #[arg(skip)]
     input: Input,
-    /// Take what this running node knows, without a quorum
+    /// Back up what this running node knows, without requiring a quorum
     #[arg(long, value_name = "ID", value_parser = args::node_id, conflicts_with_all = ["data", "check"])]
     node: Option<NodeId>,
-    /// Take what the stopped node with this data directory knows, and ask no cluster. The directory is only read
+    /// Back up a stopped node from this data directory, without contacting the cluster. The directory is not modified
     #[arg(long, value_name = "DIR", conflicts_with = "check")]
     data: Option<PathBuf>,
-    /// Only check and describe the file, without a cluster
+    /// Only verify and describe the file, without contacting a cluster
     #[arg(long)]
     check: bool,
     #[command(flatten)]
@@ -71,27 +72,30 @@ pub(crate) const SAVE: &str = "Examples:
   cargo paxos backup shop.backup --check
   cargo paxos backup - | gzip > shop.backup.gz
 
-Exit code: 0 the backup is saved, or valid; 1 with --check: the file is damaged, or not a backup; 2 invalid arguments; \
-4 the command failed.";
+Exit code: 0 the backup was saved or is valid; 1 with --check, the file is damaged or is not a backup; 2 invalid \
+arguments; 4 the command failed.";
 
-/// Create the data of a new cluster from a backup, before its nodes run
+/// Create a new cluster's data from a backup, before starting its nodes
 ///
-/// With --cluster, this creates a whole cluster on this machine, with a new name and a new key. For several machines, run
-/// the command on each with its --id and --data, and with the same file, --peers and --name. The new cluster refuses the nodes and
-/// the clients of the old one. If the command is interrupted, repeat it.
+/// With --cluster, this creates a whole cluster on this machine, with a new name and a new key. For a cluster on
+/// several machines, run the command on each machine with its own --id and --data, and with the same file, --peers
+/// and --name. The new cluster rejects the old cluster's nodes and clients. If the command is interrupted, run it
+/// again.
 #[derive(clap::Args)]
 #[command(after_help = RESTORE, group = clap::ArgGroup::new("into").args(["cluster", "data"]).required(true))]
 #[group(skip)] // the variant that contains these options has a group with the same name
 pub struct Restore {
-    /// File of `cargo paxos backup`, or of `etcdctl snapshot save` from the coordination service. - is standard input
+    /// File written by `cargo paxos backup`, or by `etcdctl snapshot save` from the coordination service; - reads from
+    /// standard input
     file: PathBuf,
     #[arg(skip)]
     input: Input,
     /// New or empty directory for the cluster. For the coordination service, see --new-cluster
     #[arg(long, value_name = "DIR", value_parser = cluster_directory(), conflicts_with_all = ["id", "peers", "name"])]
     cluster: Option<PathBuf>,
-    /// Only for the coordination service: create a cluster. Without this option, --cluster names a running cluster to which no
-    /// client has written, and the command loads the keys into it. Only such a load needs the options for TLS
+    /// Create a cluster (coordination service only). Without this option, --cluster must refer to a running cluster
+    /// that no client has written to, and the command loads the keys into it. The TLS options are needed only in that
+    /// case
     #[arg(long)]
     new_cluster: bool,
     /// With --id: new or empty data directory for this node
@@ -101,22 +105,22 @@ pub struct Restore {
     #[arg(long, conflicts_with = "id")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_NODES)))]
     nodes: Option<u8>,
-    /// Port of the first node. The other nodes use the next ports [default: free ports]
+    /// Port of the first node. The other nodes use the following ports [default: free ports]
     #[arg(long, conflicts_with = "id", value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
-    /// Restore only the node with this number
+    /// Restore only the node with this ID
     #[arg(long, value_parser = args::node_id, requires_all = ["peers", "name"])]
     id: Option<NodeId>,
     /// With --id: all nodes of the new cluster, ID=HOST:PORT,ID=HOST:PORT,...
     #[arg(long, value_delimiter = ',', value_name = "ID=ADDR", requires = "id")]
     peers: Vec<Member>,
-    /// With --id: name of the new cluster. Use one that no earlier cluster has had
+    /// With --id: name of the new cluster. Choose one that no earlier cluster has used
     #[arg(long, requires = "id")]
     name: Option<String>,
-    #[arg(help = format!("Protocol of the new cluster: {} [default: that of the backup]", protocols(Protocol::has_leader)))]
+    #[arg(help = format!("Protocol of the new cluster: {} [default: same as the backup]", protocols(Protocol::has_leader)))]
     #[arg(long, value_enum, hide_possible_values = true)]
     protocol: Option<Protocol>,
-    /// Quorums of the new cluster: majority, flexible:P1,P2, grid:COLUMNS or weighted:P1,P2:W,W,...
+    /// Quorum system for the new cluster: majority, flexible:P1,P2, grid:COLUMNS or weighted:P1,P2:W,W,...
     #[arg(long, default_value = "majority", value_name = "RULE", value_parser = any_case::<Rule>)]
     quorums: Rule,
     /// Print JSON

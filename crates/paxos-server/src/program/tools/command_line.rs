@@ -95,7 +95,7 @@ pub fn protocols(property: fn(Protocol) -> bool) -> String {
 
 /// The text of a help, and a sentence that names the protocols with a leader.
 pub fn needs_leader(text: &str) -> String {
-    format!("{text}. Only with the protocol {}", protocols(Protocol::has_leader))
+    format!("{text}. Available only with {}", protocols(Protocol::has_leader))
 }
 
 /// A text such as `a, b or c`.

@@ -50,16 +50,17 @@ struct Options {
     #[arg(long, env = "PAXOS_TO", value_name = "ADDR,ADDR", value_delimiter = ',')]
     #[arg(value_parser = args::listed(str::parse::<Address>))]
     to: Vec<Option<Address>>,
-    /// Directory of the cluster, or its cluster.toml [default: paxos-cluster or paxos-etcd, if it exists]
+    /// Cluster directory, or its cluster.toml [default: paxos-cluster or paxos-etcd, if it exists]
     #[arg(long, env = "PAXOS_DIR", value_name = "DIR", value_parser = cluster_directory())]
     cluster: Option<PathBuf>,
     /// With --to: name of the cluster
     #[arg(long, env = "PAXOS_CLUSTER", default_value = "paxos", value_name = "NAME")]
     name: String,
-    /// With --to: file with the cluster key, if the cluster has one
+    /// With --to: file containing the cluster key, if the cluster has one
     #[arg(id = "key_file", long = "key", env = "PAXOS_KEY", value_name = "FILE")]
     key: Option<PathBuf>,
-    /// How long to try, such as 500ms, 5s or 2m. The default grows if the nodes at --to are far
+    /// How long to keep trying, such as 500ms, 5s or 2m. The default is extended if the nodes given by --to are far
+    /// away
     #[arg(long, default_value = "10s", value_name = "TIME", value_parser = args::duration)]
     deadline: Duration,
     #[arg(skip)]
